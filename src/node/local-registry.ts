@@ -6,8 +6,7 @@ import { RegistryError } from '../registry/errors.ts';
 import type { HistoryPage, HistoryQuery } from '../registry/history.ts';
 import { defaultSearchLimit } from '../registry/history-queries.ts';
 import type { TtlPolicy } from '../registry/lease-times.ts';
-import { registrationToJson } from '../registry/logged-registration.ts';
-import type { ApplyOutcome, CommandResult, Instance, RegistryEvent } from '../registry/machine.ts';
+import type { ApplyOutcome, CommandResult, Instance, RegisterCommand, RegistryEvent } from '../registry/machine.ts';
 import type { Overview, SearchQuery } from '../registry/overview.ts';
 import { maxDetailedProblems } from '../registry/overview-maker.ts';
 import { defaultLimit, maxLimit } from '../registry/queries.ts';
@@ -17,6 +16,7 @@ import type {
   HeartbeatResult,
   HeartbeatsResult,
   InstanceRecord,
+  InstanceUpdate,
   MaintenanceResult,
   Registration,
   RegistrationBody,
@@ -35,13 +35,7 @@ import type {
   ServedOptions,
   WatchQuery,
 } from '../registry/service.ts';
-import {
-  parseHeartbeatTarget,
-  parseMaintenance,
-  parseRegistration,
-  parseUpdate,
-  updated,
-} from '../registry/validation.ts';
+import { parseHeartbeatTarget, parseMaintenance, parseRegistration, parseUpdate } from '../registry/validation.ts';
 import { formatTimestamp, toRecord } from '../registry/views.ts';
 import { ClientShares } from './client-shares.ts';
 import type { Clock, Random } from './environment.ts';
@@ -54,6 +48,7 @@ import type { ReadGate } from './read-gate.ts';
 import { type FoundingState, Readiness, type ReadinessSettings } from './readiness.ts';
 import { SharedRead } from './shared-read.ts';
 import { type Requester, Turns } from './turns.ts';
+import { Updates } from './updates.ts';
 import type { WatchHub } from './watch-hub.ts';
 import { Watching } from './watching.ts';
 import { requestIdOf, type WriteQueue } from './write-queue.ts';
@@ -76,9 +71,6 @@ const bytesPerDetailedProblem = 4_096;
 
 /** Long polls get a new overview at most this often, however much changes. */
 const overviewAgeMs = 1_000;
-
-/** How often an update is tried again because the instance has changed in between. */
-const maxUpdateAttempts = 8;
 
 export interface LocalRegistryHost {
   state(): RegistryState;
@@ -111,6 +103,7 @@ export class LocalRegistry implements RegistryService {
   readonly #shares = new ClientShares();
   readonly #gatherer: HeartbeatGatherer;
   readonly #heartbeats: Heartbeats;
+  readonly #updates: Updates;
   readonly #watching: Watching;
   readonly #history: HistoryReader;
   readonly #clock: Clock;
@@ -165,6 +158,15 @@ export class LocalRegistry implements RegistryService {
       { state: () => host.state(), level: (options) => this.#readiness.level(options) },
       this.#gatherer,
       this.#turns,
+    );
+    this.#updates = new Updates(
+      {
+        state: () => host.state(),
+        nowMs: () => host.nowMs(),
+        notUpdatable: (update, instance) => this.#heartbeats.notRenewable(update, instance),
+        submit: (command, update, options) => this.#submitUpdate(command, update, options),
+      },
+      settings.validateDependencies,
     );
   }
 
@@ -252,44 +254,20 @@ export class LocalRegistry implements RegistryService {
     };
   }
 
-  /** Reads the instance, changes it, and writes it if nobody else has changed it in between. Otherwise tries again. */
   async update(input: unknown, options: WriteOptions = {}): Promise<InstanceRecord> {
     const update = parseUpdate(input);
-    const { name, id, lease_id } = update;
-    checkWriter(name, options);
+    checkWriter(update.name, options);
+    const untilMs = this.#host.nowMs() + this.#readiness.timeoutMs(options);
     await this.#readiness.level(options);
-    for (let attempt = 0; attempt < maxUpdateAttempts; attempt++) {
-      const instance = this.#host.state().find(name, id);
-      if (!instance || (lease_id !== undefined && lease_id !== instance.leaseId)) {
-        throw this.#heartbeats.notRenewable(update, instance);
-      }
-      const registration = updated(instance.registration, update);
-      // Nothing changes, so watches and long polls have nothing to receive.
-      if (registrationToJson(registration) === registrationToJson(instance.registration)) return toRecord(instance);
-      const { dependencies: before = [] } = instance.registration.metadata;
-      const isAdded = (dependency: string) => !before.includes(dependency);
-      const validateDependencies =
-        this.#settings.validateDependencies && (registration.metadata.dependencies ?? []).some(isAdded);
-      const { revision: updatesRevision } = instance;
-      const end = this.#beginRegistration(registration, options);
-      const { result } = await this.#submit(
-        { type: 'register', registration, validateDependencies, updatesRevision },
-        options,
-        // If an earlier copy of this request changed the instance, all later writes stay.
-        { type: 'update', update },
-        // The instance stays counted for the client that registered it.
-      ).finally(() => end(null));
-      if (result.type === 'registered') {
-        const { revision } = result.result;
-        return toRecord(this.#host.state().find(name, id) ?? { ...instance, registration, revision });
-      }
-      if (result.type !== 'done') throw refusal(result);
-    }
-    throw new RegistryError(
-      'service_unavailable',
-      `Instance '${id}' of service '${name}' is being changed by others at the same time. Retry in a moment.`,
-      { retryAfterSeconds: 1 },
-    );
+    return this.#updates.update(update, options, untilMs);
+  }
+
+  async #submitUpdate(command: RegisterCommand, update: InstanceUpdate, options: WriteOptions): Promise<CommandResult> {
+    const end = this.#beginRegistration(command.registration, options);
+    // The instance stays counted for the client that registered it.
+    const { result } = await this.#submit(command, options, { type: 'update', update }).finally(() => end(null));
+    if (result.type === 'refused') throw refusal(result);
+    return result;
   }
 
   async setMaintenance(input: unknown, options: WriteOptions = {}): Promise<MaintenanceResult> {

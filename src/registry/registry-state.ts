@@ -7,6 +7,7 @@ import { type Deadline, deadline } from './leases.ts';
 import { checkLevel, firstLevel, latestLevel } from './levels.ts';
 import { handOut } from './listed-service.ts';
 import { LogFingerprint } from './log-fingerprint.ts';
+import { registrationToJson } from './logged-registration.ts';
 import type {
   ApplyOutcome,
   Command,
@@ -446,6 +447,9 @@ export class RegistryState {
   }
 
   #update(previous: Instance, registration: Registration): CommandResult {
+    // Watches and long polls have nothing to receive.
+    if (registrationToJson(registration) === registrationToJson(previous.registration))
+      return registered(previous, false);
     const instance = { ...previous, registration, revision: ++this.#revision };
     this.#catalog.replace(previous, instance);
     this.#announce('updated', instance, previous);

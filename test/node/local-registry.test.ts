@@ -89,6 +89,26 @@ test('a repeated update fails if its lease or the instance has ended since', asy
   await expect(update()).rejects.toMatchObject({ code: 'service_gone' });
 });
 
+test('an update that changed nothing keeps the revision, and undoes no newer one when it arrives again', async () => {
+  const { registry } = world;
+  const { revision } = await registry.register(record('one'));
+  const update = () => registry.update({ ...target, version: '1.0.0' }, { idempotencyKey: 'a1b2' });
+  expect(await update()).toMatchObject({ version: '1.0.0', revision });
+  expect(world.machine.state.revision).toBe(revision);
+  await registry.update({ ...target, version: '2.0.0' });
+  expect(await update()).toMatchObject({ version: '2.0.0' });
+});
+
+test('simultaneous updates of one instance all succeed, each with one entry', async () => {
+  await world.registry.register(record('one'));
+  const keys = Array.from({ length: 50 }, (_, i) => `key${i}`);
+  const invalid = world.registry.update({ ...target, interfaces: { CLI: null } }).catch(({ code }) => code);
+  await Promise.all(keys.map((key) => world.registry.update({ ...target, metadata: { [key]: true } })));
+  expect(await invalid).toBe('validation_error');
+  expect(Object.keys(world.machine.state.registrationOf('svc', 'one')?.metadata ?? {})).toEqual(keys);
+  expect(world.entries).toBe(1 + keys.length);
+});
+
 test('an update checks dependencies only if it adds one', async () => {
   const { registry } = new RegistryWorld({ validateDependencies: true });
   const metadata = { dependencies: ['orders', 'users'] };
@@ -162,7 +182,10 @@ describe('a write', () => {
 test('an update that others precede again and again can be repeated with its idempotency key', async () => {
   await world.registry.register(record('one'));
   const update = () => world.registry.update({ ...target, version: '2.0.0' }, { idempotencyKey: 'a1b2' });
-  world.beforeApply = () => world.machine.register('svc', 'one');
+  world.beforeApply = () => {
+    world.machine.register('svc', 'one');
+    world.nowMs += 1_000;
+  };
   await expect(update()).rejects.toMatchObject({ code: 'service_unavailable' });
   world.beforeApply = () => {};
   expect(await update()).toMatchObject({ version: '2.0.0' });
