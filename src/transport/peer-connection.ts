@@ -9,7 +9,7 @@ import type { Lane, TransportLimits } from './limits.ts';
 import { isRefusal, keepaliveOptions, lanePath, toBuffer } from './peer-service.ts';
 import { clientOptions, type PeerTls } from './peer-tls.ts';
 import { type ProbeProblem, probe } from './probe.ts';
-import type { TransportTimings } from './timings.ts';
+import { mostHandshakeTimeouts, type TransportTimings } from './timings.ts';
 import type { ConnectionProblem, PeerIdentity, PeerMessage } from './transport.ts';
 
 const { connectivityState } = grpc;
@@ -76,6 +76,7 @@ export class PeerConnection {
   readonly #refusedRetries: Backoff;
   #flushScheduled = false;
   #attempts = 0;
+  #timings: TransportTimings;
   /** A stream was opened, and the address has not refused a connection since. */
   #peerRuns = false;
   /** Since the last stream that was stable. */
@@ -85,6 +86,7 @@ export class PeerConnection {
   constructor(options: PeerConnectionOptions, events: ConnectionEvents) {
     this.#options = options;
     this.#events = events;
+    this.#timings = options.timings;
     this.#tls = options.tls && clientOptions(options.tls, options.to);
     this.#queue = new BoundedQueue(options.limits.queue[options.lane]);
     const { firstRetryMs, longestRetryMs, firstRefusedRetryMs, longestRefusedRetryMs } = options.timings;
@@ -188,16 +190,17 @@ export class PeerConnection {
   }
 
   #probe(): State {
-    const { addresses, timings } = this.#options;
+    const { addresses } = this.#options;
     const address = addresses[this.#attempts % addresses.length] ?? addresses[0];
     const speaksFirst = !this.#tls && this.problem !== null;
-    const cancel = probe(address, this.#tls, timings, speaksFirst, (problem, reached) => {
+    const cancel = probe(address, this.#tls, this.#timings, speaksFirst, (problem, reached) => {
       if (problem === null) {
         this.#state = this.#connect(reached);
         return;
       }
       this.#state = this.#wait(problem.cause === 'untrusted' ? this.#refusedRetries : this.#retries);
       this.#attempts++;
+      if (problem.cause === 'slow') this.#allowSlowerHandshake();
       this.#noteProblem(this.#explain(problem, address));
       if (problem.cause === 'untrusted') this.#events.refused(problem.message);
       if (problem.cause === 'exited' && this.#peerRuns) {
@@ -206,6 +209,11 @@ export class PeerConnection {
       }
     });
     return { kind: 'probing', cancel };
+  }
+
+  #allowSlowerHandshake(): void {
+    const longestMs = mostHandshakeTimeouts * this.#options.timings.handshakeTimeoutMs;
+    this.#timings = { ...this.#timings, handshakeTimeoutMs: Math.min(2 * this.#timings.handshakeTimeoutMs, longestMs) };
   }
 
   #explain({ cause, message }: ProbeProblem, address: Address): ConnectionProblem {
@@ -225,7 +233,7 @@ export class PeerConnection {
 
   /** @param address with an IP address: grpc-js would look up the name again, and its limit includes that */
   #connect(address: Address): State {
-    const { timings } = this.#options;
+    const timings = this.#timings;
     const credentials = this.#tls
       ? grpc.credentials.createFromSecureContext(this.#tls.secureContext, this.#tls)
       : grpc.credentials.createInsecure();
@@ -245,6 +253,7 @@ export class PeerConnection {
       } else if (timeout || progress === connectivityState.TRANSIENT_FAILURE) {
         // The client would try again with the same server name, which is valid once.
         client.close();
+        if (timeout) this.#allowSlowerHandshake();
         this.#state = this.#wait(this.#retries);
       } else client.getChannel().watchConnectivityState(progress, untilMs, check);
     };
@@ -275,6 +284,7 @@ export class PeerConnection {
     const wasStable = this.#isStable();
     if (wasStable) {
       this.#retries.reset();
+      this.#timings = this.#options.timings;
       this.#problem = null;
     }
     const refused = error !== null && isRefusal(error.code);

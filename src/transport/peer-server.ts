@@ -7,7 +7,7 @@ import { PeerListener } from './peer-listener.ts';
 import { keepaliveOptions, peerService } from './peer-service.ts';
 import type { PeerTls } from './peer-tls.ts';
 import { RepeatedReasons } from './repeated-reasons.ts';
-import type { TransportTimings } from './timings.ts';
+import { mostHandshakeTimeouts, type TransportTimings } from './timings.ts';
 import type { PeerIdentity, PeerMessage, TransportHandler } from './transport.ts';
 
 export interface PeerServerOptions {
@@ -27,7 +27,7 @@ export interface PeerServerOptions {
 const maxConnections = 112;
 
 /** A peer gives up before this member does, in units of its own timeout. */
-const handshakeTimeouts = 2;
+const handshakeTimeouts = mostHandshakeTimeouts + 1;
 
 /** Of a text that a sender chose, in the log. */
 const maxReasonCharacters = 300;

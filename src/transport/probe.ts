@@ -11,8 +11,9 @@ export interface ProbeProblem {
   /**
    * `exited`: nothing listens at this address, so the process that did has ended. `untrusted`: the server is not the peer, or
    * does not use TLS, or interrupts the handshake. `closed`: the server closed the connection, as one with TLS does without.
+   * `slow`: the handshake timed out.
    */
-  readonly cause: 'exited' | 'untrusted' | 'closed' | 'unknown';
+  readonly cause: 'exited' | 'untrusted' | 'closed' | 'slow' | 'unknown';
 }
 
 /** Members send 3 KB until the first frames of HTTP/2, and 1 KB more with a key exchange that resists quantum computers. */
@@ -55,16 +56,16 @@ export function probe(
     cancel();
     settled(message === null ? null : { message, cause }, reached);
   };
-  const limit = (ms: number) => {
+  const limit = (ms: number, cause?: ProbeProblem['cause']) => {
     clearTimeout(timer);
-    if (!isOver) timer = setTimeout(() => finish(`no response within ${ms} ms`), ms);
+    if (!isOver) timer = setTimeout(() => finish(`no response within ${ms} ms`, cause), ms);
   };
   // The lookup of a name has no limit here: while a name server is down, each lookup takes 5 s, also the next one.
   if (isIP(address.host) !== 0) limit(connectTimeoutMs);
   else socket.once('lookup', () => limit(connectTimeoutMs));
   socket.once('connect', () => {
     reached = { ...address, host: socket.remoteAddress ?? address.host };
-    limit(handshakeTimeoutMs);
+    limit(handshakeTimeoutMs, 'slow');
   });
   const cancel = () => {
     isOver = true;

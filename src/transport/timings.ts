@@ -2,7 +2,7 @@
 export interface TransportTimings {
   /** Until an IP address has accepted a connection. */
   readonly connectTimeoutMs: number;
-  /** From there to the end of the handshake. It takes seconds on an overloaded machine, and starting again makes it worse. */
+  /** From there to the end of the handshake. Doubles after each timeout: an overloaded machine would otherwise never finish one. */
   readonly handshakeTimeoutMs: number;
   /** The first pause before another attempt: short, because an election may wait for a peer that has just come back. */
   readonly firstRetryMs: number;
@@ -18,6 +18,9 @@ export interface TransportTimings {
   readonly keepaliveTimeMs: number;
   readonly keepaliveTimeoutMs: number;
 }
+
+/** The longest handshake timeout, relative to `handshakeTimeoutMs`. */
+export const mostHandshakeTimeouts = 4;
 
 export const defaultTimings: TransportTimings = {
   connectTimeoutMs: 1_000,

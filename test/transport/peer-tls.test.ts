@@ -141,7 +141,9 @@ it('a member reads no long handshake of a server at the address of its peer', as
 
 // Its certificates can take 0.1 s to verify. With ten attempts a second, it would block all members that still run.
 it('a member waits before it connects again to a server that interrupts the handshake', async () => {
-  world = await grpcWorld({ ...quickTimings, firstRefusedRetryMs: 60_000 }, [clusterSecret]);
+  const never = 60_000;
+  const timings = { connectTimeoutMs: never, handshakeTimeoutMs: never, firstRefusedRetryMs: never };
+  world = await grpcWorld({ ...timings, longestRefusedRetryMs: never }, [clusterSecret]);
   members = new Members(world);
   let connections = 0;
   const server = createTcpServer((socket) => {
@@ -455,9 +457,12 @@ it('a member limits the connections of a host that uses each port again', async 
   listener.close();
 });
 
-it('a member reaches a peer whose handshake takes longer than a connection', async () => {
+it.each([
+  ['a connection may take', 120],
+  ['its first timeout', 250],
+])('a member reaches a peer whose handshake takes longer than %s', async (_limit, delayMs) => {
   const link = await Link.open(world.portOf('b'), () => 0);
-  link.set({ kind: 'slow', delayMs: 120, jitterMs: 0, bytesPerSecond: null });
+  link.set({ kind: 'slow', delayMs, jitterMs: 0, bytesPerSecond: null });
   const b = await members.start('b');
   world.redirect('b', link.port);
   const a = await members.start('a');
