@@ -8,6 +8,7 @@ import {
   keepDataAdvice,
   replacedAdvice,
   restoredAdvice,
+  trialAdvice,
   unansweredRestoreAdvice,
   unfinishedRestoreAdvice,
 } from './restored-advice.ts';
@@ -328,7 +329,8 @@ export function adviceToMember(situation: Situation): string | null {
   if (replaced.length > 0) {
     const ids = replaced.map(({ id }) => id);
     const directories = ids.length === 1 ? 'a new data directory' : 'new data directories';
-    return `${names(ids)} started with ${directories} and cannot take part. ${adviceOnLostData(ids, [self.id], voters, unconnected)}`;
+    const trial = waiting.length > 0 ? ` ${trialAdvice(waiting)}` : '';
+    return `${names(ids)} started with ${directories} and cannot take part.${trial} ${adviceOnLostData(ids, [self.id], voters, unconnected)}`;
   }
   // Others can be members of a cluster from before a backup was restored.
   const isExpected = (id: NodeId) => members.includes(id) || configured.includes(id);

@@ -57,9 +57,14 @@ export function replacedAdvice(restored: readonly NodeId[], old: readonly NodeId
   const id = names(restored);
   return (
     `The old cluster continues, because a majority of its members ran again: ${names(old)}. ${id} began a new cluster with a backup, and no longer serves clients. ` +
-    `Services that registered there register again. If you still have the earlier data directory of ${id}, stop ${id}, put that directory back, and start ${id} with the same --peers as ${names(old)}. ` +
+    `Services that registered there register again. ${trialAdvice(restored)} If you still have the earlier data directory of ${id}, stop ${id}, put that directory back, and start ${id} with the same --peers as ${names(old)}. ` +
     `Otherwise, ${replaceAdvice(restored)} ${keepDataAdvice(id)}`
   );
+}
+
+/** The member with that name may only be stopped, and nobody should remove it. */
+export function trialAdvice(restored: readonly NodeId[]): string {
+  return `If you only tried out a backup under the name ${names(restored)}, stop that process, and start the real member: do not remove it.`;
 }
 
 /** A member that was displaced does not serve its data again by itself. */

@@ -432,6 +432,14 @@ describe('a founded member', () => {
     );
   });
 
+  test.each([
+    ['has begun a cluster', { founders: [{ id: 'b', incarnation: 'b2', restored: true }], founded: true }],
+    ['waits for the others', { restored: true }],
+  ])('warns against removing a stopped member whose name is used to try out a backup that %s', (_state, peer) => {
+    const advice = hearing(founded, { b2: peer }).advice(0, new Map(), [], ['c']);
+    expect(advice).toMatch(/tried out a backup under the name b, .* do not remove it\..* Otherwise, replace b/);
+  });
+
   test('does not recommend to give up a cluster that began with a backup when the old members return', () => {
     const restored = [{ id: 'a', incarnation: 'a2', restored: true }];
     const advice =
