@@ -99,6 +99,7 @@ export class ClusterAdvice {
         this.#adviceOnOthers(raft),
       this.#restartsAdvice() ?? this.#failoversAdvice(raft),
       this.#diskSpaceAdvice(raft),
+      this.#historyAdvice(),
       this.#optionsAdvice(),
       this.#memoryAdvice(),
       this.#clockAdvice(),
@@ -229,6 +230,13 @@ export class ClusterAdvice {
       `Almost no disk space is left on ${names(full)}. A member stops when its disk is full. Free some space there, but do not ` +
       'delete files in a data directory.'
     );
+  }
+
+  #historyAdvice(): string | null {
+    const failure = this.#host.historyFailure();
+    if (failure === null) return null;
+    const { nodeId } = this.#settings;
+    return `The history of ${nodeId} cannot be stored (${failure}). Solve the problem and restart ${nodeId} soon, or its history begins anew.`;
   }
 
   /** Names a member that has less memory than this one, and not enough. Also after it failed. */

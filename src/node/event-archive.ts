@@ -70,6 +70,7 @@ export class EventArchive {
   #isOutdated = false;
   #timer: NodeJS.Timeout | null = null;
   #rounds = 0;
+  #failure: string | null = null;
   #turn: Promise<void> = Promise.resolve();
   readonly #recentPages: Events[] = [];
   /** Most of those who wait find their page in memory then. */
@@ -93,6 +94,11 @@ export class EventArchive {
 
   get lastRevision(): number {
     return this.#storedRevision + this.#waiting.length;
+  }
+
+  /** Why nothing is stored any more; `null` while all is well. */
+  get failure(): string | null {
+    return this.#failure;
   }
 
   async open(): Promise<void> {
@@ -185,6 +191,7 @@ export class EventArchive {
         await work(this.#database);
       } catch (error) {
         this.#database = null;
+        this.#failure = error instanceof Error ? error.message : String(error);
         this.#logger.warn(
           { err: error },
           'the history cannot be stored; solve the problem and restart this member soon, or its history begins anew',

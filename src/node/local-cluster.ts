@@ -39,6 +39,8 @@ export interface LocalClusterHost {
   wallMs(): number;
   levelAtMs(): number | null;
   storage(): { readonly backend: string; readonly failure: string | null };
+  /** Why past changes are not stored any more. The member continues without them. */
+  historyFailure(): string | null;
   /** Load of this member over the last seconds. Called once a second. */
   takeLoad(): Omit<Load, 'log_entries'>;
   /** Under the data directory; `null` if unknown. */

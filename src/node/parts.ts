@@ -275,6 +275,7 @@ export class Parts {
             memory_bytes: environment.memoryBytes?.() ?? null,
           };
         },
+        historyFailure: () => environment.archive?.failure ?? null,
         freeDiskBytes: () => environment.freeDiskBytes?.() ?? null,
         watchersOf: (service) => this.watches.watchersOf(service),
         snapshot: () => this.snapshots.current,

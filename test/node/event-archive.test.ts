@@ -239,6 +239,7 @@ test('a database that fails ends the archive and nothing else', async () => {
   await database.close();
   await archive.store();
   expect(logged.join()).toContain('the history cannot be stored');
+  expect(archive.failure).toContain('not open');
   add(6, 10);
   expect(await archive.around(7)).toBeNull();
 });

@@ -63,6 +63,7 @@ let nowMs: number;
 let raft: RaftStatus;
 let levelAtMs: number | null;
 let failure: string | null;
+let historyFailure: string | null;
 let pauses: number;
 let founding: ReturnType<LocalClusterHost['founding']>;
 let machine: MachineDriver;
@@ -81,6 +82,7 @@ beforeEach(() => {
   raft = raftOf({});
   levelAtMs = 1_000;
   failure = null;
+  historyFailure = null;
   pauses = 0;
   founding = { isServing: true, advice: null, clusterIdentity: 'd00d', isRestored: false, isWaiting: () => false };
   load = {
@@ -110,6 +112,7 @@ beforeEach(() => {
       levelAtMs: () => levelAtMs,
       wholeState: async () => whole.state,
       storage: () => ({ backend: 'memory', failure }),
+      historyFailure: () => historyFailure,
       takeLoad: () => load,
       freeDiskBytes: () => freeDiskBytes,
       watchersOf: async () => [{ client: '10.0.0.9', sinceMs: 1_700_000_000_000 }],
@@ -688,6 +691,11 @@ test('members whose disks are almost full are named before they stop', () => {
   snapshot = { index: 1, sizeBytes: 200 * 2 ** 20, wallMs: 1 };
   expect(cluster.ownReport().diskAlmostFull).toBe(true);
   expect(cluster.advice).toContain('Almost no disk space is left on a and b.');
+});
+
+test('a member that cannot store its history says so', () => {
+  historyFailure = 'IO error';
+  expect(cluster.advice).toMatch(/^The history of b cannot be stored \(IO error\)\. .* restart b/);
 });
 
 test('a full disk does not hide that another member has too little memory', () => {
