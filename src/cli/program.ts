@@ -22,6 +22,7 @@ const commands: ReadonlyMap<string, () => Promise<AddCommand>> = new Map([
   ['wait', async () => (await import('./commands/wait.ts')).addWaitCommand],
   ['graph', async () => (await import('./commands/graph.ts')).addGraphCommand],
   ['status', async () => (await import('./commands/status.ts')).addStatusCommand],
+  ['doctor', async () => (await import('./commands/doctor.ts')).addDoctorCommand],
   ['serve', async () => (await import('./commands/serve.ts')).addServeCommand],
   ['gateway', async () => (await import('./commands/gateway.ts')).addGatewayCommand],
   ['member', async () => (await import('./commands/member.ts')).addMemberCommand],

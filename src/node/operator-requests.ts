@@ -59,7 +59,8 @@ export async function carryOut(wish: Wish, host: OperatorHost): Promise<void> {
   );
 }
 
-function refuseLossOfQuorum(remove: NodeId, members: readonly MemberStatus[]): void {
+/** @throws RegistryError if too few voters would run with or without this member */
+export function refuseLossOfQuorum(remove: NodeId, members: readonly MemberStatus[]): void {
   const voters = members.filter(({ voter }) => voter);
   const stopped = voters.filter(({ reachable }) => !reachable);
   if (stopped.length > 0 && stopped.length * 2 >= voters.length) {

@@ -32,6 +32,7 @@ describe('help', () => {
       'wait',
       'graph',
       'status',
+      'doctor',
       'serve',
       'gateway',
       'member',

@@ -8,7 +8,7 @@ import { RegistryError } from '../../src/registry/errors.ts';
 import { operationsFor, type RestFace, startInside } from '../api/faces.ts';
 import { waitFor } from '../process/wait-for.ts';
 import { run } from './command-line.ts';
-import { ScriptedMember, stream } from './scripted-member.ts';
+import { ScriptedMember, statusOf, stream } from './scripted-member.ts';
 
 const secret = 'a-secret-of-a-cluster-that-only-tests-know';
 const asked: string[] = [];
@@ -39,11 +39,31 @@ function member(knownSecret: string, ...words: readonly string[]) {
 test('operators change the members with the cluster secret', async () => {
   expect(await member(secret, 'remove', 'node-2')).toEqual({
     code: 0,
-    out: 'node-2 has left the cluster. You can stop it now.\n',
+    out: expect.stringMatching(/^node-2 has left the cluster\. You can stop it now\.\n.*"Replace the secret".*\n$/),
     err: '',
   });
   expect((await member(secret, 'lead', 'node-3')).out).toBe('node-3 leads the cluster.\n');
   expect(asked).toEqual(['remove node-2', 'lead node-3']);
+});
+
+test.each([
+  [5, 0, 'n1', 0, 'Without n1: 4 voters, one more failure tolerated. Nothing was changed.'],
+  [4, 0, 'n1', 0, 'Without n1: 3 voters, one more failure tolerated.'],
+  [4, 1, 'n4', 0, 'Without n4: 3 voters, one more failure tolerated.'],
+  [4, 1, 'n1', 0, 'Without n1: 3 voters, no more failures tolerated.'],
+  [3, 1, 'n1', 2, 'the cluster would stop. First start n3'],
+  [3, 0, 'n9', 3, 'There is no member "n9".'],
+  [1, 0, 'n1', 3, 'n1 is the only voting member.'],
+])('a dry run with %i voters, %i of them stopped, removes nothing (%s)', async (voters, stopped, id, code, text) => {
+  const [template] = statusOf().members;
+  const running = voters - stopped;
+  const members = Array.from({ length: voters }, (_, i) => ({ ...template, id: `n${i + 1}`, reachable: i < running }));
+  const failures_tolerated = running - Math.floor(voters / 2) - 1;
+  const scripted = await ScriptedMember.start(() => ({ body: statusOf('n1', { members, failures_tolerated }) }));
+  const result = await member(secret, 'remove', id, '--dry-run', '--url', scripted.url);
+  await scripted.stop();
+  expect([result.code, result.out + result.err]).toEqual([code, expect.stringContaining(text)]);
+  expect(scripted.requests.map(({ method }) => method)).toEqual(['GET']);
 });
 
 test('a member that does not respond delays its own removal only briefly', async () => {

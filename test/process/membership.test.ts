@@ -39,27 +39,33 @@ test('two machines take the places of two others while the third is away, and no
   await votersAre(4, ['node-1', 'node-2', 'node-4', 'node-5']);
   await cluster.sameState();
 
+  expect((await run('doctor')).output).toMatch(/^node-1 +ok .*\nnode-2 +ok .*\nnode-3 +problem .* Start it/m);
+  expect((await run('member', 'remove', 'node-3', '--dry-run')).output).toContain('4 voters, one more failure');
+
   for (const i of [0, 1]) {
-    const { status, output } = await member('remove', `node-${i + 1}`);
-    expect([status, output]).toEqual([0, `node-${i + 1} has left the cluster. You can stop it now.\n`]);
+    const { status, output } = await run('member', 'remove', `node-${i + 1}`);
+    expect([status, output]).toEqual([
+      0,
+      expect.stringMatching(`^node-${i + 1} has left the cluster. You can stop it now.\n`),
+    ]);
     await cluster.kill(i);
   }
   // It knows none of the members that run.
   cluster.startMember(2, { MANIFEST_PEERS: peers(0, 1, 2) });
   await votersAre(2, ['node-3', 'node-4', 'node-5']);
-  expect(await member('lead', 'node-3')).toMatchObject({ status: 0 });
+  expect(await run('member', 'lead', 'node-3')).toMatchObject({ status: 0 });
   expect((await cluster.status(3)).leader).toBe('node-3');
   expect((await call(cluster.url(4), 'GET', '/v1/services/billing/one')).status).toBe(200);
 });
 
-/** `chora-manifest member`, for any of the members that stay. */
-async function member(...words: readonly string[]): Promise<{ readonly status: number; readonly output: string }> {
+/** `chora-manifest`, for any of the members that stay. */
+async function run(...words: readonly string[]): Promise<{ readonly status: number; readonly output: string }> {
   const env = {
     PATH: process.env.PATH ?? '',
     MANIFEST_URL: [3, 4].map((i) => cluster.url(i)).join(','),
     MANIFEST_CLUSTER_SECRET: clusterSecret,
   };
-  const child = spawn(process.execPath, [program, 'member', ...words], { env });
+  const child = spawn(process.execPath, [program, ...words], { env });
   let output = '';
   for (const stream of [child.stdout, child.stderr]) stream.on('data', (text) => (output += text));
   const [status] = (await once(child, 'close')) as [number];

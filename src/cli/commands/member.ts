@@ -1,10 +1,18 @@
 import { Argument, type Command } from 'commander';
+import { problemWith } from '../../node/membership-keeper.ts';
+import { refuseLossOfQuorum } from '../../node/operator-requests.ts';
+import { initialMembership } from '../../raft/membership.ts';
 import type { CommandIo } from '../command-io.ts';
-import { exitCodesHelp } from '../exit-codes.ts';
+import { CommandError, exitCodes, exitCodesHelp } from '../exit-codes.ts';
+import { bestOf, longestWaitMs, renderTolerance, viewsOf } from '../member-views.ts';
 import { addOperatorOptions, callAsOperator, type OperatorFlags } from '../operator-call.ts';
 
+const removed =
+  'has left the cluster. You can stop it now.\n' +
+  'If somebody else could have its machine or disk, see "Replace the secret" in docs/security.md.';
+
 const actions = {
-  remove: { method: 'DELETE', path: '/v1/cluster/members/', done: 'has left the cluster. You can stop it now.' },
+  remove: { method: 'DELETE', path: '/v1/cluster/members/', done: removed },
   lead: { method: 'PUT', path: '/v1/cluster/leader/', done: 'leads the cluster.' },
 } as const;
 
@@ -22,6 +30,7 @@ export function addMemberCommand(program: Command, io: CommandIo): void {
           'lead    lets a member lead, for example before maintenance of the current leader',
       ),
   )
+    .option('--dry-run', 'with remove: change nothing, and show how many failures the cluster would tolerate')
     .addHelpText(
       'after',
       `
@@ -36,9 +45,29 @@ The secret can also come from the variables of a member, or from its --config fi
 With "chora-manifest dev", you need no options in its folder.
 ${exitCodesHelp}`,
     )
-    .action(async (action: Action, member: string, flags: OperatorFlags) => {
+    .action(async (action: Action, member: string, flags: OperatorFlags & { readonly dryRun?: boolean }) => {
+      if (flags.dryRun && action !== 'remove')
+        throw new CommandError('--dry-run works only with remove', exitCodes.usage);
+      if (flags.dryRun) return io.write(await effectOfRemoval(member, flags));
       const { method, path, done } = actions[action];
       await callAsOperator(flags, { method, path: `${path}${encodeURIComponent(member)}` });
       io.write(`${member} ${done}\n`);
     });
+}
+
+/** @throws CommandError, RegistryError if the removal would be refused */
+async function effectOfRemoval(remove: string, flags: OperatorFlags): Promise<string> {
+  const { members, failures_tolerated } = bestOf(await viewsOf(flags, longestWaitMs), flags.url);
+  const idsOf = (isVoter: boolean) => members.flatMap(({ id, voter }) => (voter === isVoter ? id : []));
+  const voters = idsOf(true);
+  const problem = problemWith({ remove, lead: '' }, { ...initialMembership(voters), learners: idsOf(false) });
+  if (problem !== null) throw new CommandError(problem, exitCodes.notFound);
+  refuseLossOfQuorum(remove, members);
+  const left = voters.filter((id) => id !== remove).length;
+  const counts = members.some(
+    ({ id, voter, reachable, role }) => id === remove && voter && reachable && role !== 'waiting',
+  );
+  const smallerMajority = Math.floor(voters.length / 2) - Math.floor(left / 2);
+  const tolerated = Math.max(0, failures_tolerated - Number(counts) + smallerMajority);
+  return `Without ${remove}: ${left} ${left === 1 ? 'voter' : 'voters'}, ${renderTolerance(tolerated)}. Nothing was changed.\n`;
 }

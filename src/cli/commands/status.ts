@@ -1,23 +1,18 @@
 import type { Command } from 'commander';
-import type { Member } from '../../client/member.ts';
-import { bearerToken } from '../../client/token.ts';
-import type { RegistryError } from '../../registry/errors.ts';
 import { roleOf } from '../../registry/member-role.ts';
 import type { Overview, Problem } from '../../registry/overview.ts';
-import type { ClusterStatus, MemberStatus, StatusOptions } from '../../registry/service.ts';
+import type { ClusterStatus, MemberStatus } from '../../registry/service.ts';
 import type { CommandIo } from '../command-io.ts';
-import { addConnectionOptions, type ConnectionFlags, membersIn, tokenOf } from '../connection-options.ts';
-import { CommandError, exitCodes, exitCodesHelp, orStart } from '../exit-codes.ts';
+import { addConnectionOptions, type ConnectionFlags } from '../connection-options.ts';
+import { CommandError, exitCodes, exitCodesHelp } from '../exit-codes.ts';
 import { durationMsOf } from '../flag-values.ts';
+import { bestOf, differenceOf, renderTolerance, type View, viewsOf } from '../member-views.ts';
 import { type Colour, type Column, paint, printable, renderData, renderDuration, renderTable } from '../output.ts';
 
 function colourOf({ role, reachable }: MemberStatus): Colour | null {
   if (!reachable) return 'red';
   return role === 'leader' ? 'green' : null;
 }
-
-/** With several addresses, one that does not respond delays the command by at most this time. */
-const longestWaitMs = 3_000;
 
 const columns: readonly Column<MemberStatus>[] = [
   { title: 'MEMBER', value: ({ id }) => id },
@@ -47,16 +42,11 @@ export function renderStatus(status: ClusterStatus, overview: Overview | null, c
   const leader =
     status.leader === null
       ? paint(isWaiting ? `${printable(status.node)} is waiting` : 'no leader', 'red', colour)
-      : `leader ${paint(printable(status.leader), 'green', colour)}, ${toleranceOf(status)}`;
+      : `leader ${paint(printable(status.leader), 'green', colour)}, ${renderTolerance(status.failures_tolerated)}`;
   const heading = `${running} of ${total} ${total === 1 ? 'member' : 'members'}, ${leader}`;
   const advice = status.advice ? `${paint(printable(status.advice), 'red', colour)}\n\n` : '';
   const services = overview ? `\n${renderOverview(overview, colour)}` : '';
   return `${heading}\n\n${advice}${renderTable(columns, status.members, colour)}\n${services}`;
-}
-
-function toleranceOf({ failures_tolerated: more }: ClusterStatus): string {
-  if (more === 0) return 'no more failures tolerated';
-  return more === 1 ? 'one more failure tolerated' : `${more} more failures tolerated`;
 }
 
 function renderOverview(overview: Overview, colour: boolean): string {
@@ -124,16 +114,11 @@ ${exitCodesHelp}`,
 }
 
 async function showStatus(flags: ConnectionFlags, io: CommandIo): Promise<void> {
-  const members = [...membersIn(flags)];
-  const givenMs = durationMsOf(flags.timeout, '--timeout');
-  const timeoutMs = members.length === 1 ? givenMs : Math.min(givenMs, longestWaitMs);
-  // The registry needs no token for this request, but a proxy can.
-  const options = { timeoutMs, authToken: await bearerToken(await tokenOf(flags)) };
-  const views = await Promise.all(members.map(([address, member]) => viewOf(address, member, options)));
+  const views = await viewsOf(flags, durationMsOf(flags.timeout, '--timeout'));
   const status = bestOf(views, flags.url);
   const data = await renderData(status, flags.output);
-  const member = members[views.findIndex((view) => view.status === status)]?.[1];
-  const overview = data === null && status.leader !== null && member ? await overviewOf(member, options) : null;
+  const shown = views.find((view) => view.status === status);
+  const overview = data === null && status.leader !== null && shown ? await overviewOf(shown) : null;
   io.write(data ?? renderStatus(status, overview, io.colour));
   for (const view of views) {
     const difference = differenceOf(view, status);
@@ -142,68 +127,11 @@ async function showStatus(flags: ConnectionFlags, io: CommandIo): Promise<void> 
   if (status.leader === null) throw new CommandError(`${printable(status.node)} has no leader`, exitCodes.unavailable);
 }
 
-/** What one address responds. */
-type View = { readonly address: string } & (
-  | { readonly status: ClusterStatus }
-  | { readonly status: null; readonly error: RegistryError }
-);
-
-async function viewOf(address: string, member: Member, options: StatusOptions): Promise<View> {
-  try {
-    return { address, status: await member.status(options) };
-  } catch (error) {
-    return { address, status: null, error: error as RegistryError };
-  }
-}
-
 /** `null` if the member does not respond, or has a version without overviews: its status is shown all the same. */
-async function overviewOf(member: Member, options: StatusOptions): Promise<Overview | null> {
+async function overviewOf({ member, options }: View): Promise<Overview | null> {
   try {
     return (await member.overview({ ...options, consistency: 'stale' })).value;
   } catch {
     return null;
   }
-}
-
-/** Not a member that was removed or waits. */
-function takesPart({ node, members }: ClusterStatus): boolean {
-  return members.some(({ id, role }) => id === node && role !== 'waiting');
-}
-
-/**
- * A member that is cut off, or waits to join, knows no leader. Of several leaders, the one with the highest term counts. Without
- * a leader, only members that take part know what is missing.
- */
-function bestOf(views: readonly View[], url: string): ClusterStatus {
-  const [best] = views
-    .flatMap(({ status }) => status ?? [])
-    .sort(
-      (a, b) =>
-        Number(b.leader !== null) - Number(a.leader !== null) ||
-        Number(takesPart(b)) - Number(takesPart(a)) ||
-        b.term - a.term,
-    );
-  if (best) return best;
-  const errors = views.flatMap((view) => (view.status === null ? [view.error] : []));
-  // Such as that of a server that is not a registry.
-  const permanent = errors.find(({ retryable }) => !retryable);
-  if (permanent) throw permanent;
-  throw new CommandError(
-    `no member responded\n${errors.map(({ message }) => `  ${message}`).join('\n')}`,
-    exitCodes.unavailable,
-    `check that the members are running and that --url has their REST addresses${orStart(url)}`,
-  );
-}
-
-/** How the response of an address differs from the one that is shown; `null` if it does not. */
-function differenceOf(view: View, shown: ClusterStatus): string | null {
-  if (view.status === null) return view.error.message;
-  const { node, leader, term, advice, cluster_identity: identity } = view.status;
-  const member = `${node} (${view.address})`;
-  if (identity !== null && shown.cluster_identity !== null && identity !== shown.cluster_identity) {
-    return `${member} belongs to another cluster`;
-  }
-  if (leader === shown.leader) return advice === null || advice === shown.advice ? null : `${member}: ${advice}`;
-  if (leader !== null) return `${member} reports the leader ${leader} in term ${term}`;
-  return `${member} has no leader${advice === null ? '' : `: ${advice}`}`;
 }

@@ -1,0 +1,102 @@
+import { names } from '../node/advice-text.ts';
+import { roleOf } from '../registry/member-role.ts';
+import type { ClusterStatus, MemberStatus } from '../registry/service.ts';
+import { bestOf, differenceOf, renderTolerance, type View } from './member-views.ts';
+
+/** The result of one check of `chora-manifest doctor`. */
+export interface Finding {
+  /** What was checked: a property of the cluster, a member, or an address in --url. */
+  readonly check: string;
+  readonly result: 'ok' | 'warning' | 'problem';
+  readonly details: string;
+}
+
+type Verdict = readonly [Finding['result'], details: string];
+
+/**
+ * Members examine their own disks, clocks and connections, and report what is wrong as advice. This adds what only the
+ * comparison of their responses shows.
+ * @param discovered the response at the address that each other member announces
+ */
+export function findingsOf(given: readonly View[], discovered: ReadonlyMap<string, View>, url: string): Finding[] {
+  const identity = bestOf(given, url).cluster_identity;
+  // The given member can be the one that is cut off.
+  const peers = [...discovered.values()].filter(({ status }) => status?.cluster_identity === identity);
+  const cluster = bestOf([...given, ...peers], url);
+  const viewOf = (id: string) => given.find(({ status }) => status?.node === id) ?? discovered.get(id);
+  const others = given.filter((view) => !cluster.members.some(({ id }) => viewOf(id) === view));
+  const verdicts: (readonly [check: string, Verdict | null])[] = [
+    ['cluster', ofCluster(cluster)],
+    ['redundancy', ofRedundancy(cluster)],
+    ['versions', ofVersions(cluster)],
+    ...cluster.members.map((member) => {
+      return [member.id, ofMember(member, viewOf(member.id), cluster, discovered.has(member.id))] as const;
+    }),
+    ...others.map((view) => [view.address, ofDifference(view, cluster)] as const),
+  ];
+  return verdicts.flatMap(([check, verdict]) => (verdict ? { check, result: verdict[0], details: verdict[1] } : []));
+}
+
+function ofCluster({ leader, advice, node }: ClusterStatus): Verdict {
+  if (advice !== null) return ['problem', advice];
+  return leader === null ? ['problem', `${node} has no leader.`] : ['ok', `leader ${leader}`];
+}
+
+function ofRedundancy({ members, failures_tolerated: tolerated }: ClusterStatus): Verdict {
+  const voters = members.filter(({ voter }) => voter).length;
+  const state = `${voters} ${voters === 1 ? 'voter' : 'voters'}, ${renderTolerance(tolerated)}`;
+  const add = 'see "Add a member" in docs/operations.md';
+  if (tolerated < Math.floor((voters - 1) / 2)) {
+    return ['problem', `${state}, because members are stopped, cut off or far behind. Do not stop another one.`];
+  }
+  if (voters < 3) return ['warning', `${state}. Three members tolerate one: ${add}.`];
+  if (voters % 2 === 0) return ['warning', `${state}, as with ${voters - 1}. Use an odd number: ${add}.`];
+  return ['ok', state];
+}
+
+function ofVersions({ members }: ClusterStatus): Verdict | null {
+  const [first, ...others] = new Set(members.flatMap(({ version }) => version || []));
+  if (first === undefined) return null;
+  if (others.length === 0) return ['ok', first];
+  const having = (version: string) => members.flatMap((member) => (member.version === version ? member.id : []));
+  const versions = [first, ...others].map((version) => `${version} on ${names(having(version))}`);
+  return ['warning', `${versions.join('; ')}. New features work when all members run the same release.`];
+}
+
+function ofMember(
+  member: MemberStatus,
+  view: View | undefined,
+  cluster: ClusterStatus,
+  isDiscovered: boolean,
+): Verdict {
+  const { id, reachable, rest_address: address } = member;
+  // A member without a cluster has no identity yet.
+  const isOfCluster = [null, cluster.cluster_identity].includes(view?.status?.cluster_identity ?? null);
+  const isItself = view?.status?.node === id && (isOfCluster || !isDiscovered);
+  const own = isItself ? ofDifference(view, cluster) : null;
+  if (own) return own;
+  if (!reachable) {
+    const fix = isItself
+      ? 'It runs, so check the network between them.'
+      : 'Start it, or read its log. If it is lost, see "Replace a member" in docs/operations.md.';
+    return ['problem', `${cluster.node} receives nothing from ${id}. ${fix}`];
+  }
+  if (isItself) return ['ok', describe(member)];
+  return [
+    'warning',
+    `${id} runs, but does not respond at ${address || 'a known address'} on this machine, so it was not checked. Add its address to --url. ` +
+      'Clients on this machine find it by themselves only with a correct --rest-address.',
+  ];
+}
+
+function ofDifference(view: View, cluster: ClusterStatus): Verdict | null {
+  const difference = differenceOf(view, cluster);
+  return difference === null ? null : ['problem', difference];
+}
+
+function describe(member: MemberStatus): string {
+  const { sync_ms: syncMs = null, event_loop_delay_ms: delayMs = null } = member.figures ?? {};
+  const disk = syncMs === null ? [] : [`disk write ${syncMs.toFixed(1)} ms`];
+  const delay = delayMs === null ? [] : [`event loop delay ${delayMs.toFixed(1)} ms`];
+  return [roleOf(member), ...disk, ...delay].join(', ');
+}

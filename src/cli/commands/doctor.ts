@@ -1,0 +1,88 @@
+import { writeFile } from 'node:fs/promises';
+import type { Command } from 'commander';
+import { restTransport } from '../../client/rest/rest-member.ts';
+import type { ClusterStatus } from '../../registry/service.ts';
+import { type Finding, findingsOf } from '../checks.ts';
+import type { CommandIo } from '../command-io.ts';
+import { addConnectionOptions, type ConnectionFlags } from '../connection-options.ts';
+import { CommandError, exitCodes, exitCodesHelp } from '../exit-codes.ts';
+import { durationMsOf } from '../flag-values.ts';
+import { bestOf, longestWaitMs, type View, viewOf, viewsOf } from '../member-views.ts';
+import { type Column, renderData, renderTable, toJson } from '../output.ts';
+import { version } from '../version.ts';
+
+interface DoctorFlags extends ConnectionFlags {
+  readonly bundle?: string;
+}
+
+const colours = { ok: 'green', warning: 'yellow', problem: 'red' } as const;
+
+const columns: readonly Column<Finding>[] = [
+  { title: 'CHECK', value: ({ check }) => check },
+  { title: 'RESULT', value: ({ result }) => result, colour: ({ result }) => colours[result] },
+  { title: 'DETAILS', value: ({ details }) => details },
+];
+
+export function addDoctorCommand(program: Command, io: CommandIo): void {
+  addConnectionOptions(program.command('doctor'))
+    .summary('check all members, and name each problem and its fix')
+    .description(
+      'Finds all members from the addresses in --url, and asks each of them about its disk, clock, memory, options and ' +
+        'connections to the others. Also checks the leader, the versions, and how many failures the cluster tolerates.',
+    )
+    .option('--bundle <FILE>', 'also write all responses to a JSON file for a bug report')
+    .addHelpText(
+      'after',
+      `
+Examples:
+  $ chora-manifest doctor
+  $ chora-manifest doctor --url http://10.0.0.2:8500 --bundle manifest-support.json
+
+The bundle has the names and addresses of the members, but no secrets, tokens or registrations.
+The exit code is 1 if there is a problem. Warnings do not change it.
+${exitCodesHelp}`,
+    )
+    .action((flags: DoctorFlags) => examine(flags, io));
+}
+
+async function examine(flags: DoctorFlags, io: CommandIo): Promise<void> {
+  const timeoutMs = durationMsOf(flags.timeout, '--timeout');
+  const given = await viewsOf(flags, timeoutMs);
+  const discovered = await otherViews(bestOf(given, flags.url), given, Math.min(timeoutMs, longestWaitMs));
+  const findings = findingsOf(given, discovered, flags.url);
+  io.write((await renderData(findings, flags.output)) ?? `${renderTable(columns, findings, io.colour)}\n`);
+  if (flags.bundle !== undefined) await writeBundle(flags.bundle, findings, [...given, ...discovered.values()]);
+  const { length } = findings.filter(({ result }) => result === 'problem');
+  if (length > 0) throw new CommandError(`found ${length} ${length === 1 ? 'problem' : 'problems'}`);
+}
+
+/** By member. These addresses get no token: in containers, they can be those of other programs. */
+async function otherViews(
+  { members }: ClusterStatus,
+  given: readonly View[],
+  timeoutMs: number,
+): Promise<ReadonlyMap<string, View>> {
+  const others = members.filter(({ id, rest_address: url }) => url && !given.some(({ status }) => status?.node === id));
+  const asking = others.map(async ({ id, rest_address: url }) => {
+    return [id, await viewOf(url, restTransport.connect(url), { timeoutMs })] as const;
+  });
+  return new Map(await Promise.all(asking));
+}
+
+async function writeBundle(file: string, findings: readonly Finding[], views: readonly View[]): Promise<void> {
+  const members = await Promise.all(views.map(responsesOf));
+  const bundle = { created_at: new Date().toISOString(), version, findings, members };
+  try {
+    await writeFile(file, `${toJson(bundle, 2)}\n`);
+  } catch (error) {
+    throw new CommandError(`--bundle "${file}": ${(error as Error).message}`, exitCodes.usage);
+  }
+}
+
+async function responsesOf(view: View) {
+  const { address, member, options } = view;
+  if (view.status === null) return { address, error: view.error.message };
+  const orError = (response: Promise<unknown>) => response.catch(({ message }: Error) => ({ error: message }));
+  const [health, figures] = await Promise.all([orError(member.health(options)), orError(member.figures(options))]);
+  return { address, status: view.status, health, figures };
+}

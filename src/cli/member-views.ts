@@ -1,0 +1,80 @@
+import type { Member } from '../client/member.ts';
+import { bearerToken } from '../client/token.ts';
+import type { RegistryError } from '../registry/errors.ts';
+import type { ClusterStatus, StatusOptions } from '../registry/service.ts';
+import { type AddressFlags, membersIn, tokenOf } from './connection-options.ts';
+import { CommandError, exitCodes, orStart } from './exit-codes.ts';
+
+/** With several addresses, one that does not respond delays the command by at most this time. */
+export const longestWaitMs = 3_000;
+
+/** What one address responds. */
+export type View = { readonly address: string; readonly member: Member; readonly options: StatusOptions } & (
+  | { readonly status: ClusterStatus }
+  | { readonly status: null; readonly error: RegistryError }
+);
+
+/** Asks all addresses in --url at once. */
+export async function viewsOf(flags: AddressFlags, givenMs: number): Promise<readonly View[]> {
+  const members = [...membersIn(flags)];
+  const timeoutMs = members.length === 1 ? givenMs : Math.min(givenMs, longestWaitMs);
+  // The registry needs no token for this request, but a proxy can.
+  const options = { timeoutMs, authToken: await bearerToken(await tokenOf(flags)) };
+  return Promise.all(members.map(([address, member]) => viewOf(address, member, options)));
+}
+
+export async function viewOf(address: string, member: Member, options: StatusOptions): Promise<View> {
+  try {
+    return { address, member, options, status: await member.status(options) };
+  } catch (error) {
+    return { address, member, options, status: null, error: error as RegistryError };
+  }
+}
+
+/** Not a member that was removed or waits. */
+function takesPart({ node, members }: ClusterStatus): boolean {
+  return members.some(({ id, role }) => id === node && role !== 'waiting');
+}
+
+/**
+ * A member that is cut off, or waits to join, knows no leader. Of several leaders, the one with the highest term counts. Without
+ * a leader, only members that take part know what is missing.
+ */
+export function bestOf(views: readonly View[], url: string): ClusterStatus {
+  const [best] = views
+    .flatMap(({ status }) => status ?? [])
+    .sort(
+      (a, b) =>
+        Number(b.leader !== null) - Number(a.leader !== null) ||
+        Number(takesPart(b)) - Number(takesPart(a)) ||
+        b.term - a.term,
+    );
+  if (best) return best;
+  const errors = views.flatMap((view) => (view.status === null ? [view.error] : []));
+  // Such as that of a server that is not a registry.
+  const permanent = errors.find(({ retryable }) => !retryable);
+  if (permanent) throw permanent;
+  throw new CommandError(
+    `no member responded\n${errors.map(({ message }) => `  ${message}`).join('\n')}`,
+    exitCodes.unavailable,
+    `check that the members are running and that --url has their REST addresses${orStart(url)}`,
+  );
+}
+
+/** How the response of an address differs from the one that is shown; `null` if it does not. */
+export function differenceOf(view: View, shown: ClusterStatus): string | null {
+  if (view.status === null) return view.error.message;
+  const { node, leader, term, advice, cluster_identity: identity } = view.status;
+  const member = `${node} (${view.address})`;
+  if (identity !== null && shown.cluster_identity !== null && identity !== shown.cluster_identity) {
+    return `${member} belongs to another cluster`;
+  }
+  if (leader === shown.leader) return advice === null || advice === shown.advice ? null : `${member}: ${advice}`;
+  if (leader !== null) return `${member} reports the leader ${leader} in term ${term}`;
+  return `${member} has no leader${advice === null ? '' : `: ${advice}`}`;
+}
+
+export function renderTolerance(more: number): string {
+  if (more === 0) return 'no more failures tolerated';
+  return more === 1 ? 'one more failure tolerated' : `${more} more failures tolerated`;
+}

@@ -1,0 +1,107 @@
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest';
+import { run } from './command-line.ts';
+import { ScriptedMember, statusOf } from './scripted-member.ts';
+
+type Fields = Record<string, unknown>;
+
+let servers: ScriptedMember[];
+let urls: string[];
+/** Differences from a healthy cluster: in the response of each member, and in what all report about each member. */
+let responses: Fields[];
+let reported: Fields[];
+
+beforeEach(async () => {
+  responses = [];
+  reported = [];
+  const starting = [0, 1, 2].map((i) =>
+    ScriptedMember.start(({ url }) => {
+      if (url.pathname !== '/v1/cluster')
+        return { status: 404, body: { error: 'not_found', message: 'No such path.' } };
+      const members = statusOf().members.map((member, j) => {
+        const figures = { sync_ms: 1.94, event_loop_delay_ms: null };
+        return { ...member, reachable: true, rest_address: urls[j], figures, ...reported[j] };
+      });
+      return { body: statusOf('node-1', { node: `node-${i + 1}`, members, failures_tolerated: 1, ...responses[i] }) };
+    }),
+  );
+  servers = await Promise.all(starting);
+  urls = servers.map(({ url }) => url);
+});
+afterEach(() => Promise.all(servers.map((server) => server.stop())));
+
+const doctor = (...words: readonly string[]) => run(['doctor', '--url', servers[0]?.url ?? '', ...words]);
+
+/** The exit code, and all lines that are not "ok". */
+async function complaints(): Promise<readonly [number, ...string[]]> {
+  const { code, out } = await doctor('-o', 'json');
+  const findings: Fields[] = JSON.parse(out);
+  return [code, ...findings.flatMap((finding) => (finding.result === 'ok' ? [] : Object.values(finding).join(': ')))];
+}
+
+test('checks all members of a healthy cluster from one address', async () => {
+  expect(await doctor()).toEqual({
+    code: 0,
+    err: '',
+    out: `CHECK       RESULT  DETAILS
+cluster     ok      leader node-1
+redundancy  ok      3 voters, one more failure tolerated
+versions    ok      0.1.0
+node-1      ok      leader, disk write 1.9 ms
+node-2      ok      follower, disk write 1.9 ms
+node-3      ok      follower, disk write 1.9 ms
+`,
+  });
+});
+
+test('shows a problem that only one member knows', async () => {
+  responses[2] = { advice: 'The history of node-3 cannot be stored.' };
+  expect(await complaints()).toEqual([1, expect.stringMatching(/^node-3: problem: .* cannot be stored\.$/)]);
+});
+
+test('blames the given member if it is the one without a leader', async () => {
+  responses[0] = { leader: null, advice: 'Check the firewall.' };
+  expect(await complaints()).toEqual([
+    1,
+    expect.stringMatching(/^node-1: problem: .* has no leader: Check the firewall/),
+  ]);
+});
+
+test('names a stopped member and the lost redundancy', async () => {
+  await servers[2]?.stop();
+  reported[2] = { reachable: false };
+  responses = [{ failures_tolerated: 0 }, { failures_tolerated: 0 }];
+  expect(await complaints()).toEqual([
+    1,
+    expect.stringMatching(/^redundancy: problem: 3 voters, no more failures tolerated/),
+    expect.stringMatching(/^node-3: problem: node-1 receives nothing from node-3\. Start it/),
+  ]);
+});
+
+test('warns about different versions and too few voters, with exit code 0', async () => {
+  reported[2] = { version: '0.2.0', voter: false };
+  expect(await complaints()).toEqual([
+    0,
+    expect.stringMatching(/^redundancy: warning: 2 voters/),
+    expect.stringMatching(/^versions: warning: 0\.1\.0 on node-1 and node-2; 0\.2\.0 on node-3\./),
+  ]);
+});
+
+test('does not take a member of another cluster at an announced address for its own', async () => {
+  responses[1] = { cluster_identity: 'beef', term: 99, advice: 'Not about this cluster.' };
+  expect(await complaints()).toEqual([0, expect.stringMatching(/^node-2: warning: .* was not checked/)]);
+});
+
+test('writes a bundle with the responses of all members, and sends the token only to the given address', async () => {
+  const folder = mkdtempSync(join(tmpdir(), 'manifest-doctor-'));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  const token = 'a-token-that-only-tests-know';
+  expect((await doctor('--token', token, '--bundle', join(folder, 'bundle.json'))).code).toBe(0);
+  const bundle = readFileSync(join(folder, 'bundle.json'), 'utf8');
+  expect(bundle).not.toContain(token);
+  expect(JSON.parse(bundle).members).toMatchObject([1, 2, 3].map((i) => ({ status: { node: `node-${i}` } })));
+  const hasToken = servers.map(({ requests }) => requests.some(({ headers }) => headers.authorization));
+  expect(hasToken).toEqual([true, false, false]);
+});
