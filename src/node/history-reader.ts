@@ -21,6 +21,12 @@ const maxRememberedFilters = 32;
 /** On all remembered pages. */
 const maxRememberedChanges = 10_000;
 
+/** A page counts as this many more changes: it has up to 240 intervals, however few changes it shows. */
+const changesPerPage = 100;
+
+/** So many characters of a query count as one change. It can have 50,000. */
+const charactersPerChange = 100;
+
 /** Parts of the archive read for one page, of up to 100 events each. */
 const maxArchiveReads = 50;
 
@@ -30,7 +36,11 @@ interface Reading {
 }
 
 /** By query. */
-const newPages = () => new RecentMap<string, Reading>(maxRememberedChanges, (_query, { limit }) => limit);
+const newPages = () =>
+  new RecentMap<string, Reading>(
+    maxRememberedChanges,
+    (query, { limit }) => limit + changesPerPage + query.length / charactersPerChange,
+  );
 
 type Reader = Pick<ServedOptions, 'client' | 'reserve'>;
 

@@ -76,3 +76,13 @@ test('pages keep no long registrations in memory that the history has forgotten 
   collect();
   expect(process.memoryUsage().heapUsed - before).toBeLessThan(64 * 1024 * 1024);
 });
+
+test.each([
+  { pages: 200, characters: 1 },
+  { pages: 20, characters: 50_000 },
+])('does not remember $pages pages with one change and a filter of $characters characters', async (each) => {
+  const read = (before: number) => reader.read({ limit: 1, before, metadata: { a: 'a'.repeat(each.characters) } }, {});
+  const first = await read(0);
+  for (let before = 1; before <= each.pages; before++) await read(before);
+  expect(await read(0)).not.toBe(first);
+});
