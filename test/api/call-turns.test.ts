@@ -67,3 +67,22 @@ test('calls that take long to begin do so in many turns', async () => {
     expect(slow - before).toBeLessThanOrEqual(1);
   }
 });
+
+test('calls that arrive faster than they begin do not wait in any number', async () => {
+  const turns = new CallTurns();
+  let waiting = 0;
+  const arrive = (count: number) => {
+    for (let i = 0; i < count; i++) {
+      waiting++;
+      turns.begin(
+        () => waiting-- > 0,
+        () => 'client',
+      );
+    }
+  };
+  arrive(10_000);
+  expect(waiting).toBe(2_000);
+  await expect.poll(() => waiting).toBe(0);
+  arrive(1_000);
+  expect(waiting).toBeGreaterThanOrEqual(800);
+});

@@ -7,12 +7,16 @@ const callsPerTurn = 200;
 /** Time for those that had to wait: the message of each may have arrived, and to decode one can take 7 ms. */
 const turnMs = 5;
 
+/** Calls can arrive faster than they begin. Further ones begin at once, in the time for receiving, which slows their clients down. */
+const mostWaiting = 2_000;
+
 /**
  * Limits how many calls begin in one turn of the event loop. A call that its client resets while it waits here costs
  * almost nothing (HTTP/2 rapid reset, CVE-2023-44487). It takes no place in a turn, so that the queue stays short.
  */
 export class CallTurns {
   readonly #waiting = new FairQueue<() => boolean>();
+  #waitingCount = 0;
   #begun = 0;
 
   /**
@@ -21,10 +25,13 @@ export class CallTurns {
    */
   begin(start: () => boolean, client: () => string): void {
     if (this.#begun === 0) setImmediate(() => this.#nextTurn());
-    if (this.#begun < callsPerTurn) {
+    if (this.#begun < callsPerTurn || this.#waitingCount >= mostWaiting) {
       this.#begun++;
       start();
-    } else this.#waiting.push(client(), start);
+      return;
+    }
+    this.#waitingCount++;
+    this.#waiting.push(client(), start);
   }
 
   #nextTurn(): void {
@@ -35,6 +42,7 @@ export class CallTurns {
     while (this.#begun < callsPerTurn && performance.now() < untilMs) {
       const start = this.#waiting.shift();
       if (!start) return;
+      this.#waitingCount--;
       if (start()) this.#begun++;
     }
   }

@@ -370,7 +370,7 @@ export const limitMutations: readonly Mutation[] = [
     problem: null,
     title: 'All calls of a packet begin in one turn of the event loop',
     file: 'src/api/grpc/call-turns.ts',
-    search: 'if (this.#begun < callsPerTurn) {',
+    search: 'if (this.#begun < callsPerTurn || this.#waitingCount >= mostWaiting) {',
     replacement: 'if (this.#begun >= 0) {',
     caughtBy: [{ test: 'test/api/call-turns.test.ts' }],
   },
