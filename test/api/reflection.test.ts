@@ -1,8 +1,14 @@
+import { once } from 'node:events';
+import http2 from 'node:http2';
 import descriptor from 'protobufjs/ext/descriptor/index.js';
-import { expect, test, vi } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import type { CallContext } from '../../src/api/grpc/calls.ts';
 import type { GrpcServer } from '../../src/api/grpc/protocol/grpc-server.ts';
+import { ServerCall } from '../../src/api/grpc/protocol/server-call.ts';
 import { addReflection } from '../../src/api/grpc/reflection.ts';
+import { startGrpc } from './faces.ts';
+import { requestBeside } from './grpc-calls.ts';
+import { slowTurns } from './slow-turns.ts';
 
 test('reflection decodes each file once for each of its versions: the first call must not block a leader', () => {
   const decode = vi.spyOn(descriptor.FileDescriptorProto, 'decode');
@@ -12,3 +18,30 @@ test('reflection decodes each file once for each of its versions: the first call
   const files = ['manifest.v1', 'google.protobuf', 'grpc.health.v1'];
   expect(decode).toHaveBeenCalledTimes(2 * files.length);
 });
+
+test.each(['grpc.reflection.v1.ServerReflection/ServerReflectionInfo', 'manifest.v1.Registry/HeartbeatStream'])(
+  'messages that arrive together are processed in many turns of the event loop: %s',
+  async (path) => {
+    const face = await startGrpc();
+    const session = http2.connect(`http://${face.address}`);
+    const sent = vi.spyOn(ServerCall.prototype, 'sendMessage');
+    onTestFinished(() => {
+      sent.mockRestore();
+      session.destroy();
+      return face.close();
+    });
+    let before = 0;
+    let mostInTurn = 0;
+    const turn = () => {
+      mostInTurn = Math.max(mostInTurn, sent.mock.calls.length - before);
+      before = sent.mock.calls.length;
+    };
+    const end = slowTurns(turn);
+    const emptyMessages = Buffer.alloc(5 * 100);
+    await once(requestBeside(session, path, {}).end(emptyMessages).resume(), 'close');
+    end();
+    turn();
+    expect(sent).toHaveBeenCalledTimes(100);
+    expect(mostInTurn).toBeLessThan(10);
+  },
+);

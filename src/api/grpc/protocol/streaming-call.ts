@@ -1,5 +1,6 @@
 import { Duplex } from 'node:stream';
 import { status as grpcStatus, type Metadata } from '@grpc/grpc-js';
+import { receiveTurns } from '../../receive-turns.ts';
 import type { CallClient, ServerCall } from './server-call.ts';
 import { type CallStatus, statusOf } from './status.ts';
 
@@ -72,8 +73,12 @@ export class StreamingCall<Request, Response> extends Duplex {
   }
 
   override _read(): void {
-    this.isReading = true;
-    this.#call.takeMessages();
+    // Each of hundreds of streams can have 13,000 empty messages waiting. Consensus must not wait for all of them.
+    receiveTurns.run(this.client.name, () => {
+      if (this.cancelled) return;
+      this.isReading = true;
+      this.#call.takeMessages();
+    });
   }
 
   override _write(message: Response, _encoding: string, written: () => void): void {
