@@ -8,6 +8,9 @@ const keptForHeartbeats = 0.2;
 /** Memory of URL and headers. Those of most requests take less. */
 const usualHeadBytes = 4 * 1024;
 
+/** Of one client and kind. Each takes up to 30 KB. */
+const mostAbandoned = Math.ceil(processBudget.watches / 10);
+
 /** `watch`: watches and long polls. They have a limit of their own. */
 export type RequestKind = 'heartbeat' | 'watch' | 'other';
 
@@ -16,6 +19,8 @@ export class AdmissionGate {
   readonly #places: SharedLimit;
   readonly #limits: Readonly<Record<Exclude<RequestKind, 'watch'>, number>>;
   readonly #longHeads: SharedLimit;
+  /** By kind and client. */
+  readonly #abandoned = new SharedLimit(Number.POSITIVE_INFINITY);
 
   /**
    * @param limit requests in progress at once; those that are not heartbeats have four fifths of it
@@ -28,26 +33,49 @@ export class AdmissionGate {
   }
 
   /**
-   * @param headBytes memory of its URL and headers
+   * @param kind `null` for monitoring, which is served under any load
+   * @param headBytes memory of its URL and headers, or of its gRPC message
    * @returns gives the place back; calling it again does nothing
    * @throws RegistryError `service_unavailable` when there is no place for this client
    */
-  enter(kind: RequestKind, client: string, headBytes = 0): () => void {
-    const longBytes = Math.max(0, headBytes - usualHeadBytes);
+  enter(kind: RequestKind | null, client: string, headBytes = 0): () => void {
+    if (!takesPlace(kind)) this.#refuseAbandoning(kind, client);
+    // Heartbeats and monitoring are never refused for their length.
+    const longBytes = kind === null || kind === 'heartbeat' ? 0 : Math.max(0, headBytes - usualHeadBytes);
     if (longBytes > 0 && !this.#longHeads.hasRoom(client, longBytes)) {
       throw new RegistryError(
         'service_unavailable',
-        'The URLs and headers of open requests take too much memory. Send shorter ones, or use another member.',
+        'The URLs, headers and messages of open requests take too much memory. Send shorter ones, or use another member.',
         { retryAfterSeconds: 5 },
       );
     }
-    const leave = kind === 'watch' ? () => {} : this.#takePlace(kind, client);
+    const leave = takesPlace(kind) ? this.#takePlace(kind, client) : () => {};
     if (longBytes === 0) return leave;
     const forgetHead = this.#longHeads.take(client, longBytes);
     return () => {
       leave();
       forgetHead();
     };
+  }
+
+  /**
+   * The client no longer waits for a request. Those without a place are otherwise limited only by open connections and calls,
+   * so a client that sends and cancels them could fill the memory.
+   * @param work that continues for the request
+   */
+  abandon(kind: RequestKind | null, client: string, work: Promise<unknown>): void {
+    if (takesPlace(kind)) return;
+    const forget = this.#abandoned.take(`${kind} ${client}`);
+    work.then(forget, forget);
+  }
+
+  #refuseAbandoning(kind: 'watch' | null, client: string): void {
+    if (this.#abandoned.heldBy(`${kind} ${client}`) < mostAbandoned) return;
+    throw new RegistryError(
+      'service_unavailable',
+      `${client} has cancelled too many requests that are still in progress. Retry in a moment.`,
+      { retryAfterSeconds: 1 },
+    );
   }
 
   #takePlace(kind: Exclude<RequestKind, 'watch'>, client: string): () => void {
@@ -61,4 +89,8 @@ export class AdmissionGate {
       retryAfterSeconds: 1,
     });
   }
+}
+
+function takesPlace(kind: RequestKind | null): kind is Exclude<RequestKind, 'watch'> {
+  return kind !== null && kind !== 'watch';
 }

@@ -153,7 +153,8 @@ export function unary<Request, Response>(
     const work = async () => {
       const request = decoded(call.request);
       const admission = typeof rules.admission === 'function' ? rules.admission(request) : rules.admission;
-      if (admission !== null) leave = context.gate.enter(admission, call.client.name);
+      leave = context.gate.enter(admission, call.client.name, call.requestBytes);
+      call.once('cancelled', () => context.gate.abandon(admission, call.client.name, working));
       await turnToBegin(admission, call.client.name);
       const end = new EndOfCall(call, context.closing);
       try {
@@ -162,7 +163,8 @@ export function unary<Request, Response>(
         end.forget();
       }
     };
-    work().then(
+    const working: Promise<Response> = work();
+    working.then(
       (response) => {
         context.metrics?.grpcServed(rules.name, grpcStatus.OK);
         const trailer = new MetadataClass();

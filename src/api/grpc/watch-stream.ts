@@ -23,7 +23,15 @@ export function watchStream(context: CallContext): (stream: Stream) => void {
     context.closing.listen(end);
     stream.on('cancelled', end).on('close', end);
     const { requestId = '', authToken } = callOptionsOf(stream, stream.getDeadline(), context.passTokenOn);
-    deliver(context, stream, { requestId, authToken, client: stream.client.name, signal: ended.signal })
+    const client = stream.client.name;
+    let leave = () => {};
+    const work = async () => {
+      leave = context.gate.enter('watch', client, stream.requestBytes);
+      await deliver(context, stream, { requestId, authToken, client, signal: ended.signal });
+    };
+    const working = work();
+    stream.once('cancelled', () => context.gate.abandon('watch', client, working));
+    working
       .then(() => {
         if (!stream.cancelled) throw stopping();
         context.metrics?.grpcServed(name, grpcStatus.CANCELLED);
@@ -36,7 +44,10 @@ export function watchStream(context: CallContext): (stream: Stream) => void {
           whenRead(context, stream, 0, () => {});
         }
       })
-      .finally(() => context.closing.forget(end));
+      .finally(() => {
+        leave();
+        context.closing.forget(end);
+      });
   };
 }
 

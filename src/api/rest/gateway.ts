@@ -80,7 +80,8 @@ export function createRestGateway(options: ApiOptions): FastifyInstance {
   });
   const connections = new Connections(limits.connections, 'REST', options.logger);
   connections.watch(app.server);
-  observeRequests(app, options, connections);
+  const gate = new AdmissionGate(limits.requestsInFlight);
+  observeRequests(app, options, connections, gate);
   // Before the memory is counted: what is held until the client has read it is the compressed response.
   compressResponses(app);
   countMemory(app, options);
@@ -96,7 +97,6 @@ export function createRestGateway(options: ApiOptions): FastifyInstance {
   if (options.memberAddresses) allowPagesOfMembers(app, options.memberAddresses, options.allowedHosts);
   refuseUnmatched(app, new MethodTable(routes));
   app.setErrorHandler(sendError);
-  const gate = new AdmissionGate(limits.requestsInFlight);
   const clusterSecrets = options.operations?.clusterSecrets ?? null;
   const isOperator = adminGuard(clusterSecrets);
   const guards: Guards = {
@@ -176,7 +176,12 @@ function createServer({ logger, heldMemory: memory = heldMemory }: ApiOptions, l
  * the response is sent or the client is gone, the request is counted and logged. Its place becomes free when the work for it
  * is done.
  */
-function observeRequests(app: FastifyInstance, options: ApiOptions, connections: Connections): void {
+function observeRequests(
+  app: FastifyInstance,
+  options: ApiOptions,
+  connections: Connections,
+  gate: AdmissionGate,
+): void {
   const { registry, metrics, logger } = options;
   // Declared, so that all requests have the same hidden class.
   app.decorateRequest('exchange');
@@ -189,6 +194,7 @@ function observeRequests(app: FastifyInstance, options: ApiOptions, connections:
     const exchange: Exchange = {
       arrivedMs,
       kind: null,
+      client: '',
       leave: null,
       work: null,
       body: null,
@@ -198,13 +204,14 @@ function observeRequests(app: FastifyInstance, options: ApiOptions, connections:
     request.exchange = exchange;
     const connectionUsed = connections.begin(request.raw.socket);
     reply.raw.on('close', () => {
-      const { leave, work, body, response, room } = exchange;
+      const { kind, client, leave, work, body, response, room } = exchange;
       connectionUsed();
       room?.release();
       body?.release();
       response?.release();
       if (leave && work) work.then(leave, leave);
       else leave?.();
+      if (work && !reply.raw.writableFinished) gate.abandon(kind, client, work);
       const durationMs = performance.now() - arrivedMs;
       const status = reply.raw.writableFinished ? reply.statusCode : clientWentAway;
       const endpoint = request.routeOptions.url ?? 'unmatched';
@@ -282,6 +289,8 @@ interface Exchange {
   /** When its headers were read. */
   readonly arrivedMs: number;
   kind: RequestKind | null;
+  /** Set with `kind`: a closed connection has no address. */
+  client: string;
   /** Frees the place of the request. */
   leave: (() => void) | null;
   /** Continues if the client disconnects. */
@@ -318,7 +327,7 @@ function serve(app: FastifyInstance, route: Route, gate: AdmissionGate, guards: 
         else if (operation.method !== 'GET') {
           guards.write(request.headers.authorization, admission === 'heartbeat' ? clientOf(request.ip) : undefined);
         }
-        if (admission !== null) admit(gate, admission, request);
+        admit(gate, admission, request);
         done();
       },
       handler: (request, reply) => {
@@ -349,11 +358,10 @@ async function turnToRespond(response: ServerResponse): Promise<void> {
 }
 
 /** Takes a place among the requests in progress. */
-function admit(gate: AdmissionGate, admission: NonNullable<Route['admission']>, request: FastifyRequest): void {
+function admit(gate: AdmissionGate, admission: Route['admission'], request: FastifyRequest): void {
   const kind = typeof admission === 'function' ? admission(request) : admission;
-  request.exchange.kind = kind;
-  if (kind === null) return;
-  // Heartbeats are never refused for their headers.
-  const headBytes = kind === 'heartbeat' ? 0 : memoryOfHead(request.raw);
-  request.exchange.leave = gate.enter(kind, clientOf(request.ip), headBytes);
+  const { exchange } = request;
+  exchange.kind = kind;
+  exchange.client = clientOf(request.ip);
+  exchange.leave = gate.enter(kind, exchange.client, memoryOfHead(request.raw));
 }

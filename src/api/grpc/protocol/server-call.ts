@@ -98,6 +98,11 @@ export class ServerCall<Request = unknown> extends EventEmitter implements Strea
     return this.#metadata;
   }
 
+  /** Length of the only request message. It is kept as long as the call. */
+  get requestBytes(): number {
+    return this.#requestBytes;
+  }
+
   /** A field of the request's header section. */
   header(name: string): string | undefined {
     return fieldValue(this.head.fields, name);

@@ -32,6 +32,10 @@ export class StreamingCall<Request, Response> extends Duplex {
     return this.#call.client;
   }
 
+  get requestBytes(): number {
+    return this.#call.requestBytes;
+  }
+
   get metadata(): Metadata {
     return this.#call.metadata;
   }

@@ -1,0 +1,84 @@
+import { once } from 'node:events';
+import http from 'node:http';
+import { Metadata } from '@grpc/grpc-js';
+import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
+import { AdmissionGate } from '../../src/api/admission.ts';
+import { processBudget } from '../../src/node/memory-budget.ts';
+import { RegistryError } from '../../src/registry/errors.ts';
+import { startGrpc, startInside } from './faces.ts';
+import { FakeRegistry } from './fake-registry.ts';
+import { definitionOf, RawClient } from './grpc-calls.ts';
+
+afterEach(() => {
+  vi.restoreAllMocks();
+});
+
+test.each(['watch', null] as const)('a client cannot cancel any number of requests of the kind %s', async (kind) => {
+  const gate = new AdmissionGate(10);
+  const work = Promise.resolve();
+  for (let i = 0; i < Math.ceil(processBudget.watches / 10); i++) {
+    gate.enter(kind, 'one');
+    gate.abandon(kind, 'one', work);
+  }
+  expect(() => gate.enter(kind, 'one')).toThrow('cancelled too many requests');
+  gate.enter(kind, 'other');
+  for (const other of ['heartbeat', 'other', kind ? null : 'watch'] as const) gate.enter(other, 'one');
+  await work;
+  gate.enter(kind, 'one');
+});
+
+/** A registry whose reads take until the test is over. */
+function slowRegistry() {
+  const fake = new FakeRegistry();
+  let end = (_error: Error) => {};
+  const never = new Promise<never>((_, reject) => {
+    end = reject;
+  });
+  const read = vi.fn(() => never);
+  const watch = () => ({ [Symbol.asyncIterator]: () => ({ next: read }) });
+  Object.assign(fake, { figures: read, history: read, watch });
+  return { fake, read, end: () => end(new RegistryError('service_unavailable', 'The test is over.')) };
+}
+
+test.each([
+  ['/v1/cluster/figures', null],
+  ['/v1/history?index=1', 'watch'],
+  ['/v1/watch', 'watch'],
+])('REST counts a request whose client is gone: %s', async (path, kind) => {
+  const { fake, read, end } = slowRegistry();
+  const face = await startInside({}, fake);
+  onTestFinished(() => face.close());
+  const abandon = vi.spyOn(AdmissionGate.prototype, 'abandon');
+  const request = http.get(`${face.url}${path}`).on('error', () => {});
+  await expect.poll(() => read).toHaveBeenCalled();
+  request.destroy();
+  await expect.poll(() => abandon).toHaveBeenCalledWith(kind, '127.0.0.1', expect.any(Promise));
+  end();
+});
+
+const long = { filter: { services: Array.from({ length: 200 }, (_, i) => String(i).padEnd(50, 'a')) } };
+
+test.each([
+  ['Cluster/Figures', {}, null, 0],
+  ['Registry/GetHistory', { ...long, after_revision: 1 }, 'watch', 10_000],
+  ['Registry/Watch', long, 'watch', 10_000],
+])('gRPC counts the message of a call, and a call that was cancelled: %s', async (method, request, kind, bytes) => {
+  const { fake, read, end } = slowRegistry();
+  const face = await startGrpc({}, fake);
+  const { client } = new RawClient(face.address);
+  onTestFinished(() => {
+    client.close();
+    return face.close();
+  });
+  const enter = vi.spyOn(AdmissionGate.prototype, 'enter');
+  const abandon = vi.spyOn(AdmissionGate.prototype, 'abandon');
+  const { path, requestSerialize, responseDeserialize } = definitionOf(`manifest.v1.${method}`);
+  const call = client.makeServerStreamRequest(path, requestSerialize, responseDeserialize, request, new Metadata());
+  await expect.poll(() => read).toHaveBeenCalled();
+  expect(enter).toHaveBeenCalledWith(kind, '127.0.0.1', expect.closeTo(bytes, -3));
+  const cancelled = once(call, 'error');
+  call.cancel();
+  await cancelled;
+  await expect.poll(() => abandon).toHaveBeenCalledWith(kind, '127.0.0.1', expect.any(Promise));
+  end();
+});
