@@ -9,5 +9,12 @@ test.each([
   ['unhealthy', { status: 'unknown', instances: 3, instances_up: 0, instances_unhealthy: 1 }],
   ['missing', { status: 'missing', instances: 0, instances_up: 0, instances_unhealthy: 0 }],
 ] as const)('shows the shape of %s for a service with %j', (icon, service) => {
-  expect(iconOfService(service)).toBe(icon);
+  expect(iconOfService(service, undefined)).toBe(icon);
+});
+
+test.each([
+  ['expired', 'expired'],
+  ['unhealthy', 'flapping'],
+] as const)('shows the shape of %s for the problem %s, although all instances are up', (icon, kind) => {
+  expect(iconOfService({ status: 'up', instances: 2, instances_up: 2, instances_unhealthy: 0 }, { kind })).toBe(icon);
 });

@@ -49,13 +49,20 @@ export function withMissing(graph: DependencyGraph, problems: readonly Broken[])
 }
 
 /** All services by name. */
-export function servicesOf({ services, startup_order }: DependencyGraph): ReadonlyMap<string, ShownService> {
+export function servicesOf(
+  { services, startup_order }: DependencyGraph,
+  problems: readonly Problem[],
+): ReadonlyMap<string, ShownService> {
+  const problemOf = new Map(problems.map((problem) => [problem.service, problem]));
   const steps = new Map(startup_order.flatMap((names, i) => names.map((name) => [name, i + 1] as const)));
   return new Map(
     services.map((service) => {
       const { name, instances, instances_up: up } = service;
-      const icon = iconOfService(service);
-      const state = icon === 'unknown' ? `${instances - up} of ${instances} unknown` : `${up} of ${instances} up`;
+      const problem = problemOf.get(name);
+      const icon = iconOfService(service, problem);
+      const all = instances + (problem?.instances_expired ?? 0);
+      const upText = `${up} of ${all} up${problem?.kind === 'flapping' ? ', keeps failing' : ''}`;
+      const state = icon === 'unknown' ? `${instances - up} of ${instances} unknown` : upText;
       return [name, { icon, state: icon === 'missing' ? icon : state, step: steps.get(name) ?? 1 }];
     }),
   );

@@ -87,7 +87,7 @@ function Graph({ graph, problems, subject, query }: GraphProps) {
     if (name === null) onPointerLeave();
     else onPointerMove();
   };
-  const services = useMemo(() => servicesOf(graph), [graph]);
+  const services = useMemo(() => servicesOf(graph, problems), [graph, problems]);
   const names = useMemo(() => graph.startup_order.flat().sort(), [graph.startup_order]);
   const selected = subject !== null && services.has(subject) ? subject : null;
   const selectedOutage = useMemo(() => (selected ? outageOf(graph, selected) : null), [graph, selected]);

@@ -25,7 +25,7 @@ import { Unreported } from './overview-unreported.tsx';
 const maxShown = 12;
 const historyMs = 30 * 60_000;
 
-export const problemIcons: Readonly<Record<ProblemKind, IconName>> = {
+const problemIcons: Readonly<Record<ProblemKind, IconName>> = {
   missing: 'missing',
   down: 'unhealthy',
   unhealthy: 'unhealthy',

@@ -10,7 +10,6 @@ import { Strokes } from '../parts/strokes.tsx';
 import { count, Since } from '../parts/time.tsx';
 import { useVisibleRows } from '../parts/visible-rows.ts';
 import { linkTo, type Route, replaceRoute } from '../route.ts';
-import { problemIcons } from './overview-problems.tsx';
 
 /** Five strokes and the gap behind them. */
 const fiveStrokesPx = 17;
@@ -30,7 +29,7 @@ interface Column {
   readonly isDescendingFirst?: true;
   readonly show: (
     service: ServiceSummary,
-    row: { maxStrokes: number; icon: IconName | undefined; removed: number },
+    row: { maxStrokes: number; icon: IconName; removed: number },
   ) => ComponentChildren;
 }
 
@@ -40,7 +39,7 @@ const columns: Readonly<Record<string, Column>> = {
     key: ({ name }) => name,
     show: (service, { icon }) => (
       <>
-        <Icon name={icon ?? iconOfService(service)} />
+        <Icon name={icon} />
         <a href={linkTo('services', service.name)} aria-label={service.name}>
           <b>
             <InstanceId id={service.name} />
@@ -272,8 +271,7 @@ interface ServiceCellsProps {
 /** A service that has not changed is not drawn again. */
 function ServiceCells({ service, maxStrokes, problem }: ServiceCellsProps) {
   const removed = problem?.instances_expired ?? 0;
-  // The instances that are left do not show these.
-  const icon = problem?.kind === 'expired' || problem?.kind === 'flapping' ? problemIcons[problem.kind] : undefined;
+  const icon = iconOfService(service, problem);
   const strokes = strokesOf(service, removed, maxStrokes);
   return useMemo(
     () => (

@@ -261,6 +261,8 @@ interface RelatedProps {
 }
 
 function Related({ title, services, children }: RelatedProps) {
+  const { value: overview } = useView('overview', []);
+  const problemOf = (name: string) => overview?.problems.find(({ service }) => service === name);
   const list = useRef<HTMLUListElement>(null);
   const [isWhole, showWhole] = useWholeList(list, shownRelated);
   const hidden = isWhole ? 0 : Math.max(0, services.length - shownRelated);
@@ -271,7 +273,7 @@ function Related({ title, services, children }: RelatedProps) {
         {services.length === 0 && <li>none</li>}
         {services.slice(0, services.length - hidden).map((service) => (
           <li key={service.name}>
-            <Icon name={iconOfService(service)} />
+            <Icon name={iconOfService(service, problemOf(service.name))} />
             <a class={service.status === 'missing' ? 'bad' : ''} href={linkTo('services', service.name)}>
               {service.name}
             </a>

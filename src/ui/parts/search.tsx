@@ -1,5 +1,6 @@
 import type { HTMLAttributes } from 'preact';
 import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
+import type { Problem } from '../../registry/overview.ts';
 import type { ServiceSummary } from '../../registry/service.ts';
 import { isLost } from '../live/freshness.ts';
 import { useView } from '../live/use-view.ts';
@@ -130,6 +131,8 @@ function HitList({ hits, removed, selected, onOpen, ...events }: HitListProps) {
   // A service is up as soon as one instance is.
   const { value: catalog } = useView('catalog', names.length > 0 ? [{ services: names }] : null);
   const services = new Map(catalog?.services.map((service) => [service.name, service]));
+  const { value: overview } = useView('overview', names.length > 0 ? [] : null);
+  const problems = new Map(overview?.problems.map((problem) => [problem.service, problem]));
   const list = useRef<HTMLDivElement>(null);
   useEffect(() => {
     const option = list.current?.querySelector<HTMLElement>('[aria-selected=true]');
@@ -161,7 +164,11 @@ function HitList({ hits, removed, selected, onOpen, ...events }: HitListProps) {
           // With one of these keys, the browser opens another tab or window, and the results stay.
           onClick={({ ctrlKey, metaKey, shiftKey }) => ctrlKey || metaKey || shiftKey || onOpen(hit.link)}
         >
-          <HitText hit={hit} service={hit.kind === 'service' ? services.get(hit.title) : undefined} />
+          <HitText
+            hit={hit}
+            service={hit.kind === 'service' ? services.get(hit.title) : undefined}
+            problem={problems.get(hit.title)}
+          />
         </a>
       ))}
     </div>
@@ -172,12 +179,14 @@ interface HitTextProps {
   readonly hit: Hit;
   /** Known soon if the hit is a service. */
   readonly service: ServiceSummary | undefined;
+  readonly problem: Problem | undefined;
 }
 
-function HitText({ hit, service }: HitTextProps) {
+function HitText({ hit, service, problem }: HitTextProps) {
   const { kind, title, match, services, past } = hit;
-  const icon = iconOf(hit, service);
-  const isPartlyUp = service && service.instances_up < service.instances;
+  const icon = iconOf({ hit, service, problem });
+  const all = (service?.instances ?? 0) + (problem?.instances_expired ?? 0);
+  const isPartlyUp = service && service.instances_up < all;
   return (
     <>
       {icon ? <Icon name={icon} isNamed={!past} /> : <span class="soft kind">{kind !== 'service' && kind}</span>}
@@ -188,16 +197,16 @@ function HitText({ hit, service }: HitTextProps) {
             {past.type === 'expired' ? 'removed' : 'deregistered'} <Since time={past.at} suffix=" ago" />
           </>
         )}
-        {isPartlyUp && `${count(service.instances_up)} of ${count(service.instances)} up`}
+        {isPartlyUp && `${count(service.instances_up)} of ${count(all)} up`}
         {services === undefined ? match !== title && match : counted(services, 'service')}
       </span>
     </>
   );
 }
 
-function iconOf({ kind, status, past }: Hit, service: ServiceSummary | undefined): IconName | undefined {
+function iconOf({ hit: { kind, status, past }, service, problem }: HitTextProps): IconName | undefined {
   if (past?.type === 'expired' || past?.type === 'deregistered') return past.type;
   if (kind !== 'service') return status;
   if (!status) return 'missing';
-  return service && iconOfService(service);
+  return service && iconOfService(service, problem);
 }

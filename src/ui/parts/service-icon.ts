@@ -1,11 +1,19 @@
 import type { ServiceNode } from '../../registry/dependencies.ts';
+import type { Problem } from '../../registry/overview.ts';
 import type { IconName } from './icon.tsx';
 
 type Counts = Pick<ServiceNode, 'status' | 'instances' | 'instances_up' | 'instances_unhealthy'>;
 
-/** The worst status among its instances. That of the service itself is `up` as soon as one instance is. */
-export function iconOfService({ status, instances, instances_up, instances_unhealthy }: Counts): IconName {
+/**
+ * The worst status among its instances. That of the service itself is `up` as soon as one instance is.
+ * @param problem of this service: the instances that are left can all be up, although others have failed
+ */
+export function iconOfService(
+  { status, instances, instances_up, instances_unhealthy }: Counts,
+  problem: Pick<Problem, 'kind'> | undefined,
+): IconName {
   if (status === 'missing') return 'missing';
-  if (instances_unhealthy > 0) return 'unhealthy';
+  if (problem?.kind === 'expired') return 'expired';
+  if (instances_unhealthy > 0 || problem?.kind === 'flapping') return 'unhealthy';
   return instances_up < instances ? 'unknown' : 'up';
 }

@@ -1,0 +1,23 @@
+import { expect, it } from 'vitest';
+import { describeInBrowser, openUi } from './browser.ts';
+import { instancesOf, startWith } from './registry.ts';
+
+const billing = instancesOf('billing', 1, { metadata: { dependencies: ['database'] } });
+
+describeInBrowser('an incident on all pages', () => {
+  it('shows removed instances in the graph, the dependencies and the search, as in the list of services', async () => {
+    const ttl = { heartbeat_interval: 10, unhealthy_after: 30, remove_after: 60 };
+    const database = instancesOf('database', 3).map((each, i) => (i > 0 ? { ...each, ttl } : each));
+    await using registry = await startWith([...billing, ...database]);
+    await registry.advance(120_000);
+    await using page = await openUi(registry.url, { path: '/services' });
+    await page.getByRole('row', { name: 'expired database 1 of 3' }).waitFor();
+    await page.getByRole('link', { name: 'billing' }).click();
+    await page.locator('.related').getByRole('img', { name: 'expired' }).waitFor();
+    await page.getByRole('link', { name: 'Graph' }).first().click();
+    await page.locator('.startup').getByRole('link', { name: '1 of 3 up' }).waitFor();
+    await page.getByRole('combobox', { name: 'Search' }).fill('database');
+    await page.getByRole('option', { name: 'expired database 1 of 3 up' }).waitFor();
+    expect(page.errors).toEqual([]);
+  });
+});
