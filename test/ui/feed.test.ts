@@ -165,6 +165,21 @@ it('keeps a page without a leader although something new that it shows cannot be
   page.show();
 });
 
+it('does not take the last member for one without data if it stops just before another page is opened', async () => {
+  const feed = await startFeed(
+    ({ path }) => (path.startsWith('/v1/catalog') ? 'hang' : { status: 200, body: overviewOf(1) }),
+    { leader: null, revision: 1 },
+  );
+  const page = openPage(feed);
+  page.show(overview);
+  await waitForConnection(page, ({ state, upToDateAtMs }) => state === 'live' && upToDateAtMs !== null);
+  members?.close();
+  page.show({ method: 'dependencies', args: [] });
+  const { isStatusOnly } = await waitForConnection(page, ({ state }) => state === 'lost');
+  expect(isStatusOnly).toBe(false);
+  page.show();
+});
+
 it('reads the services of a large registry on a slow connection, although a response takes longer than that of a member that works', async () => {
   const feed = await startFeed(
     ({ path }) => (path.startsWith('/v1/catalog') ? 'hang' : { status: 200, body: overviewOf(5_000), afterMs: 4_500 }),

@@ -326,11 +326,17 @@ export class Feed {
         // The members may still have old data to show.
         if (this.#hasNoLeader && !hadNoLeader) continue;
         const hasNothing = shared.last === null && hadNoLeader && !this.#hasServices;
-        if (hasNothing && this.#connection.state === 'live') this.#connected({ isStatusOnly: true });
+        if (hasNothing && (await this.#respondsWithoutLeader())) this.#connected({ isStatusOnly: true });
         await sleep(systemEnvironment, monitorEveryMs, this.#retry.signal);
       }
     }
     shared.isBusy = false;
+  }
+
+  /** A read also fails if the last member has just stopped, which the monitor notices only seconds later. */
+  async #respondsWithoutLeader(): Promise<boolean> {
+    const status = await this.#calls.status().catch(() => null);
+    return status?.leader === null;
   }
 
   /** @throws Error if another attempt can succeed */
