@@ -1,8 +1,14 @@
 import { expect, it } from 'vitest';
 import { describeInBrowser, openUi } from './browser.ts';
-import { instancesOf, startWith } from './registry.ts';
+import { instancesOf, longLease, startWith } from './registry.ts';
 
 const billing = instancesOf('billing', 1, { metadata: { dependencies: ['database'] } });
+
+/** Unhealthy after a minute. */
+const silent = instancesOf('database', 2).map((each) => ({
+  ...each,
+  ttl: { ...longLease, heartbeat_interval: 10, unhealthy_after: 60 },
+}));
 
 describeInBrowser('an incident on all pages', () => {
   it('shows removed instances in the graph, the dependencies and the search, as in the list of services', async () => {
@@ -19,5 +25,13 @@ describeInBrowser('an incident on all pages', () => {
     await page.getByRole('combobox', { name: 'Search' }).fill('database');
     await page.getByRole('option', { name: 'expired database 1 of 3 up' }).waitFor();
     expect(page.errors).toEqual([]);
+  });
+
+  it('names a service without a healthy instance in the headline of the graph, and marks its lines', async () => {
+    await using registry = await startWith([...billing, ...silent]);
+    await registry.advance(120_000);
+    await using page = await openUi(registry.url, { path: '/graph' });
+    await page.getByRole('heading', { name: 'database has no instance up.' }).waitFor();
+    await page.locator('.sheet path.affected[d^=M]').waitFor({ state: 'attached' });
   });
 });

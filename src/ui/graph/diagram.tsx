@@ -112,6 +112,7 @@ function linesByLook(
     if (outage === null) {
       const [first, second] = [services.get(from), services.get(to)];
       if (first?.icon === 'missing') return 'missing';
+      if (first?.isDown) return 'affected';
       // Services of one step depend on each other.
       return first?.step === second?.step ? 'cycle' : '';
     }

@@ -11,6 +11,8 @@ export interface ShownService {
   readonly icon: IconName;
   /** Such as `3 of 4 up`. */
   readonly state: string;
+  /** All its instances are unhealthy. */
+  readonly isDown: boolean;
   /** The start-up step, from 1. */
   readonly step: number;
 }
@@ -63,7 +65,8 @@ export function servicesOf(
       const all = instances + (problem?.instances_expired ?? 0);
       const upText = `${up} of ${all} up${problem?.kind === 'flapping' ? ', keeps failing' : ''}`;
       const state = icon === 'unknown' ? `${instances - up} of ${instances} unknown` : upText;
-      return [name, { icon, state: icon === 'missing' ? icon : state, step: steps.get(name) ?? 1 }];
+      const isDown = service.status === 'unhealthy';
+      return [name, { icon, state: icon === 'missing' ? icon : state, isDown, step: steps.get(name) ?? 1 }];
     }),
   );
 }

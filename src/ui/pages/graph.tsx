@@ -167,6 +167,7 @@ function isRelated(name: string, { name: selected, affected, needed }: Outage): 
 
 function Headline({ graph: { services, startup_order, cycles } }: { readonly graph: DependencyGraph }) {
   const missing = services.filter(({ status }) => status === 'missing').map(({ name }) => name);
+  const down = services.filter(({ status }) => status === 'unhealthy').map(({ name }) => name);
   const registered = services.length - missing.length;
   const [cycle = []] = cycles;
   return (
@@ -177,12 +178,15 @@ function Headline({ graph: { services, startup_order, cycles } }: { readonly gra
       {missing.length > 0 && (
         <span class="bad">
           {' '}
-          {missing.length > 2 ? (
-            <a href={linkTo('services', null, { status: 'attention' })}>{missing.length} services</a>
-          ) : (
-            <Names names={missing} />
-          )}
+          <Failed names={missing} />
           {missing.length === 1 ? ' is' : ' are'} missing.
+        </span>
+      )}
+      {down.length > 0 && (
+        <span class="warn">
+          {' '}
+          <Failed names={down} />
+          {down.length === 1 ? ' has' : ' have'} no instance up.
         </span>
       )}
       {cycles.length > 0 && (
@@ -194,6 +198,12 @@ function Headline({ graph: { services, startup_order, cycles } }: { readonly gra
       )}
     </h1>
   );
+}
+
+/** A headline has room for two names. */
+function Failed({ names }: { readonly names: readonly string[] }) {
+  if (names.length <= 2) return <Names names={names} />;
+  return <a href={linkTo('services', null, { status: 'attention' })}>{names.length} services</a>;
 }
 
 interface NamesProps {
