@@ -34,4 +34,14 @@ describeInBrowser('an incident on all pages', () => {
     await page.getByRole('heading', { name: 'database has no instance up.' }).waitFor();
     await page.locator('.sheet path.affected[d^=M]').waitFor({ state: 'attached' });
   });
+
+  it('says in the headline of a service that it is broken, as the overview does', async () => {
+    await using registry = await startWith([...billing, ...silent]);
+    await registry.advance(120_000);
+    await using page = await openUi(registry.url);
+    await page.getByText('Breaks billing.').getByRole('link').click();
+    await page.getByRole('heading', { name: /^billing .*; broken without database$/ }).waitFor();
+    await registry.heartbeat({ name: 'database', id: 'database-1' });
+    await page.getByRole('heading', { name: /^billing .* other services$/ }).waitFor();
+  });
 });

@@ -215,15 +215,19 @@ export function summaryOf({
   return expired > 0 ? `${registered}, ${removed}` : registered;
 }
 
-/** Services that depend on it. They break if no instance is left to call. */
+/** Whether no instance is left to call. After a restart of the cluster none is known to be up, but clients still call them. */
+export function breaksDependents({ kind, instances }: Problem): boolean {
+  return kind === 'down' || instances === 0;
+}
+
+/** Services that depend on it. */
 function Impact({ problem }: { readonly problem: Problem }) {
-  const { dependents, dependents_total: total, kind, instances } = problem;
+  const { dependents, dependents_total: total } = problem;
   if (total === 0) return <>No other service needs it.</>;
   const others = total - dependents.length;
   return (
     <>
-      {/* After a restart of the cluster no instance is known to be up, but clients still call them. */}
-      {kind === 'down' || instances === 0 ? 'Breaks ' : 'At risk: '}
+      {breaksDependents(problem) ? 'Breaks ' : 'At risk: '}
       {dependents.map((name, position) => (
         <Fragment key={name}>
           {position > 0 && ', '}

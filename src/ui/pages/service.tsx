@@ -19,7 +19,7 @@ import { useWholeList } from '../parts/whole-list.ts';
 import { registryUrl } from '../registry-url.ts';
 import { linkTo, type Route } from '../route.ts';
 import { GoneInstance } from './gone-instance.tsx';
-import { summaryOf } from './overview-problems.tsx';
+import { breaksDependents, summaryOf } from './overview-problems.tsx';
 import { commandsFor } from './service-commands.ts';
 import { Instances } from './service-instances.tsx';
 import './service.css';
@@ -83,7 +83,7 @@ export function Service({ name, query }: ServiceProps) {
   }
   return (
     <>
-      <Headline summary={summary} problem={problem} />
+      <Headline summary={summary} problem={problem} problems={overview.problems} />
       <Facts instances={instances} />
       {gone}
       <div class="columns">
@@ -111,10 +111,16 @@ export function Service({ name, query }: ServiceProps) {
 interface HeadlineProps {
   readonly summary: ServiceSummary;
   readonly problem: Problem | undefined;
+  /** Of all services, the worst first. */
+  readonly problems: readonly Problem[];
 }
 
-function Headline({ summary, problem }: HeadlineProps) {
+function Headline({ summary, problem, problems }: HeadlineProps) {
   const { name, versions, dependents } = summary;
+  const needed = new Set(summary.dependencies);
+  const [cause, ...otherCauses] = problems.filter(
+    (each) => each !== problem && needed.has(each.service) && breaksDependents(each),
+  );
   return (
     <h1>
       <LostSince />
@@ -129,6 +135,12 @@ function Headline({ summary, problem }: HeadlineProps) {
         <Up summary={summary} />
       )}
       <span class="soft">, {dependents > 0 ? `needed by ${count(dependents)}` : 'not needed by other services'}</span>
+      {cause && (
+        <span class="warn">
+          ; broken without <a href={linkTo('services', cause.service)}>{cause.service}</a>
+          {otherCauses.length > 0 && ` and ${count(otherCauses.length)} more`}
+        </span>
+      )}
     </h1>
   );
 }
