@@ -44,4 +44,15 @@ describeInBrowser('an incident on all pages', () => {
     await registry.heartbeat({ name: 'database', id: 'database-1' });
     await page.getByRole('heading', { name: /^billing .* other services$/ }).waitFor();
   });
+
+  it('announces a new problem and the recovery to screen readers', async () => {
+    await using registry = await startWith([...billing, ...silent]);
+    await using page = await openUi(registry.url);
+    const announced = page.locator('.problems').getByRole('status');
+    await announced.getByText('No service has a problem.').waitFor();
+    await registry.advance(120_000);
+    await announced.getByText('Services with problems: 1. Worst: database.').waitFor();
+    for (const { name, id = '' } of silent) await registry.heartbeat({ name, id });
+    await announced.getByText('No service has a problem.').waitFor();
+  });
 });

@@ -65,6 +65,12 @@ export function Problems({ status, overview, history }: ProblemsProps) {
           </>
         )}
       </div>
+      {/* Screen readers announce it when it changes. The list has countdowns, and the headline changes with each registration. */}
+      <p class="spoken" role="status">
+        {total > 0
+          ? `Services with problems: ${count(total)}. Worst: ${problems[0]?.service}.`
+          : 'No service has a problem.'}
+      </p>
       <Skippable what="problems">
         <ul {...events}>
           {shown.map((row) => (
