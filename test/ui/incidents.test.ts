@@ -55,4 +55,12 @@ describeInBrowser('an incident on all pages', () => {
     for (const { name, id = '' } of silent) await registry.heartbeat({ name, id });
     await announced.getByText('No service has a problem.').waitFor();
   });
+
+  it('draws no line for the time before the history begins', async () => {
+    await using registry = await startWith(silent);
+    await registry.advance(600_000);
+    await using page = await openUi(registry.url);
+    const line = await page.locator('.problems path.earlier').getAttribute('d');
+    expect(Number(/^M(\d+)/.exec(line ?? '')?.[1])).toBeCloseTo((112 * 2) / 3, -1);
+  });
 });

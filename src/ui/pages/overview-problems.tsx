@@ -285,7 +285,7 @@ function UpHistory({ problem }: { readonly problem: Problem }) {
   const beginX = x(beganAt);
   return (
     <svg class={`history ${kind === 'missing' ? 'bad' : 'warn'}`} width={width} height={height + 2} aria-hidden="true">
-      <path class="earlier" d={`M0 ${y(first.up)}${lineOf(earlier)}H${beginX}`} />
+      <path class="earlier" d={`M${Math.min(x(first.at), beginX)} ${y(first.up)}${lineOf(earlier)}H${beginX}`} />
       <path d={`M${beginX} ${y((earlier.at(-1) ?? first).up)}${lineOf(changes.slice(earlier.length))}H${width}`} />
     </svg>
   );
