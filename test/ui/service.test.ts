@@ -373,7 +373,7 @@ describeInBrowser('the page of a service', () => {
     await expect.poll(ids, patience).toEqual(['billing-1', 'billing-2', 'billing-late', 'billing-0']);
     // One that is gone keeps its place, as in a deployment with new ids.
     await registry.deregister({ name: 'billing', id: 'billing-1' });
-    await page.locator('.removed').getByText('billing-1').waitFor();
+    await page.locator('.removed').getByRole('button', { name: 'billing-1, removed' }).waitFor();
     expect(await ids()).toEqual(['billing-1', 'billing-2', 'billing-late', 'billing-0']);
     await page.getByRole('heading', { level: 1 }).hover();
     await expect.poll(ids, patience).toEqual(['billing-late', 'billing-0', 'billing-2']);

@@ -144,7 +144,7 @@ function Row({ service, instance, nextRemovalAt, isFailing, isOpen, isRemoved }:
       <td>
         <Icon name={draining && status === 'up' ? 'draining' : status} />
         {/* Screen readers would read a space in the shortened id. */}
-        <button type="button" aria-label={id} aria-expanded={isOpen} onClick={toggle}>
+        <button type="button" aria-label={isRemoved ? `${id}, removed` : id} aria-expanded={isOpen} onClick={toggle}>
           <b>
             <InstanceId id={id} isInColumn />
           </b>
