@@ -21,6 +21,12 @@ function instanceOf(name: string, number: number, unhealthy_after = 1_800) {
 const patience = { timeout: 60_000 };
 
 describeInBrowser('the timeline', () => {
+  it('says that a revision after the latest one does not exist', async () => {
+    await using registry = await startWith(instancesOf('billing', 2));
+    await using page = await openUi(registry.url, { path: '/timeline/999999999999999' });
+    await page.getByRole('heading', { name: 'Revision 999999999999999 does not exist' }).waitFor();
+  });
+
   let registry: TestRegistry;
   let client: ManifestClient;
   const history = async (query = '') => {

@@ -89,6 +89,7 @@ function Revision({ revision, query }: { readonly revision: number; readonly que
   const page = view.value;
   // Until it is read, most are in the list of the revision before.
   const change = [selected, page].flatMap((each) => each?.changes ?? []).find((each) => each.revision === revision);
+  // If the history has an earlier change, it would have this one as well.
   const headline = selected && (
     <>
       Revision {revision}{' '}
@@ -99,7 +100,9 @@ function Revision({ revision, query }: { readonly revision: number; readonly que
       ) : (
         isCurrent && (
           <span class="soft">
-            is not in the history of the last {duration(secondsSince(selected.searched_back_to))}
+            {selected.changes.length > 0
+              ? 'does not exist'
+              : `is not in the history of the last ${duration(secondsSince(selected.searched_back_to))}`}
           </span>
         )
       )}
