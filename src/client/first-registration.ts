@@ -1,13 +1,14 @@
 import { RegistryError } from '../registry/errors.ts';
-import type { HeartbeatTarget, RegistrationBody } from '../registry/records.ts';
+import type { RegistrationBody } from '../registry/records.ts';
 import { newIdempotencyKey, withId } from './arguments.ts';
-import { isLost, isUnknown } from './call-errors.ts';
+import { isLost, isMismatch, isUnknown } from './call-errors.ts';
 import { Ending } from './ending.ts';
 import { sleep } from './environment.ts';
 import { HeartbeatSchedule } from './heartbeat-schedule.ts';
 import { type KeepOptions, reportFailure, reportRecovery } from './keep-options.ts';
-import { type Keeping, KeptRegistration, maxStopMs } from './kept-registration.ts';
+import { type Keeping, KeptRegistration } from './kept-registration.ts';
 import { askedMs } from './members.ts';
+import { deregisterOwn, maxStopMs, noLeaseId, type OwnInstance } from './own-deregistration.ts';
 import { warnOnce } from './warnings.ts';
 
 /** Between two attempts that wait longer each time. */
@@ -36,15 +37,15 @@ export async function keepRegistered(
   const schedule = new HeartbeatSchedule(calls.environment.random);
   const idempotencyKey = newIdempotencyKey(calls.environment);
   /** What to deregister if the signal is aborted: without a response, the instance may be listed. */
-  let listed: HeartbeatTarget | null = null;
+  let listed: OwnInstance | null = null;
   for (let failures = 1; ; failures++) {
-    if (signal?.aborted && listed) await calls.deregister(listed, {}, maxStopMs).catch(throwUnlessLost);
+    if (signal?.aborted && listed) await deregisterOwn(calls, listed, {}, maxStopMs).catch(throwUnlessGone);
     signal?.throwIfAborted();
     try {
       // Without the signal: a request that was sent can be carried out, and then the instance must be deregistered.
       const result = await calls.register(body, { idempotencyKey });
       if (signal?.aborted) {
-        listed = result;
+        listed = { name: result.name, id: result.id, leaseId: result.lease_id, unconfirmed: null };
         continue;
       }
       warnOnce(result);
@@ -55,7 +56,8 @@ export async function keepRegistered(
       calls.discover();
       return kept;
     } catch (error) {
-      if (isUnknown(error)) listed = body;
+      if (isUnknown(error))
+        listed = { name: body.name, id: body.id, leaseId: noLeaseId, unconfirmed: { body, idempotencyKey } };
       if (signal?.aborted) continue;
       const mayPass = error instanceof RegistryError && error.retryable && !calls.closing.aborted;
       if (!keepTrying || !mayPass) throw error;
@@ -67,6 +69,6 @@ export async function keepRegistered(
   }
 }
 
-function throwUnlessLost(error: unknown): void {
-  if (!isLost(error)) throw error;
+function throwUnlessGone(error: unknown): void {
+  if (!isLost(error) && !isMismatch(error)) throw error;
 }

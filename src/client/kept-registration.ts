@@ -20,14 +20,12 @@ import {
   reportRecovery,
   reportSuperseded,
 } from './keep-options.ts';
+import { deregisterOwn, maxStopMs, type OwnInstance, type Unconfirmed } from './own-deregistration.ts';
 import type { RegistryCalls } from './registry-calls.ts';
 import { warnOnce } from './warnings.ts';
 
 /** The shortest time that one heartbeat may take; otherwise it is the interval or the client's own, whichever is less. */
 const leastBeatMs = 1_000;
-
-/** Programs that end have little time, and the lease of the instance ends by itself. */
-export const maxStopMs = 3_000;
 
 /** Used if the response to the registration has no valid interval. */
 const defaultIntervalMs = 10_000;
@@ -79,8 +77,8 @@ export class KeptRegistration implements AsyncDisposable {
   /** Settles after the latest write other than a heartbeat. */
   #lastWrite: Promise<unknown> = Promise.resolve();
   #stopping: Promise<StopReport> | null = null;
-  /** The latest registration, if its response was lost. Repeated with the same key, it returns the same lease. */
-  #unconfirmed: { readonly body: Body; readonly idempotencyKey: string } | null = null;
+  /** The latest registration, if its response was lost. */
+  #unconfirmed: Unconfirmed | null = null;
   #heartbeats = 0;
   #failures = 0;
   #failuresInARow = 0;
@@ -246,7 +244,10 @@ export class KeptRegistration implements AsyncDisposable {
     return this.#inTurn(async () => {
       try {
         // It may have been registered again while this waited.
-        const result = await this.#keeping.calls.deregister(hasLatestLease ? this.#target : target, options);
+        const { calls } = this.#keeping;
+        const result = await (hasLatestLease
+          ? deregisterOwn(calls, this.#own, options)
+          : calls.deregister(target, options));
         this.letGo();
         return result;
       } catch (error) {
@@ -258,10 +259,9 @@ export class KeptRegistration implements AsyncDisposable {
     });
   }
 
-  /** What to deregister. Without a lease if the response to a registration was lost: the instance may have a newer one. */
-  get #target(): HeartbeatTarget {
+  get #own(): OwnInstance {
     const { name, id, leaseId } = this;
-    return this.#unconfirmed === null ? { name, id, lease_id: leaseId } : { name, id };
+    return { name, id, leaseId, unconfirmed: this.#unconfirmed };
   }
 
   /** The instance was deregistered, or this client keeps it by a later registration. @internal */
@@ -278,10 +278,10 @@ export class KeptRegistration implements AsyncDisposable {
     this.letGo();
     await this.#lastWrite;
     if (wasStopped) return { outcome: 'not_listed', error: null };
-    if (this.#isSuperseded) return { outcome: 'superseded', error: null };
+    if (this.#isSuperseded && this.#unconfirmed === null) return { outcome: 'superseded', error: null };
     if (!deregister) return { outcome: 'left', error: null };
     try {
-      await this.#keeping.calls.deregister(this.#target, {}, maxStopMs);
+      await deregisterOwn(this.#keeping.calls, this.#own, {}, maxStopMs);
       return { outcome: 'deregistered', error: null };
     } catch (error) {
       if (isLost(error)) return { outcome: 'not_listed', error: null };

@@ -1,7 +1,7 @@
 import { beforeAll, describe, expect, test } from 'vitest';
 import { systemEnvironment } from '../../src/client/environment.ts';
 import { type KeptRegistration, RegistryError } from '../../src/client/index.ts';
-import type { InstanceRecord, RegistrationResult } from '../../src/registry/records.ts';
+import type { DeregistrationResult, InstanceRecord, RegistrationResult } from '../../src/registry/records.ts';
 import type { CallOptions } from '../../src/registry/service.ts';
 import { FakeRegistry } from '../api/fake-registry.ts';
 import { waitFor } from '../process/wait-for.ts';
@@ -230,8 +230,8 @@ describe.each(protocols)('over %s', (protocol) => {
     async function registeredWithoutResponse() {
       const registry = new LateRegistry();
       const kept = await clientOf([await member(registry)], { timeoutMs: 300 }).keepRegistered(registration, soon);
-      registry.isMute = true;
       await registry.deregister(target);
+      registry.isMute = true;
       await until('a failure', () => kept.failures > 0);
       return { registry, kept };
     }
@@ -250,6 +250,13 @@ describe.each(protocols)('over %s', (protocol) => {
       expect(await listed(registry)).toEqual(['billing-1']);
       expect(await kept.stop()).toEqual({ outcome: 'deregistered', error: null });
       expect(await listed(registry)).toEqual([]);
+    });
+
+    test('is left to another process if it is stopped before it has learned its lease', async () => {
+      const { registry, kept } = await registeredWithoutResponse();
+      await failureOf(registry.register({ ...registration, version: '2.0.0' }));
+      expect(await kept.stop()).toEqual({ outcome: 'superseded', error: null });
+      expect((await registry.list({})).value.instances).toMatchObject([{ version: '2.0.0', lease_id: 3 }]);
     });
 
     test('is left to another process that registered it after a response was lost', async () => {
@@ -626,14 +633,30 @@ describe.each(protocols)('over %s', (protocol) => {
 
     test('leaves nothing behind if its signal is aborted and the response was lost', async () => {
       const registry = new LateRegistry();
+      await registry.register(registration);
       registry.isMute = true;
       const shutdown = new AbortController();
       const client = clientOf([await member(registry)]);
       const ended = failureOf(client.keepRegistered(registration, { signal: shutdown.signal }));
-      await until('the first attempt to arrive', () => registry.registrations === 1);
+      await until('the first attempt to arrive', () => registry.registrations >= 2);
       shutdown.abort(new Error('shut down'));
       expect(await ended).toMatchObject({ message: 'shut down' });
       expect(await listed(registry)).toEqual([]);
+    });
+
+    test('leaves the instance of another process if its signal is aborted and it never arrived', async () => {
+      const there = await member();
+      for (const version of ['2.0.0', '3.0.0']) await there.fake.register({ ...registration, version });
+      there.fake.failure = new RegistryError('outcome_unknown', 'The request was lost.');
+      const shutdown = new AbortController();
+      const onFailure = () => {
+        there.fake.failure = null;
+        shutdown.abort(new Error('shut down'));
+      };
+      const options = { keepTrying: true, signal: shutdown.signal, onFailure };
+      const ended = failureOf(clientOf([there], { retries: 0 }).keepRegistered(registration, options));
+      expect(await ended).toMatchObject({ message: 'shut down' });
+      expect((await there.fake.list({})).value.instances).toMatchObject([{ version: '3.0.0', lease_id: 2 }]);
     });
 
     test('fails with the error if it cannot deregister after its signal is aborted', async () => {
@@ -669,7 +692,7 @@ describe.each(protocols)('over %s', (protocol) => {
 
   /**
    * While it is late, it takes the next registration, or responds to the next update, only when that is let in. While it is mute, it
-   * carries out registrations without a response.
+   * carries out registrations without a response, until a client tries to deregister.
    */
   class LateRegistry extends FakeRegistry {
     registrations = 0;
@@ -693,6 +716,11 @@ describe.each(protocols)('over %s', (protocol) => {
       this.updates++;
       await this.#delay();
       return result;
+    }
+
+    override deregister(input: unknown, options?: CallOptions): Promise<DeregistrationResult> {
+      this.isMute = false;
+      return super.deregister(input, options);
     }
 
     async #delay(): Promise<void> {

@@ -265,8 +265,34 @@ class Threaded(Base):
 
     def test_deregisters_when_it_stops_after_a_response_was_lost(self) -> None:
         manager = self.lose_the_response_to_a_registration()
+        self.respond_when_it_deregisters()
         manager.stop()
         self.assertEqual(self.registry.listed, {})
+
+    def respond_when_it_deregisters(self) -> None:
+        """Not earlier: a heartbeat would learn the lease."""
+        before = self.registry.instead
+        assert before is not None
+        self.registry.instead = lambda request: None if self.registry.count("DELETE") else before(request)
+
+    def test_stop_leaves_the_instance_to_whoever_registered_it_after_a_response_was_lost(self) -> None:
+        manager = self.lose_the_response_to_a_registration()
+        self.registry.list_instance("s", "s-1", version="2.0.0")
+        self.respond_when_it_deregisters()
+        with self.assertRaises(LeaseMismatchError):
+            self.client.update("s", "s-1", version="1.0.1")
+        manager.stop()
+        self.assertEqual(self.registry.listed["s", "s-1"]["version"], "2.0.0")
+
+    def test_a_first_registration_that_never_arrived_removes_no_other_instance(self) -> None:
+        self.registry.list_instance("s", "s-1", version="2.0.0", lease_id=7)
+        self.registry.instead = lambda _: HangUp()
+        with self.assertRaises(OutcomeUnknownError):
+            self.register(instance_id="s-1")
+        self.registry.instead = None
+        with self.assertRaises(LeaseMismatchError):
+            self.client.deregister("s", "s-1")
+        self.assertEqual(self.registry.listed["s", "s-1"]["lease_id"], 7)
 
     def test_registers_again_when_that_lease_has_expired_if_the_registry_has_forgotten_the_request(self) -> None:
         manager = self.lose_the_response_to_a_registration()
@@ -357,6 +383,7 @@ class Threaded(Base):
         self.registry.instead = lose_the_response
         with self.assertRaises(OutcomeUnknownError):
             self.client.register("s", "2.0.0", {"CLI": "s"}, instance_id=instance_id)
+        self.registry.instead = None
         self.client.deregister("s", instance_id)
         self.assertEqual(self.registry.listed, {})
 

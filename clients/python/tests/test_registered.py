@@ -68,6 +68,24 @@ class Blocks(Base):
                 raise KeyError("x")
         self.assertEqual(self.registry.listed, {})
 
+    def test_an_interrupted_registration_is_deregistered_only_if_it_has_arrived(self) -> None:
+        send = self.client._calls.call
+        for has_arrived in (True, False):
+            with self.subTest(has_arrived=has_arrived):
+                self.registry.list_instance("s", "s-1", lease_id=7)
+
+                def interrupt(*arguments: Any) -> None:
+                    patch.stop()
+                    if has_arrived:
+                        send(*arguments)
+                    raise KeyboardInterrupt
+
+                patch = mock.patch.object(self.client._calls, "call", interrupt)
+                patch.start()
+                with self.assertRaises(KeyboardInterrupt):
+                    self.client.registered("s", "1.0.0", {"CLI": "s"}, instance_id="s-1").__enter__()
+                self.assertEqual(list(self.registry.listed), [] if has_arrived else [("s", "s-1")])
+
     def test_a_deregistration_that_fails_does_not_hide_what_happened_in_the_block(self) -> None:
         with self.assertRaises(KeyError):
             with self.client.registered("s", "1.0.0", {"CLI": "s"}):

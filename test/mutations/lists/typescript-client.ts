@@ -43,8 +43,8 @@ export const typescriptClientMutations: readonly Mutation[] = [
     ...kept,
     problem: 35,
     title: 'Who stops takes out what another process has registered',
-    search: '? { name, id, lease_id: leaseId } :',
-    replacement: '? { name, id } :',
+    search: 'return { name, id, leaseId, unconfirmed',
+    replacement: 'return { name, id, leaseId: undefined as never, unconfirmed',
     ...caughtByKeptTest('leaves to another process what that has registered'),
   },
   {

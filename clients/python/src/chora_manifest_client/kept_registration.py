@@ -113,12 +113,10 @@ class KeptRegistration:
             return self._release()
 
     def _release(self) -> bool:
-        if self.is_superseded or self._is_taken():
+        if self._is_taken() or (self.is_superseded and not self._leases.is_unconfirmed(self.name, self.instance_id)):
             return False
         registration = self._latest()
-        # If a response was lost, the instance may have a newer lease.
-        is_unconfirmed = self._leases.is_unconfirmed(self.name, self.instance_id)
-        fence = None if registration is None or is_unconfirmed else registration.lease_id
+        fence = None if registration is None else registration.lease_id
         try:
             self._leases.remove(self.name, self.instance_id, fence, _MAX_END_SECONDS)
             return True

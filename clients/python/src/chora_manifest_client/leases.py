@@ -25,6 +25,9 @@ _logged: Set[str] = set()
 #: Number of registrations, and of deregistrations, that are remembered.
 _REMEMBERED = 1_024
 
+#: Older than all leases that a registry issues, so it matches no instance.
+_NO_LEASE_ID = 1
+
 _Key = Tuple[str, str]
 
 
@@ -79,9 +82,10 @@ class Leases:
         """
         key = (name, instance_id)
         with self.turn(name, instance_id):
-            sent = self._unconfirmed.get(key)
-            if sent is None or sent.body != body:
-                sent = Unconfirmed(body, uuid.uuid4().hex)
+            earlier = self._unconfirmed.get(key)
+            sent = earlier if earlier is not None and earlier.body == body else Unconfirmed(body, uuid.uuid4().hex)
+            # Before it is sent, because KeyboardInterrupt can end the call at any line.
+            self._set_unconfirmed(key, sent)
             # With the key, an attempt that arrives late cannot replace a newer registration.
             returns = ("lease_id", "heartbeat_interval")
             content = body
@@ -91,14 +95,11 @@ class Leases:
             try:
                 result = self.calls.call(request, timeout_seconds).content
             except OutcomeUnknownError as error:
-                with self._lock:
-                    _remember(self._unconfirmed, key, sent)
                 error.details = {**error.details, "instance_id": instance_id}
                 raise
             except ManifestError as error:
-                if not error.retryable:  # The registry would return this error again for the same key.
-                    with self._lock:
-                        self._unconfirmed.pop(key, None)
+                # If it is not retryable, the registry would return this error again for the same key.
+                self._set_unconfirmed(key, earlier if error.retryable else None)
                 raise
             _log_warnings(name, result)
             registration = Registration(body, result["lease_id"], float(result["heartbeat_interval"]))
@@ -107,6 +108,12 @@ class Leases:
                 self._unconfirmed.pop(key, None)
                 _remember(self._registered, key, registration)
             return registration
+
+    def _set_unconfirmed(self, key: _Key, sent: Optional[Unconfirmed]) -> None:
+        with self._lock:
+            self._unconfirmed.pop(key, None)
+            if sent is not None:
+                _remember(self._unconfirmed, key, sent)
 
     def register_again(self, name: str, instance_id: str, last: Registration, timeout_seconds: float) -> Registration:
         """Registers an instance that the registry does not list with this lease.
@@ -158,15 +165,16 @@ class Leases:
         key, path = (name, instance_id), _path(name, instance_id)
         with self.turn(name, instance_id):
             own_lease_id = self._own_lease_id(key)
-            request = Request("DELETE", path, _fence(lease_id or own_lease_id), returns=("deregistered_at",))
+            is_own = lease_id in (None, own_lease_id)
+            unconfirmed = self._unconfirmed.get(key) if is_own else None
             members = self.calls.members
             limit_seconds = LEAST_ATTEMPT_SECONDS if members.is_outage else min(self.calls.timeout_seconds, max_seconds)
             try:
-                self.calls.call(request, limit_seconds)
+                self._delete(key, path, lease_id or own_lease_id, unconfirmed, limit_seconds)
             except (ServiceNotFoundError, UnavailableError, LeaseMismatchError) as error:
                 members.is_outage = members.is_outage or isinstance(error, UnavailableError)
                 # It may be gone. Its heartbeats must not register it again.
-                is_rejected = isinstance(error, LeaseMismatchError) and lease_id not in (None, own_lease_id)
+                is_rejected = isinstance(error, LeaseMismatchError) and not is_own
                 if key in self._keepers and not is_rejected:
                     self._keepers[key] = None
                 # Programs deregister in a signal handler and again at exit.
@@ -179,11 +187,26 @@ class Leases:
                 self._unconfirmed.pop(key, None)
                 _remember(self._deregistered, key, None)
 
+    def _delete(
+        self, key: _Key, path: str, lease_id: Optional[int], unconfirmed: Optional[Unconfirmed], limit_seconds: float
+    ) -> None:
+        now = self.calls.environment.monotonic
+        deadline = now() + limit_seconds
+        if unconfirmed is not None:
+            lease_id = lease_id or _NO_LEASE_ID
+        try:
+            self.calls.call(Request("DELETE", path, _fence(lease_id), returns=("deregistered_at",)), limit_seconds)
+        except LeaseMismatchError:
+            if unconfirmed is None:
+                raise
+            # The newer lease may be in the lost response. If that registration never arrived, the old lease makes this one fail.
+            registration = self.register(*key, unconfirmed.body, max(LEAST_ATTEMPT_SECONDS, deadline - now()), lease_id)
+            self._delete(key, path, registration.lease_id, None, max(LEAST_ATTEMPT_SECONDS, deadline - now()))
+
     def _own_lease_id(self, key: _Key) -> Optional[int]:
         """Sent by default, so that an old process neither changes nor removes the instance of its successor."""
         registration = self._registered.get(key)
-        # If the response to a later registration was lost, the instance may have a newer lease.
-        return None if registration is None or key in self._unconfirmed else registration.lease_id
+        return None if registration is None else registration.lease_id
 
     def turn(self, name: str, instance_id: str) -> ContextManager[Any]:
         """Registrations, updates and deregistrations of an instance are sent one after another.

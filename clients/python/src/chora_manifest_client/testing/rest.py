@@ -148,7 +148,10 @@ class RestApi:
         key = call.headers.get("idempotency-key")
         if key is None or method not in ("POST", "PATCH", "DELETE"):
             return operations[method](call)
-        write = (self.state.identity, key, method, *call.path, call.body)
+        content = call.json() if method == "POST" else call.body
+        if isinstance(content, dict):
+            content = {**content, "lease_id": None}  # a repeated registration can have a lease
+        write = (self.state.identity, key, method, *call.path, repr(content))
         if write not in self._carried_out:
             self._carried_out[write] = operations[method](call)
         return self._carried_out[write]
