@@ -8,7 +8,7 @@ import { HeartbeatSchedule } from './heartbeat-schedule.ts';
 import { type KeepOptions, reportFailure, reportRecovery } from './keep-options.ts';
 import { type Keeping, KeptRegistration } from './kept-registration.ts';
 import { askedMs } from './members.ts';
-import { deregisterOwn, maxStopMs, noLeaseId, type OwnInstance } from './own-deregistration.ts';
+import { deregisterAtStop, noLeaseId, type OwnInstance } from './own-deregistration.ts';
 import { warnOnce } from './warnings.ts';
 
 /** Between two attempts that wait longer each time. */
@@ -39,7 +39,7 @@ export async function keepRegistered(
   /** What to deregister if the signal is aborted: without a response, the instance may be listed. */
   let listed: OwnInstance | null = null;
   for (let failures = 1; ; failures++) {
-    if (signal?.aborted && listed) await deregisterOwn(calls, listed, {}, maxStopMs).catch(throwUnlessGone);
+    if (signal?.aborted && listed) await deregisterAtStop(calls, listed, options).catch(throwUnlessGone);
     signal?.throwIfAborted();
     try {
       // Without the signal: a request that was sent can be carried out, and then the instance must be deregistered.

@@ -13,6 +13,8 @@ export interface KeepOptions {
   readonly intervalMs?: number | undefined;
   /** While no member can be reached, try on with the first registration instead of failing. Give a `signal` with it. */
   readonly keepTrying?: boolean | undefined;
+  /** While no member can be reached, repeat the deregistration until the client is closed. @internal */
+  readonly keepDeregistering?: boolean | undefined;
   /**
    * Ends it as `stop` does. If it is aborted during the first registration, `keepRegistered` waits for the response, deregisters
    * the instance and fails with the signal's reason. If it cannot deregister the instance, it fails with that error.

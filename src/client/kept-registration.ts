@@ -20,7 +20,7 @@ import {
   reportRecovery,
   reportSuperseded,
 } from './keep-options.ts';
-import { deregisterOwn, maxStopMs, type OwnInstance, type Unconfirmed } from './own-deregistration.ts';
+import { deregisterAtStop, deregisterOwn, type OwnInstance, type Unconfirmed } from './own-deregistration.ts';
 import type { RegistryCalls } from './registry-calls.ts';
 import { warnOnce } from './warnings.ts';
 
@@ -281,7 +281,7 @@ export class KeptRegistration implements AsyncDisposable {
     if (this.#isSuperseded && this.#unconfirmed === null) return { outcome: 'superseded', error: null };
     if (!deregister) return { outcome: 'left', error: null };
     try {
-      await deregisterOwn(this.#keeping.calls, this.#own, {}, maxStopMs);
+      await deregisterAtStop(this.#keeping.calls, this.#own, this.#options);
       return { outcome: 'deregistered', error: null };
     } catch (error) {
       if (isLost(error)) return { outcome: 'not_listed', error: null };

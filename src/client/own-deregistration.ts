@@ -1,11 +1,18 @@
+import { RegistryError } from '../registry/errors.ts';
 import type { DeregistrationResult, RegistrationBody } from '../registry/records.ts';
 import type { CallOptions } from '../registry/service.ts';
 import { leastAttemptMs } from './attempts.ts';
-import { isMismatch } from './call-errors.ts';
+import { isMismatch, isWorthAnother } from './call-errors.ts';
+import { sleep } from './environment.ts';
+import type { KeepOptions } from './keep-options.ts';
+import { askedMs } from './members.ts';
 import type { RegistryCalls } from './registry-calls.ts';
 
 /** Programs that end have little time, and the lease of the instance ends by itself. */
-export const maxStopMs = 3_000;
+const maxStopMs = 3_000;
+
+/** Between two attempts with `keepDeregistering`. */
+const pauseMs = 500;
 
 /** Older than all leases that a registry issues, so it matches no instance. */
 export const noLeaseId = 1;
@@ -49,5 +56,23 @@ export async function deregisterOwn(
     const { body, idempotencyKey } = unconfirmed;
     const { lease_id } = await calls.register({ ...body, lease_id: leaseId }, { ...inTime(), idempotencyKey });
     return calls.deregister({ name, id, lease_id }, inTime());
+  }
+}
+
+/** `deregisterOwn` for a program that ends. */
+export async function deregisterAtStop(
+  calls: RegistryCalls,
+  own: OwnInstance,
+  { keepDeregistering = false }: KeepOptions,
+): Promise<DeregistrationResult> {
+  if (!keepDeregistering) return deregisterOwn(calls, own, {}, maxStopMs);
+  for (;;) {
+    try {
+      return await deregisterOwn(calls, own, { timeoutMs: Math.min(calls.timeoutMs, maxStopMs) });
+    } catch (error) {
+      if (!(error instanceof RegistryError && isWorthAnother(error))) throw error;
+      await sleep(calls.environment, Math.max(pauseMs, askedMs(error)), calls.closing);
+      if (calls.closing.aborted) throw error;
+    }
   }
 }

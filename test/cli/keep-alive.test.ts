@@ -348,6 +348,26 @@ describe('register --keep-alive', () => {
     expect(wasStopping).toBe(true);
   });
 
+  it('repeats the deregistration while the command stops', async () => {
+    const directory = mkdtempSync(join(tmpdir(), 'manifest-stop-'));
+    const [ready, done] = [join(directory, 'ready'), join(directory, 'done')];
+    // Each call has a key of its own, and the first one fails.
+    let firstKey: unknown;
+    const registry = await member(({ method, headers }) => {
+      if (method !== 'DELETE') return undefined;
+      firstKey ??= headers['idempotency-key'];
+      if (headers['idempotency-key'] === firstKey) return refused(503, 'service_unavailable');
+      writeFileSync(done, '');
+      return undefined;
+    });
+    const signals = new EventEmitter();
+    const script = `trap '' TERM; : > ${ready}; for i in $(seq 200); do [ -e ${done} ] && exit 77; sleep 0.05; done`;
+    const ended = run([...flags, '--url', registry.url, '--', 'sh', '-c', script], { signals });
+    await waitFor(() => existsSync(ready) || undefined, { timeoutMs: 10_000, what: 'the command to be ready' });
+    signals.emit('SIGTERM');
+    expect(await ended).toMatchObject({ code: 77, err: expect.not.stringContaining('could not deregister') });
+  });
+
   it('reports that the registry rejected the deregistration', async () => {
     const registry = await member(({ method }) => (method === 'DELETE' ? refused(500, 'internal_error') : undefined));
     const { err } = await run([...flags, '--url', registry.url, '--', ...command('')]);

@@ -215,6 +215,9 @@ async function runRegistered(
         undefined,
       ),
     );
+    await within(deregister(), registryGraceMs, undefined);
+    // Ends the attempts, so that the failure is reported.
+    client.close();
     await deregister();
     throw new CommandEnded(exitCode);
   } finally {
@@ -260,6 +263,7 @@ async function startRegistration(
   });
   const options: KeepOptions = {
     keepTrying: true,
+    keepDeregistering: true,
     signal: stopping,
     onFailure(error, failures) {
       if (failures === 1) report(`${messageOf(error)} Trying again.`);
@@ -303,16 +307,15 @@ async function endRegistration(
   { kept }: { readonly kept: Promise<KeptRegistration> },
   report: (text: string) => void,
 ): Promise<void> {
-  const stopping = kept.then(
+  const result = await kept.then(
     (registration) => registration.stop(),
     // Any other error means that it was never registered.
     (error) => (error instanceof RegistryError ? ({ outcome: 'failed', error } as const) : null),
   );
-  const late = { outcome: 'failed', error: `no response after ${registryGraceMs / 1_000} s` } as const;
-  const result = await within(stopping, registryGraceMs, late);
-  if (result?.outcome === 'failed') {
-    report(`could not deregister; the instance may stay listed until its lease ends: ${messageOf(result.error)}`);
-  }
+  if (result?.outcome !== 'failed') return;
+  const isLate = result.error instanceof RegistryError && result.error.code === 'client_closed';
+  const reason = isLate ? 'the registry did not respond' : messageOf(result.error);
+  report(`could not deregister; the instance may stay listed until its lease ends: ${reason}`);
 }
 
 function messageOf(error: unknown): string {
