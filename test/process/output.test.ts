@@ -1,10 +1,12 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, openSync } from 'node:fs';
+import { existsSync, mkdtempSync, openSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import type { Readable } from 'node:stream';
 import { expect, onTestFinished, test } from 'vitest';
 import { eventOf, recordOf, ScriptedMember, stream } from '../cli/scripted-member.ts';
-import { fastProgram } from './cluster.ts';
+import { clusterSecret, fastProgram } from './cluster.ts';
 
 const program = fastProgram();
 
@@ -16,6 +18,22 @@ test.skipIf(!existsSync('/dev/full')).each(commands)('a full disk is an error: %
   const [[code], [message]] = await Promise.all([once(child, 'exit'), once(child.stderr as Readable, 'data')]);
   expect(code).toBe(1);
   expect(String(message)).toMatch(/^error: cannot write the output: ENOSPC/);
+});
+
+test('a backup that cannot be written names its file', async () => {
+  const member = await ScriptedMember.start(() => stream('the beginning'));
+  const folder = mkdtempSync(join(tmpdir(), 'manifest-backup-'));
+  onTestFinished(async () => {
+    await member.stop();
+    rmSync(folder, { recursive: true });
+  });
+  writeFileSync(join(folder, 'secret'), clusterSecret);
+  const save = `snapshot save backup --url ${member.url} --cluster-secret-file secret`;
+  // With this limit, each write fails as on a full disk.
+  const child = spawn('sh', ['-c', `ulimit -f 0; exec '${process.execPath}' '${program}' ${save}`], { cwd: folder });
+  const [[code], [message]] = await Promise.all([once(child, 'exit'), once(child.stderr, 'data')]);
+  expect([code, String(message)]).toEqual([1, expect.stringMatching(/^error: cannot write backup: EFBIG/)]);
+  expect(readdirSync(folder)).toEqual(['secret']);
 });
 
 test('a reader that stops early, such as head, is no error', async () => {

@@ -148,6 +148,10 @@ async function save(
   };
   try {
     return await Promise.race([write(), stopped]);
+  } catch (error) {
+    // Node.js names no file in the errors of these calls, such as those of a full disk.
+    const { syscall = '', message } = error as NodeJS.ErrnoException;
+    throw ['write', 'fsync', 'close'].includes(syscall) ? new CommandError(`cannot write ${file}: ${message}`) : error;
   } finally {
     rmSync(draft, { force: true });
   }
