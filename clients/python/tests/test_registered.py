@@ -279,6 +279,35 @@ class Signals(Base):
         asyncio.run(main())
         self.assertEqual(received, [0])
 
+    def test_an_event_loop_continues_if_a_signal_arrives_while_the_block_ends(self) -> None:
+        received: List[int] = []
+        signal.signal(signal.SIGTERM, lambda *_: received.append(len(self.registry.listed)))
+        requested, may_respond = threading.Event(), threading.Event()
+        self.addCleanup(may_respond.set)
+
+        def hold(request: Received) -> Optional[Behaviour]:
+            if request.method == "DELETE":
+                requested.set()
+                may_respond.wait(10)
+            return None
+
+        async def serve() -> None:
+            async with self.client.registered_async("s", "1.0.0", {"CLI": "s"}, handle_signals=True):
+                self.registry.instead = hold
+
+        async def main() -> None:
+            task = asyncio.ensure_future(serve())
+            # Until the task of the heartbeats has ended.
+            while not requested.is_set() or len(asyncio.all_tasks()) > 2:
+                await asyncio.sleep(0.01)
+            signal.raise_signal(signal.SIGTERM)
+            await asyncio.sleep(0)
+            may_respond.set()
+            await task
+
+        asyncio.run(main())
+        self.assertEqual(received, [0])
+
     def test_a_signal_deregisters_before_it_reaches_the_handler_of_an_event_loop(self) -> None:
         events: List[Any] = []
 

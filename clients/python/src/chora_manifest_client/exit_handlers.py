@@ -256,7 +256,7 @@ class AsyncExitHandlers(ExitHandlers):
     def _end(self) -> None:
         if self.is_releasing:
             return
-        if self._manager.is_running and self._loop.is_running():
+        if self._manager.is_owner and self._loop.is_running():
             self.is_releasing = True
             # No thread can be started here: the signal may have interrupted the start of another one.
             self._loop.call_soon_threadsafe(self._begin_release)

@@ -108,18 +108,19 @@ class HeartbeatManagerBase:
 
     def release(self) -> bool:
         """Deregisters in a signal handler or at exit. Returns false if there was nothing to deregister."""
-        return self._is_owner() and self._kept.release()
+        return self.is_owner and self._kept.release()
 
     def give_back(self) -> None:
         """Deregisters an instance whose heartbeats have not started."""
         self._kept.release()
 
-    def _is_owner(self) -> bool:
-        """False in a forked child: the instance belongs to the parent."""
+    @property
+    def is_owner(self) -> bool:
+        """Whether this process has started the heartbeats. In a forked child, the instance belongs to the parent."""
         return self._owner_pid == os.getpid()
 
     def _begin(self) -> None:
-        if self._is_owner():
+        if self.is_owner:
             raise ManifestError("already_started", f"The heartbeats of {self._kept} have started already.")
         self._owner_pid = os.getpid()
         self._kept.begin()
@@ -168,7 +169,7 @@ class HeartbeatManager(HeartbeatManagerBase):
         If the instance is being registered again at this moment, it waits for that, at most as long as one call may take.
         It raises nothing: if the deregistration fails, that is logged, and the lease expires.
         """
-        if not self._is_owner():
+        if not self.is_owner:
             return
         self._kept.end()
         self._bell.put(None)
@@ -178,7 +179,7 @@ class HeartbeatManager(HeartbeatManagerBase):
     @property
     def is_running(self) -> bool:
         """Whether this process is sending heartbeats."""
-        return self._is_owner() and self._thread is not None and self._thread.is_alive()
+        return self.is_owner and self._thread is not None and self._thread.is_alive()
 
     def __enter__(self) -> "HeartbeatManager":
         self.start()

@@ -73,7 +73,7 @@ class AsyncHeartbeatManager(HeartbeatManagerBase):
         It raises nothing: if the deregistration fails, that is logged, and the lease expires.
         """
         task = self._task
-        if not self._is_owner() or task is None:
+        if not self.is_owner or task is None:
             return
         self._kept.end()
         if not self._bell.done():
@@ -101,7 +101,7 @@ class AsyncHeartbeatManager(HeartbeatManagerBase):
     @property
     def is_running(self) -> bool:
         """Whether this process is sending heartbeats."""
-        return self._is_owner() and self._task is not None and not self._task.done()
+        return self.is_owner and self._task is not None and not self._task.done()
 
     async def __aenter__(self) -> "AsyncHeartbeatManager":
         await self.start()

@@ -199,7 +199,7 @@ class Leases:
         except LeaseMismatchError:
             if unconfirmed is None:
                 raise
-            # The newer lease may be in the lost response. If that registration never arrived, the old lease makes this one fail.
+            # The lost response may have had the newer lease. If that request never arrived, the old lease makes this one fail.
             registration = self.register(*key, unconfirmed.body, max(LEAST_ATTEMPT_SECONDS, deadline - now()), lease_id)
             self._delete(key, path, registration.lease_id, None, max(LEAST_ATTEMPT_SECONDS, deadline - now()))
 
