@@ -100,7 +100,7 @@ class AgingMap<T extends Aging> {
 const keyOf = (name: string, id: string) => `${name}/${id}`;
 
 /** Instances that are no longer listed (late heartbeat). */
-export class Graveyard {
+export class Tombstones {
   readonly #tombstones: AgingMap<Tombstone>;
 
   constructor(limits: RegistryLimits) {
@@ -111,7 +111,7 @@ export class Graveyard {
     return this.#tombstones.get(keyOf(name, id));
   }
 
-  bury(tombstone: Tombstone): void {
+  add(tombstone: Tombstone): void {
     this.#tombstones.add(keyOf(tombstone.name, tombstone.id), tombstone);
   }
 

@@ -26,7 +26,7 @@ import type {
   Tombstone,
 } from './machine.ts';
 import { inService, orDefault } from './maintenance.ts';
-import { defaultRegistryLimits, Graveyard, type RegistryLimits, RequestMemory } from './memories.ts';
+import { defaultRegistryLimits, type RegistryLimits, RequestMemory, Tombstones } from './memories.ts';
 import { estimateIndexMemory } from './memory-estimate.ts';
 import type { SearchHit } from './overview.ts';
 import { makingOverview, type OverviewOfRevision } from './overview-maker.ts';
@@ -67,7 +67,7 @@ export class RegistryState {
   readonly #limits: RegistryLimits;
   readonly #supportedLevel: number;
   readonly #catalog = new Catalog();
-  readonly #graveyard: Graveyard;
+  readonly #tombstones: Tombstones;
   readonly #requests: RequestMemory;
   #appliedIndex = 0;
   /** Of the entry that is being applied, or was applied last. */
@@ -87,7 +87,7 @@ export class RegistryState {
   constructor(limits: Partial<RegistryLimits> = {}, supportedLevel = latestLevel) {
     this.#limits = { ...defaultRegistryLimits, ...limits };
     this.#supportedLevel = supportedLevel;
-    this.#graveyard = new Graveyard(this.#limits);
+    this.#tombstones = new Tombstones(this.#limits);
     this.#requests = new RequestMemory(this.#limits);
   }
 
@@ -110,7 +110,7 @@ export class RegistryState {
     state.#leaseMs = header.leaseMs;
     state.#fingerprint = new LogFingerprint(header.appliedIndex, header.fingerprint);
     yield* takingEach(capture.instances, (instance) => state.#catalog.add(instance), indexPartsOf);
-    yield* takingEach(capture.tombstones, (tombstone) => state.#graveyard.bury(tombstone));
+    yield* takingEach(capture.tombstones, (tombstone) => state.#tombstones.add(tombstone));
     yield* takingEach(capture.requests, (request) => state.#requests.remember(request));
     yield* state.tidying();
     return state;
@@ -211,7 +211,7 @@ export class RegistryState {
   }
 
   tombstone(name: string, id: string): Tombstone | undefined {
-    return this.#graveyard.find(name, id);
+    return this.#tombstones.find(name, id);
   }
 
   /** Instances of one service, healthy ones first, then by id. */
@@ -304,7 +304,7 @@ export class RegistryState {
       leaseMs: this.#leaseMs,
       fingerprint: this.#fingerprint.at(this.#appliedIndex) ?? 0,
     };
-    const tombstones = this.#graveyard.all();
+    const tombstones = this.#tombstones.all();
     const requests = this.#requests.all();
     return { header, instances: yield* this.#catalog.reading(), tombstones, requests };
   }
@@ -348,7 +348,7 @@ export class RegistryState {
     // May go back, so that displayed times recover from a leader with a wrong clock.
     this.#wallMs = stamp.wallMs;
     this.#leaseMs = Math.max(this.#leaseMs, stamp.leaseMs);
-    this.#graveyard.forget(this.#leaseMs);
+    this.#tombstones.forget(this.#leaseMs);
     this.#requests.forget(this.#leaseMs);
 
     const remembered = requestId === null ? undefined : this.#requests.find(requestId);
@@ -431,7 +431,7 @@ export class RegistryState {
       maintenance: before?.maintenance,
     };
     this.#catalog.add(instance);
-    this.#graveyard.clear(name, id);
+    this.#tombstones.clear(name, id);
     this.#announce(before ? 'updated' : 'registered', instance, before ?? null);
     return registered(instance, before === undefined);
   }
@@ -567,7 +567,7 @@ export class RegistryState {
   #remove(instance: Instance, cause: Tombstone['cause']): void {
     const { name, id } = instance.registration;
     this.#catalog.remove(instance);
-    this.#graveyard.bury({
+    this.#tombstones.add({
       name,
       id,
       leaseId: instance.leaseId,
