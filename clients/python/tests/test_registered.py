@@ -70,7 +70,7 @@ class Blocks(Base):
 
     def test_an_interrupted_registration_is_deregistered_only_if_it_has_arrived(self) -> None:
         send = self.client._calls.call
-        for has_arrived in (True, False):
+        for has_arrived in (False, True):
             with self.subTest(has_arrived=has_arrived):
                 self.registry.list_instance("s", "s-1", lease_id=7)
 
