@@ -271,8 +271,8 @@ class Threaded(Base):
 
     def respond_when_it_deregisters(self) -> None:
         """Not earlier: a heartbeat would learn the lease."""
-        before = self.registry.instead
-        assert before is not None
+        assert self.registry.instead is not None
+        before: Callable[[Received], Optional[Behaviour]] = self.registry.instead
         self.registry.instead = lambda request: None if self.registry.count("DELETE") else before(request)
 
     def test_stop_leaves_the_instance_to_whoever_registered_it_after_a_response_was_lost(self) -> None:
