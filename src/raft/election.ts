@@ -7,13 +7,8 @@ import type { Membership, NodeId, VoteRequest } from './types.ts';
  * recorded (stale vote reply).
  */
 export class Campaign {
-  readonly transfer: boolean;
   readonly #votes = new Map<NodeId, boolean>();
   #vouched = false;
-
-  constructor(transfer: boolean) {
-    this.transfer = transfer;
-  }
 
   /** A voter's first answer stands; a repeated one changes nothing. */
   record(voter: NodeId, granted: boolean, vouches: boolean): void {

@@ -134,7 +134,17 @@ export class Roles {
     if (unanswered !== null) this.#askLeader(unanswered);
     if (!this.#electionTimer.isDue(this.#nowTick) && !this.#isFreeToLeadAlone) return;
     if (this.#mayCampaign) this.#startPreVote();
-    else this.#becomeFollower(this.#term);
+    else this.#waitWithoutCampaign();
+  }
+
+  /**
+   * A learner may have missed that its promotion is committed. If it has the longest log, it votes for nobody, and nobody can win
+   * without it. So it asks the voters: their responses say what is committed.
+   */
+  #waitWithoutCampaign(): void {
+    this.#becomeFollower(this.#term);
+    if (isVoter(this.#membership, this.#id) || this.#parts.cursor.isRestoring) return;
+    if (this.#hasMembershipUpTo(this.#log.lastIndex)) this.#requestVotes('pre-vote-request', this.#term + 1, false);
   }
 
   get #isWriteStalled(): boolean {
@@ -223,9 +233,9 @@ export class Roles {
     this.#setLeader(null);
     // Stores nothing, so it can be repeated soon.
     this.#electionTimer.restart(this.#nowTick, 0);
-    const campaign = new Campaign(false);
+    const campaign = new Campaign();
     this.#state = { role: 'pre-candidate', campaign };
-    this.#requestVotes('pre-vote-request', this.#term + 1, campaign);
+    this.#requestVotes('pre-vote-request', this.#term + 1, false);
     campaign.record(this.#id, true, false);
     this.#countVotes('pre-candidate', campaign);
   }
@@ -234,17 +244,15 @@ export class Roles {
     this.#enterTerm(this.#term + 1);
     this.#persistence.voteFor(this.#id);
     this.#electionTimer.restart(this.#nowTick);
-    const campaign = new Campaign(transfer);
-    this.#state = { role: 'candidate', campaign };
+    this.#state = { role: 'candidate', campaign: new Campaign() };
     // Its own vote counts when it is durable, like everyone's: see `writeCompleted`.
-    this.#requestVotes('vote-request', this.#term, campaign);
+    this.#requestVotes('vote-request', this.#term, transfer);
   }
 
-  #requestVotes(type: VoteRequest['type'], term: number, campaign: Campaign): void {
+  #requestVotes(type: VoteRequest['type'], term: number, transfer: boolean): void {
     const { lastIndex: lastLogIndex, lastTerm: lastLogTerm } = this.#log;
     for (const to of memberIds(this.#membership)) {
       if (to === this.#id || !isVoter(this.#membership, to)) continue;
-      const { transfer } = campaign;
       const log = { lastLogIndex, lastLogTerm };
       this.#persistence.send({ type, from: this.#id, to, term, ...log, transfer, ...this.#records.of(to) });
     }

@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { encodeMembership } from '../../../src/raft/membership.ts';
 import type { Membership } from '../../../src/raft/types.ts';
+import { Cluster } from '../harness/cluster.ts';
 import { from, membership, restored } from '../harness/fixtures.ts';
 import { LoneCore } from '../harness/lone-core.ts';
 
@@ -154,6 +155,28 @@ describe('a leader that is told to change the membership', () => {
     core.step(from.preVoteResponse({ term: 1, granted: false, commitIndex: 2, commitTerm: 1 }));
     core.tick(20);
     expect(core.status.role).toBe('leader');
+  });
+
+  test('a learner with the longest log finds out that it votes, although the leader is lost', () => {
+    const before = membership({ voters: ['a', 'b', 'c'], learners: ['d'] });
+    const cluster = new Cluster({ ids: ['a', 'b', 'c', 'd'], membership: before });
+    cluster.elect('a');
+    cluster.changeMembership('a', { voters: ['a', 'b', 'c', 'd'], learners: [], joined: [] });
+    for (const id of ['b', 'c']) cluster.deliver('a', id);
+    cluster.propose('a', 'only d receives this');
+    cluster.deliver('a', 'd');
+    cluster.cut('a', 'd');
+    cluster.deliver('b', 'a');
+    cluster.tick('a', 3);
+    // Only a heartbeat tells b that it needs the vote of d from now on.
+    cluster.inFlight = cluster.inFlight.filter(({ type }) => type === 'heartbeat-request');
+    cluster.deliver('a', 'b');
+    cluster.crash('a');
+    expect([cluster.status('b').membership.voters, cluster.status('d').membership]).toEqual([
+      ['a', 'b', 'c', 'd'],
+      before,
+    ]);
+    cluster.passUntil(() => cluster.leaderId === 'd');
   });
 
   test('a candidate learns what is committed in its own log, and not what another log has', () => {
