@@ -100,6 +100,7 @@ export async function serveMember(options: MemberOptions, logger: Logger): Promi
   return {
     failed: member.failed,
     async stop() {
+      member.stopLeaseClock();
       await self.stop(leaveMs);
       await Promise.all([rest.close(), grpc.close()]);
       await member.stop();

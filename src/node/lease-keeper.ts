@@ -50,6 +50,7 @@ export class LeaseKeeper {
   #appliedIndex = 0;
   /** Ticks in which entries waited and none was applied. */
   #stalledTicks = 0;
+  #isStopped = false;
 
   /**
    * @param propose puts a command into this leader's own log; may refuse silently, the keeper asks again
@@ -73,6 +74,11 @@ export class LeaseKeeper {
     if (this.#reign?.inherited === null) schedule(this.#reign, instance.leaseId, deadline(instance));
   }
 
+  /** No more time counts while this member leads. */
+  stop(): void {
+    this.#isStopped = true;
+  }
+
   /** Looks that are scheduled: about as many as there are leases. */
   get scheduled(): number {
     return this.#reign?.wheel.size ?? 0;
@@ -89,6 +95,7 @@ export class LeaseKeeper {
     const moves = this.#moves(raft, state);
     const reign = this.#reign?.term === raft.term ? this.#reign : this.#begin(raft.term, state);
     inherit(reign);
+    if (this.#isStopped) return;
 
     const contactAgeTicks = raft.quorumContactAgeTicks ?? Number.POSITIVE_INFINITY;
     // Without room for the largest heartbeat command, heartbeats may be refused.

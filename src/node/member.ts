@@ -176,6 +176,11 @@ export class Member {
     this.#wake();
   }
 
+  /** To be called before the APIs close: that can take seconds, in which heartbeats cannot arrive. */
+  stopLeaseClock(): void {
+    this.#parts.leases.stop();
+  }
+
   /** Hands leadership over when it has it, ends what is under way and leaves. Idempotent. */
   async stop(): Promise<void> {
     if (this.#stopped) return;

@@ -1,7 +1,7 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { chmodSync, existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
-import { createServer, type Server } from 'node:net';
+import { connect, createServer, type Server } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
@@ -138,3 +138,26 @@ test.skipIf(process.platform === 'win32')(
     expect(said.err).toMatch(/^error: this member failed: .*; ended at once: not stopped within shutdown-grace-ms/);
   },
 );
+
+test.skipIf(process.platform === 'win32')('no instance expires while a member stops', async () => {
+  const ports = await freePorts(3);
+  const url = `http://127.0.0.1:${ports[0]}`;
+  const serving = async () => {
+    const member = serve(ports, { MANIFEST_TTL_MIN: '0.1' });
+    await waitFor(() => member.said.out.includes('"serving"') || undefined, { timeoutMs: 60_000, what: 'a start' });
+    return member;
+  };
+  const { child, ended } = await serving();
+  // The member waits two seconds for this request, and accepts no connections meanwhile.
+  const incomplete = connect(ports[0] ?? 0, '127.0.0.1').on('error', () => {});
+  undo.push(() => incomplete.destroy());
+  const headers = 'Host: localhost\r\nContent-Type: application/json\r\nContent-Length: 99\r\nExpect: 100-continue';
+  incomplete.write(`POST /v1/services HTTP/1.1\r\n${headers}\r\n\r\n`);
+  await once(incomplete, 'data');
+  const ttl = { heartbeat_interval: 0.2, unhealthy_after: 0.4, remove_after: 1.6 };
+  expect((await call(url, 'POST', '/v1/services', registration('shop', 'one', { ttl }))).status).toBe(201);
+  child.kill('SIGTERM');
+  await ended;
+  await serving();
+  expect((await call(url, 'PUT', '/v1/services/shop/one/heartbeat')).status).toBe(204);
+});
