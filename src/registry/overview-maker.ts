@@ -71,12 +71,14 @@ interface Candidate {
 }
 
 /**
- * Finds what needs attention, in slices. The overview is that of one revision, except that with thousands of problems the
- * number and the choice of them can be some milliseconds old.
+ * Finds what needs attention, in slices. The overview has all changes up to its revision. With thousands of problems, it can have
+ * some later ones, too.
  * @param now changes while slices are done
  * @param history of the same state
  */
 export function* makingOverview(catalog: Catalog, now: Moment, history: EventHistory): Sliced<OverviewOfRevision> {
+  // With a later one, it would count as current although it missed a change between two slices.
+  const firstRevision = now.revision;
   const worst = new Leading<Candidate>(maxDetailedProblems, isWorse);
   const failing = yield* findingFailures(history, now.wallMs);
   const lost = yield* findingLostDependents(catalog, failing, history);
@@ -171,7 +173,7 @@ export function* makingOverview(catalog: Catalog, now: Moment, history: EventHis
     problems,
     problems_total: worst.total + others,
   };
-  return { value: overview, revision };
+  return { value: overview, revision: firstRevision };
 }
 
 function* servicesToCheck(catalog: Catalog, failing: ReadonlySet<string>, lost: LostDependents): Iterable<string> {

@@ -144,6 +144,16 @@ test('looks at the failed instances of one service in several slices', () => {
   expect(value.problems).toMatchObject([{ service: 'web', instances_expired: 500 }]);
 });
 
+// Otherwise default reads would get it again, and long polls would not return.
+test('does not have the revision of a change that it missed between two slices', () => {
+  for (let i = 0; i < 500; i++) machine.expire(machine.register('web', `a-${i}`).lease_id, 'removed');
+  const making = machine.state.describing(machine.history);
+  const { revision } = machine.state;
+  let step = making.next();
+  for (let i = 0; !step.done; step = making.next()) machine.register('shop', 'a', { dependencies: [`typo-${i++}`] });
+  expect(step.value.revision).toBe(revision);
+});
+
 test('reads the many events of one service in several slices', () => {
   let events = 0;
   class CountingHistory extends EventHistory {
