@@ -13,7 +13,7 @@ import { waitFor } from './wait-for.ts';
 
 /** The commands of docs/operations.md, as printed except for the folder of the data directories. */
 const documentation = readFileSync(join(projectDirectory, 'docs/operations.md'), 'utf8');
-const commands = [...documentation.matchAll(/^ *((?:chora-manifest snapshot|mkdir|mv|chown) .*)$/gm)].map(
+const commands = [...documentation.matchAll(/^ *((?:chora-manifest snapshot|mkdir|chown) .*)$/gm)].map(
   ([, command = '']) => command,
 );
 
@@ -42,9 +42,9 @@ async function run(command: string | undefined, dataDirectory = ''): Promise<str
   return (await promisify(execFile)('bash', ['-c', local], { cwd: folder, env })).stdout;
 }
 
-const [makeOld, moveData, giveToOwner, save, restore, restoreDirectory, inspectDirectory] = [
-  'mkdir',
-  'mv',
+const [moveAway, putBack, giveToOwner, save, restore, restoreDirectory, inspectDirectory] = [
+  'mkdir -m 700 /var/lib/manifest.old',
+  'mv /var/lib/manifest.old/*',
   'chown',
   'snapshot save',
   'restore backup.snapshot',
@@ -69,7 +69,7 @@ async function stopAll(): Promise<void> {
     rmSync(`${dataDirectory}.old`, { recursive: true, force: true });
     // As a service manager does for a member with a user of its own.
     if (isRoot) chownSync(dataDirectory, 1_000, 1_000);
-    await run(`${makeOld} && ${moveData}`, dataDirectory);
+    await run(moveAway, dataDirectory);
   }
 }
 
@@ -153,4 +153,23 @@ test('a backup that was saved under load begins a new cluster of any size, and w
   const again = (await listed()).filter(({ name }) => name !== 'manifest');
   expect(again).toHaveLength(restored.length + 1);
   expect(again).toEqual(expect.arrayContaining([...restored, expect.objectContaining({ id: 'new', lease_id })]));
+});
+
+test('the steps of a second restore keep both data directories, and the first one can be put back', async () => {
+  const directory = cluster.members[0]?.dataDirectory;
+  const identityIn = async (path: string) =>
+    JSON.parse(await run(`chora-manifest snapshot inspect ${path} -o json`, directory)).cluster_identity;
+  await client.register(registration('web', 'old'));
+  await run(save);
+  const old = await identityIn('backup.snapshot');
+  await stopAll();
+  await restoreWith(restore, directory);
+  cluster.startMember(0, { MANIFEST_PEERS: `node-1=127.0.0.1:${cluster.members[0]?.peer}` });
+  await waitFor(() => listed().catch(() => undefined), { timeoutMs: 60_000, what: 'the new cluster' });
+  await cluster.kill(0);
+
+  await expect(run(moveAway, directory)).rejects.toThrow('mkdir');
+  await run(putBack, directory);
+  expect(await identityIn('/var/lib/manifest')).toBe(old);
+  expect(await identityIn('/var/lib/manifest.new')).not.toBe(old);
 });
