@@ -183,6 +183,21 @@ describeInBrowser('the timeline', () => {
     await page.getByRole('button', { name: 'Pause' }).waitFor();
   });
 
+  it('highlights a new change without drawing it in each frame', async () => {
+    await using page = await openUi(registry.url, { path: '/timeline' });
+    await page.locator('.change').first().waitFor();
+    await client.register(instanceOf('search', 1));
+    const highlight = await page.locator('.change.new', { hasText: 'search-1' }).evaluate((row) => {
+      // It may be over already.
+      row.classList.remove('new');
+      const before = getComputedStyle(row).backgroundColor;
+      row.classList.add('new');
+      const activeMs = row.getAnimations().map(({ effect }) => effect?.getComputedTiming().activeDuration);
+      return { isVisible: getComputedStyle(row).backgroundColor !== before, activeMs };
+    });
+    expect(highlight).toEqual({ isVisible: true, activeMs: [0] });
+  });
+
   it('continues if the pointer was left on the list', async () => {
     await using page = await openUi(registry.url, { path: '/timeline' });
     await page.clock.install();
