@@ -32,8 +32,8 @@ export interface ChangeGroup {
 }
 
 /**
- * Combines equal changes that are close together, also if there are others in between. A page takes changes up to the first
- * one that would begin another group, so each change is on one page.
+ * Combines equal changes that are close together, also if there are others in between, but not across a rollback. A page takes
+ * changes up to the first one that would begin another group, so each change is on one page.
  * @param events latest first
  * @param combines if false, each change is a group
  */
@@ -44,10 +44,11 @@ export function* groupingChanges(
 ): Sliced<readonly ChangeGroup[]> {
   const groups: { latest: RegistryEvent; earliest: RegistryEvent; count: number; ids: Set<string> }[] = [];
   const byKind = new Map<string, (typeof groups)[number]>();
+  const rollouts = new Rollouts();
   const pace = new Pace(sliceEvents);
   for (const event of events) {
     if (combines && pace.isOver(comparingCost(event))) yield;
-    const kind = combines ? kindOf(event) : '';
+    const kind = combines ? kindOf(event) + rollouts.numberOf(event) : '';
     const group = byKind.get(kind);
     if (group && Math.abs(group.earliest.atMs - event.atMs) <= maxGapMs) {
       group.earliest = event;
@@ -63,12 +64,42 @@ export function* groupingChanges(
   return groups;
 }
 
+/**
+ * Tells apart the times that a service got the same version. Between two of them, an instance left that version and another
+ * version started. One of these alone is only a restart, or two versions that run side by side.
+ */
+class Rollouts {
+  /** The version that started in the previous event, by service. */
+  readonly #started = new Map<string, string>();
+  /** By service and version, as the next one. */
+  readonly #left = new Set<string>();
+  readonly #numbers = new Map<string, number>();
+
+  /** Takes each event once, latest first. @returns 0 if it starts no version */
+  numberOf({ type, instance, previous }: RegistryEvent): number {
+    const { name, version } = instance.registration;
+    const before = previous?.registration.version;
+    const after = type === 'deregistered' || type === 'expired' ? undefined : version;
+    if (before === after) return 0;
+    if (before !== undefined) this.#left.add(`${name} ${before}`);
+    if (after === undefined) return 0;
+    const key = `${name} ${after}`;
+    const isAnother = this.#left.delete(key) && this.#started.get(name) !== after;
+    const number = (this.#numbers.get(key) ?? 0) + Number(isAnother);
+    this.#started.set(name, after);
+    this.#numbers.set(key, number);
+    return number;
+  }
+}
+
 /** The same text for equal changes of one service. Each instance has its own lease and addresses, so they do not count. */
 const kindOf = madeOnce(new WeakMap<RegistryEvent, string>(), ({ type, instance, previous }: RegistryEvent): string => {
   const { registration: after, status } = instance;
   if (previous === null) return JSON.stringify([type, after.name, after.version]);
   // Also of an instance that is gone: it is the one that was listed before.
   const kind: unknown[] = [type, after.name];
+  // A deployment stops one version, and its rollback the other.
+  if (type === 'deregistered') kind.push(after.version);
   if (previous === instance || previous.status !== status) kind.push(previous.status, status);
   kind.push(...differences({ ...previous.maintenance }, { ...instance.maintenance }));
   const before = previous.registration;

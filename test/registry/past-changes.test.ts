@@ -158,6 +158,38 @@ describe('in groups', () => {
     ]);
   });
 
+  const versionsOf = (type: string) =>
+    pageOf({ grouped: true })
+      .changes.filter((change) => change.type === type)
+      .map(({ record, count }) => `${count} × ${record.version}`);
+  const deregister = (id: string) => happen(machine.apply({ type: 'deregister', name: 'web', id, leaseId: null }));
+
+  test('shows a rollback between two deployments of the same version', () => {
+    for (const version of ['1.0.0', '2.0.0', '1.0.0', '2.0.0']) for (const id of 'ab') register('web', id, version);
+    expect(versionsOf('updated')).toEqual(['2 × 2.0.0', '2 × 1.0.0', '2 × 2.0.0']);
+  });
+
+  test('shows a rollback that starts instances with new ids', () => {
+    for (const id of 'ab') register('web', `${id}-0`);
+    for (const [i, version] of ['2.0.0', '1.0.0'].entries()) {
+      for (const id of 'ab') {
+        register('web', `${id}-${i + 1}`, version);
+        deregister(`${id}-${i}`);
+      }
+    }
+    expect(versionsOf('registered')).toEqual(['2 × 1.0.0', '2 × 2.0.0', '2 × 1.0.0']);
+    expect(versionsOf('deregistered')).toEqual(['2 × 2.0.0', '2 × 1.0.0']);
+  });
+
+  test('combines the starts of two versions that run side by side, and the restarts of one', () => {
+    for (const id of 'ab') for (const version of ['1.0.0', '2.0.0']) register('web', `${id}-${version[0]}`, version);
+    for (const id of 'cd') {
+      register('web', id, '3.0.0');
+      deregister(id);
+    }
+    expect(versionsOf('registered')).toEqual(['2 × 3.0.0', '2 × 2.0.0', '2 × 1.0.0']);
+  });
+
   test('each change is on one page', () => {
     for (let i = 0; i < 50; i++) register(`service-${(i * 7) % 5}`, `i-${i}`);
     for (const limit of [1, 2, 3, 4, 5]) {

@@ -86,7 +86,7 @@ function What({ change }: { readonly change: PastChange }) {
     const address = change.count === 1 ? addressOf(record.interfaces) : null;
     return <>{`registered ${record.version}${address ? ` at ${address}` : ''}`}</>;
   }
-  if (type === 'deregistered') return <>deregistered</>;
+  if (type === 'deregistered') return <>{`deregistered ${record.version}`}</>;
   if (type === 'expired') return <>{`removed, no heartbeat for ${record.ttl.remove_after} s`}</>;
   const visible = commonDifferences(change).filter(({ field }) => field !== 'lease_id');
   if (visible.length === 0) return <>{record.changed?.includes('lease_id') ? 'registered again' : 'new addresses'}</>;
