@@ -2,7 +2,7 @@ import { type EventHistory, isFailure } from './event-history.ts';
 import type { ListedService } from './listed-service.ts';
 import type { Instance, RegistryEvent } from './machine.ts';
 import type { Problem } from './overview.ts';
-import type { Pace, Sliced } from './slices.ts';
+import { type Pace, type Sliced, sorting } from './slices.ts';
 import { formatTimestamp } from './views.ts';
 
 /** How long a service is listed because of expired instances. */
@@ -68,16 +68,14 @@ export function* findingFailuresOf(
   pace: Pace,
 ): Sliced<RecentFailures> {
   const expired: RegistryEvent[] = [];
-  const deregistered: RegistryEvent[] = [];
-  const registered: RegistryEvent[] = [];
+  const startsAndStops: RegistryEvent[] = [];
   const stopsOf = new Map<string, RegistryEvent[]>();
   const shortLived: RegistryEvent[] = [];
   for (const event of history.ofService(service)) {
     if (event.atMs <= nowMs - expiredMs) break;
     if (pace.isOver()) yield;
-    if (event.type === 'registered') registered.push(event);
     if (event.type === 'expired') expired.push(event);
-    if (event.type === 'deregistered') deregistered.push(event);
+    if (event.type === 'registered' || event.type === 'deregistered') startsAndStops.push(event);
     if (event.atMs <= nowMs - flappingMs || !isStop(event)) continue;
     const { id } = event.instance.registration;
     const current = listed?.find(id)?.instance;
@@ -97,7 +95,7 @@ export function* findingFailuresOf(
     if (pace.isOver()) yield;
     flapping.add(instance.registration.id);
   }
-  const past = { expired, deregistered, registered };
+  const past = { expired, startsAndStops: startsAndStops.reverse() };
   return { expired: yield* findingNotReplaced(past, listed, pace), flapping };
 }
 
@@ -151,8 +149,13 @@ function successionIn(shortLived: readonly RegistryEvent[]): readonly RegistryEv
   });
 }
 
-/** Events of a service in the last hour. Latest first. */
-type PastEvents = Readonly<Record<'expired' | 'deregistered' | 'registered', readonly RegistryEvent[]>>;
+/** Events of a service in the last hour. */
+interface PastEvents {
+  /** Latest first. */
+  readonly expired: readonly RegistryEvent[];
+  /** Registrations and deregistrations. Oldest first. */
+  readonly startsAndStops: readonly RegistryEvent[];
+}
 
 /**
  * Each instance that was added to a region after one failed there replaces it: the new instance often registers before the old
@@ -164,8 +167,9 @@ function* findingNotReplaced(
   listed: ListedService | undefined,
   pace: Pace,
 ): Sliced<readonly RegistryEvent[]> {
-  const failures = yield* findingTimesOfFailure(past, listed, pace);
-  failures.sort((one, other) => other.failedMs - one.failedMs);
+  if (past.expired.length === 0) return [];
+  const unsorted = yield* findingTimesOfFailure(past, listed, pace);
+  const failures = yield* sorting(unsorted, (one, other) => other.failedMs - one.failedMs, pace);
   const latest = failures[0]?.event;
   const failsAtStart = latest !== undefined && !hasSentHeartbeat(latest.instance);
   const added = yield* findingAdded(past, pace);
@@ -197,26 +201,40 @@ function* findingNotReplaced(
   return notReplaced;
 }
 
-/** Registrations, without one for each instance that was deregistered shortly before or afterwards. Latest first. */
-function* findingAdded({ registered, deregistered }: PastEvents, pace: Pace): Sliced<readonly RegistryEvent[]> {
-  const started: RegistryEvent[] = [];
-  const stopped: RegistryEvent[] = [];
-  const events = [...registered, ...deregistered].sort((one, other) => one.revision - other.revision);
-  for (const event of events) {
+/**
+ * Registrations, without short jobs, and without one for each instance of the same region that was deregistered shortly before
+ * or afterwards. Latest first.
+ */
+function* findingAdded({ startsAndStops }: PastEvents, pace: Pace): Sliced<readonly RegistryEvent[]> {
+  const unpaired = new Set<RegistryEvent>();
+  const startOf = new Map<string, RegistryEvent>();
+  const regions = new Map<string | undefined, Record<'started' | 'stopped', RegistryEvent[]>>();
+  for (const event of startsAndStops) {
     if (pace.isOver()) yield;
-    const [own, others] = event.type === 'registered' ? [started, stopped] : [stopped, started];
-    const partner = others.at(-1);
-    const [start, stop] = event.type === 'registered' ? [event, partner] : [partner, event];
-    if (start && stop && isExchange(start, stop)) others.pop();
-    else own.push(event);
+    const { id, metadata } = event.instance.registration;
+    const { started, stopped } = regions.get(metadata.region) ?? { started: [], stopped: [] };
+    regions.set(metadata.region, { started, stopped });
+    if (event.type === 'registered') {
+      const stop = stopped.pop();
+      if (stop && isExchange(event, stop)) continue;
+      started.push(event);
+      startOf.set(id, event);
+      unpaired.add(event);
+      continue;
+    }
+    let latest = started.at(-1);
+    for (; latest && !unpaired.has(latest); latest = started.at(-1)) started.pop();
+    const own = isShortLife(event) ? startOf.get(id) : undefined;
+    const start = latest && isExchange(latest, event) ? latest : own;
+    if (!start || !unpaired.delete(start)) stopped.push(event);
+    startOf.delete(id);
   }
-  return started.reverse();
+  return [...unpaired].reverse();
 }
 
-/** Whether one instance took the place of another, or was a short job. Others that started together did not replace each other. */
+/** Whether one instance took the place of another. Those that started together did not replace each other. */
 function isExchange(start: RegistryEvent, stop: RegistryEvent): boolean {
   const apartMs = Math.abs(stop.atMs - start.atMs);
-  if (start.instance.leaseId === stop.instance.leaseId) return apartMs < shortLifeMs;
   return apartMs < exchangeMs && apartMs < start.atMs - stop.instance.registeredAtMs;
 }
 
@@ -225,18 +243,18 @@ function isExchange(start: RegistryEvent, stop: RegistryEvent): boolean {
  * Therefore it counts as running until its first heartbeat was due, unless it was started again before.
  */
 function* findingTimesOfFailure(
-  { expired, deregistered, registered }: PastEvents,
+  { expired, startsAndStops }: PastEvents,
   listed: ListedService | undefined,
   pace: Pace,
 ): Sliced<{ readonly event: RegistryEvent; readonly failedMs: number }[]> {
   const latestStartMs = new Map<string, number>();
   const isNeeded = expired.some(({ instance }) => !hasSentHeartbeat(instance));
-  for (const { atMs, instance } of isNeeded ? registered.toReversed() : []) {
+  for (const { type, atMs, instance } of isNeeded ? startsAndStops : []) {
     if (pace.isOver(looksAtNames)) yield;
-    for (const key of namesOf(instance)) latestStartMs.set(key, atMs);
+    if (type === 'registered') for (const key of namesOf(instance)) latestStartMs.set(key, atMs);
   }
   // All instances can have the address of a load balancer: then one still sends heartbeats after the start of another.
-  for (const instance of isNeeded ? instancesOf(listed?.entries() ?? [], expired, deregistered) : []) {
+  for (const instance of isNeeded ? instancesOf(listed?.entries() ?? [], expired, startsAndStops) : []) {
     if (pace.isOver(looksAtNames)) yield;
     for (const key of namesOf(instance)) {
       const startMs = latestStartMs.get(key) ?? 0;

@@ -14,6 +14,9 @@ export function inOneGo<T>(work: Sliced<T>): T {
 /** The first slice is this much shorter: it is done at once, and many may begin at a time. */
 const firstSliceDivisor = 8;
 
+/** Items that are sorted without a pause. */
+const sortedAtOnce = 200;
+
 /** Says after how many steps it is time for a pause. */
 export class Pace {
   readonly #sliceSteps: number;
@@ -31,4 +34,23 @@ export class Pace {
     this.#left = this.#sliceSteps;
     return true;
   }
+}
+
+/** A stable merge sort: `Array.prototype.sort` cannot pause. */
+export function* sorting<T>(items: readonly T[], compare: (one: T, other: T) => number, pace: Pace): Sliced<T[]> {
+  if (items.length <= sortedAtOnce) return items.toSorted(compare);
+  const middle = items.length >> 1;
+  const first = yield* sorting(items.slice(0, middle), compare, pace);
+  const second = yield* sorting(items.slice(middle), compare, pace);
+  const sorted: T[] = [];
+  let next = 0;
+  for (const item of second) {
+    for (; next < first.length && compare(first[next] as T, item) <= 0; next++) {
+      sorted.push(first[next] as T);
+      if (pace.isOver()) yield;
+    }
+    sorted.push(item);
+    if (pace.isOver()) yield;
+  }
+  return sorted.concat(first.slice(next));
 }

@@ -1,4 +1,4 @@
-import { beforeEach, expect, test } from 'vitest';
+import { beforeEach, expect, test, vi } from 'vitest';
 import { EventHistory } from '../../src/registry/event-history.ts';
 import type { ApplyOutcome } from '../../src/registry/machine.ts';
 import type { Overview } from '../../src/registry/overview.ts';
@@ -154,6 +154,15 @@ test('does not have the revision of a change that it missed between two slices',
   expect(step.value.revision).toBe(revision);
 });
 
+test('sorts no long list of events in one go', () => {
+  for (let i = 0; i < 500; i++) machine.expire(machine.register('web', `a-${i}`).lease_id, 'removed');
+  const sort = vi.spyOn(Array.prototype, 'sort');
+  overview();
+  const longest = Math.max(0, ...sort.mock.contexts.map((list) => (list as unknown[]).length));
+  sort.mockRestore();
+  expect(longest).toBeLessThan(250);
+});
+
 test('reads the many events of one service in several slices', () => {
   let events = 0;
   class CountingHistory extends EventHistory {
@@ -276,6 +285,29 @@ test('an instance in another region replaces no failed one', () => {
   machine.register('web', 'more', { region: 'eu-1' });
   machine.pass(1_000);
   expect(overview().problems).toMatchObject([{ kind: 'expired', affected: ['eu-2'] }]);
+});
+
+test('an instance that stops in another region does not hide a replacement', () => {
+  const { 'eu-1': others, 'eu-2': leases } = registerIn(['eu-1', 'eu-2'], ['web']);
+  machine.pass(600_000);
+  machine.heartbeat(...others);
+  machine.expire(leases[0] ?? 0, 'removed');
+  const { lease_id } = machine.register('web', 'new', { region: 'eu-2' });
+  machine.pass(10_000);
+  machine.heartbeat(lease_id);
+  machine.deregister('web', 'eu-1');
+  expect(overview().problems).toEqual([]);
+});
+
+test('short jobs that overlap replace no failed instance', () => {
+  const [failed = 0, other = 0] = ['a', 'b'].map((id) => machine.register('web', id).lease_id);
+  machine.pass(600_000);
+  machine.heartbeat(other);
+  machine.expire(failed, 'removed');
+  for (const id of ['job-1', 'job-2']) machine.register('web', id);
+  machine.pass(5_000);
+  for (const id of ['job-1', 'job-2']) machine.deregister('web', id);
+  expect(overview().problems).toMatchObject([{ kind: 'expired', affected: ['a'] }]);
 });
 
 function start(id: string, address: string): number {

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { inOneGo, Pace, type Sliced } from '../../src/registry/slices.ts';
+import { inOneGo, Pace, type Sliced, sorting } from '../../src/registry/slices.ts';
 
 test('work in slices is the same in one go', () => {
   function* counting(): Sliced<number> {
@@ -31,4 +31,10 @@ test('steps that come many at a time are counted, and the rest of them is not ca
     false,
     true,
   ]);
+});
+
+test.each([0, 1, 201, 1_500])('sorts %i items in slices, and keeps the order of equal ones', (length) => {
+  const items = Array.from({ length }, (_, i) => ({ i, key: (i * 7_919) % 101 }));
+  const byKey = (one: { key: number }, other: { key: number }) => one.key - other.key;
+  expect(inOneGo(sorting(items, byKey, new Pace(100)))).toEqual(items.toSorted(byKey));
 });
