@@ -72,7 +72,7 @@ describeInBrowser('the page of a service', () => {
     ]);
   });
 
-  it('shows the regions of the instances on a laptop, or their versions if these differ', async () => {
+  it('shows the regions of the instances on a laptop, also beside their versions', async () => {
     await using registry = await startWith(instancesOf('billing', 2, { metadata: { region: 'eu-1' } }));
     await using page = await openUi(registry.url, { path: '/services/billing' });
     await page.setViewportSize({ width: 1280, height: 800 });
@@ -82,7 +82,10 @@ describeInBrowser('the page of a service', () => {
     for (const instance of instancesOf('billing', 1, { version: '1.1.0' })) await registry.register(instance);
     await row.getByText('1.1.0').waitFor();
     const title = page.getByRole('columnheader', { name: 'Region' });
-    expect(await title.isVisible()).toBe(false);
+    expect(await title.isVisible()).toBe(true);
+    // Without room for the column, the line below the headline has them.
+    await page.setViewportSize({ width: 390, height: 800 });
+    await page.getByText('REST · region eu-1').waitFor();
     await page.setViewportSize({ width: 1600, height: 800 });
     await title.waitFor();
     for (const instance of instancesOf('billing', 2)) await registry.register(instance);

@@ -166,11 +166,13 @@ function Facts({ instances }: { readonly instances: readonly Described[] }) {
   };
   const owners = valuesOf(({ metadata }) => metadata.owner);
   const tags = valuesOf(({ metadata }) => metadata.tags);
+  const regions = valuesOf(({ metadata }) => metadata.region);
   const description = instances.find(({ metadata }) => metadata.description)?.metadata.description;
   const facts = [
     owners && `Owner ${owners}`,
     valuesOf(({ interfaces }) => Object.keys(interfaces)),
     tags && `tag ${tags}`,
+    regions && `region ${regions}`,
     valuesOf(({ metadata }) => metadata.environment),
   ].filter(Boolean);
   return (
