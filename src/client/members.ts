@@ -77,6 +77,11 @@ export class Members {
     return this.#members.length;
   }
 
+  /** Those whose last attempt did not fail. */
+  get working(): readonly KnownMember[] {
+    return this.#members.filter(({ failures }) => failures === 0);
+  }
+
   /** The first member that works; if none does, the one that may work again first. */
   choose(): KnownMember {
     const working = this.#members.find(({ failures }) => failures === 0);

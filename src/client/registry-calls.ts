@@ -41,6 +41,15 @@ import { type WatchCallOptions, Watches } from './watches.ts';
 /** A member ends a long poll a little late, so that many of them do not return at once. */
 const shareOfWait = 1.1;
 
+/** A member that hangs delays the responses of all others by this time. */
+const eachMemberMs = 2_000;
+
+/** @internal */
+export interface WatchersAtMembers {
+  readonly watchers: readonly WatcherRecord[];
+  readonly members: number;
+}
+
 const write: Rules<never> = { isWrite: true };
 /** The heartbeats of all instances that a client keeps. */
 const heartbeats: Rules<never> = { isWrite: true, isUnlimited: true };
@@ -194,6 +203,24 @@ export class RegistryCalls implements RegistryService, ClusterService {
   async watchers(service: string, options: CallOptions = {}): Promise<readonly WatcherRecord[]> {
     checkText('service', service);
     return this.#attempts.call(options, read, (member, attempt) => member.watchers(service, attempt));
+  }
+
+  /**
+   * Asks each member once, because each knows only its own watchers.
+   * @returns also the number of members that responded
+   * @internal
+   */
+  async watchersAtMembers(service: string): Promise<WatchersAtMembers> {
+    // Two addresses can lead to the same member.
+    const members = new Map(this.#attempts.members.working.map(({ node, member }) => [node, member]));
+    const responses = await Promise.allSettled(
+      [...members.values()].map((member) => member.watchers(service, { timeoutMs: eachMemberMs })),
+    );
+    const lists = responses.flatMap((response) => (response.status === 'fulfilled' ? [response.value] : []));
+    if (lists.length === 0) lists.push(await this.watchers(service));
+    // So can the address of a load balancer.
+    const byMember = new Map(lists.map((list, i) => [list[0]?.member ?? i, list]));
+    return { watchers: [...byMember.values()].flat(), members: byMember.size };
   }
 
   figures(options: CallOptions = {}): Promise<FigureHistory> {

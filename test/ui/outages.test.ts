@@ -63,6 +63,29 @@ describeInBrowser('a page that stays open', () => {
     }
   });
 
+  it('shows the watchers of all members, and says if some members did not respond', async () => {
+    const cluster = await startCluster();
+    const watching = new AbortController();
+    try {
+      const leader = await cluster.leader();
+      await call(cluster.url(leader), 'POST', '/v1/services', registration('billing', 'billing-1'));
+      const { signal } = watching;
+      const watches = await Promise.all(
+        cluster.urls.map((url) => fetch(`${url}/v1/watch?service=billing`, { signal })),
+      );
+      await using page = await openUi(cluster.url(leader), { path: '/services/billing' });
+      await page.getByText('3 clients', { exact: true }).waitFor();
+      for (const { id } of cluster.members) await page.locator('.watchers').getByText(`at ${id} for`).waitFor();
+      await cluster.kill((leader + 1) % 3);
+      await page.getByText('2 clients at 2 of 3 members').waitFor();
+      // Node.js ends a response that nobody refers to any more.
+      expect(watches).toHaveLength(3);
+    } finally {
+      watching.abort();
+      await cluster.stop();
+    }
+  });
+
   it('finds a member within seconds that was away when the page was opened', async () => {
     const cluster = await startCluster();
     try {

@@ -452,7 +452,7 @@ describeInBrowser('the page of a service', () => {
     await using page = await openUi(registry.url, { path: '/services/billing' });
     const section = page.locator('section', { has: page.getByRole('heading', { name: 'Watchers' }) });
     // The page itself waits for changes as well, and is not one of them.
-    await section.getByText('2 at node-1, other members can have more').waitFor();
+    await section.getByText('2 clients', { exact: true }).waitFor();
     expect(await registry.calls.watchers('billing')).toHaveLength(2);
     await section.getByText('127.0.0.1').first().waitFor();
     await expectAccessible(page);

@@ -1,8 +1,9 @@
+import type { WatchersAtMembers } from '../../client/registry-calls.ts';
 import type { DependencyGraph } from '../../registry/dependencies.ts';
 import type { RegistryError } from '../../registry/errors.ts';
 import type { FigureHistory } from '../../registry/figures.ts';
 import type { HistoryPage, HistoryQuery } from '../../registry/history.ts';
-import type { Overview, SearchHit, SearchQuery, WatcherRecord } from '../../registry/overview.ts';
+import type { Overview, SearchHit, SearchQuery } from '../../registry/overview.ts';
 import type { InstanceRecord } from '../../registry/records.ts';
 import type {
   CatalogPage,
@@ -27,7 +28,7 @@ export interface Views {
     readonly args: readonly [service: string, filter: InstanceFilter];
     readonly value: readonly InstanceRecord[];
   };
-  watchers: { readonly args: readonly [service: string]; readonly value: readonly WatcherRecord[] };
+  watchersAtMembers: { readonly args: readonly [service: string]; readonly value: WatchersAtMembers };
   dependencies: { readonly args: readonly []; readonly value: DependencyGraph };
 }
 

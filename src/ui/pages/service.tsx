@@ -14,7 +14,7 @@ import { Icon } from '../parts/icon.tsx';
 import { Loading } from '../parts/loading.tsx';
 import { LostSince } from '../parts/lost-bar.tsx';
 import { iconOfService } from '../parts/service-icon.ts';
-import { count, Since } from '../parts/time.tsx';
+import { count, counted, Since } from '../parts/time.tsx';
 import { useWholeList } from '../parts/whole-list.ts';
 import { registryUrl } from '../registry-url.ts';
 import { linkTo, type Route } from '../route.ts';
@@ -308,24 +308,27 @@ function Related({ title, services, children }: RelatedProps) {
 
 /** Clients that the registry tells of changes. Each member knows its own. */
 function Watchers({ name }: { readonly name: string }) {
-  const { value: watchers } = useView('watchers', [name], watchersEveryMs);
-  if (!watchers) return null;
-  const [first] = watchers;
+  const { value: found } = useView('watchersAtMembers', [name], watchersEveryMs);
+  const { value: status } = useView('status', [], watchersEveryMs);
+  if (!found || !status) return null;
+  const watchers = found.watchers.toSorted((one, other) => Date.parse(one.since) - Date.parse(other.since));
+  const members = status.members.length;
   const hidden = watchers.length - shownRelated;
   return (
     <section>
       <div class="heading">
         <h2>Watchers</h2>
         <span class="soft">
-          {first ? `${count(watchers.length)} at ${first.member}` : 'none here'}, other members can have more
+          {watchers.length > 0 ? counted(watchers.length, 'client') : 'none'}
+          {found.members < members && ` at ${found.members} of ${members} members`}
         </span>
       </div>
       <ul class="watchers">
-        {watchers.slice(0, shownRelated).map(({ client, since }, i) => (
+        {watchers.slice(0, shownRelated).map(({ client, member, since }, i) => (
           <li key={i}>
             <span class="mono">{client}</span>
             <span class="soft">
-              for <Since time={since} />
+              at {member} for <Since time={since} />
             </span>
           </li>
         ))}
