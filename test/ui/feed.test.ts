@@ -12,6 +12,7 @@ let members: ScriptedMembers | null = null;
 afterEach(() => {
   members?.close();
   vi.unstubAllGlobals();
+  vi.restoreAllMocks();
 });
 
 interface Cluster {
@@ -103,6 +104,23 @@ it('reads everything again when the cluster has a leader again: the times of rem
   const reads = () => members?.seen.filter(({ path }) => path.startsWith('/v1/overview')).length ?? 0;
   const before = reads();
   cluster.leader = 'node-1';
+  await waitFor(() => reads() > before || undefined, { timeoutMs: 30_000, what: 'another read' });
+  page.show();
+});
+
+it('reads everything again after the computer has slept', async () => {
+  const feed = await startFeed(
+    ({ path }) => (path.startsWith('/v1/catalog') ? 'hang' : { status: 200, body: overviewOf(1) }),
+    { leader: 'node-1', revision: 1 },
+  );
+  const page = openPage(feed);
+  page.show(overview);
+  const first = await waitForConnection(page, ({ state, upToDateAtMs }) => state === 'live' && upToDateAtMs !== null);
+  await waitForConnection(page, ({ heardAtMs }) => heardAtMs > first.heardAtMs);
+  const reads = () => members?.seen.filter(({ path }) => path.startsWith('/v1/overview')).length ?? 0;
+  const before = reads();
+  const { now } = Date;
+  vi.spyOn(Date, 'now').mockImplementation(() => now() + 3_600_000);
   await waitFor(() => reads() > before || undefined, { timeoutMs: 30_000, what: 'another read' });
   page.show();
 });

@@ -50,6 +50,18 @@ async function registerOne(registry: Awaited<ReturnType<typeof startWith>>, name
 }
 
 describeInBrowser('what a page shows', () => {
+  it('is current in several tabs, which share one long poll', async () => {
+    await using registry = await startWith([]);
+    await using page = await openUi(registry.url);
+    const tabs = [page, await page.context().newPage(), await page.context().newPage()];
+    for (const tab of tabs.slice(1)) await tab.goto(page.url());
+    for (const tab of tabs) await tab.getByRole('heading', { name: 'No services registered yet.' }).waitFor();
+    await registerOne(registry, 'billing');
+    for (const tab of tabs) await tab.getByRole('heading', { name: /1 instance of 1 service/ }).waitFor();
+    const polls = async () => (await registry.calls.status()).members[0]?.figures?.watchers;
+    await expect.poll(polls, { timeout: 30_000 }).toBe(1);
+  });
+
   it('is current again after the browser has ended the shared worker', async () => {
     await using registry = await startWith([]);
     await using page = await openUi(registry.url);

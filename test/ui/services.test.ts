@@ -121,9 +121,10 @@ describeInBrowser('the services page', () => {
     await using registry = await startWith(fleet);
     const failing = instancesOf('gateway', 3, gateway).slice(-1);
     for (const instance of [...failing, ...instancesOf('mail', 11).slice(-4)]) {
-      await registry.register({ ...instance, ttl: { heartbeat_interval: 1, unhealthy_after: 2, remove_after: 3 } });
+      // One that registers after the first heartbeat of another was due would replace it.
+      await registry.register({ ...instance, ttl: { heartbeat_interval: 30, unhealthy_after: 60, remove_after: 90 } });
     }
-    await registry.advance(4_000);
+    await registry.advance(91_000);
     await using page = await openUi(registry.url, { path: '/services?sort=up' });
     await expectNames(page, 'pdf', 'mail', 'gateway', 'billing');
     expect((await rowsOf(page)).map(([, up]) => up)).toEqual(['0', '7 of 11', '2 of 3', '3']);

@@ -19,6 +19,13 @@ describeInBrowser('the web UI', () => {
     expect(page.errors).toEqual([]);
   });
 
+  it('allows no inline scripts and no external resources', async () => {
+    await using registry = await startTestRegistry();
+    const policy = (await fetch(`${registry.url}/ui/`)).headers.get('content-security-policy');
+    expect(policy).toMatch(/^default-src 'none'; script-src 'self'; /);
+    expect(policy?.replace(/connect-src[^;]*/, '')).not.toMatch(/unsafe|\*|https?:/);
+  });
+
   it('opens a URL with a broken escape', async () => {
     await using registry = await startTestRegistry();
     await using page = await openUi(registry.url, { path: '/services/%' });
