@@ -77,6 +77,7 @@ export class ListedService {
   readonly #versions = new ValueCounts();
   readonly #interfaces = new ValueCounts();
   readonly #owners = new ValueCounts();
+  readonly #environments = new ValueCounts();
   readonly #tags = new ValueCounts();
   readonly #dependents: Dependents;
   /** Wall clock of the leader; `null` until a change is applied here. */
@@ -182,6 +183,7 @@ export class ListedService {
       this.#dependents.change(service, this.name, change > 0);
     }
     if (metadata.owner !== undefined) this.#owners.change([metadata.owner], change);
+    if (metadata.environment !== undefined) this.#environments.change([metadata.environment], change);
     if (metadata.tags) this.#tags.change(metadata.tags, change);
   }
 
@@ -301,11 +303,12 @@ export class ListedService {
   }
 
   /** Whether it has the status, and for each other condition an instance that meets it. */
-  meets({ status, tags = [], interface: type, metadata }: CatalogConditions): boolean {
+  meets({ status, tags = [], interface: type, environment, metadata }: CatalogConditions): boolean {
     return (
       (status === undefined || status === this.status) &&
       tags.every((tag) => this.#tags.countOf(tag) > 0) &&
       (type === undefined || this.#interfaces.countOf(type) > 0) &&
+      (environment === undefined || this.#environments.countOf(environment) > 0) &&
       (metadata?.owner === undefined || this.#owners.countOf(metadata.owner) > 0)
     );
   }

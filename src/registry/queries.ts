@@ -134,6 +134,7 @@ export function parseCatalogQuery(raw: Raw, alsoAllowed: readonly string[] = [])
     status: optional(raw, 'status', status),
     tags: tagsOf(raw),
     interface: optional(raw, 'interface', interfaceType),
+    environment: optional(raw, 'environment', environment),
     metadata: metadataOf(raw),
     limit: wholeNumber(raw, 'limit', catalogLimit),
     cursor: optional(raw, 'cursor', cursor),

@@ -94,6 +94,7 @@ export const catalogFilters = [
   'status',
   'tag',
   'interface',
+  'environment',
   'owner',
 ] as const satisfies readonly FilterParameter[];
 

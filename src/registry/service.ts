@@ -99,6 +99,8 @@ export interface CatalogConditions {
   readonly tags?: readonly string[] | undefined;
   /** An instance has this interface type. */
   readonly interface?: string | undefined;
+  /** An instance has this environment. */
+  readonly environment?: string | undefined;
   /** An instance has this owner. */
   readonly metadata?: { readonly owner?: string } | undefined;
 }

@@ -301,7 +301,7 @@ export class FakeRegistry implements RegistryService, ClusterService {
       (service) =>
         service.name.startsWith(name) &&
         (services?.includes(service.name) ?? true) &&
-        meetsConditions(service, conditions),
+        meetsConditions(service, conditions, [...this.#instances.values()].map(listedOf)),
     );
     const rest = found.filter((service) => service.name > after);
     const last = rest[limit - 1];

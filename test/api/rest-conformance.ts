@@ -485,7 +485,9 @@ export function restConformance(where: string, start: Start, skipped: readonly s
         for (const filter of ['tag=core', 'owner=payments', 'interface=CLI', 'status=up&limit=10000&tag=core']) {
           expect((await ask({ path: `/v1/catalog?${filter}` })).body).toEqual([billing]);
         }
-        expect((await ask({ path: '/v1/catalog?status=unhealthy' })).body).toEqual([]);
+        for (const filter of ['status=unhealthy', 'environment=staging']) {
+          expect((await ask({ path: `/v1/catalog?${filter}` })).body).toEqual([]);
+        }
         const known = { 'if-none-match': whole.headers.etag ?? '' };
         expect((await ask({ path: '/v1/catalog', headers: known })).status).toBe(304);
         const refused = await ask({ path: '/v1/catalog?region=eu' });

@@ -600,10 +600,18 @@ describe('a catalog', () => {
       expect(world.catalog.nodes()).toEqual(nodesOf(world.catalog.all()));
       const summaries = summariesOf(world.catalog.all());
       expect(inOneGo(world.catalog.summaries({}, 1_000, '')).services).toEqual(summaries);
-      const { status, tags, interface: type, metadata = {} } = world.filter();
-      const conditions = { status, tags, interface: type, metadata: 'owner' in metadata ? metadata : undefined };
+      const { status, tags, interface: type, environment, metadata = {} } = world.filter();
+      const conditions = {
+        status,
+        tags,
+        interface: type,
+        environment,
+        metadata: 'owner' in metadata ? metadata : undefined,
+      };
       const { services, total } = inOneGo(world.catalog.summaries(conditions, 1_000, ''));
-      expect(services).toEqual(summaries.filter((service) => meetsConditions(service, conditions)));
+      expect(services).toEqual(
+        summaries.filter((service) => meetsConditions(service, conditions, [...world.catalog.all()])),
+      );
       expect(total).toBe(services.length);
     }
   });

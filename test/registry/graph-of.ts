@@ -52,9 +52,12 @@ export function summariesOf(instances: Iterable<Listed>): ServiceSummary[] {
 /** Whether a summary with all its values meets the conditions. */
 export function meetsConditions(
   service: ServiceSummary,
-  { status, tags, interface: type, metadata }: CatalogConditions,
+  { status, tags, interface: type, environment, metadata }: CatalogConditions,
+  instances: readonly Listed[],
 ) {
+  const own = instances.filter(({ registration }) => registration.name === service.name);
   return [
+    environment === undefined || own.some(({ registration }) => registration.metadata.environment === environment),
     status === undefined || service.status === status,
     (tags ?? []).every((tag) => service.tags.includes(tag)),
     type === undefined || service.interfaces.includes(type),

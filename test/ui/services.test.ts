@@ -242,6 +242,20 @@ describeInBrowser('the services page', () => {
     }
   });
 
+  it('filters services and their changes by environment', async () => {
+    const preview = instancesOf('preview', 1, { metadata: { environment: 'staging' } });
+    await using registry = await startWith([...fleet, ...preview]);
+    await using page = await openUi(registry.url, { path: '/services' });
+    await page.getByLabel('Environment').selectOption('staging');
+    await expectNames(page, 'preview');
+    await page.getByRole('link', { name: 'GET /v1/catalog?environment=staging' }).waitFor();
+    await page.getByRole('link', { name: 'Timeline' }).click();
+    await page.locator('.change').first().waitFor();
+    await page.getByLabel('Environment').selectOption('staging');
+    await page.getByRole('heading', { name: /^1 change in/ }).waitFor();
+    expect(new URL(page.url()).hash).toBe('#/timeline?environment=staging');
+  });
+
   it('names the statuses of services so that a service with one unhealthy instance is found', async () => {
     const ttl = { heartbeat_interval: 1, unhealthy_after: 2, remove_after: 3_600 };
     const late = instancesOf('billing', 1).map((instance) => ({ ...instance, id: 'billing-late', ttl }));

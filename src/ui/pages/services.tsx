@@ -8,7 +8,7 @@ import { useView } from '../live/use-view.ts';
 import { Loading } from '../parts/loading.tsx';
 import { LostSince } from '../parts/lost-bar.tsx';
 import { count, counted } from '../parts/time.tsx';
-import { Choice, NameFilter, Tools } from '../parts/tools.tsx';
+import { Choice, environments, NameFilter, Tools } from '../parts/tools.tsx';
 import { linkTo, type Route, replaceRoute } from '../route.ts';
 import { Service } from './service.tsx';
 import { ServiceTable } from './service-table.tsx';
@@ -25,17 +25,21 @@ const defaultLimit = 1_000;
 const maxProblems = 100;
 
 /** The filters of `GET /v1/catalog`, by the names that they have there. The URL of this page has the same. */
-const filters = ['name', 'status', 'tag', 'interface', 'owner'] as const;
+const filters = ['name', 'status', 'tag', 'interface', 'environment', 'owner'] as const;
 
 /** Not a status of the API: the services that `GET /v1/overview` names as problems. */
 const needsAttention = 'attention';
 
-function queryFor({ name, status, tag, interface: type, owner }: Query, problems: readonly Problem[]): CatalogQuery {
+function queryFor(
+  { name, status, tag, interface: type, environment, owner }: Query,
+  problems: readonly Problem[],
+): CatalogQuery {
   return {
     limit,
     name,
     tags: tag ? [tag] : undefined,
     interface: type,
+    environment,
     metadata: owner ? { owner } : undefined,
     ...(status === needsAttention
       ? { services: problems.map(({ service }) => service) }
@@ -207,6 +211,7 @@ function Filters({ query, all }: FiltersProps) {
         ['unhealthy', 'All unhealthy'],
         ['unknown', 'None up, some unknown'],
       ])}
+      {select('environment', 'Environment', environments)}
       {select('owner', 'Owner', chosen('owner'))}
       {select('tag', 'Tag', chosen('tag'))}
       {select('interface', 'Interface', chosen('interface'))}

@@ -1,5 +1,6 @@
 import type { ComponentChildren } from 'preact';
 import { useLayoutEffect, useRef } from 'preact/hooks';
+import type { Environment } from '../../registry/records.ts';
 import { registryUrl } from '../registry-url.ts';
 import { CopyButton } from './copy.tsx';
 import './tools.css';
@@ -61,6 +62,12 @@ interface ChoiceProps {
   readonly options: readonly (readonly [value: string, text: string])[];
   readonly onChoose: (value: string) => void;
 }
+
+export const environments: readonly (readonly [Environment, string])[] = [
+  ['production', 'Production'],
+  ['staging', 'Staging'],
+  ['development', 'Development'],
+];
 
 /** A filter with a list of values, or any. */
 export function Choice({ title, value = '', options, onChoose }: ChoiceProps) {

@@ -1,24 +1,26 @@
 import type { HistoryQuery } from '../../registry/history.ts';
 import type { ChangeType, QueryableStatus } from '../../registry/records.ts';
-import { Choice, NameFilter } from '../parts/tools.tsx';
+import { Choice, environments, NameFilter } from '../parts/tools.tsx';
 import { linkTo, type Route, replaceRoute } from '../route.ts';
 
 type Query = Route['query'];
 
 /** The filters of `GET /v1/history` that the URL of the page can have, by the same names. */
-const filters = ['name', 'service', 'instance_id', 'type', 'status', 'owner', 'region', 'tag'] as const;
+const filters = ['name', 'service', 'instance_id', 'type', 'status', 'environment', 'owner', 'region', 'tag'] as const;
 
 export function filtersOf(query: Query): Query {
   return Object.fromEntries(filters.flatMap((filter) => (query[filter] ? [[filter, query[filter]]] : [])));
 }
 
-export function historyFilter({ name, service, instance_id, type, status, owner, region, tag }: Query): HistoryQuery {
+export function historyFilter(query: Query): HistoryQuery {
+  const { name, service, instance_id, type, status, environment, owner, region, tag } = query;
   return {
     name,
     services: service ? [service] : undefined,
     instance_id,
     types: type ? [type as ChangeType] : undefined,
     status: status as QueryableStatus | undefined,
+    environment,
     metadata: owner || region ? { ...(owner && { owner }), ...(region && { region }) } : undefined,
     tags: tag ? [tag] : undefined,
   };
@@ -49,7 +51,7 @@ export function Filters({ query, revision }: FiltersProps) {
   const change = (filter: string, value: string) => {
     replaceRoute(linkTo('timeline', revision, { ...used, [filter]: value }));
   };
-  const select = (filter: 'type' | 'status', title: string, options: typeof types | typeof statuses) => (
+  const select = (filter: (typeof filters)[number], title: string, options: readonly (readonly [string, string])[]) => (
     <Choice title={title} value={query[filter]} options={options} onChoose={(value) => change(filter, value)} />
   );
   return (
@@ -57,6 +59,7 @@ export function Filters({ query, revision }: FiltersProps) {
       <NameFilter value={query.name} onChange={(name) => change('name', name)} />
       {select('type', 'Change', types)}
       {select('status', 'Status', statuses)}
+      {select('environment', 'Environment', environments)}
       {Object.keys(used).length > 0 && (
         <a class="action" href={linkTo('timeline', revision)}>
           Show all

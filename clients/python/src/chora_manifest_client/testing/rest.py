@@ -29,7 +29,7 @@ _FILTERS = (
     "status", "tag", "environment", "dependency", "interface", "instance_id", "version", "region", "owner", "metadata.KEY",
 )  # fmt: skip
 _OF_ALL = ("service", "name")
-_OF_SERVICES = ("status", "tag", "interface", "owner")
+_OF_SERVICES = ("status", "tag", "interface", "environment", "owner")
 _PAGE = ("limit", "offset", "cursor")
 _READ = ("consistency", "fields")
 _POLL = ("index", "wait")
@@ -576,9 +576,10 @@ def _dependents(name: str, needs: Mapping[str, Sequence[str]]) -> List[str]:
 
 
 def _has_all(records: Sequence[Record], conditions: Filter) -> bool:
-    """Whether for each tag, interface and owner of the filter, an instance of this service has it."""
+    """Whether for each tag, interface, environment and owner of the filter, an instance of this service has it."""
     wanted = [Filter(tags=(tag,)) for tag in conditions.tags]
     wanted += [Filter(interface=conditions.interface), Filter(metadata=conditions.metadata)]
+    wanted.append(Filter(environment=conditions.environment))
     return all(any(each.matches(record) for record in records) for each in wanted)
 
 
