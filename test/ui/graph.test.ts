@@ -55,6 +55,19 @@ describeInBrowser('the graph', () => {
     expect(page.errors).toEqual([]);
   });
 
+  it('draws services in their final places at once', async () => {
+    await using page = await openUi(registry.url, { path: '/graph' });
+    await page.locator('.sheet [data-name]').first().waitFor();
+    const moved = await page.evaluate(`(async () => {
+      for (let frame = 0; frame < 3; frame++) await new Promise(requestAnimationFrame);
+      const observer = new PerformanceObserver(() => {});
+      observer.observe({ type: 'layout-shift', buffered: true });
+      const sources = observer.takeRecords().flatMap(({ sources }) => sources);
+      return sources.filter(({ node }) => node?.closest?.('.sheet')).map(({ node }) => node.textContent);
+    })()`);
+    expect(moved).toEqual([]);
+  });
+
   it('keeps services where they are while the pointer is on one, so that a click opens the right one', async () => {
     await using own = await startTestRegistry();
     await register(own.url, { gateway: ['billing'], web: ['gateway'], shop: ['billing'] });

@@ -146,6 +146,8 @@ function useWidth(area: Area): number {
   const [width, setWidth] = useState(0);
   useLayoutEffect(() => {
     if (!area.current) return;
+    // The observer reports too late for the first frame.
+    setWidth(area.current.clientWidth);
     const observer = new ResizeObserver(() => setWidth(area.current?.clientWidth ?? 0));
     observer.observe(area.current);
     return () => observer.disconnect();
