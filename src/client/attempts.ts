@@ -166,7 +166,8 @@ export class Attempts {
         // Nobody needs what the last attempt leaves.
         const isLast = failures + 1 === (this.#retries + 1) * this.members.count;
         const timeoutMs = Math.ceil(isLast ? leftMs : Math.min(leftMs, waitMs + this.attemptMs(leftMs - waitMs)));
-        const result = await attempt(known.member, { ...common, timeoutMs });
+        const proofMs = known.isProven ? 0 : await this.members.prove(known, { timeoutMs, signal: stop });
+        const result = await attempt(known.member, { ...common, timeoutMs: Math.max(1, timeoutMs - proofMs) });
         this.#worked(known);
         return result;
       } catch (thrown) {

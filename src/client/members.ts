@@ -27,6 +27,8 @@ export interface KnownMember {
   readonly isGiven: boolean;
   /** The member's name in the cluster; `null` if unknown. */
   node: string | null;
+  /** False for a discovered address after a failure: another registry may have it by now. See `prove`. */
+  isProven: boolean;
   /** Failures in a row. */
   failures: number;
   failedAtMs: number;
@@ -108,6 +110,8 @@ export class Members {
    */
   failed(known: KnownMember, sentAtMs: number, error?: RegistryError): void {
     const now = this.#environment.monotonicMs();
+    // Members that were not in use may have moved unnoticed.
+    for (const each of known.failures === 0 ? this.#members : [known]) each.isProven = each.isGiven;
     if (sentAtMs >= known.failedAtMs) {
       known.failedAtMs = now;
       known.failures++;
@@ -119,14 +123,34 @@ export class Members {
     known.restsUntilMs = Math.max(known.restsUntilMs, now + askedMs(error) + spreadMs);
   }
 
+  /**
+   * Asks an address that is not proven who it is. It gets no token for that.
+   * @returns the milliseconds that this took
+   * @throws RegistryError `service_unavailable` unless it is still the same member of the same cluster
+   */
+  async prove(known: KnownMember, { timeoutMs, signal }: CallOptions): Promise<number> {
+    const sentAtMs = this.#environment.monotonicMs();
+    const status = await known.member.status({ timeoutMs, signal }).catch((error: Error) => {
+      throw new RegistryError('service_unavailable', error.message);
+    });
+    if (this.#isForeign(known, status)) {
+      throw new RegistryError('service_unavailable', `${known.address} is no longer a member of this cluster.`);
+    }
+    known.isProven = true;
+    return Math.round(this.#environment.monotonicMs() - sentAtMs);
+  }
+
+  #isForeign(known: KnownMember, { cluster_identity, node }: ClusterStatus): boolean {
+    return !known.isGiven && (cluster_identity !== this.#identity || node !== known.node);
+  }
+
   /** Asks a member that failed whether it works again. Calls do not wait for that. */
   async #check(known: KnownMember): Promise<void> {
     if (known.isChecked || this.restMs(known) > 0) return;
     known.isChecked = true;
     const sentAtMs = this.#environment.monotonicMs();
     try {
-      const { cluster_identity, node } = await this.#statusOf(known);
-      if (!known.isGiven && (cluster_identity !== this.#identity || node !== known.node)) return this.#remove(known);
+      if (this.#isForeign(known, await this.#statusOf(known))) return this.#remove(known);
       // It can know the leader although it cannot reach it. Then each call would wait in vain.
       const { status } = await known.member.health(await this.#optionsFor(known));
       if (status === 'healthy') this.worked(known);
@@ -163,7 +187,10 @@ export class Members {
   }
 
   async #discover(through: KnownMember): Promise<void> {
-    const { cluster_identity: identity, node, members } = await this.#statusOf(through);
+    const status = await this.#statusOf(through);
+    // Only a given address can lead to another cluster.
+    if (this.#isForeign(through, status)) return this.failed(through, this.#environment.monotonicMs());
+    const { cluster_identity: identity, node, members } = status;
     if (identity === null || this.#isClosed) return;
     this.#identity = identity;
     through.node = node;
@@ -229,6 +256,7 @@ export class Members {
       member,
       isGiven,
       node,
+      isProven: true,
       failures: 0,
       failedAtMs: 0,
       restsUntilMs: 0,

@@ -123,6 +123,7 @@ export class Watches {
     let cancelTimer = this.#environment.after(attemptMs, abort);
     let isFirst = true;
     try {
+      if (!known.isProven) await this.#members.prove(known, { timeoutMs: attemptMs, signal: end.signal });
       const { consistency } = options;
       const common = { requestId: sendable(options.requestId), authToken, signal: end.signal };
       const events = known.member.watch(position.query, { consistency, ...common });

@@ -305,6 +305,33 @@ describe.each(clientNames)('the %s client', { timeout: 60_000 }, (name) => {
     await until('heartbeats at the discovered member', () => at(members.seen, 1).length > 3);
     expect(at(members.seen, 2)).toEqual([]);
   });
+
+  test.each(['keep', 'follow'] as const)('does not use a discovered address of another cluster: %s', async (task) => {
+    // The second member is discovered, and then another cluster has its address.
+    let looks = 0;
+    let failedAt: number | undefined;
+    const script: Script = (request, earlier) => {
+      if (looks > 0) {
+        failedAt ??= earlier.length;
+        return 'reset';
+      }
+      const events = [event('progress', 1, { revision: 1 })];
+      if (request.path.startsWith('/v1/watch')) return { events, afterwards: 'break' };
+      if (request.method === 'GET') return empty;
+      return request.path.includes('heartbeat') ? renewed(request) : registered();
+    };
+    const { members } = await begin(task, 2, script, {
+      given: 1,
+      clusterOf(member, urls) {
+        const isTaken = member === 1 && ++looks > 1;
+        return { ...clusterOf(member, urls), ...(isTaken ? { cluster_identity: 'another' } : {}) };
+      },
+    });
+    const afterFailure = () => members.seen.slice(failedAt ?? Number.POSITIVE_INFINITY);
+    await until('several failures', () => afterFailure().length > 4);
+    // Requests can be in progress when the first one fails.
+    expect(at(afterFailure().slice(2), 1)).toEqual([]);
+  });
 });
 
 /** The last of three members belongs to another cluster. */

@@ -19,6 +19,7 @@ class StatusOnly {
   readonly tokens: [address: string, token: string | undefined][] = [];
   failure: RegistryError | null = null;
   isHealthy = true;
+  identity = cluster.cluster_identity;
   listed = cluster.members;
   nowMs = 0;
   readonly members: Members;
@@ -29,7 +30,7 @@ class StatusOnly {
         this.tokens.push([address, authToken]);
         if (this.failure) throw this.failure;
         if (!this.listed.some(({ rest_address }) => rest_address === address)) throw new Error('Nobody is there.');
-        return { ...cluster, node: address.slice(0, 1), members: this.listed };
+        return { ...cluster, cluster_identity: this.identity, node: address.slice(0, 1), members: this.listed };
       },
       health: async () => ({ status: this.isHealthy ? 'healthy' : 'unhealthy' }),
       close: () => {},
@@ -110,6 +111,21 @@ describe('the members that a client knows', () => {
       members.failed(known, registry.nowMs);
     }
     expect(working).toEqual(['a-new', 'b-new']);
+  });
+
+  test('are not those of another cluster that has a discovered address now', async () => {
+    const registry = new StatusOnly('a');
+    const { members } = registry;
+    const given = members.choose();
+    await members.discover(given);
+    members.failed(given, registry.nowMs);
+    const discovered = members.choose();
+    members.worked(given);
+    registry.nowMs += 60_000;
+    registry.identity = 'another';
+    registry.listed = [...cluster.members, { id: 'c', rest_address: 'c' }];
+    await members.discover(discovered);
+    expect([members.count, discovered.failures]).toEqual([2, 1]);
   });
 
   test('are not discovered at http addresses if the given one has https in any spelling', () => {

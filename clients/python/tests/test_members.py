@@ -52,7 +52,7 @@ class FakeMember(Member):
         super().__init__(address)
         self.cluster = cluster
 
-    def status(self, headers: Mapping[str, str]) -> Dict[str, Any]:
+    def status(self, headers: Mapping[str, str], limit_seconds: float = 2.0) -> Dict[str, Any]:
         self.cluster.asked.append(str(self.address))
         if "Authorization" in headers:
             self.cluster.got_token.add(str(self.address))
@@ -262,6 +262,18 @@ class Choice(unittest.TestCase):
         members.choose()
         self.time.run_background()
         self.assertNotIn(B, self.order(members))
+
+    def test_a_discovered_address_does_not_lead_to_another_cluster(self) -> None:
+        members = self.members(A, discover=True)
+        members.discover(members.choose())
+        self.time.run_background()
+        discovered = next(known for known in members._members if str(known.address) == B)
+        self.time.now += 61
+        self.cluster.statuses[B] = {**self.cluster.status("node-1", identity="another"), "members": []}
+        members.discover(discovered)
+        self.time.run_background()
+        self.assertIn(C, self.order(members))
+        self.assertEqual(discovered.failures, 1)
 
 
 if __name__ == "__main__":

@@ -78,18 +78,20 @@ class Member:
             raise error_of("not_found", f"{problem}.", request_id=request_id, retryable=False) from problem
         return self._read(request, response, request_id)
 
-    def status(self, headers: Mapping[str, str]) -> Dict[str, Any]:
+    def status(self, headers: Mapping[str, str], limit_seconds: float = _STATUS_LIMIT_SECONDS) -> Dict[str, Any]:
         """The members of the cluster, as this one knows them."""
-        return self._ask(Request("GET", "/v1/cluster", returns=("members",)), headers)
+        return self._ask(Request("GET", "/v1/cluster", returns=("members",)), headers, limit_seconds)
 
     def is_healthy(self, headers: Mapping[str, str]) -> bool:
         """Whether this member can serve clients."""
         return bool(self._ask(Request("GET", "/v1/health", expects=503, returns=("status",)), headers)["status"] == "healthy")
 
-    def _ask(self, request: Request, headers: Mapping[str, str]) -> Dict[str, Any]:
+    def _ask(
+        self, request: Request, headers: Mapping[str, str], limit_seconds: float = _STATUS_LIMIT_SECONDS
+    ) -> Dict[str, Any]:
         while True:
             try:
-                return cast(Dict[str, Any], self.send(request, headers, _STATUS_LIMIT_SECONDS).content)
+                return cast(Dict[str, Any], self.send(request, headers, limit_seconds).content)
             except StaleConnectionError:
                 continue
 

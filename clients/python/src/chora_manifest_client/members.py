@@ -9,7 +9,7 @@ from typing import Any, Callable, Iterable, Mapping, Optional, Sequence
 
 from .address import Address, parse_addresses
 from .environment import Environment
-from .errors import ManifestError
+from .errors import ManifestError, error_of
 from .member import Member, user_agent
 
 _logger = logging.getLogger("chora_manifest_client")
@@ -43,6 +43,8 @@ class KnownMember:
     is_given: bool
     #: The member's name in the cluster, if known.
     node: Optional[str] = None
+    #: False for a discovered address after a failure: another registry may have it by now. See ``prove``.
+    is_proven: bool = True
     #: Failures in a row.
     failures: int = 0
     failed_at: float = float("-inf")
@@ -120,6 +122,9 @@ class Members:
             retry_after_seconds: the time that the member asked for.
         """
         now = self._environment.monotonic()
+        # Members that were not in use may have moved unnoticed.
+        for each in self._members if known.failures == 0 else (known,):
+            each.is_proven = each.is_given
         if sent_at >= known.failed_at:
             known.failed_at = now
             known.failures += 1
@@ -129,6 +134,27 @@ class Members:
         # Random, so that the clients of a member do not return to it all at once.
         spread_seconds = max(rest_seconds, asked_seconds * _ASKED_SPREAD) * (0.5 + self._environment.random() / 2)
         known.rests_until = max(known.rests_until, now + asked_seconds + spread_seconds)
+
+    def prove(self, known: KnownMember, limit_seconds: float) -> float:
+        """Asks an address that is not proven who it is. It gets no token for that. Returns the seconds that are left.
+
+        Raises:
+            UnavailableError: unless it is still the same member of the same cluster.
+        """
+        if known.is_proven:
+            return limit_seconds
+        deadline = self._environment.monotonic() + limit_seconds
+        try:
+            status = known.member.status(user_agent(), limit_seconds)
+        except ManifestError as error:
+            raise error_of("service_unavailable", error.message) from error
+        if self._is_foreign(known, status):
+            raise error_of("service_unavailable", f"{known.address} is no longer a member of this cluster.")
+        known.is_proven = True
+        return max(0.001, deadline - self._environment.monotonic())
+
+    def _is_foreign(self, known: KnownMember, status: Mapping[str, Any]) -> bool:
+        return not known.is_given and (status.get("cluster_identity"), status.get("node")) != (self._identity, known.node)
 
     def _start_check(self, known: KnownMember) -> None:
         """Asks a member that failed whether it works again. Calls do not wait for that."""
@@ -141,9 +167,7 @@ class Members:
     def _check(self, known: KnownMember) -> None:
         sent_at = self._environment.monotonic()
         try:
-            status = self._status_of(known)
-            is_same = status.get("cluster_identity") == self._identity and status.get("node") == known.node
-            if not known.is_given and not is_same:
+            if self._is_foreign(known, self._status_of(known)):
                 self._remove(known)
             # It can know the leader although it cannot reach it. Then each call would wait in vain.
             elif known.member.is_healthy(self._headers_for(known)):
@@ -189,6 +213,10 @@ class Members:
 
     def _discover(self, through: KnownMember) -> None:
         status = self._status_of(through)
+        # Only a given address can lead to another cluster.
+        if self._is_foreign(through, status):
+            self.failed(through, self._environment.monotonic())
+            return
         identity = status.get("cluster_identity")
         if identity is None or self._is_closed:
             return

@@ -139,7 +139,7 @@ class RegistryCalls:
             left_seconds = max(0.001, deadline - sent_at)
             limit_seconds = left_seconds if attempts_left == 1 else _share_of(left_seconds)
             try:
-                response = known.member.send(request, headers, limit_seconds)
+                response = known.member.send(request, headers, self.members.prove(known, limit_seconds))
             except StaleConnectionError:
                 may_have_happened = True
                 continue
@@ -199,8 +199,9 @@ class RegistryCalls:
         """Begins a stream of events at one member. ``Watch`` continues it at others."""
         self.check_open()
         headers = self._headers(request.method, self.timeout_seconds)
+        limit_seconds = self.members.prove(known, _share_of(self.timeout_seconds))
         try:
-            known.member.watch(request, headers, _share_of(self.timeout_seconds), on_open)
+            known.member.watch(request, headers, limit_seconds, on_open)
         except UnauthorizedError as error:
             raise self._explained(error, headers)
 
