@@ -160,7 +160,9 @@ function distinct<Name extends string>(names: readonly Name[]): readonly Name[] 
 }
 
 function stateOf(name: string, instances: readonly InstanceRecord[], rotation: Rotation): ServiceState {
-  const best = rotation.choose(instances);
+  // The rotation also chooses unknown instances while these are the majority.
+  const up = instances.filter(({ status }) => status === 'up');
+  const best = rotation.choose(up.length > 0 ? up : instances);
   if (!best) return { name, found: 'missing' };
   return { name, found: best.status === 'up' ? best : best.status };
 }

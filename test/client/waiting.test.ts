@@ -53,6 +53,15 @@ describe.each(protocols)('over %s', (protocol) => {
       expect(await client.resolve([])).toEqual({});
     });
 
+    test('gives the instance that is up although most are unknown', async () => {
+      const fake = await registryWith('web');
+      await fake.register(registration('web', 'web-2'));
+      fake.turn('unknown');
+      await fake.register(registration('web', 'web-3'));
+      const client = clientOf([await member(fake)]);
+      for (let turn = 0; turn < 3; turn++) expect((await client.resolve(['web'])).web.id).toBe('web-3');
+    });
+
     test('gives a draining instance where no other one is up', async () => {
       const fake = await registryWith('web');
       fake.turn('unhealthy');

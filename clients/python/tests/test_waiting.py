@@ -62,6 +62,12 @@ class Resolve(Base):
         self.assertEqual(self.registry.requests, ["/v1/services?service=b&service=a&limit=1000&cursor="])
         self.assertEqual(self.both("resolve", []), {})
 
+    def test_returns_the_instance_that_is_up_although_most_are_unknown(self) -> None:
+        self.registry.list_instance("new", "new-2", "unknown")
+        self.registry.list_instance("new", "new-3")
+        for _ in range(3):
+            self.assertEqual(self.client.resolve(["new"])["new"]["id"], "new-3")
+
     def test_more_names_than_one_request_can_have(self) -> None:
         names = [f"service-{n}" for n in range(300)]
         for name in names:
