@@ -103,7 +103,8 @@ export async function waitForServices<Name extends string>(
 ): Promise<Resolved<Name>> {
   signal?.throwIfAborted();
   const services: readonly string[] = distinct(names);
-  const view = new ServiceView(calls, services.length <= maxWatched ? { services } : {}, {});
+  // Instances of a registry that lost its data do not count.
+  const view = new ServiceView(calls, services.length <= maxWatched ? { services } : {}, { keepMs: 0 });
   const ending = new Ending([signal], timeoutMs, calls.environment);
   const response = new Ending([signal], Math.max(leastResponseMs, timeoutMs), calls.environment);
   try {

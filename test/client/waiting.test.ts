@@ -2,7 +2,7 @@ import { beforeAll, describe, expect, test } from 'vitest';
 import { DependenciesNotReadyError, RegistryError } from '../../src/client/index.ts';
 import { FakeRegistry } from '../api/fake-registry.ts';
 import { clientOf, failureOf, member, protocols, speak } from './members.ts';
-import { current, progress, record, registered, ScriptedWatch, synced, turned } from './scripted-watch.ts';
+import { current, lost, progress, record, registered, ScriptedWatch, synced, turned } from './scripted-watch.ts';
 
 const registration = (name: string, id: string) => ({ name, id, version: '1.0.0', interfaces: { CLI: name } });
 
@@ -43,6 +43,13 @@ describe.each(protocols)('over %s', (protocol) => {
       expect(await failureOf(client.getService('nobody'))).toMatchObject({ code: 'service_not_found', field: 'name' });
       expect(await failureOf(client.getService('No Name'))).toMatchObject({ code: 'validation_error', field: 'name' });
     });
+  });
+
+  test('a wait reports a service as missing that the registry lost with its data', async () => {
+    const registry = new ScriptedWatch();
+    registry.greeting = () => [...current(record('web', 'web-1')), synced(1), lost(900), synced(900)];
+    const waiting = clientOf([await member(registry)]).waitFor(['web', 'api'], { timeoutMs: 1_000 });
+    expect(await failureOf(waiting)).toMatchObject({ missing: ['web', 'api'], unchecked: [] });
   });
 
   describe('resolving names', () => {

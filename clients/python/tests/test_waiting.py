@@ -54,6 +54,18 @@ class Base(unittest.TestCase):
         return one
 
 
+class TotalLoss(Base):
+    def test_a_wait_does_not_count_instances_that_the_registry_lost(self) -> None:
+        def on_progress(progress: WaitProgress) -> None:
+            if progress.waiting == {"late": "missing"}:
+                self.registry.lose_everything()
+                self.registry.list_instance("late", "late-1")
+            elif progress.waiting == {"a": "missing"}:
+                self.registry.list_instance("a", "a-2")
+
+        self.assertEqual(self.client.wait_for(["a", "late"], on_progress=on_progress)["a"]["id"], "a-2")
+
+
 class Resolve(Base):
     def test_returns_a_record_of_each_service_with_one_request(self) -> None:
         found: Dict[str, Any] = self.client.resolve(["b", "a", "b"])

@@ -61,7 +61,9 @@ async function wait(
   const filter = { ...filterFrom(flags), services: names };
   const client = await lastingClientFor(flags);
   io.writeError(`waiting for ${names.join(', ')} (at most ${timeout})\n`);
-  let view = client.follow(filter);
+  // Instances of a registry that lost its data do not count.
+  const follow = () => client.follow(filter, { keepMs: 0 });
+  let view = follow();
   const isUp = (name: string) =>
     view.state === 'live' && view.get(name).filter(({ status }) => status === 'up').length >= count;
   try {
@@ -69,7 +71,7 @@ async function wait(
       if (view.state === 'failed') {
         if (!isForeign(view.lastError)) throw view.lastError;
         await delay(againMs, undefined, { signal: deadline }).catch(() => {});
-        if (!deadline.aborted) view = client.follow(filter);
+        if (!deadline.aborted) view = follow();
       }
       for (const name of missing) if (isUp(name)) io.writeError(`${name} is up\n`);
       missing = names.filter((name) => !isUp(name));

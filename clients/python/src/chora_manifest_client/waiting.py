@@ -107,7 +107,8 @@ class Wait:
         self._rotation = Rotation()
         self._waiting: Optional[Mapping[str, str]] = None
         self._on_change: Callable[[], None] = lambda: None
-        self._view = ServiceView(calls, (), names, on_change=lambda: self._on_change())
+        # Instances of a registry that lost its data do not count.
+        self._view = ServiceView(calls, (), names, keep_seconds=0.0, on_change=lambda: self._on_change())
         self._exit_handlers = ExitHandlers(self._end, self._end, handle_signals) if handle_signals else None
         self._is_ending = False
 
