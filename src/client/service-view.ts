@@ -8,12 +8,9 @@ import { sleep } from './environment.ts';
 import { InstanceTable } from './instance-table.ts';
 import type { RegistryCalls } from './registry-calls.ts';
 import { Rotation } from './rotation.ts';
-import { silenceMs } from './watches.ts';
+import { progressMs, silenceMs } from './watches.ts';
 
 const defaultKeepMs = 300_000;
-
-/** Members send an event at least this often. */
-const progressMs = 15_000;
 
 /** Between two watches that found no member, each of which has tried for the client's whole timeout. */
 const againMs = 500;

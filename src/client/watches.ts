@@ -9,7 +9,10 @@ import { type Environment, sleep } from './environment.ts';
 import type { KnownMember, Members } from './members.ts';
 import { WatchPosition } from './watch-position.ts';
 
-/** Members send an event at least every 15 s. A watch that receives nothing for this long goes on at another member. */
+/** Members send an event at least this often. */
+export const progressMs = 15_000;
+
+/** A watch that receives nothing for this long goes on at another member. */
 export const silenceMs = 20_000;
 
 /** Errors with which the registry rejects the query of a watch. Everything else that ends a stream can pass. */
@@ -50,10 +53,14 @@ export class Watches {
     }
   }
 
-  /** Begins as the watch of a member does, and then waits for its end. */
+  /** Begins as the watch of a member does, and reports progress as well: a silent view would count as out of date. */
   async *#watchNothing({ initial, from = 0 }: WatchQuery, stop: AbortSignal): AsyncGenerator<WatchEvent, void> {
     yield { type: initial ? 'synced' : 'progress', revision: from };
-    while (!stop.aborted) await sleep(this.#environment, silenceMs, stop);
+    for (;;) {
+      await sleep(this.#environment, progressMs, stop);
+      if (stop.aborted) return;
+      yield { type: 'progress', revision: from };
+    }
   }
 
   async *#streams(

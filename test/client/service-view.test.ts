@@ -446,3 +446,27 @@ describe.each(protocols)('over %s', (protocol) => {
     });
   });
 });
+
+test('a view of no services stays live', async () => {
+  let nowMs = 0;
+  const timers: (() => void)[] = [];
+  const environment: Environment = {
+    ...systemEnvironment,
+    monotonicMs: () => nowMs,
+    after(delayMs, callback) {
+      timers.push(() => {
+        nowMs += delayMs;
+        callback();
+      });
+      return () => {};
+    },
+  };
+  const view = await clientOf([await member()], { environment })
+    .follow({ services: [] })
+    .ready();
+  while (nowMs <= view.keepMs) {
+    await new Promise(setImmediate);
+    timers.shift()?.();
+  }
+  expect([view.state, view.all()]).toEqual(['live', []]);
+});
