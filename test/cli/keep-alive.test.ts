@@ -184,6 +184,13 @@ describe('register --keep-alive', () => {
       expect(writes(registry).at(-1)).toBe(deregister);
     });
 
+    it('runs nothing if the registration has a mistake', async () => {
+      const { url } = await member();
+      const line = [...flags, '--version', 'one', '--url', url, '--ready-at', 'localhost:9', '--'];
+      const result = await run([...line, ...command('process.exit(9)')]);
+      expect(result).toMatchObject({ code: 2, err: expect.stringContaining('semantic version') });
+    });
+
     it('registers nothing if the command ends before', async () => {
       const [port] = await freePorts(1);
       const registry = await member();

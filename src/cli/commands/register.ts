@@ -188,6 +188,8 @@ async function runRegistered(
     report(obstacle.message);
     throw new CommandEnded(obstacle.exitCode);
   }
+  // The registry may see it only after the service has started. Loaded here, because other commands need no schemas.
+  (await import('../../registry/validation.ts')).parseRegistrationBody(registration);
   const client = await lastingClientFor(flags);
   const child = new ChildCommand(io.signals, process.stdin.isTTY === true, stopSignal);
   try {
