@@ -320,6 +320,14 @@ class Interrupted(Base):
         self.registry.instead = lambda _: UNAVAILABLE
         self.assert_unavailable_until_it_returns("s")
 
+    def test_an_old_error_is_not_raised_again(self) -> None:
+        self.registry.instead = lambda _: UNAVAILABLE
+        with self.assertRaises(UnavailableError):
+            self.ids()
+        self.registry.instead = None
+        self.time.now += 5
+        self.assertEqual(self.ids(), ["s-1"])
+
     def assert_unavailable_until_it_returns(self, name: str) -> None:
         with self.assertRaises(UnavailableError):
             self.ids(name)

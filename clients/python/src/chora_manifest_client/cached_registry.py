@@ -164,7 +164,10 @@ class CachedRegistry:
             view.read_at = now
         if view is None or now - view.confirmed_at(name) >= self._keep_seconds:
             outage = self._outage
-            if outage is not None and (now < self._pause_until or self._retries_in_background(question, now)):
+            # An older error says nothing about the registry now, and there are no instances to return instead.
+            if outage is None or now >= self._pause_until + _PAUSE_SECONDS:
+                return None
+            if now < self._pause_until or self._retries_in_background(question, now):
                 raise outage.with_traceback(None)
             return None
         age_seconds = now - view.confirmed_at(name)
