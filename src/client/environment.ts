@@ -9,7 +9,7 @@ export interface Environment {
 }
 
 /** About 24 days. Browsers keep only 32 bits of a delay: a longer one, or one far below 0, becomes any other. */
-const longestTimerMs = 2 ** 31 - 1;
+export const longestTimerMs = 2 ** 31 - 1;
 
 /**
  * A timer that is this late was delayed by other work of the process. Timers run before the sockets are read, so a response that

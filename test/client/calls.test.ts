@@ -315,6 +315,25 @@ describe.each(protocols)('over %s', (protocol) => {
       expect(failure).toMatchObject({ code: 'validation_error', field });
     });
 
+    test('accepts the longest time limit', async () => {
+      expect(await clientOf([await member()]).list({}, { timeoutMs: Number.MAX_SAFE_INTEGER })).toEqual([]);
+    });
+
+    test('rejects an unknown lease time, and a weight that is no whole number', async () => {
+      const client = clientOf([await member()]);
+      const misspelled = { ...validRegistration, ttl: { remove_afer: 90 } as never };
+      expect(await failureOf(client.register(misspelled))).toMatchObject({ field: 'ttl.remove_afer' });
+      await client.register(validRegistration);
+      expect(await failureOf(client.setMaintenance({ ...target, weight: 1.5 }))).toMatchObject({ field: 'weight' });
+    });
+
+    test('updates an instance with a record that was read', async () => {
+      const client = clientOf([await member()]);
+      await client.register(validRegistration);
+      const changed = { ...(await client.getService(target.name)), version: '9.0.0' };
+      expect(await client.update(changed)).toMatchObject({ version: '9.0.0' });
+    });
+
     test('ignores http_proxy', async () => {
       const there = await member();
       vi.stubEnv('http_proxy', 'http://127.0.0.1:9');

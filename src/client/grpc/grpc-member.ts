@@ -74,6 +74,7 @@ import {
   toReadRequest,
 } from '../../wire/query-messages.ts';
 import { fromWatchResponse, toWatchRequest, type WatchRequest, type WatchResponse } from '../../wire/watch-messages.ts';
+import { longestTimerMs } from '../environment.ts';
 import type { Member, Transport } from '../member.ts';
 import { failureOf, sentError } from './failures.ts';
 import { checkMaintenance, checkRegistration, checkUpdate } from './registration.ts';
@@ -287,7 +288,8 @@ class GrpcMember implements Member {
         responseDeserialize,
         request,
         metadataOf(options),
-        timeoutMs === undefined ? {} : { deadline: Date.now() + timeoutMs },
+        // The library throws an uncaught exception for a deadline that is too far away.
+        timeoutMs === undefined ? {} : { deadline: Date.now() + Math.min(timeoutMs, longestTimerMs) },
         (error, response) => {
           signal?.removeEventListener('abort', cancel);
           if (error?.code === status.DEADLINE_EXCEEDED && !sentError(error)) this.#reconnect(client);

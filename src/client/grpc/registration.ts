@@ -29,6 +29,8 @@ const typeOf: Readonly<Record<Field, 'string' | 'object' | 'ignored'>> = {
   weight: 'ignored',
 };
 
+const ttlFields = ['heartbeat_interval', 'unhealthy_after', 'remove_after'];
+
 /**
  * Protobuf omits fields that it does not know and converts values of another type: the registry would not see the mistake.
  * @throws RegistryError `validation_error` with the field
@@ -46,6 +48,7 @@ export function checkRegistration(registration: unknown): RegistrationBody {
     if (typeof address !== 'string') throw wrong(`interfaces.${type}`, `interfaces.${type} must be a string.`);
   }
   for (const [key, seconds] of Object.entries(ttl)) {
+    if (!ttlFields.includes(key)) throw wrong(`ttl.${key}`, `ttl.${key} is not known. Use ${ttlFields.join(', ')}.`);
     if (typeof seconds !== 'number') throw wrong(`ttl.${key}`, `ttl.${key} must be a number of seconds.`);
   }
   return registration as RegistrationBody;
@@ -64,6 +67,8 @@ const updateFields = ['name', 'id', 'lease_id', 'version', 'interfaces', 'metada
 export function checkUpdate(update: unknown): InstanceUpdate {
   for (const [key, value] of Object.entries(update as InstanceUpdate)) {
     const field = updateFields.find((known) => known === key);
+    // A record that was read has a revision, and can be sent back.
+    if (!field && 'revision' in (update as object) && Object.hasOwn(typeOf, key)) continue;
     if (!field) throw wrong(key, `${key} cannot be updated. Register the instance again.`);
     checkType(field, value);
   }
@@ -79,6 +84,8 @@ export function checkMaintenance(update: unknown): MaintenanceUpdate {
     if (!type) throw wrong(field, `${field} is not a known field. Set draining, weight or both.`);
     if (value !== undefined && typeof value !== type) throw wrong(field, `${field} must be a ${type}.`);
   }
+  const { weight = 0 } = update as MaintenanceUpdate;
+  if (weight >>> 0 !== weight) throw wrong('weight', 'weight must be a whole number from 1 to 65535.');
   return update as MaintenanceUpdate;
 }
 
