@@ -322,6 +322,7 @@ describe.each(clientNames)('the %s client', { timeout: 60_000 }, (name) => {
     };
     const { members } = await begin(task, 2, script, {
       given: 1,
+      timeoutSeconds: 2,
       clusterOf(member, urls) {
         const isTaken = member === 1 && ++looks > 1;
         return { ...clusterOf(member, urls), ...(isTaken ? { cluster_identity: 'another' } : {}) };
