@@ -1,5 +1,5 @@
 import { defaultWeight } from '../registry/maintenance.ts';
-import type { InstanceRecord } from '../registry/records.ts';
+import type { InstanceRecord, Status } from '../registry/records.ts';
 
 interface Usable {
   readonly usable: readonly InstanceRecord[];
@@ -19,7 +19,7 @@ export class Rotation {
   }
 
   /**
-   * One of the healthy instances, one after another. A draining one only if there is no other.
+   * One of the instances with the best status, one after another. Draining ones are the last of each status.
    * @param instances of one service
    * @returns `null` if there is none
    */
@@ -50,15 +50,12 @@ export class Rotation {
   }
 }
 
-/**
- * After a restart of all members, every instance is `unknown` until its next heartbeat. Until half of them are `up`, all are used:
- * the first ones that are `up` would get all requests.
- */
+/** After a cold start of the registry all instances are `unknown` until their next heartbeat, and most of them are healthy. */
+const bestFirst: readonly Status[] = ['up', 'unknown', 'unhealthy'];
+
 function usableOf(instances: readonly InstanceRecord[]): Usable {
-  const up = instances.filter(({ status }) => status === 'up');
-  const unknown = instances.filter(({ status }) => status === 'unknown');
-  const healthy = unknown.length > up.length ? [...up, ...unknown] : up;
-  const all = healthy.length > 0 ? healthy : instances;
+  const best = bestFirst.find((each) => instances.some(({ status }) => status === each));
+  const all = instances.filter(({ status }) => status === best);
   const serving = all.filter(({ draining }) => !draining);
   const usable = serving.length > 0 ? serving : all;
   return { usable, haveSameWeight: usable.every(({ weight }) => weight === usable[0]?.weight) };

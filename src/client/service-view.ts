@@ -163,7 +163,7 @@ export class ServiceView implements AsyncIterable<ViewChange>, Disposable {
   }
 
   /**
-   * One instance of a service, chosen as by `getService`. Check its `status`.
+   * One instance of a service, as `getService` returns it: one that is up, if there is any. Check its `status`.
    * @returns `null` if no instance is in the view
    * @throws as `get`
    */

@@ -161,9 +161,7 @@ function distinct<Name extends string>(names: readonly Name[]): readonly Name[] 
 }
 
 function stateOf(name: string, instances: readonly InstanceRecord[], rotation: Rotation): ServiceState {
-  // The rotation also chooses unknown instances while these are the majority.
-  const up = instances.filter(({ status }) => status === 'up');
-  const best = rotation.choose(up.length > 0 ? up : instances);
+  const best = rotation.choose(instances);
   if (!best) return { name, found: 'missing' };
   return { name, found: best.status === 'up' ? best : best.status };
 }

@@ -18,14 +18,6 @@ test('skips a draining instance while another one is up', () => {
   expect(chosen([instance('a', { status: 'unknown' }), draining], 1)).toEqual(['b']);
 });
 
-test('spreads requests over all instances after a restart of the registry, until half of them are up', () => {
-  const [b, c] = [instance('b', { status: 'unknown' }), instance('c', { status: 'unknown' })];
-  const unhealthy = instance('d', { status: 'unhealthy' });
-  expect(chosen([instance('a'), b, c, unhealthy], 4)).toEqual(['a', 'b', 'c', 'a']);
-  expect(chosen([instance('a'), instance('b'), c, unhealthy], 4)).toEqual(['a', 'b', 'a', 'b']);
-  expect(chosen([instance('a'), b], 2)).toEqual(['a', 'a']);
-});
-
 test('chooses in proportion to the weights', () => {
   let draws = 0;
   const spread = () => (draws++ % 100) / 100;

@@ -26,17 +26,6 @@ class Turns(unittest.TestCase):
             self.assertEqual(self.choose(rotation, unhealthy, unknown), "o-unknown")
             self.assertEqual(self.choose(rotation, unhealthy), "o-unhealthy")
 
-    def test_all_are_chosen_after_a_restart_of_the_registry_until_half_of_them_are_up(self) -> None:
-        rotation = Rotation(lambda: 0.0)
-        first, second, third = (record(id=f"o-{n}", status="unknown") for n in range(3))
-        unhealthy = record(id="o-3", status="unhealthy")
-        first["status"] = "up"
-        found = [self.choose(rotation, first, second, third, unhealthy) for _ in range(3)]
-        self.assertEqual(found, ["o-0", "o-1", "o-2"])
-        second["status"] = "up"
-        found = [self.choose(rotation, first, second, third, unhealthy) for _ in range(3)]
-        self.assertEqual(sorted(set(found)), ["o-0", "o-1"])
-
     def test_the_same_instances_are_examined_once(self) -> None:
         looks = []
 

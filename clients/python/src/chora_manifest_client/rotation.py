@@ -7,10 +7,11 @@ from typing import Callable, Dict, Sequence, Tuple
 
 from .records import ServiceRecord
 
+# After a cold start of the registry all instances are "unknown" until their next heartbeat, and most of them are healthy.
 _HEALTH_ORDER = {"up": 0, "unknown": 1, "unhealthy": 2}
 _DEFAULT_WEIGHT = 100
 
-#: The instances to choose from, and their weights if these differ.
+#: The instances with the best health, and their weights if these differ.
 _Usable = Tuple[Sequence[ServiceRecord], Sequence[int]]
 
 
@@ -27,7 +28,7 @@ class Rotation:
         self._usable: Dict[str, Tuple[Sequence[ServiceRecord], _Usable]] = {}
 
     def choose(self, records: Sequence[ServiceRecord]) -> ServiceRecord:
-        """One of the healthy instances, one after another. A draining one only if there is no other.
+        """One of the instances with the best health, one after another. Draining ones are the last of each kind.
 
         ``records`` of one service must not be empty.
         """
@@ -56,19 +57,21 @@ class Rotation:
 
 
 def _usable_of(records: Sequence[ServiceRecord]) -> _Usable:
-    """The healthy instances, or all if there are none. Draining ones only if there are no others.
-
-    After a restart of all members, every instance is ``unknown`` until its next heartbeat. Until half of them are ``up``, all
-    are used: the first ones that are ``up`` would get all requests.
-    """
-    up = [record for record in records if record["status"] == "up"]
-    unknown = [record for record in records if record["status"] == "unknown"]
-    found = (up + unknown if len(unknown) > len(up) else up) or records
-    usable = [record for record in found if not record.get("draining", False)] or found
+    best = min(map(_rank, records))
+    usable = [record for record in records if _rank(record) == best]
     weights = [record.get("weight", _DEFAULT_WEIGHT) for record in usable]
     return usable, weights if len(set(weights)) > 1 else []
 
 
+def _rank(record: ServiceRecord) -> Tuple[int, bool]:
+    return health_rank(record), record.get("draining", False)
+
+
 def list_order(record: ServiceRecord) -> Tuple[bool, int, str]:
     """The order of the instances of a service: healthy ones first, draining ones last, then by id."""
-    return record.get("draining", False), _HEALTH_ORDER.get(record["status"], len(_HEALTH_ORDER)), record["id"]
+    return record.get("draining", False), health_rank(record), record["id"]
+
+
+def health_rank(record: ServiceRecord) -> int:
+    """Zero for the best health."""
+    return _HEALTH_ORDER.get(record["status"], len(_HEALTH_ORDER))

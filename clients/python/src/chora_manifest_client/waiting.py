@@ -60,9 +60,7 @@ class Resolution:
         self.records: Dict[str, ServiceRecord] = {}
         self.waiting: Dict[str, str] = {}
         for name, instances in found.items():
-            # The rotation also chooses unknown instances while these are the majority.
-            up = [record for record in instances or () if record["status"] == "up"]
-            best = rotation.choose(up or instances) if instances else None
+            best = rotation.choose(instances) if instances else None
             if best is not None and best["status"] == "up":
                 self.records[name] = copy.deepcopy(best)
             else:
