@@ -15,9 +15,10 @@ import type { MemberSettings } from '../node/settings.ts';
 import { digestsOf } from '../node/shared-options.ts';
 import { systemClock, systemRandom } from '../node/system-environment.ts';
 import { isLoopback } from '../registry/loopback.ts';
+import { BackgroundValue } from '../storage/background-value.ts';
 import { DurableStorage } from '../storage/durable-storage.ts';
 import { DiskFiles } from '../storage/files.ts';
-import { FreeSpace } from '../storage/free-space.ts';
+import { freeBytesIn } from '../storage/free-space.ts';
 import { memoryStorage } from '../storage/memory-files.ts';
 import { GrpcTransport } from '../transport/grpc-transport.ts';
 import { version } from './version.ts';
@@ -42,11 +43,13 @@ export interface RunningMember {
 export async function serveMember(options: MemberOptions, logger: Logger): Promise<RunningMember> {
   const metrics = new PrometheusMetrics();
   const files = options.storage === 'disk' ? new DiskFiles(options.dataDir) : null;
-  const freeSpace = files && new FreeSpace(options.dataDir);
+  const freeSpace = files && new BackgroundValue(() => freeBytesIn(options.dataDir));
+  const storage = files ? new DurableStorage(files) : memoryStorage();
+  const missingFiles = new BackgroundValue(() => storage.missingFiles());
   const member = await Member.start(settingsOf(options), {
     clock: systemClock,
     random: systemRandom,
-    storage: files ? new DurableStorage(files) : memoryStorage(),
+    storage,
     archive: files ? new EventArchive(() => files.database, logger) : undefined,
     transport: new GrpcTransport({
       listenAddress: addressOf(options.peerHost, options.peerPort),
@@ -56,10 +59,11 @@ export async function serveMember(options: MemberOptions, logger: Logger): Promi
     logger,
     metrics,
     memoryBytes: () => process.memoryUsage.rss(),
-    freeDiskBytes: () => freeSpace?.bytes ?? null,
+    freeDiskBytes: () => freeSpace?.value ?? null,
+    missingFiles: () => missingFiles.value ?? [],
   });
   metrics.watchServices(member.cluster);
-  metrics.watchMember(() => ({ ...gaugesOf(member), disk_free_bytes: freeSpace?.bytes ?? Number.NaN }));
+  metrics.watchMember(() => ({ ...gaugesOf(member), disk_free_bytes: freeSpace?.value ?? Number.NaN }));
 
   const apis = {
     registry: member.registry,

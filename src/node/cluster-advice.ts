@@ -92,6 +92,7 @@ export class ClusterAdvice {
     const slowness = raft.leaderId === null ? null : this.#slownessAdvice(raft);
     if (problem !== null) return advice ?? slowness ?? this.#withConnections(problem, raft);
     const independent = [
+      this.#missingFilesAdvice(),
       advice ??
         slowness ??
         this.#copies.advice(this.#host.nowMs()) ??
@@ -219,6 +220,17 @@ export class ClusterAdvice {
     return (
       `The cluster lost its leader more than ${usualFailovers} times in the last 10 min. All writes wait until the members have elected another one. ` +
       'Check the network between the members, and the load of their machines.'
+    );
+  }
+
+  /** The member continues: a cleanup job can run on all machines, and then their memory has the only copy of the data. */
+  #missingFilesAdvice(): string | null {
+    const missing = this.#host.missingFiles();
+    if (missing.length === 0) return null;
+    const { nodeId } = this.#settings;
+    return (
+      `Files were deleted from the data directory of ${nodeId}: ${names(missing)}. Do not restart ${nodeId}, because it needs them to start. ` +
+      `First save a backup with "chora-manifest snapshot save". Then replace ${nodeId}, or restore the backup if a majority of the members lost files.`
     );
   }
 

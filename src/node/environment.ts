@@ -35,4 +35,6 @@ export interface MemberEnvironment {
   readonly memoryBytes?: (() => number) | undefined;
   /** Free space under the data directory; `null` if unknown. */
   readonly freeDiskBytes?: (() => number | null) | undefined;
+  /** Files that were deleted from the data directory, and that the next start needs. */
+  readonly missingFiles?: (() => readonly string[]) | undefined;
 }

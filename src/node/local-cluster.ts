@@ -45,6 +45,8 @@ export interface LocalClusterHost {
   takeLoad(): Omit<Load, 'log_entries'>;
   /** Under the data directory; `null` if unknown. */
   freeDiskBytes(): number | null;
+  /** Files that were deleted from the data directory, and that the next start needs. */
+  missingFiles(): readonly string[];
   /** Of this member, oldest first. */
   watchersOf(service: string): Promise<readonly Watcher[]>;
   /** Of this member. */

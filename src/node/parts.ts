@@ -277,6 +277,7 @@ export class Parts {
         },
         historyFailure: () => environment.archive?.failure ?? null,
         freeDiskBytes: () => environment.freeDiskBytes?.() ?? null,
+        missingFiles: () => environment.missingFiles?.() ?? [],
         watchersOf: (service) => this.watches.watchersOf(service),
         snapshot: () => this.snapshots.current,
         leadsSinceMs: () => this.leadsSinceMs,

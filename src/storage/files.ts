@@ -224,7 +224,8 @@ export class DiskFiles implements Files {
   }
 
   async remove(path: string): Promise<void> {
-    await fs.rm(this.#at(path));
+    // A member must not stop because somebody else has deleted a file that it no longer needs.
+    await fs.rm(this.#at(path), { force: true });
     await this.#syncFolder(dirname(path));
   }
 

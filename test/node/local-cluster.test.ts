@@ -115,6 +115,7 @@ beforeEach(() => {
       historyFailure: () => historyFailure,
       takeLoad: () => load,
       freeDiskBytes: () => freeDiskBytes,
+      missingFiles: () => [],
       watchersOf: async () => [{ client: '10.0.0.9', sinceMs: 1_700_000_000_000 }],
       snapshot: () => snapshot,
       leadsSinceMs: () => leadsSinceMs,

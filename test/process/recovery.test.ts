@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, expect, test } from 'vitest';
@@ -98,6 +98,24 @@ test('a member with a flipped byte or without some bytes refuses with a clear me
     const listed = await idsListed(url, 'solid');
     expect(acknowledged.filter((id) => !listed.has(id))).toEqual([]);
   }
+});
+
+test('a member reports files that were deleted while it runs, and continues until a snapshot replaces them', async () => {
+  const running = await startCluster({ env: frequentSnapshots });
+  cluster = running;
+  const directory = running.members[0]?.dataDirectory ?? '';
+  const advice = async () => String((await call(running.url(0), 'GET', '/v1/health')).body.reason);
+  const snapshots = () => readdirSync(join(directory, 'snapshots')).filter((name) => name.endsWith('.snapshot'));
+  const patiently = { timeout: 60_000 };
+  await registerMany(running, 'first', 220);
+  await expect.poll(snapshots, patiently).toHaveLength(1);
+  const snapshot = `snapshots/${snapshots()[0]}`;
+  for (const path of [snapshot, 'log/00000001.log']) rmSync(join(directory, path));
+  const deleted = 'Files were deleted from the data directory of node-1: log/00000001.log';
+  await expect.poll(advice, patiently).toContain(`${deleted} and ${snapshot}. Do not restart node-1`);
+
+  await registerMany(running, 'second', 300);
+  await expect.poll(advice, patiently).toContain(`${deleted}. Do not restart node-1`);
 });
 
 test('a member whose disk fills up ends with a clear message and no acknowledged write is lost', async (context) => {

@@ -2,16 +2,17 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { FreeSpace } from '../../src/storage/free-space.ts';
+import { BackgroundValue } from '../../src/storage/background-value.ts';
+import { freeBytesIn } from '../../src/storage/free-space.ts';
 
 test('the free space is unknown until a look at the disk is complete, and when the folder does not exist', async () => {
   const folder = await mkdtemp(join(tmpdir(), 'free-'));
   onTestFinished(() => rm(folder, { recursive: true, force: true }));
-  const space = new FreeSpace(folder);
-  expect(space.bytes).toBeNull();
-  await expect.poll(() => space.bytes).toBeGreaterThan(0);
+  const space = new BackgroundValue(() => freeBytesIn(folder));
+  expect(space.value).toBeNull();
+  await expect.poll(() => space.value).toBeGreaterThan(0);
   await rm(folder, { recursive: true });
   vi.spyOn(performance, 'now').mockReturnValue(performance.now() + 5_000);
   onTestFinished(() => void vi.restoreAllMocks());
-  await expect.poll(() => space.bytes).toBeNull();
+  await expect.poll(() => space.value).toBeNull();
 });
