@@ -57,6 +57,8 @@ export class SnapshotKeeper {
   readonly #pace: SnapshotPace;
   /** Time of the last entry in the current snapshot. */
   #currentWallMs: number;
+  /** Index of a snapshot that could not be read. */
+  #unreadableIndex: number | null = null;
   #taking = false;
   #closed = false;
   #queue: Promise<void> = Promise.resolve();
@@ -95,6 +97,8 @@ export class SnapshotKeeper {
 
   #mayBegin(): boolean {
     const { environment, raft } = this.#host;
+    const index = this.#unreadableIndex;
+    if (index !== null && index === this.current?.index) return this.#host.state().appliedIndex > index;
     const now = () => ({
       members: memberIds(raft.status().membership).length,
       instances: this.#host.state().counts().total,
@@ -233,8 +237,24 @@ export class SnapshotKeeper {
         data,
       });
     } catch (error) {
-      if (!this.#closed) this.#host.failed(error);
+      if (!this.#closed) this.#unreadable(meta.index, error);
     }
+  }
+
+  /**
+   * The state is in memory, so a new snapshot repairs the file. The transfer stalls, and the next one sends the new snapshot.
+   * Stopping could cost the majority: a follower that needs a snapshot cannot replace this member.
+   */
+  #unreadable(index: number, error: unknown): void {
+    if (this.#unreadableIndex === null) {
+      this.#unreadableIndex = index;
+      this.#host.environment.logger.error(
+        { index },
+        'the snapshot cannot be read, so a new one is taken; check the disk',
+      );
+    }
+    // A disk that damages one snapshot after another would keep the follower waiting for ever.
+    if (index > this.#unreadableIndex) this.#host.failed(error);
   }
 
   receiveChunk(from: NodeId, chunk: SnapshotChunk): void {

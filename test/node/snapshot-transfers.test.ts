@@ -119,6 +119,35 @@ test('a read that waits for a snapshot is answered when the snapshot is restored
   expect(total).toBe(20);
 });
 
+function damageSnapshotOf(id: string): void {
+  const disk = cluster.disks.get(id);
+  const [path = ''] = [...(disk?.copy().keys() ?? [])].filter((each) => each.endsWith('.snapshot'));
+  void disk?.open(path).then((file) => file.write(Buffer.from('damage'), 100));
+}
+
+test('a leader replaces its damaged snapshot instead of stopping, but only once', async () => {
+  let failure = '';
+  void cluster.member(leader).failed.then(({ message }) => {
+    failure = message;
+  });
+  const sendDamaged = async () => {
+    await disconnect(behind);
+    await write(200);
+    await endWithSnapshot();
+    await write(20);
+    damageSnapshotOf(leader);
+    cluster.network.heal();
+  };
+  await sendDamaged();
+  await clock.until(() => failure !== '' || cluster.member(behind).status().appliedIndex > 200, 'the snapshot');
+  expect(failure).toBe('');
+  expect(cluster.logged.join()).toContain('the snapshot cannot be read');
+
+  await sendDamaged();
+  await clock.until(() => failure !== '', 'the failure');
+  expect(failure).toContain('.snapshot is damaged');
+});
+
 /** Writes until the last entry of the log is in a snapshot. */
 async function endWithSnapshot() {
   const { registry } = cluster.member(leader);
