@@ -1,9 +1,12 @@
+import { statSync } from 'node:fs';
 import { open } from 'node:fs/promises';
+import { join } from 'node:path';
 import { decodeMembership } from '../raft/membership.ts';
 import { revisionAtFounding } from '../registry/registry-state.ts';
 import { headerOf, type SnapshotHeader, withHeader } from '../registry/snapshot.ts';
 import { DurableStorage } from '../storage/durable-storage.ts';
 import { type DataFile, DiskFiles, type Files } from '../storage/files.ts';
+import { memberPath } from '../storage/member-file.ts';
 import {
   type Description,
   listSnapshots,
@@ -115,6 +118,10 @@ export async function restoreInto(files: Files, file: BackupFile, wallMs: number
 
 /** A backup of all that a stopped member has in its data directory. @throws BackupError, or what is wrong with the directory */
 export async function backUpDirectory(directory: string): Promise<AsyncIterable<Uint8Array>> {
+  // Opening would create files in a directory that was named by mistake.
+  if (!statSync(join(directory, memberPath), { throwIfNoEntry: false })) {
+    throw new BackupError(`There is no data of a cluster in ${directory}: it has no file ${memberPath}.`);
+  }
   const storage = new DurableStorage(new DiskFiles(directory));
   try {
     const opened = await storage.open();

@@ -268,6 +268,11 @@ describe('a backup file', () => {
     await expect(backUpDirectory(data)).rejects.toThrow(`There is no data of a cluster in ${data}`);
   });
 
+  test('is not taken from another directory, which stays as it is', async () => {
+    await expect(backUpDirectory(directory)).rejects.toThrow('it has no file member.json');
+    expect(readdirSync(directory)).toEqual(['backup.snapshot']);
+  });
+
   test('does not replace the data of a member, and can be taken from it', async () => {
     const data = join(directory, 'data');
     await restoreBackup(file, data, Date.now());
