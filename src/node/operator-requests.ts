@@ -71,11 +71,14 @@ export function refuseLossOfQuorum(remove: NodeId, members: readonly MemberStatu
     );
   }
   const others = voters.filter(({ id }) => id !== remove);
-  const missing = others.filter(({ reachable }) => !reachable);
+  const missing = others.filter(({ reachable, role }) => !reachable || role === 'waiting');
   if (others.length === 0 || missing.length * 2 < others.length) return;
+  const remedy = missing.some(({ reachable }) => reachable)
+    ? 'follow the advice of "chora-manifest status" for'
+    : 'start';
   throw new RegistryError(
     'validation_error',
-    `Without ${remove}, fewer than a majority of the members would be running, and the cluster would stop. First start ` +
+    `Without ${remove}, fewer than a majority of the members would take part, and the cluster would stop. First ${remedy} ` +
       `${names(missing.map(({ id }) => id))}, or remove ${missing.length === 1 ? 'it' : 'one of them'}.`,
   );
 }

@@ -67,6 +67,14 @@ test('the member to remove says who must run first, because the command line rep
   await expect(carryOut({ remove: 'a' }, hostWithout('c'))).rejects.toThrow('First start c, or remove it.');
 });
 
+test('refuses to remove a member that is needed because another one waits with a new data directory', async () => {
+  const host = hostWithout();
+  const members = (await host.members()).map((each) => (each.id === 'c' ? { ...each, role: 'waiting' } : each));
+  await expect(carryOut({ remove: 'b' }, { ...host, members: async () => members })).rejects.toThrow(
+    'the cluster would stop. First follow the advice of "chora-manifest status" for c, or remove it.',
+  );
+});
+
 test('refers to the restore when a majority is lost, because no member can be removed then', async () => {
   for (const remove of ['b', 'c']) {
     await expect(carryOut({ remove }, hostWithout('b', 'c'))).rejects.toThrow(
