@@ -143,6 +143,7 @@ export function settingsOf(options: MemberOptions): MemberSettings {
       'ttl-max': options.ttlMaxSeconds,
       'validate-dependencies': options.validateDependencies,
       'max-instances': options.maxInstances,
+      'max-state-bytes': options.maxStateBytes,
     }),
   };
 }

@@ -13,6 +13,7 @@ export const sharedOptions = [
   'ttl-max',
   'validate-dependencies',
   'max-instances',
+  'max-state-bytes',
 ] as const;
 
 /** What members tell each other instead of the values, which can be secret. */

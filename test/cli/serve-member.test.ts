@@ -89,5 +89,6 @@ test('members find out which of their options differ', () => {
   const differing = (flags: Record<string, string>) => differingOptions(digests({}) ?? [], digests(flags) ?? []);
   expect(differing({ 'rest-port': '9500', 'log-level': 'warn' })).toEqual([]);
   expect(differing({ 'auth-token': 'a-long-secret' })).toEqual(['auth-token']);
+  expect(differing({ 'max-state-bytes': '1000000' })).toEqual(['max-state-bytes']);
   expect(differing({ 'remove-after': '90', 'unhealthy-after': '40' })).toEqual(['unhealthy-after', 'remove-after']);
 });
