@@ -83,6 +83,17 @@ test.skipIf(process.platform === 'win32')('other users cannot read the data of a
   expect(await running()).toEqual({ open: [data], warned: true });
 });
 
+test.skipIf(process.platform === 'win32')('SIGUSR1 does not start the debugger of Node', async () => {
+  const ports = await freePorts(3);
+  const { child, said, ended } = serve(ports, { NODE_OPTIONS: '--inspect-port=0' });
+  await waitFor(() => said.out.includes('"serving"') || undefined, { timeoutMs: 60_000, what: 'the member to serve' });
+  child.kill('SIGUSR1');
+  await call(`http://127.0.0.1:${ports[0]}`, 'POST', '/v1/services', registration('shop', 'one'));
+  child.kill('SIGTERM');
+  expect(await ended).toEqual([0, null]);
+  expect(said.err).toBe('');
+});
+
 test.skipIf(process.platform === 'win32').each([
   ['that is told to stop ends when its grace is over', 1],
   ['that is told twice ends at once', 2],

@@ -70,6 +70,8 @@ async function serve(flags: ServeFlags): Promise<void> {
   process.umask(privateUmask);
   const logger = createLogger(options.logLevel, { node: options.nodeId });
   const signals = watchStopSignals();
+  // Log rotation sends it. Node would start its debugger, through which every local user could read the secrets.
+  process.on('SIGUSR1', () => {});
   logger.info({ version, pid: process.pid, options: describeOptions(options) }, 'starting');
   for (const warning of warningsOf(options)) logger.warn(warning);
 
