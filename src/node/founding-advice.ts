@@ -83,8 +83,9 @@ function adviceToJoiningMember({ self, configured, founders, heard, unconnected 
   });
   if (isUsed) {
     const isMemberStill = members.some(([, { membership }]) => membership && isMember(membership, self.id));
+    const start = isMemberStill ? `${putBack([self.id])} Otherwise, start` : 'Start';
     const remove = isMemberStill ? ` ${removeCommand(self.id)} on another member removes the lost one.` : '';
-    return `The cluster already had a member ${self.id} with another data directory, and names are not used twice. Start this member with another --node-id.${remove}`;
+    return `The cluster already had a member ${self.id} with another data directory, and names are not used twice. ${start} this member with an empty data directory and another --node-id.${remove}`;
   }
   if (founders.length > 0) {
     return (

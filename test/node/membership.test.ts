@@ -298,7 +298,9 @@ test('refuses a new member with a name that was used before', async () => {
   cluster.settingsOf.set('c', { joins: true });
   await cluster.start('c');
   const advice = async () => (await cluster.member('c').cluster.status()).advice ?? '';
-  await expect.poll(advice, { timeout: 10_000 }).toContain('Start this member with another --node-id.');
+  await expect
+    .poll(advice, { timeout: 10_000 })
+    .toMatch(/not mounted.* Otherwise, start this member with an empty data directory and another --node-id/);
   expect(cluster.logged.join()).toContain('its name was used before');
 });
 
