@@ -132,6 +132,10 @@ export class ClusterAdvice {
     }
     // The voters are known when the log is applied.
     if (this.#isStarting || appliedIndex < commitIndex) return 'starting: no leader has been found yet';
+    // It knows only the founders, and they can have left long ago.
+    if (appliedIndex === 0 && !voters.includes(this.#settings.nodeId)) {
+      return 'no leader: this member has not received the data of the cluster yet. Ask another member what is missing';
+    }
     return (
       'no leader: fewer than a majority of the members are running and connected. Start the missing members or restore the ' +
       `connections to them: ${missing.join(', ')}`

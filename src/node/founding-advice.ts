@@ -301,7 +301,7 @@ export function adviceToMember(situation: Situation): string | null {
     if (elsewhere.length * 2 <= voters.length && stopped.length > 0) {
       return (
         `${names([self.id, ...elsewhere])} have data of different clusters, and neither has a majority of the members. Start ${names(stopped)}: ` +
-        `the cluster with a majority continues. If the data of ${names(stopped)} is lost, ${rebuildAdvice}`
+        `the cluster with a majority continues. If the data of ${names(stopped)} is lost, see "Back up and restore" in docs/operations.md.`
       );
     }
     const join = `stop ${self.id}, and start it with an empty data directory and --join true.`;

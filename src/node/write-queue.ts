@@ -290,7 +290,7 @@ export function noLeader(): RegistryError {
 function outcomeUnknown(): RegistryError {
   return new RegistryError(
     'outcome_unknown',
-    'No confirmation arrived in time, so the write may or may not have happened. Sending it again is safe.',
+    'No confirmation arrived in time, so the write may or may not have happened. Sending it again with the same Idempotency-Key is safe.',
     { retryAfterSeconds: 1 },
   );
 }

@@ -49,6 +49,9 @@ function explained(error: unknown, place: string, what: string): string {
   if (/ENOSPC|no space left/i.test(reasons)) {
     return `The disk under ${place} is full. Free some space and start this member again; what it acknowledged is kept.`;
   }
+  if (/EROFS|read-only file system/i.test(reasons)) {
+    return `The disk under ${place} is read-only (${reasons}). Mount it for writing, or copy the directory to another disk and use the copy.`;
+  }
   const remedy = /EACCES|EPERM|permission denied/i.test(reasons)
     ? 'Give the directory and all files in it to the user of this process, and start this member again.'
     : 'Nothing is retried on a store that failed: check the disk and start this member again.';

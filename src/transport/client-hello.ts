@@ -32,12 +32,14 @@ export async function checkClientHello(
   // The client has ended the connection.
   if (!rest) return void socket.destroy();
   const message = Buffer.concat([header, rest]);
-  if (serverNames.accept(findServerName(message))) {
+  const name = findServerName(message);
+  if (serverNames.accept(name)) {
     socket.unshift(message);
     return checked(null);
   }
   socket.write(handshakeFailure);
-  checked(otherSecret);
+  // grpc-js does this when a handshake was interrupted, so it says nothing about the secret.
+  checked(serverNames.wasUsed(name) ? 'it repeats an earlier handshake' : otherSecret);
 }
 
 /** @returns `null` if the connection ends before */

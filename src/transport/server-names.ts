@@ -44,6 +44,10 @@ export class ServerNames {
     if (this.#used.size > mostUsedNames) this.#used.delete(oldest);
     return true;
   }
+
+  wasUsed(name: string): boolean {
+    return this.#used.has(name.split('.', 1)[0] ?? '');
+  }
 }
 
 /**

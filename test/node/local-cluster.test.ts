@@ -545,6 +545,17 @@ describe('health', () => {
     return `${status}${why === undefined ? '' : `: ${why}`}`;
   };
 
+  test('names no missing members before a new member has received who they are', async () => {
+    raft = raftOf({
+      leaderId: null,
+      appliedIndex: 0,
+      commitIndex: 0,
+      membership: { ...raft.membership, voters: ['a', 'c', 'd'] },
+    });
+    nowMs += 4_000;
+    expect(await reason()).toMatch(/^unhealthy: no leader: this member has not received the data/);
+  });
+
   test('fails without a leader', async () => {
     raft = raftOf({ leaderId: null, appliedIndex: 90 });
     nowMs += 4_000;

@@ -41,6 +41,12 @@ export function describeFailures(lives: () => Lives): void {
       await expect(written).rejects.toThrow(StorageFailedError);
     });
 
+    it('on a read-only disk says so', async () => {
+      const { storage, files } = await lives().begin();
+      files.failNextWrite(new Error('EROFS: read-only file system'));
+      await expect(storage.write(append(hardState(1)))).rejects.toThrow(`The disk under ${files.place} is read-only (`);
+    });
+
     it('on a full disk says so, and that what was acknowledged is kept', async () => {
       const { storage, files } = await lives().begin();
       files.failNextWrite(new Error('IO error: 000005.log: No space left on device'));

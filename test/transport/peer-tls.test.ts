@@ -258,6 +258,7 @@ describe('a server', () => {
     for (const name of [undefined, tls.serverNames.create('b'), read, names.create('c')]) {
       await expect(connect(name)).rejects.toMatchObject({ code: expect.stringMatching(/ALERT_HANDSHAKE_FAILURE$/) });
     }
+    expect(b.heard.refusals.map(({ reason }) => reason)).toContain('it repeats an earlier handshake');
   });
 
   // A host at the address of a stopped member reads server names that are still valid.
