@@ -36,11 +36,20 @@ export function checkText(field: string, value: unknown): void {
   throw new RegistryError('validation_error', `${field} must be a string.`, { field, value });
 }
 
-/** @throws RegistryError if the name or the id of the instance is no string */
+/** Protobuf would omit `null` and 0, and the write would ignore who has the instance. @throws RegistryError */
+export function checkLeaseId(input: unknown): void {
+  const { lease_id: value } = Object(input) as Readonly<Record<string, unknown>>;
+  if (value === undefined || (Number.isSafeInteger(value) && Number(value) > 0)) return;
+  const message = 'lease_id must be the lease_id from the response to the registration.';
+  throw new RegistryError('validation_error', message, { field: 'lease_id', value });
+}
+
+/** @throws RegistryError if the name or the id of the instance is no string, or as `checkLeaseId` */
 export function checkInstance(target: unknown): void {
   const { name, id } = Object(target) as Readonly<Record<string, unknown>>;
   checkText('name', name);
   checkText('id', id);
+  checkLeaseId(target);
 }
 
 /**

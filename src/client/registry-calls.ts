@@ -30,7 +30,7 @@ import type {
   StatusOptions,
   WatchQuery,
 } from '../registry/service.ts';
-import { checkInstance, checkText, newIdempotencyKey, selectsNothing, withId } from './arguments.ts';
+import { checkInstance, checkLeaseId, checkText, newIdempotencyKey, selectsNothing, withId } from './arguments.ts';
 import { Attempts, type CallSettings, leastAttemptMs, type Rules, read } from './attempts.ts';
 import { isWorthAnother } from './call-errors.ts';
 import type { Environment } from './environment.ts';
@@ -91,6 +91,7 @@ export class RegistryCalls implements RegistryService, ClusterService {
   /** @throws RegistryError `outcome_unknown` has the id in `details.instance_id`: the caller may not know it yet */
   async register(input: unknown, options: CallOptions = {}): Promise<RegistrationResult> {
     const registration = withId(input, this.environment);
+    checkLeaseId(registration);
     try {
       return await this.#write(options, write, (member, attempt) => member.register(registration, attempt));
     } catch (error) {

@@ -327,6 +327,19 @@ describe.each(protocols)('over %s', (protocol) => {
       expect(await failureOf(client.setMaintenance({ ...target, weight: 1.5 }))).toMatchObject({ field: 'weight' });
     });
 
+    test.each([null, 0, 1.5])('rejects the lease_id %s in each write', async (value) => {
+      const client = clientOf([await member()]);
+      await client.register(validRegistration);
+      const fence = { lease_id: value as never };
+      const errors = [
+        await failureOf(client.register({ ...validRegistration, ...fence })),
+        await failureOf(client.heartbeat({ ...target, ...fence })),
+        await failureOf(client.update({ ...target, ...fence, version: '9.0.0' })),
+        await failureOf(client.deregister({ ...target, ...fence })),
+      ];
+      expect(errors).toMatchObject(Array(4).fill({ code: 'validation_error', field: 'lease_id' }));
+    });
+
     test('updates an instance with a record that was read', async () => {
       const client = clientOf([await member()]);
       await client.register(validRegistration);
