@@ -242,6 +242,8 @@ export class KeptRegistration implements AsyncDisposable {
   deregister(target: HeartbeatTarget, options: CallOptions | undefined): Promise<DeregistrationResult> {
     const hasLatestLease = target.lease_id === undefined || target.lease_id === this.leaseId;
     return this.#inTurn(async () => {
+      // Nothing is sent then, so the heartbeats must continue.
+      options?.signal?.throwIfAborted();
       try {
         // It may have been registered again while this waited.
         const { calls } = this.#keeping;

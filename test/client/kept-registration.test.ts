@@ -502,6 +502,13 @@ describe.each(protocols)('over %s', (protocol) => {
       await kept.stop();
     });
 
+    test('but not by a deregistration whose signal was aborted before', async () => {
+      const client = clientOf([await member()]);
+      const kept = await client.keepRegistered(registration, soon);
+      expect(await failureOf(client.deregister(kept, { signal: AbortSignal.abort('no') }))).toBe('no');
+      expect(await kept.stop()).toEqual({ outcome: 'deregistered', error: null });
+    });
+
     test('and stays listed where that is asked for', async () => {
       const there = await member();
       const kept = await clientOf([there]).keepRegistered(registration);
