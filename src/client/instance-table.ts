@@ -32,7 +32,7 @@ export class InstanceTable {
       this.#services.set(name, service);
     }
     if (!service.has(id)) this.#size++;
-    service.set(id, record);
+    service.set(id, frozen(record));
     this.#lists.delete(name);
   }
 
@@ -58,6 +58,13 @@ export class InstanceTable {
   *[Symbol.iterator](): Generator<InstanceRecord, void> {
     for (const service of this.#services.values()) yield* service.values();
   }
+}
+
+/** All readers share a record. */
+function frozen<T>(value: T): T {
+  if (typeof value !== 'object' || value === null) return value;
+  for (const each of Object.values(value)) frozen(each);
+  return Object.freeze(value);
 }
 
 function byHealth(a: InstanceRecord, b: InstanceRecord): number {

@@ -54,6 +54,14 @@ describe.each(protocols)('over %s', (protocol) => {
   beforeAll(() => speak(protocol));
 
   describe('a view', () => {
+    test('returns records that a reader cannot change', async () => {
+      const { view } = await follow(stateOf(1, { ...one, metadata: { tags: ['core'] } }));
+      const shared = view.pick('web');
+      for (const part of [shared, shared?.interfaces, shared?.metadata.tags]) {
+        expect(() => Object.assign(Object(part), { 0: 'changed' })).toThrow(TypeError);
+      }
+    });
+
     test('holds the state and follows what happens to it', async () => {
       const { registry, view } = await follow(stateOf(2, one, two));
       expect([ids(view), view.size, view.names, view.state, view.revision, view.ageMs]).toEqual([
