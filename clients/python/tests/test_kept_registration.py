@@ -43,3 +43,15 @@ class KeptRegistrationEnd(unittest.TestCase):
             with mock.patch.object(client._leases, "renew", renew_late):
                 self.assertTrue(kept.beat(5.0).is_reregistered)
             self.assertEqual(client.get_service("s")["version"], "1.0.1")
+
+    @mock.patch("chora_manifest_client.leases._REMEMBERED", 1)
+    def test_an_update_survives_a_loss_of_data_after_many_other_registrations(self) -> None:
+        with TestRegistry() as registry, ManifestClient(registry.url) as client:
+            kept = KeptRegistration(client._leases, "s", client.register("s", "1.0.0", {"CLI": "s"}))
+            kept.begin()
+            client.register("other", "1.0.0", {"CLI": "s"})
+            client.update("s", kept.instance_id, version="1.0.1")
+            client.register("other", "1.0.0", {"CLI": "s"})
+            registry.lose_data()
+            self.assertTrue(kept.beat(5.0).is_reregistered)
+            self.assertEqual(client.get_service("s")["version"], "1.0.1")

@@ -39,7 +39,7 @@ class KeptRegistration:
         self.name = name
         self.instance_id = instance_id
         # The client remembers a limited number of registrations. This one is needed to register again.
-        self._registration = leases.registration_of(name, instance_id)
+        self.registration = leases.registration_of(name, instance_id)
         self._is_ending = False
         self._superseded_lease_id: Optional[int] = None
 
@@ -87,7 +87,7 @@ class KeptRegistration:
         if last is None or last.lease_id != lease_id:
             return Beat()  # the program has just registered it again, with another lease
         try:
-            self._registration = self._leases.register_again(self.name, self.instance_id, last, limit_seconds)
+            self.registration = self._leases.register_again(self.name, self.instance_id, last, limit_seconds)
             return Beat(is_reregistered=True)
         except LeaseMismatchError as error:
             beat = Beat(None if self.is_superseded else error, is_superseded=True)
@@ -101,7 +101,12 @@ class KeptRegistration:
     def begin(self) -> None:
         """Takes over the instance from an earlier manager or, in a forked child, from the parent."""
         self._is_ending = False
+        self._latest()
         self._leases.set_keeper(self.name, self.instance_id, self)
+
+    def accept(self, registration: Registration) -> None:
+        """The instance was registered again or updated."""
+        self.registration = registration
 
     def release(self) -> bool:
         """Deregisters the instance, unless it was registered again since, by another process or for another manager.
@@ -136,8 +141,8 @@ class KeptRegistration:
         return leases.was_deregistered(*key) or leases.is_replaced(*key, self)
 
     def _latest(self) -> Optional[Registration]:
-        self._registration = self._leases.registration_of(self.name, self.instance_id) or self._registration
-        return self._registration
+        self.registration = self._leases.registration_of(self.name, self.instance_id) or self.registration
+        return self.registration
 
     def __str__(self) -> str:
         return f"{self.name}/{self.instance_id}"

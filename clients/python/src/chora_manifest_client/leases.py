@@ -9,7 +9,7 @@ import uuid
 import weakref
 from collections import OrderedDict
 from dataclasses import dataclass, replace
-from typing import Any, ContextManager, Dict, Mapping, Optional, Set, Tuple, cast
+from typing import Any, ContextManager, Dict, Mapping, Optional, Protocol, Set, Tuple, cast
 
 from . import arguments
 from .errors import LeaseMismatchError, ManifestError, OutcomeUnknownError, ServiceNotFoundError, UnavailableError
@@ -50,6 +50,15 @@ class Unconfirmed:
     idempotency_key: str
 
 
+class Keeper(Protocol):
+    """Keeps one instance registered. It has the latest registration also after the client has forgotten it."""
+
+    registration: Optional[Registration]
+
+    def accept(self, registration: Registration) -> None:
+        """Called after each registration and update of the instance, in any thread."""
+
+
 class Leases:
     """The instances that one client has registered. Thread safe, also in signal handlers."""
 
@@ -61,7 +70,7 @@ class Leases:
         self._unconfirmed: "OrderedDict[_Key, Unconfirmed]" = OrderedDict()
         self._turns: "weakref.WeakValueDictionary[_Key, Any]" = weakref.WeakValueDictionary()
         #: The latest manager that was started for each instance. ``None`` if the program has tried to deregister it since.
-        self._keepers: Dict[_Key, object] = {}
+        self._keepers: Dict[_Key, Optional[Keeper]] = {}
 
     def register(
         self,
@@ -106,8 +115,14 @@ class Leases:
             with self._lock:
                 self._deregistered.pop(key, None)
                 self._unconfirmed.pop(key, None)
-                _remember(self._registered, key, registration)
+                self._set_registration(key, registration)
             return registration
+
+    def _set_registration(self, key: _Key, registration: Registration) -> None:
+        _remember(self._registered, key, registration)
+        keeper = self._keepers.get(key)
+        if keeper is not None:
+            keeper.accept(registration)
 
     def _set_unconfirmed(self, key: _Key, sent: Optional[Unconfirmed]) -> None:
         with self._lock:
@@ -144,11 +159,11 @@ class Leases:
             request = Request("PATCH", path, _fence(lease_id or self._own_lease_id(key)), body, returns=returns)
             record = cast(ServiceRecord, self.calls.call(request).content)
             with self._lock:
-                registration = self._registered.get(key)
+                registration = self.registration_of(*key)
                 if registration is not None and registration.lease_id == record["lease_id"]:
                     own = {"version": record["version"], "interfaces": record["interfaces"]}
                     latest = arguments.json_body({**json.loads(registration.body), **own, "metadata": record["metadata"]})
-                    self._registered[key] = replace(registration, body=latest)
+                    self._set_registration(key, replace(registration, body=latest))
         return record
 
     def remove(
@@ -205,7 +220,7 @@ class Leases:
 
     def _own_lease_id(self, key: _Key) -> Optional[int]:
         """Sent by default, so that an old process neither changes nor removes the instance of its successor."""
-        registration = self._registered.get(key)
+        registration = self.registration_of(*key)
         return None if registration is None else registration.lease_id
 
     def turn(self, name: str, instance_id: str) -> ContextManager[Any]:
@@ -218,7 +233,8 @@ class Leases:
 
     def registration_of(self, name: str, instance_id: str) -> Optional[Registration]:
         """The latest registration of this instance by this client."""
-        return self._registered.get((name, instance_id))
+        keeper = self._keepers.get((name, instance_id))
+        return self._registered.get((name, instance_id)) or (None if keeper is None else keeper.registration)
 
     def was_deregistered(self, name: str, instance_id: str) -> bool:
         """Whether this client deregistered the instance, and has not registered it since."""
@@ -228,11 +244,11 @@ class Leases:
         """Whether the response to the latest registration was lost."""
         return (name, instance_id) in self._unconfirmed
 
-    def set_keeper(self, name: str, instance_id: str, keeper: object) -> None:
+    def set_keeper(self, name: str, instance_id: str, keeper: Keeper) -> None:
         """Replaces an earlier keeper of this instance."""
         self._keepers[(name, instance_id)] = keeper
 
-    def is_replaced(self, name: str, instance_id: str, keeper: object) -> bool:
+    def is_replaced(self, name: str, instance_id: str, keeper: Keeper) -> bool:
         """Whether something else in this process keeps the instance registered."""
         return self._keepers.get((name, instance_id), keeper) is not keeper
 
