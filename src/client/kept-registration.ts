@@ -97,6 +97,7 @@ export class KeptRegistration implements AsyncDisposable {
   }
 
   #beatAfter(delayMs: number): void {
+    this.#cancelTimer();
     this.#cancelTimer = this.#environment.after(delayMs, () => void this.#beat());
   }
 
@@ -183,7 +184,13 @@ export class KeptRegistration implements AsyncDisposable {
    */
   async replace(registration: RegistrationBody, options: CallOptions | undefined): Promise<RegistrationResult> {
     const body = withId(registration, this.#environment);
-    return this.#inTurn(() => this.#register(body, options));
+    return this.#inTurn(async () => {
+      const { intervalMs } = this;
+      const result = await this.#register(body, options);
+      // The new lease could expire before the heartbeat that is planned.
+      if (this.intervalMs < intervalMs && !this.#isStopped) this.#beatAfter(0);
+      return result;
+    });
   }
 
   /** @param last its last lease, so that it is not taken from another process, and its dependencies are not checked again */

@@ -111,6 +111,15 @@ describe.each(protocols)('over %s', (protocol) => {
       expect(await kept.stop()).toEqual({ outcome: 'deregistered', error: null });
     });
 
+    test('follows a shorter interval as soon as it is registered with one', async () => {
+      const client = clientOf([await member()]);
+      const ttl = { heartbeat_interval: 600, unhealthy_after: 1_800, remove_after: 3_600 };
+      const kept = await client.keepRegistered({ ...registration, ttl });
+      await client.register({ ...registration, ttl: { ...ttl, heartbeat_interval: 1 } });
+      await beats(kept, 1);
+      expect(kept.intervalMs).toBe(1_000);
+    });
+
     test('is left to another process until that one ends, and is then registered again', async () => {
       const registry = new LateRegistry();
       const told: unknown[] = [];

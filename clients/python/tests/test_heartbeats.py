@@ -69,6 +69,13 @@ class Threaded(Base):
             HeartbeatManager(self.client, "s", "s-1", 0)
         self.assertEqual(caught.exception.field, "interval")
 
+    def test_follows_a_shorter_interval_as_soon_as_it_is_registered_with_one(self) -> None:
+        self.registry.state.ttl.update(heartbeat_interval=600, unhealthy_after=1_800, remove_after=3_600)
+        manager = self.start(self.register())
+        self.registry.heartbeat_interval = 0.02
+        self.register(instance_id=manager.instance_id)
+        self.registry.await_count("PUT", 2)
+
     def test_an_instance_of_another_client_is_renewed_every_ten_seconds(self) -> None:
         self.assertEqual(HeartbeatManager(self.client, "s", "s-1").interval_seconds, 10.0)
 
@@ -521,6 +528,15 @@ class Asynchronous(Base):
 
         self.run_with(use)
         self.assertEqual(self.registry.count("DELETE"), 1)
+
+    def test_follows_a_shorter_interval_as_soon_as_it_is_registered_with_one(self) -> None:
+        async def use(manager: AsyncHeartbeatManager) -> None:
+            self.registry.heartbeat_interval = 0.02
+            await self.client.register_async("s", "1.0.0", {"CLI": "s"}, instance_id=manager.instance_id)
+            await self.until(lambda: manager.heartbeats >= 2)
+
+        self.registry.state.ttl.update(heartbeat_interval=600, unhealthy_after=1_800, remove_after=3_600)
+        self.run_with(use)
 
     def test_registers_again_and_tells_coroutine_functions(self) -> None:
         again: List[str] = []

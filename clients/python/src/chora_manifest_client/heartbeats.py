@@ -155,7 +155,8 @@ class HeartbeatManager(HeartbeatManagerBase):
         """
         self._begin()
         # A queue and not an event, because a signal handler may interrupt any line.
-        self._bell: "queue.SimpleQueue[None]" = queue.SimpleQueue()
+        # ``None`` stops the thread, and ``True`` asks for a heartbeat at once.
+        self._bell: "queue.SimpleQueue[Optional[bool]]" = queue.SimpleQueue()
         self._thread = threading.Thread(target=self._run, name=f"heartbeat-{self._kept}", daemon=True)
         try:
             self._thread.start()
@@ -202,8 +203,9 @@ class HeartbeatManager(HeartbeatManagerBase):
             delay_seconds = self._schedule.next_delay_seconds(self.interval_seconds)
 
     def _is_stopped_within(self, seconds: float) -> bool:
+        bell = self._bell
+        self._kept.plan(seconds, lambda: bell.put(True))
         try:
-            self._bell.get(timeout=seconds)
+            return bell.get(timeout=seconds) is None
         except queue.Empty:
             return False
-        return True

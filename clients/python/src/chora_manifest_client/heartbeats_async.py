@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import functools
 from concurrent.futures import Future, wait
+from contextlib import suppress
 from typing import TYPE_CHECKING, Any, Callable, List, Optional
 
 from .errors import ManifestError
@@ -125,5 +126,13 @@ class AsyncHeartbeatManager(HeartbeatManagerBase):
             delay_seconds = self._schedule.next_delay_seconds(self.interval_seconds)
 
     async def _is_stopped_within(self, seconds: float) -> bool:
-        done, _ = await asyncio.wait([self._bell], timeout=seconds)
-        return bool(done)
+        loop = asyncio.get_running_loop()
+        woken: "asyncio.Future[None]" = loop.create_future()
+
+        def wake() -> None:
+            with suppress(RuntimeError):  # the loop is closed
+                loop.call_soon_threadsafe(woken.cancel)
+
+        self._kept.plan(seconds, wake)
+        await asyncio.wait([self._bell, woken], timeout=seconds, return_when=asyncio.FIRST_COMPLETED)
+        return self._bell.done()

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import logging
 from dataclasses import dataclass
-from typing import Optional
+from typing import Callable, Optional
 
 from .errors import LeaseMismatchError, ManifestError, ServiceNotFoundError
 from .leases import Leases, Registration
@@ -42,6 +42,8 @@ class KeptRegistration:
         self.registration = leases.registration_of(name, instance_id)
         self._is_ending = False
         self._superseded_lease_id: Optional[int] = None
+        self._planned_seconds = 0.0
+        self._wake: Callable[[], object] = lambda: None
 
     @property
     def interval_seconds(self) -> float:
@@ -107,6 +109,14 @@ class KeptRegistration:
     def accept(self, registration: Registration) -> None:
         """The instance was registered again or updated."""
         self.registration = registration
+        if registration.heartbeat_interval_seconds < self._planned_seconds:
+            self._wake()
+
+    def plan(self, delay_seconds: float, wake: Callable[[], object]) -> None:
+        """Calls ``wake``, in any thread, if the instance gets a lease that needs a heartbeat before this delay ends."""
+        self._wake, self._planned_seconds = wake, delay_seconds
+        if self.interval_seconds < delay_seconds:
+            wake()
 
     def release(self) -> bool:
         """Deregisters the instance, unless it was registered again since, by another process or for another manager.
