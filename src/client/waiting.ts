@@ -1,4 +1,5 @@
 import { RegistryError } from '../registry/errors.ts';
+import { rejectFilters } from '../registry/query-parameters.ts';
 import type { InstanceRecord, Status } from '../registry/records.ts';
 import type { ReadOptions } from '../registry/service.ts';
 import { Ending } from './ending.ts';
@@ -82,6 +83,7 @@ export async function findService(
   name: string,
   options: ReadOptions,
 ): Promise<InstanceRecord> {
+  rejectFilters(options);
   const { value } = await calls.getInstances(name, {}, options);
   const best = rotation.choose(value);
   if (best) return best;
@@ -99,8 +101,10 @@ export async function waitForServices<Name extends string>(
   calls: RegistryCalls,
   rotation: Rotation,
   names: readonly Name[],
-  { timeoutMs = defaultWaitMs, signal }: WaitOptions,
+  options: WaitOptions,
 ): Promise<Resolved<Name>> {
+  rejectFilters(options);
+  const { timeoutMs = defaultWaitMs, signal } = options;
   signal?.throwIfAborted();
   const services: readonly string[] = distinct(names);
   // Instances of a registry that lost its data do not count.
@@ -137,6 +141,7 @@ export async function resolveServices<Name extends string>(
   names: readonly Name[],
   options: ReadOptions,
 ): Promise<Resolved<Name>> {
+  rejectFilters(options);
   const states = await Promise.all(
     distinct(names).map(async (name) => stateOf(name, (await calls.getInstances(name, {}, options)).value, rotation)),
   );

@@ -138,6 +138,14 @@ export function checkFilters(query: Query): void {
   }
 }
 
+/** For calls without a filter, which would ignore one among their options. @throws RegistryError `invalid_parameter` */
+export function rejectFilters(options: object): void {
+  const field = Object.keys(options).find((key) => parameterOf.has(key));
+  if (field === undefined) return;
+  const message = `This call has no filters. Pass "${field}" to getInstances, list or follow.`;
+  throw new RegistryError('invalid_parameter', message, { field });
+}
+
 /** What the field must be, if the value is something else. */
 function expectedInstead(field: keyof Query, value: unknown): string | null {
   switch (field) {

@@ -45,6 +45,14 @@ describe.each(protocols)('over %s', (protocol) => {
     });
   });
 
+  test('a filter among the options is rejected, and not ignored', async () => {
+    const client = clientOf([await member(await registryWith('web'))]);
+    const filter = { version: '^9' } as never;
+    const calls = [client.getService('web', filter), client.resolve(['web'], filter), client.waitFor(['web'], filter)];
+    const errors = await Promise.all(calls.map(failureOf));
+    expect(errors).toMatchObject(Array(3).fill({ code: 'invalid_parameter', field: 'version' }));
+  });
+
   test('a wait reports a service as missing that the registry lost with its data', async () => {
     const registry = new ScriptedWatch();
     registry.greeting = () => [...current(record('web', 'web-1')), synced(1), lost(900), synced(900)];

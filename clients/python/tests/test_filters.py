@@ -56,6 +56,8 @@ class FilterQuery(unittest.TestCase):
         client: Any = ManifestClient("http://127.0.0.1:1")
         cases: List[Tuple[str, Dict[str, Any]]] = [
             ("tags", {"tags": ["core"]}),
+            ("version", {"version": 1}),
+            ("tag", {"tag": ["core", 1]}),
             ("metadata", {"metadata": ["a"]}),
             ("metadata.zone", {"metadata": {"zone": ["a"]}}),
             ("metadata.big", {"metadata": {"big": 1e20}}),

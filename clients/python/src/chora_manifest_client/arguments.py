@@ -102,11 +102,14 @@ def json_body(fields: Mapping[str, Any]) -> bytes:
     return json.dumps(dict(fields), allow_nan=False, separators=(",", ":")).encode("utf-8")
 
 
-def one_or_many(value: Union[str, Iterable[str], None]) -> Iterable[str]:
+def one_or_many(value: Union[str, Iterable[str], None], field: str) -> Iterable[str]:
     """A string counts as one value."""
     if value is None:
         return []
-    return [value] if isinstance(value, str) else list(value)
+    values = list(value) if isinstance(value, Iterable) and not isinstance(value, str) else [value]
+    if all(isinstance(each, str) for each in values):
+        return values
+    raise ValidationError("validation_error", f"{field} must be a string; got {_shown(value)}.", field=field, value=value)
 
 
 def _shown(value: Any) -> str:

@@ -71,7 +71,7 @@ def filter_query(filters: Mapping[str, Any], known: type = Filters) -> Query:
         if name not in known.__annotations__:
             names = ", ".join(sorted(known.__annotations__))
             raise _invalid(f"{name} is not a known filter here; known are {names}.", name)
-    query = [(name, value) for name in _PLAIN for value in arguments.one_or_many(filters.get(name))]
+    query = [(name, value) for name in _PLAIN for value in arguments.one_or_many(filters.get(name), name)]
     if filters.get("service") is not None and all(name != "service" for name, _ in query):
         query.append(_NOTHING)
     metadata = filters.get("metadata") or {}

@@ -373,7 +373,7 @@ class SyncManifestClient:
             UnavailableError: no member could be reached.
         """
         query = filter_query(filters)
-        types = tuple(("type", kind) for kind in arguments.one_or_many(type))
+        types = tuple(("type", kind) for kind in arguments.one_or_many(type, "type"))
         arguments.whole_number(limit, "limit", 1)
         if before is not None:
             arguments.whole_number(before, "before", 0)
