@@ -5,7 +5,8 @@ export function collect(value: string, earlier: readonly string[] = []): readonl
   return [...earlier, value];
 }
 
-const unitsMs: Readonly<Record<string, number>> = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 };
+const dayMs = 86_400_000;
+const unitsMs: Readonly<Record<string, number>> = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: dayMs };
 
 /**
  * @param longestMs by default the longest time of a timer
@@ -16,6 +17,9 @@ export function durationMsOf(text: string, flag: string, longestMs = 2 ** 31 - 1
   const [, amount, unit = 's'] = /^(\d+(?:\.\d+)?)(ms|s|m|h|d)?$/.exec(text) ?? [];
   const ms = Number(amount) * (unitsMs[unit] ?? Number.NaN);
   if (ms >= 1 && ms <= longestMs) return ms;
+  if (ms > longestMs) {
+    throw new CommandError(`${flag} must be at most ${Math.floor(longestMs / dayMs)}d, not "${text}"`, exitCodes.usage);
+  }
   throw new CommandError(`${flag} must be a time such as 500ms, 10s, 2m, 3h or 7d, not "${text}"`, exitCodes.usage);
 }
 

@@ -170,6 +170,7 @@ describe('the exit code', () => {
     ['--url', ' , ', 'Name at least one member'],
     ['--timeout', 'long', '--timeout must be a time such as 500ms'],
     ['--timeout', '0', '--timeout must be a time such as 500ms'],
+    ['--timeout', '30d', '--timeout must be at most 24d'],
   ])('is 2 for %s "%s"', async (flag, value, message) => {
     const { code, err } = await run(['list', flag, value]);
     expect(code).toBe(2);
