@@ -94,6 +94,7 @@ const channelOptions: ClientOptions = {
   // The library asks for DNS TXT records. Without a response, this keeps the process alive for half a minute.
   'grpc.service_config_disable_resolution': 1,
   // A machine that disappeared without closing its connections is noticed within these.
+  // Proxies built on grpc-go accept this: they count only pings without data in between, and watches get an event every 15 s.
   'grpc.keepalive_time_ms': 10_000,
   'grpc.keepalive_timeout_ms': 5_000,
   // Calls move on to another member by this client's own rules, which know what is safe to repeat.
