@@ -1,6 +1,8 @@
+import { once } from 'node:events';
 import { rmSync } from 'node:fs';
+import { connect, type Socket } from 'node:net';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
-import { clientNames, Driver } from '../client-cases/drivers.ts';
+import { type ClientName, clientNames, Driver, type Task } from '../client-cases/drivers.ts';
 import { Cluster } from './cluster.ts';
 import { call, registration } from './rest.ts';
 import { waitFor } from './wait-for.ts';
@@ -63,3 +65,45 @@ test.each(clientNames)(
     expect((await call(url, 'GET', path)).status).toBe(404);
   },
 );
+
+/** Pipelines requests behind watches, which never end, until the member has no place for another request. */
+async function overload(url: string): Promise<void> {
+  const { host, hostname, port } = new URL(url);
+  const get = (target: string) => `GET ${target} HTTP/1.1\r\nhost: ${host}\r\n\r\n`;
+  const requests = get('/v1/watch') + get('/v1/catalog').repeat(8);
+  const sockets: Socket[] = [];
+  onTestFinished(() => {
+    for (const socket of sockets) socket.destroy();
+  });
+  while ((await call(url, 'GET', path)).status !== 503) {
+    const more = Array.from({ length: 20 }, () => connect(Number(port), hostname).on('error', () => {}));
+    sockets.push(...more);
+    for (const socket of more) socket.write(requests);
+    await Promise.all(more.map((socket) => once(socket, 'data')));
+  }
+}
+
+test('all clients follow Retry-After and their retry budget at an overloaded member', async () => {
+  // The only member, so that the clients find no other one.
+  const alone = await Cluster.start({ nodes: 1 });
+  onTestFinished(() => alone.stop());
+  await overload(alone.url(0));
+  const rejectedLists = async () => {
+    const { body } = await call(alone.url(0), 'GET', '/v1/metrics');
+    const counter = /^manifest_http_requests_total\{endpoint="\/v1\/services",method="GET",status="503"\} (\d+)/m;
+    return Number(counter.exec(body)?.[1] ?? 0);
+  };
+  const run = async (name: ClientName, task: Task, timeoutSeconds: number) => {
+    const before = await rejectedLists();
+    const driver = new Driver(name, task, alone.urls, timeoutSeconds);
+    onTestFinished(() => driver.stop());
+    return { result: await driver.prints('the result'), requests: (await rejectedLists()) - before };
+  };
+  const error = { error: 'service_unavailable' };
+
+  for (const name of clientNames) {
+    // The member asks for a second, which this call does not have.
+    expect(await run(name, 'list', 1), name).toEqual({ result: error, requests: 1 });
+    expect(await run(name, 'burst', 20), name).toEqual({ result: Array(30).fill(error), requests: 30 + 10 });
+  }
+});

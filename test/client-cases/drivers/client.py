@@ -5,6 +5,7 @@ import signal
 import sys
 import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 
 from chora_manifest_client import CachedRegistry, ManifestClient, ManifestError
@@ -14,11 +15,15 @@ def show(value):
     print(json.dumps(value), flush=True)
 
 
-def attempt(call):
+def result_of(call):
     try:
-        show(call())
+        return call()
     except ManifestError as error:
-        show({"error": error.error_code})
+        return {"error": error.error_code}
+
+
+def attempt(call):
+    show(result_of(call))
 
 
 task, urls, timeout = sys.argv[1], sys.argv[2], float(sys.argv[3])
@@ -37,6 +42,9 @@ elif task == "many":
         with ManifestClient(urls, timeout=timeout) as each:
             each.get_instances("web")
     show("done")
+elif task == "burst":
+    with ThreadPoolExecutor(30) as threads:
+        show(list(threads.map(result_of, [client.list_services] * 30)))
 elif task == "choose":
     show([client.get_service("web")["id"] for _ in range(200)])
 elif task == "keep":

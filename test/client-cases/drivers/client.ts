@@ -26,6 +26,9 @@ switch (task) {
     for (const each of clients) each.close();
     break;
   }
+  case 'burst':
+    print(await Promise.all(Array.from({ length: 30 }, () => client.list().catch(errorOf))));
+    break;
   case 'choose': {
     const ids: string[] = [];
     while (ids.length < 200) ids.push((await client.getService('web')).id);
