@@ -12,7 +12,7 @@ const maxExpiriesPerTick = 1_000;
 /** Leases that are looked at in one tick, most of which have been renewed: a few milliseconds of work. */
 const maxLooksPerTick = 10_000;
 
-/** A judged lease is looked at again after this, in case its expiry was refused or overtaken. */
+/** An expired lease is checked again after this, in case its expiry was refused or overtaken. */
 const secondLookMs = 1_000;
 
 /**
@@ -24,7 +24,7 @@ const lookEveryMs = 60_000;
 /** Leases that a new leader schedules in one tick: a few milliseconds of work. */
 const maxInheritedPerTick = 10_000;
 
-interface Reign {
+interface Leadership {
   readonly term: number;
   readonly wheel: DeadlineWheel;
   /** Leases that are not in the wheel yet, those registered last at the end; `null` when all are. */
@@ -34,7 +34,7 @@ interface Reign {
 }
 
 /**
- * Runs the cluster's lease clock while this member leads, and judges leases by it.
+ * Runs the cluster's lease clock while this member leads, and expires leases by it.
  *
  * The clock counts serving time only (contract, "Only serving time counts"). It goes on from the greatest stamp in
  * the log, so no two machines' clocks are ever compared, and it advances by a tick only when in that tick this leader
@@ -45,7 +45,7 @@ interface Reign {
 export class LeaseKeeper {
   readonly #propose: (command: Command) => void;
   readonly #maxContactAgeTicks: number;
-  #reign: Reign | null = null;
+  #leadership: Leadership | null = null;
   #overdue: number[] = [];
   #appliedIndex = 0;
   /** Ticks in which entries waited and none was applied. */
@@ -64,14 +64,14 @@ export class LeaseKeeper {
 
   /** Lease clock for a new command's stamp, in milliseconds. */
   stampMs(state: RegistryState): number {
-    if (!this.#reign) return state.leaseMs;
-    this.#reign.stampedMs = this.#reign.nowMs;
-    return this.#reign.nowMs;
+    if (!this.#leadership) return state.leaseMs;
+    this.#leadership.stampedMs = this.#leadership.nowMs;
+    return this.#leadership.nowMs;
   }
 
   /** Schedules a new lease. Every listed lease is in the wheel exactly once; renewals do not move it. */
   registered(instance: Instance): void {
-    if (this.#reign?.inherited === null) schedule(this.#reign, instance.leaseId, deadline(instance));
+    if (this.#leadership?.inherited === null) schedule(this.#leadership, instance.leaseId, deadline(instance));
   }
 
   /** No more time counts while this member leads. */
@@ -81,29 +81,29 @@ export class LeaseKeeper {
 
   /** Looks that are scheduled: about as many as there are leases. */
   get scheduled(): number {
-    return this.#reign?.wheel.size ?? 0;
+    return this.#leadership?.wheel.size ?? 0;
   }
 
   /** @param elapsedMs since the tick before, on this process's monotonic clock */
   tick(elapsedMs: number, raft: RaftStatus, state: RegistryState): void {
     // `state.term` follows the log: until the term's opening entry is applied, a cold start may be in it.
     if (raft.role !== 'leader' || !raft.termOpened || state.term !== raft.term) {
-      this.#reign = null;
+      this.#leadership = null;
       this.#overdue = [];
       return;
     }
     const moves = this.#moves(raft, state);
-    const reign = this.#reign?.term === raft.term ? this.#reign : this.#begin(raft.term, state);
-    inherit(reign);
+    const leadership = this.#leadership?.term === raft.term ? this.#leadership : this.#begin(raft.term, state);
+    inherit(leadership);
     if (this.#isStopped) return;
 
     const contactAgeTicks = raft.quorumContactAgeTicks ?? Number.POSITIVE_INFINITY;
     // Without room for the largest heartbeat command, heartbeats may be refused.
     if (contactAgeTicks > this.#maxContactAgeTicks || !moves || raft.roomBytes < maxCommandBytes) return;
-    reign.nowMs += Math.min(Math.max(0, elapsedMs), maxTickCreditMs);
-    for (const leaseId of reign.wheel.takeDue(reign.nowMs)) this.#overdue.push(leaseId);
-    this.#judge(reign, state);
-    if (state.counts().total > 0 && reign.nowMs - reign.stampedMs >= clockEntryMs) {
+    leadership.nowMs += Math.min(Math.max(0, elapsedMs), maxTickCreditMs);
+    for (const leaseId of leadership.wheel.takeDue(leadership.nowMs)) this.#overdue.push(leaseId);
+    this.#expireOverdue(leadership, state);
+    if (state.counts().total > 0 && leadership.nowMs - leadership.stampedMs >= clockEntryMs) {
       this.#propose({ type: 'advance-clock' });
     }
   }
@@ -119,16 +119,16 @@ export class LeaseKeeper {
     return this.#stalledTicks <= this.#maxContactAgeTicks;
   }
 
-  #begin(term: number, state: RegistryState): Reign {
+  #begin(term: number, state: RegistryState): Leadership {
     const nowMs = state.leaseMs;
     const inherited = state.instances()[Symbol.iterator]();
-    const reign: Reign = { term, wheel: new DeadlineWheel(nowMs), inherited, nowMs, stampedMs: nowMs };
-    this.#reign = reign;
+    const leadership: Leadership = { term, wheel: new DeadlineWheel(nowMs), inherited, nowMs, stampedMs: nowMs };
+    this.#leadership = leadership;
     this.#overdue = [];
-    return reign;
+    return leadership;
   }
 
-  #judge(reign: Reign, state: RegistryState): void {
+  #expireOverdue(leadership: Leadership, state: RegistryState): void {
     const items: ExpiryItem[] = [];
     let looks = 0;
     for (const leaseId of this.#overdue) {
@@ -136,27 +136,27 @@ export class LeaseKeeper {
       looks++;
       const next = state.deadlineOf(leaseId);
       if (!next) continue;
-      const { to, atLeaseMs, judgedBy } = next;
-      if (atLeaseMs <= reign.nowMs) {
-        items.push({ leaseId, judgedBy, to });
-        reign.wheel.add(leaseId, reign.nowMs + secondLookMs);
-      } else schedule(reign, leaseId, next);
+      const { to, atLeaseMs, heartbeatIndex } = next;
+      if (atLeaseMs <= leadership.nowMs) {
+        items.push({ leaseId, heartbeatIndex, to });
+        leadership.wheel.add(leaseId, leadership.nowMs + secondLookMs);
+      } else schedule(leadership, leaseId, next);
     }
     this.#overdue.splice(0, looks);
-    if (items.length > 0) this.#propose({ type: 'expire', term: reign.term, items });
+    if (items.length > 0) this.#propose({ type: 'expire', term: leadership.term, items });
   }
 }
 
 /** Puts the next of the leases that this leader found into the wheel. */
-function inherit(reign: Reign): void {
-  for (let left = maxInheritedPerTick; reign.inherited && left > 0; left--) {
-    const next = reign.inherited.next();
-    if (next.done) reign.inherited = null;
-    else schedule(reign, next.value.leaseId, deadline(next.value));
+function inherit(leadership: Leadership): void {
+  for (let left = maxInheritedPerTick; leadership.inherited && left > 0; left--) {
+    const next = leadership.inherited.next();
+    if (next.done) leadership.inherited = null;
+    else schedule(leadership, next.value.leaseId, deadline(next.value));
   }
 }
 
 /** A heartbeat does not move the lease in the wheel, so the next look is never later than the deadline that one could set. */
-function schedule({ wheel, nowMs }: Reign, leaseId: number, { atLeaseMs, leastMs }: Deadline): void {
+function schedule({ wheel, nowMs }: Leadership, leaseId: number, { atLeaseMs, leastMs }: Deadline): void {
   wheel.add(leaseId, Math.min(atLeaseMs, nowMs + Math.min(leastMs, lookEveryMs)));
 }

@@ -26,7 +26,7 @@ interface PendingWrite {
   readonly deadlineMs: number;
   /** Waiting for a leader since then; `null` while handed to one. */
   leaderlessSinceMs: number | null;
-  /** The reign that has it, as `leader/term`; `null` while nobody has. */
+  /** The leader that has it, as `leader/term`; `null` while nobody has. */
   handedTo: string | null;
   /** Hand-overs that may still end in the log. While there is one, only the entry can tell what became of the write. */
   copiesOut: number;
@@ -70,7 +70,7 @@ export class WriteQueue {
   readonly #pending = new Map<string, PendingWrite>();
   readonly #waiting = new Set<PendingWrite>();
   #pendingBytes = 0;
-  #reign: string | null = null;
+  #leaderTerm: string | null = null;
   #closed: RegistryError | null = null;
 
   constructor(host: WriteQueueHost, limits: WriteLimits) {
@@ -133,12 +133,12 @@ export class WriteQueue {
   /** Hands everything that waits to the leader, when there is one: the types with the largest share first. */
   flush(): void {
     const { leaderId, term } = this.#host.leadership();
-    const reign = leaderId === null ? null : `${leaderId}/${term}`;
-    if (reign !== this.#reign) {
-      this.#reign = reign;
-      this.#takeBack((write) => write.handedTo !== reign);
+    const leaderTerm = leaderId === null ? null : `${leaderId}/${term}`;
+    if (leaderTerm !== this.#leaderTerm) {
+      this.#leaderTerm = leaderTerm;
+      this.#takeBack((write) => write.handedTo !== leaderTerm);
     }
-    if (leaderId === null || reign === null || this.#waiting.size === 0) return;
+    if (leaderId === null || leaderTerm === null || this.#waiting.size === 0) return;
     // After a pause, this may run before the next tick.
     this.#endOverdue(this.#waiting);
     const writes = [...this.#waiting].sort((left, right) => shareOf[right.type] - shareOf[left.type]);
@@ -148,14 +148,14 @@ export class WriteQueue {
         appliedIndex: this.#host.appliedIndex(),
         commands: batch.map(({ requestId, command }) => ({ requestId, command })),
       };
-      this.#handed(batch, reign);
+      this.#handed(batch, leaderTerm);
       this.#host.send(leaderId, message);
     }
   }
 
-  #handed(writes: readonly PendingWrite[], reign: string): void {
+  #handed(writes: readonly PendingWrite[], leaderTerm: string): void {
     for (const write of writes) {
-      write.handedTo = reign;
+      write.handedTo = leaderTerm;
       if (write.copiesOut === 0) write.handedAtIndex = this.#host.appliedIndex();
       write.copiesOut++;
       write.leaderlessSinceMs = null;

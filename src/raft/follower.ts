@@ -55,7 +55,7 @@ function refusal(log: RaftLog, prevLogIndex: number, prevLogTerm: number): Appen
  * - `known`: the log holds the very entry it ends with, so it only shows that this much is committed
  * - `install`: it replaces log, state and membership
  */
-export function judgeSnapshot(log: RaftLog, snapshot: SnapshotMeta): 'old' | 'known' | 'install' {
+export function classifySnapshot(log: RaftLog, snapshot: SnapshotMeta): 'old' | 'known' | 'install' {
   if (snapshot.index <= log.commitIndex) return 'old';
   return log.termAt(snapshot.index) === snapshot.term ? 'known' : 'install';
 }

@@ -3,7 +3,7 @@ import { invariant } from './assert.ts';
 import { DataLossError, DifferentHistoryError, lossShownBy, missingEntry, PeerRecords } from './data-loss.ts';
 import { Campaign, grantsVote } from './election.ts';
 import { ElectionTimer } from './election-timer.ts';
-import { acceptance, differsAt, judgeSnapshot, takeAppend } from './follower.ts';
+import { acceptance, classifySnapshot, differsAt, takeAppend } from './follower.ts';
 import { Leader } from './leader.ts';
 import { LeaderContact } from './leader-contact.ts';
 import type { RaftLog } from './log.ts';
@@ -520,7 +520,7 @@ export class Roles {
     const { from, snapshot } = message;
     if (!this.#isFromLeader(from)) return;
     this.#hearLeader(from);
-    const verdict = judgeSnapshot(this.#log, snapshot);
+    const verdict = classifySnapshot(this.#log, snapshot);
     // One snapshot at a time: the leader finds out by probing, and sends what is still needed then.
     if (verdict === 'install' && this.#parts.cursor.isRestoring) return;
     if (verdict === 'known') this.#log.commitTo(snapshot.index);

@@ -182,7 +182,7 @@ export class SnapshotReceiver {
   receive(chunk: ArrivingChunk, commitIndex: number): ChunkVerdict {
     const current = this.#unfinishedOrInstalled(commitIndex);
     const isSame = current !== null && isSameSnapshot(current, chunk);
-    // The last acknowledgement may have been lost after the snapshot was installed: say it again before judging its age.
+    // The last acknowledgement may have been lost after the snapshot was installed: say it again before checking its age.
     if (isSame && chunk.chunkIndex < current.receivedChunks) return acknowledge(current.receivedChunks);
     if (chunk.snapshot.index <= commitIndex) return { action: 'refuse', reason: 'old' };
     if (current !== null && !isSame && chunk.term < current.term) return { action: 'refuse', reason: 'old' };

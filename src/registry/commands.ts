@@ -32,7 +32,7 @@ interface WireCommand {
   readonly deregister?: { readonly name: string; readonly id: string; readonly leaseId: number };
   readonly expire?: {
     readonly term: number;
-    readonly items: readonly { readonly leaseId: number; readonly judgedBy: number; readonly removed: boolean }[];
+    readonly items: readonly { readonly leaseId: number; readonly heartbeatIndex: number; readonly removed: boolean }[];
   };
   readonly openTerm?: { readonly term: number; readonly coldStart: boolean; readonly featureLevel?: number };
   readonly advanceClock?: Record<string, never>;
@@ -130,7 +130,11 @@ function bodyOf(command: Command): WireCommand {
       return {
         expire: {
           term: command.term,
-          items: command.items.map(({ leaseId, judgedBy, to }) => ({ leaseId, judgedBy, removed: to === 'removed' })),
+          items: command.items.map(({ leaseId, heartbeatIndex, to }) => ({
+            leaseId,
+            heartbeatIndex,
+            removed: to === 'removed',
+          })),
         },
       };
     case 'open-term': {
@@ -162,9 +166,9 @@ function commandOf(wire: WireCommand): Command {
     return { type: 'deregister', name, id, leaseId: leaseId === 0 ? null : leaseId };
   }
   if (wire.expire) {
-    const items = wire.expire.items.map(({ leaseId, judgedBy, removed }) => ({
+    const items = wire.expire.items.map(({ leaseId, heartbeatIndex, removed }) => ({
       leaseId,
-      judgedBy,
+      heartbeatIndex,
       to: removed ? ('removed' as const) : ('unhealthy' as const),
     }));
     return { type: 'expire', term: wire.expire.term, items };

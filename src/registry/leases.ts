@@ -5,18 +5,18 @@ export interface Deadline {
   /** On the lease clock, in milliseconds. */
   readonly atLeaseMs: number;
   /** Log index of the entry that renewed the lease last: an expiry by this deadline is void once another has. */
-  readonly judgedBy: number;
+  readonly heartbeatIndex: number;
   /** From the next heartbeat on, the instance has this long. Its deadline can become earlier, but never closer than this. */
   readonly leastMs: number;
 }
 
 /** What happens to an instance next, and when, if no heartbeat comes. */
 export function deadline(instance: Instance): Deadline {
-  const { status, leaseRenewedAtMs, lastHeartbeatIndex: judgedBy } = instance;
+  const { status, leaseRenewedAtMs, lastHeartbeatIndex: heartbeatIndex } = instance;
   const { unhealthy_after, remove_after } = instance.registration.ttl;
-  // An unknown instance is not judged unhealthy: nobody watched it, so it has the full period to report.
+  // An unknown instance does not become unhealthy: nobody watched it, so it has the full period to report.
   const leastMs = unhealthy_after * 1_000;
   return status === 'up'
-    ? { to: 'unhealthy', atLeaseMs: leaseRenewedAtMs + leastMs, judgedBy, leastMs }
-    : { to: 'removed', atLeaseMs: leaseRenewedAtMs + remove_after * 1_000, judgedBy, leastMs };
+    ? { to: 'unhealthy', atLeaseMs: leaseRenewedAtMs + leastMs, heartbeatIndex, leastMs }
+    : { to: 'removed', atLeaseMs: leaseRenewedAtMs + remove_after * 1_000, heartbeatIndex, leastMs };
 }

@@ -13,7 +13,7 @@ export interface Stamp {
   readonly wallMs: number;
   /**
    * Serving time of the cluster, milliseconds: it advances only while some leader could have taken a heartbeat.
-   * Leases are judged by it and by nothing else. The state machine uses the greatest so far: it never goes back.
+   * Leases are measured by it and by nothing else. The state machine uses the greatest so far: it never goes back.
    */
   readonly leaseMs: number;
 }
@@ -52,7 +52,7 @@ export interface SetMaintenanceCommand extends MaintenanceUpdate {
 }
 
 /**
- * Judged by the leader of `term`; void in any other, and for each item that a newer heartbeat overtook (lease expiry after
+ * Decided by the leader of `term`; void in any other, and for each item that a newer heartbeat overtook (lease expiry after
  * pause).
  */
 export interface ExpireCommand {
@@ -63,8 +63,8 @@ export interface ExpireCommand {
 
 export interface ExpiryItem {
   readonly leaseId: number;
-  /** `lastHeartbeatIndex` of the instance when it was judged. */
-  readonly judgedBy: number;
+  /** `lastHeartbeatIndex` of the instance when it was checked. */
+  readonly heartbeatIndex: number;
   readonly to: 'unhealthy' | 'removed';
 }
 
@@ -150,7 +150,7 @@ export interface Instance {
   readonly status: Status;
   readonly registeredAtMs: number;
   readonly lastHeartbeatMs: number;
-  /** Lease clock at the last heartbeat, registration or cold start: what its lease is judged from. */
+  /** Lease clock at the last heartbeat, registration or cold start: what its lease is measured from. */
   readonly leaseRenewedAtMs: number;
   /** Log index of the entry that renewed it last. Fences expiry. */
   readonly lastHeartbeatIndex: number;

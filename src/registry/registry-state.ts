@@ -501,7 +501,7 @@ export class RegistryState {
   }
 
   *#expire({ term, items }: ExpireCommand): Sliced<CommandResult> {
-    // Judged by a leader that has lost its term since: what it knew may be old (lease expiry after pause).
+    // Decided by a leader that has lost its term since: what it knew may be old (lease expiry after pause).
     if (term !== this.#term) return { type: 'done' };
     const pace = new Pace(sliceInstances);
     for (const item of items) {
@@ -512,10 +512,10 @@ export class RegistryState {
     return { type: 'done' };
   }
 
-  #expireOne({ leaseId, judgedBy, to }: ExpiryItem): void {
+  #expireOne({ leaseId, heartbeatIndex, to }: ExpiryItem): void {
     const instance = this.#catalog.byLease(leaseId);
-    // A heartbeat that was applied after the judgement overtook it.
-    if (instance?.lastHeartbeatIndex !== judgedBy) return;
+    // A heartbeat that was applied after the decision overtook it.
+    if (instance?.lastHeartbeatIndex !== heartbeatIndex) return;
     if (to === 'removed') this.#remove(instance, 'expired');
     else if (instance.status === 'up') {
       this.#announceStatus(instance, { ...instance, status: 'unhealthy', revision: ++this.#revision });

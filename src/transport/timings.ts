@@ -7,7 +7,7 @@ export interface TransportTimings {
   /** The first pause before another attempt: short, because an election may wait for a peer that has just come back. */
   readonly firstRetryMs: number;
   readonly longestRetryMs: number;
-  /** The same where a peer refused: long, because only an operator can mend that. */
+  /** The same where a peer refused: long, because only an operator can fix that. */
   readonly firstRefusedRetryMs: number;
   readonly longestRefusedRetryMs: number;
   /** A stream that lasted for this long was no failed attempt. */

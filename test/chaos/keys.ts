@@ -5,10 +5,10 @@ const activeMax = 12;
 
 const keysPerService = 4;
 
-/** Operations on one instance, after which clients turn to a new one: short histories are judged soon. */
+/** Operations on one instance, after which clients turn to a new one: short histories are checked soon. */
 const operationsMax = 60;
 
-/** Writes with an unknown outcome may still happen at any time; each doubles what a judge has to consider. */
+/** Writes with an unknown outcome may still happen at any time; each doubles what the checker has to consider. */
 const unknownsMax = 3;
 
 /** What a reader must find, as far as it is certain without knowing the order of concurrent writes. */

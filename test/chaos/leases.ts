@@ -60,7 +60,7 @@ class Reporter {
   readonly id: string;
   readonly #beat: (id: string) => Promise<Answer>;
   readonly #register: (id: string) => Promise<Answer>;
-  readonly #judge: (reporter: Reporter, seen: 'absent', renewal: Renewal | null) => void;
+  readonly #check: (reporter: Reporter, seen: 'absent', renewal: Renewal | null) => void;
   renewal: Renewal | null = null;
   renewals = 0;
   #isRunning = true;
@@ -69,12 +69,12 @@ class Reporter {
   constructor(
     id: string,
     ways: { register(id: string): Promise<Answer>; beat(id: string): Promise<Answer> },
-    judge: (reporter: Reporter, seen: 'absent', renewal: Renewal | null) => void,
+    check: (reporter: Reporter, seen: 'absent', renewal: Renewal | null) => void,
   ) {
     this.id = id;
     this.#register = ways.register;
     this.#beat = ways.beat;
-    this.#judge = judge;
+    this.#check = check;
   }
 
   start(): void {
@@ -98,7 +98,7 @@ class Reporter {
         this.renewal = { beganMs, atMs: performance.now() };
       } else if (answer === 'gone') {
         isRegistered = false;
-        this.#judge(this, 'absent', before);
+        this.#check(this, 'absent', before);
         this.renewal = null;
       }
       await new Promise((resolve) => setTimeout(resolve, answer === 'none' ? 50 : heartbeatMs));

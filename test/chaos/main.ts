@@ -8,7 +8,7 @@ import { runChaos } from './run.ts';
 
 const exitCodes = { passed: 0, failed: 1, badInput: 64 };
 
-const help = `Runs a cluster of real processes under faults, and judges all that its clients saw.
+const help = `Runs a cluster of real processes under faults, and checks all that its clients saw.
 
   npm run chaos -- [options]
 

@@ -9,7 +9,7 @@ import { plan } from './plan.ts';
 import { Stage } from './stage.ts';
 import { pause, play, progress, type StepReport } from './step.ts';
 import type { TrafficCounts } from './traffic.ts';
-import { changesIn, judgeTraffic, thinness } from './verdict.ts';
+import { changesIn, checkTraffic, thinness } from './verdict.ts';
 
 const leasesRunOutWithinMs = 180_000;
 const sameStateWithinMs = 180_000;
@@ -23,7 +23,7 @@ export interface RunOptions {
   /** How many watches to open besides those of the Python client and the command line. */
   readonly watchers: number;
   readonly say: (line: string) => void;
-  /** Ends the run after the step that is under way; it is judged all the same. */
+  /** Ends the run after the step that is under way; it is checked all the same. */
   readonly signal?: AbortSignal;
 }
 
@@ -54,7 +54,7 @@ export interface RunReport {
   readonly keptIn: string | null;
 }
 
-/** Runs a cluster under planned faults, and judges all that its clients saw. */
+/** Runs a cluster under planned faults, and checks all that its clients saw. */
 export async function runChaos(options: RunOptions): Promise<RunReport> {
   const beganMs = performance.now();
   const stage = await Stage.set(options.seed, options.members);
@@ -70,7 +70,7 @@ export async function runChaos(options: RunOptions): Promise<RunReport> {
     const end = await comeToRest(stage);
     const { traffic } = stage;
     const changes = changesIn(faults);
-    const judgement = judgeTraffic(traffic, changes);
+    const checkResult = checkTraffic(traffic, changes);
     const leases = stage.leases.counts;
     for (const reason of thinness(steps, faults, traffic.counts, leases, end.certainKeys)) traffic.violation(reason);
     const hasFailed = traffic.violations.length > 0;
@@ -84,11 +84,11 @@ export async function runChaos(options: RunOptions): Promise<RunReport> {
       traffic: traffic.counts,
       leases,
       history: {
-        verdict: judgement.verdict,
-        operations: judgement.operations,
-        keys: judgement.keys,
-        unknownOutcomes: judgement.unknownOutcomes,
-        undecidedKeys: judgement.undecidedKeys.length,
+        verdict: checkResult.verdict,
+        operations: checkResult.operations,
+        keys: checkResult.keys,
+        unknownOutcomes: checkResult.unknownOutcomes,
+        undecidedKeys: checkResult.undecidedKeys.length,
       },
       ...end,
       violations: traffic.violations,
@@ -112,7 +112,7 @@ async function playAll(stage: Stage, faults: readonly Fault[], options: RunOptio
       reports.push(report);
       options.say(tell(report));
     } catch (error) {
-      // What comes after is not what was planned: the run ends, and is judged as far as it went.
+      // What comes after is not what was planned: the run ends, and is checked as far as it went.
       const names = step.faults.map(({ name }) => name).join(' with ');
       stage.traffic.violation(`step ${step.number}, ${names}: ${messageOf(error)}`);
       break;

@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest';
 import type { Face, Outcome } from './face.ts';
 import { Key } from './keys.ts';
 import { Traffic } from './traffic.ts';
-import { judgeTraffic } from './verdict.ts';
+import { checkTraffic } from './verdict.ts';
 
 const strict = { removal: false, unhealthy: false, coldStart: false, forgetting: false };
 const register = { type: 'register', name: 's', id: 's-0', version: '1.0.1' } as const;
@@ -37,19 +37,19 @@ async function play(
 }
 
 describe('what clients saw', () => {
-  test('is judged: a registration that a later read does not show is found', async () => {
+  test('is checked: a registration that a later read does not show is found', async () => {
     const fine = await play('REST', null, [
       [register, registered(1, 1)],
       [get, shown(1, 1)],
     ]);
-    expect(judgeTraffic(fine, strict).verdict).toBe('linearizable');
+    expect(checkTraffic(fine, strict).verdict).toBe('linearizable');
     expect(fine.violations).toEqual([]);
 
     const lost = await play('REST', null, [
       [register, registered(1, 1)],
       [get, { type: 'answered', output: { type: 'absent', revision: 1 }, copies: 0 }],
     ]);
-    expect(judgeTraffic(lost, strict).verdict).toBe('not-linearizable');
+    expect(checkTraffic(lost, strict).verdict).toBe('not-linearizable');
     expect(lost.violations).toHaveLength(1);
   });
 
@@ -66,7 +66,7 @@ describe('what clients saw', () => {
       [register, { type: 'refused', reason: 'no leader' }],
       [get, shown(1, 1)],
     ]);
-    expect(judgeTraffic(traffic, strict).verdict).toBe('not-linearizable');
+    expect(checkTraffic(traffic, strict).verdict).toBe('not-linearizable');
   });
 
   test('allows a request without an answer to have happened, and not to have', async () => {
@@ -75,20 +75,20 @@ describe('what clients saw', () => {
       [register, unknown],
       [get, shown(1, 1)],
     ]);
-    expect(judgeTraffic(happened, strict).verdict).toBe('linearizable');
+    expect(checkTraffic(happened, strict).verdict).toBe('linearizable');
     const never = await play('REST', null, [
       [register, unknown],
       [get, { type: 'answered', output: { type: 'absent', revision: 0 }, copies: 0 }],
     ]);
-    expect(judgeTraffic(never, strict).verdict).toBe('linearizable');
+    expect(checkTraffic(never, strict).verdict).toBe('linearizable');
   });
 
   test('allows a copy that the gRPC client sent to take effect later, and only as many as it sent', async () => {
     const later: readonly [typeof get, Outcome] = [get, shown(2, 2)];
     const repeated = await play('gRPC', null, [[register, registered(1, 1, 1)], later]);
-    expect(judgeTraffic(repeated, strict).verdict).toBe('linearizable');
+    expect(checkTraffic(repeated, strict).verdict).toBe('linearizable');
     const once = await play('gRPC', null, [[register, registered(1, 1, 0)], later]);
-    expect(judgeTraffic(once, strict).verdict).toBe('not-linearizable');
+    expect(checkTraffic(once, strict).verdict).toBe('not-linearizable');
   });
 
   test('is a violation at once when an answer is never right', async () => {

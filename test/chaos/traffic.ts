@@ -18,7 +18,7 @@ interface AcknowledgedWrite {
   readonly atMs: number;
 }
 
-/** All that clients do and are told, put down for the judge; what is wrong in itself is a violation at once. */
+/** All that clients do and are told, put down for the history checker; what is wrong in itself is a violation at once. */
 export class Traffic {
   readonly recorder = new HistoryRecorder<RegistryInput, RegistryOutput>();
   /** Instances that clients share. */

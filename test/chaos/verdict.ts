@@ -1,7 +1,7 @@
-import { type Judgement, judge } from '../linearizability/judge.ts';
+import { type CheckResult, checkHistory } from '../linearizability/checker.ts';
 import { registryModel, type SpontaneousChanges } from '../linearizability/models/registry.ts';
 import type { RegistryInput, RegistryOutput } from '../linearizability/models/registry-operations.ts';
-import { describeJudgement } from '../linearizability/timeline.ts';
+import { describeResult } from '../linearizability/timeline.ts';
 import type { Fault } from './fault.ts';
 import type { LeaseCounts } from './leases.ts';
 import type { StepReport } from './step.ts';
@@ -23,17 +23,17 @@ export function changesIn(faults: readonly Fault[]): SpontaneousChanges {
   };
 }
 
-export type HistoryJudgement = Judgement<RegistryInput, RegistryOutput>;
+export type HistoryResult = CheckResult<RegistryInput, RegistryOutput>;
 
-/** Judges the clients' history, and puts down what is wrong with it. */
-export function judgeTraffic(traffic: Traffic, changes: SpontaneousChanges): HistoryJudgement {
+/** Checks the clients' history, and puts down what is wrong with it. */
+export function checkTraffic(traffic: Traffic, changes: SpontaneousChanges): HistoryResult {
   const model = registryModel(changes);
-  const judgement = judge(traffic.recorder.history(), model);
-  const undecided = judgement.undecidedKeys.length;
-  if (judgement.verdict === 'not-linearizable' || undecided > undecidedShareMax * judgement.keys) {
-    traffic.violation(describeJudgement(judgement, model));
+  const checkResult = checkHistory(traffic.recorder.history(), model);
+  const undecided = checkResult.undecidedKeys.length;
+  if (checkResult.verdict === 'not-linearizable' || undecided > undecidedShareMax * checkResult.keys) {
+    traffic.violation(describeResult(checkResult, model));
   }
-  return judgement;
+  return checkResult;
 }
 
 /** @returns why the run shows nothing, though nothing went wrong in it; empty when it does show something */

@@ -1,11 +1,11 @@
 import { describe, expect, test } from 'vitest';
-import { judgeCommand } from './command.ts';
+import { checkHistoryCommand } from './command.ts';
 import { HistoryRecorder } from './recorder.ts';
 
 function run(text: string, ...options: string[]) {
   let printed = '';
   let complained = '';
-  const code = judgeCommand(['history.jsonl', ...options], {
+  const code = checkHistoryCommand(['history.jsonl', ...options], {
     read: (path) => {
       if (path !== 'history.jsonl') throw new Error(`there is no ${path}`);
       return text;
@@ -138,7 +138,7 @@ describe('bad input is refused with 64 and the place of the mistake', () => {
 
   test('a file that is not there', () => {
     let complained = '';
-    const code = judgeCommand(['/nowhere/at-all'], {
+    const code = checkHistoryCommand(['/nowhere/at-all'], {
       read: () => {
         throw new Error('ENOENT');
       },

@@ -1,12 +1,12 @@
 import { readFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
+import { checkHistory, type Verdict } from './checker.ts';
 import { resolveFromLog } from './history.ts';
 import { HistoryFileError, readHeader, readHistory } from './history-file.ts';
-import { judge, type Verdict } from './judge.ts';
 import { type ModelName, modelNames, withModel } from './models/all.ts';
 import { anythingMayHappen } from './models/registry.ts';
 import { defaultSearchLimits } from './search.ts';
-import { describeJudgement } from './timeline.ts';
+import { describeResult } from './timeline.ts';
 
 export const exitCodes: Readonly<Record<Verdict | 'bad-input', number>> = {
   linearizable: 0,
@@ -15,10 +15,10 @@ export const exitCodes: Readonly<Record<Verdict | 'bad-input', number>> = {
   'bad-input': 64,
 };
 
-const help = `Judges whether a recorded history is linearizable: whether all operations can be put into one
+const help = `Checks whether a recorded history is linearizable: whether all operations can be put into one
 order that a single, correct object would allow, each between its call and its return.
 
-  npm run judge -- FILE [options]        FILE may be - for standard input
+  npm run check-history -- FILE [options]        FILE may be - for standard input
 
   --model NAME          ${modelNames.join(', ')}; without it, the file's first line says so
   --present ID,ID       requests found in the system's log: they took effect
@@ -78,14 +78,14 @@ export const realHost: CommandHost = {
 };
 
 /** @returns the exit code */
-export function judgeCommand(argv: readonly string[], host: CommandHost = realHost): number {
+export function checkHistoryCommand(argv: readonly string[], host: CommandHost = realHost): number {
   try {
     const options = parse(argv);
     if (options === 'help') {
       host.print(help);
       return 0;
     }
-    return judgeFile(options, host);
+    return checkFile(options, host);
   } catch (error) {
     if (!(error instanceof BadInput) && !(error instanceof HistoryFileError)) throw error;
     host.complain(`${error.message}\n`);
@@ -108,7 +108,7 @@ interface Options {
   readonly stepsMax: number;
 }
 
-function judgeFile(
+function checkFile(
   { path, model: named, present, missing, readAtMs, memoMax, stepsMax }: Options,
   host: CommandHost,
 ): number {
@@ -125,9 +125,9 @@ function judgeFile(
   }
   return withModel(name, header?.options ?? anythingMayHappen, (model) => {
     const history = resolveFromLog(readHistory(text, model), { present, missing, readAtMs });
-    const judgement = judge(history, model, { memoMax, stepsMax });
-    host.print(describeJudgement(judgement, model));
-    return exitCodes[judgement.verdict];
+    const checkResult = checkHistory(history, model, { memoMax, stepsMax });
+    host.print(describeResult(checkResult, model));
+    return exitCodes[checkResult.verdict];
   });
 }
 

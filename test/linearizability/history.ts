@@ -16,7 +16,7 @@ export interface Operation<Input, Output> {
   readonly calledAt: number;
   /** Event by which it had taken effect; infinite when it need never have. Finite with no output: found in the log. */
   readonly returnedAt: number;
-  /** Milliseconds on the recorder's clock, for people only: nothing is judged by it. */
+  /** Milliseconds on the recorder's clock, for people only: nothing is checked by it. */
   readonly calledMs: number;
   /** Milliseconds on the recorder's clock; `null` when no answer came. */
   readonly returnedMs: number | null;

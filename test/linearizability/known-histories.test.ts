@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
+import { checkHistory } from './checker.ts';
 import { resolveFromLog } from './history.ts';
-import { judge } from './judge.ts';
 import { type AppendMapInput, type AppendMapOutput, appendMapModel } from './models/append-map.ts';
 import { type RegisterInput, type RegisterOutput, registerModel } from './models/register.ts';
 import { historyFrom, type ScriptLine } from './script.ts';
@@ -15,7 +15,7 @@ const value = (value: number | null) => ({ type: 'value', value }) as const;
 const cas = (from: number, to: number) => ({ type: 'compare-and-set', from, to }) as const;
 
 describe('a register', () => {
-  const verdictOf = (...lines: RegisterLine[]) => judge(historyFrom(lines), registerModel).verdict;
+  const verdictOf = (...lines: RegisterLine[]) => checkHistory(historyFrom(lines), registerModel).verdict;
 
   test('may be read before a concurrent write and after it, in this order', () => {
     expect(verdictOf(['a', write(1)], ['b', read, value(null)], ['b', read, value(1)], ['a', ok])).toBe('linearizable');
@@ -60,7 +60,7 @@ describe('a register', () => {
     expect(verdictOf(['b', read, value(1)], ...lost)).toBe('not-linearizable');
   });
 
-  test('is judged by its log, where that says whether a write without an answer happened', () => {
+  test('is checked by its log, where that says whether a write without an answer happened', () => {
     const seen = historyFrom<RegisterInput, RegisterOutput>([
       ['a', write(1)],
       ['a', 'lost'],
@@ -68,8 +68,8 @@ describe('a register', () => {
     ]);
     const [lost] = seen;
     const request = new Set([lost?.request ?? '']);
-    expect(judge(resolveFromLog(seen, { missing: request }), registerModel).verdict).toBe('not-linearizable');
-    expect(judge(resolveFromLog(seen, { present: request }), registerModel).verdict).toBe('linearizable');
+    expect(checkHistory(resolveFromLog(seen, { missing: request }), registerModel).verdict).toBe('not-linearizable');
+    expect(checkHistory(resolveFromLog(seen, { present: request }), registerModel).verdict).toBe('linearizable');
   });
 
   test('has to show what was in the log to whoever asks after the log was read', () => {
@@ -82,12 +82,12 @@ describe('a register', () => {
     const [lost, first] = unseen;
     const present = new Set([lost?.request ?? '']);
     const readAtMs = first?.returnedMs ?? Number.NaN;
-    expect(judge(resolveFromLog(unseen, { present }), registerModel).verdict).toBe('linearizable');
-    expect(judge(resolveFromLog(unseen, { present, readAtMs }), registerModel).verdict).toBe('not-linearizable');
+    expect(checkHistory(resolveFromLog(unseen, { present }), registerModel).verdict).toBe('linearizable');
+    expect(checkHistory(resolveFromLog(unseen, { present, readAtMs }), registerModel).verdict).toBe('not-linearizable');
   });
 
-  test('is one of many, which are judged apart', () => {
-    const { verdict, keys, violations } = judge(
+  test('is one of many, which are checked apart', () => {
+    const { verdict, keys, violations } = checkHistory(
       historyFrom<RegisterInput, RegisterOutput>([
         ['a', { ...write(1), key: 'good' }, ok],
         ['a', { ...write(1), key: 'bad' }, ok],
@@ -108,7 +108,7 @@ describe('a map with append', () => {
   const append = (item: number) => ({ type: 'append', key: 'k', item }) as const;
   const get = { type: 'get', key: 'k' } as const;
   const list = (...value: number[]) => ({ type: 'value', value }) as const;
-  const verdictOf = (...lines: MapLine[]) => judge(historyFrom(lines), appendMapModel).verdict;
+  const verdictOf = (...lines: MapLine[]) => checkHistory(historyFrom(lines), appendMapModel).verdict;
 
   test('may take concurrent appends in either order, and keeps to it', () => {
     const both: MapLine[] = [

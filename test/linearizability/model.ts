@@ -12,7 +12,7 @@ export interface Model<State, Input, Output> {
   /** Shape of this operation's result in a history file. */
   output(input: Input): z.ZodType<Output>;
   /**
-   * Histories that can be judged apart from each other: if each has an order, they have one together (Herlihy and
+   * Histories that can be checked apart from each other: if each has an order, they have one together (Herlihy and
    * Wing's locality). An operation over several objects may be split into one for each.
    */
   partition(history: History<Input, Output>): ReadonlyMap<string, History<Input, Output>>;

@@ -73,9 +73,9 @@ export class RegistryObject {
     }
     const victim = listed[Math.floor(draw() * listed.length)];
     if (!victim || draw() < 0.3) return;
-    const { leaseId, lastHeartbeatIndex: judgedBy } = victim;
+    const { leaseId, lastHeartbeatIndex: heartbeatIndex } = victim;
     const to = draw() < 0.5 ? 'unhealthy' : 'removed';
-    this.#run({ type: 'expire', term: this.#state.term, items: [{ leaseId, judgedBy, to }] });
+    this.#run({ type: 'expire', term: this.#state.term, items: [{ leaseId, heartbeatIndex, to }] });
   }
 
   #run(command: Command): CommandResult {

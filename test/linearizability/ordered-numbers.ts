@@ -1,5 +1,5 @@
+import type { Violation } from './checker.ts';
 import type { History, Operation } from './history.ts';
-import type { Violation } from './judge.ts';
 import type { Model, OrderedNumber } from './model.ts';
 
 interface Seen<Input, Output> {

@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest';
+import { checkHistory } from './checker.ts';
 import { type Draw, drawFrom, generateHistory } from './generate.ts';
 import type { History } from './history.ts';
 import { appendMapInputs, registerInputs, registryInputs } from './inputs.ts';
-import { judge } from './judge.ts';
 import type { Model } from './model.ts';
 import { appendMapModel } from './models/append-map.ts';
 import { registerModel } from './models/register.ts';
@@ -64,7 +64,7 @@ type Generate<Input, Output> = (draw: Draw, operations: number) => History<Input
 function acceptAll<State, Input, Output>(generate: Generate<Input, Output>, model: Model<State, Input, Output>): void {
   for (let seed = 1; seed <= seeds; seed++) {
     const history = generate(drawFrom(seed), 300);
-    const { verdict, violations } = judge(history, model);
+    const { verdict, violations } = checkHistory(history, model);
     expect({ seed, verdict, violations }).toEqual({ seed, verdict: 'linearizable', violations: [] });
   }
 }
@@ -77,7 +77,7 @@ function refuseMost<State, Input, Output>(generate: Generate<Input, Output>, mod
     const history = exchangeTwoReads(generate(draw, 300), model, draw);
     if (!history) continue;
     exchanged++;
-    const { verdict, violations } = judge(history, model);
+    const { verdict, violations } = checkHistory(history, model);
     if (verdict === 'not-linearizable') refused++;
     for (const { involved, culprit } of violations) expect(involved).toContain(culprit);
   }

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { judge } from './judge.ts';
+import { checkHistory } from './checker.ts';
 import { registryModel, type SpontaneousChanges } from './models/registry.ts';
 import type { RegistryInput, RegistryOutput, SeenRecord } from './models/registry-operations.ts';
 import { historyFrom, type ScriptLine } from './script.ts';
@@ -39,7 +39,7 @@ const record = (
 });
 
 function verdictOf(lines: readonly Line[], changes: Partial<SpontaneousChanges> = nothingByItself) {
-  return judge(historyFrom(lines), registryModel(changes)).verdict;
+  return checkHistory(historyFrom(lines), registryModel(changes)).verdict;
 }
 
 describe('one instance', () => {
@@ -203,14 +203,14 @@ describe('a list', () => {
     ];
     expect(verdictOf(torn(1))).toBe('not-linearizable');
     expect(verdictOf(torn(2))).toBe('not-linearizable');
-    // The price of judging key by key, where no revision ties the parts together.
+    // The price of checking key by key, where no revision ties the parts together.
     expect(verdictOf(torn(undefined))).toBe('linearizable');
   });
 });
 
 describe('numbers that all keys share', () => {
   const violationsOf = (...lines: Line[]) =>
-    judge(historyFrom(lines), registryModel()).violations.map(({ key, reason }) => `${key}: ${reason}`);
+    checkHistory(historyFrom(lines), registryModel()).violations.map(({ key, reason }) => `${key}: ${reason}`);
   const readOf = (id: string, revision: number): readonly [RegistryInput, RegistryOutput] => [
     { type: 'get', name, id },
     { type: 'absent', revision },

@@ -1,5 +1,5 @@
+import type { CheckResult, Violation } from './checker.ts';
 import type { History, Operation } from './history.ts';
-import type { Judgement, Violation } from './judge.ts';
 import type { Model } from './model.ts';
 
 const chartColumns = 32;
@@ -8,12 +8,12 @@ const statesShown = 4;
 /** A long list says no more than its beginning; the file has it whole. */
 const charactersShown = 160;
 
-/** A judgement in words, with a timeline for each violation. Ends with a line break. */
-export function describeJudgement<State, Input, Output>(
-  judgement: Judgement<Input, Output>,
+/** A result in words, with a timeline for each violation. Ends with a line break. */
+export function describeResult<State, Input, Output>(
+  checkResult: CheckResult<Input, Output>,
   model: Model<State, Input, Output>,
 ): string {
-  const { verdict, violations, undecidedKeys, keys, operations, unknownOutcomes, steps } = judgement;
+  const { verdict, violations, undecidedKeys, keys, operations, unknownOutcomes, steps } = checkResult;
   const lines = [
     `${verdict}: ${operations} operations on ${keys} keys, ${unknownOutcomes} with an unknown outcome, ${steps} steps tried`,
   ];

@@ -64,7 +64,7 @@ async function expectGreen(
   const inPython: Catcher[] = tests.filter((test) => test.endsWith('.py')).map((test) => ({ test }));
   const simulated = catchers.flatMap((catcher) => ('test' in catcher ? [] : [catcher]));
   const check = ({ result, by, effort }: Finding) => {
-    if (result !== 'survived') throw new Error(`This fails without any bug, mend it first:\n${by.join('\n')}`);
+    if (result !== 'survived') throw new Error(`This fails without any bug, fix it first:\n${by.join('\n')}`);
     say(`        ${effort}: passed`);
   };
   if (inVitest.length > 0) check(await vitest(inVitest, directory, signal));

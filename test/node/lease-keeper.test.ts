@@ -20,7 +20,7 @@ describe('an instance without heartbeats', () => {
     expect(unhealthy.afterMs + gone.afterMs).toBeLessThan(61_000);
   });
 
-  test('is judged by the times that it asked for', () => {
+  test('expires by the times that it asked for', () => {
     world.register('short', { heartbeat_interval: 1, unhealthy_after: 2.5, remove_after: 7 });
     world.register('long', { unhealthy_after: 150, remove_after: 300 });
     const unhealthy = world.untilChange('short');
@@ -33,7 +33,7 @@ describe('an instance without heartbeats', () => {
     expect(long.to).toBe('unhealthy');
   });
 
-  test('that was registered before this leader began is judged like any other', () => {
+  test('that was registered before this leader began expires like any other', () => {
     world.register('one');
     world.pass(3_000);
     world.lead();
@@ -105,7 +105,7 @@ describe('an instance that keeps its heartbeats', () => {
     expect([world.statusOf('one'), world.expiries]).toEqual(['up', 0]);
   });
 
-  test('lease expiry after pause: loses nothing when its heartbeat stands in the log ahead of an expiry that was judged without it', () => {
+  test('lease expiry after pause: loses nothing when its heartbeat stands in the log ahead of an expiry that was decided without it', () => {
     const lease = world.register('one');
     world.pass(29_900);
     world.commits = false;
@@ -233,14 +233,14 @@ describe('a change of leader', () => {
 
   test('leases across leader change: repeated every few seconds does not keep a dead instance listed for ever', () => {
     world.register('one');
-    let reigns = 0;
-    for (; world.statusOf('one') !== 'gone' && reigns < 30; reigns++) {
+    let terms = 0;
+    for (; world.statusOf('one') !== 'gone' && terms < 30; terms++) {
       world.pass(5_000);
       world.lead();
     }
-    // 60 s in reigns of 5 s, each losing at most the second since its last stamp.
-    expect(reigns).toBeGreaterThanOrEqual(12);
-    expect(reigns).toBeLessThanOrEqual(16);
+    // 60 s in terms of 5 s, each losing at most the second since its last stamp.
+    expect(terms).toBeGreaterThanOrEqual(12);
+    expect(terms).toBeLessThanOrEqual(16);
   });
 
   test('with many leases schedules them over several ticks, with those that are registered meanwhile', () => {
@@ -257,7 +257,7 @@ describe('a change of leader', () => {
     expect(world.keeper.scheduled).toBe(25_003);
   });
 
-  test('leaves what the old leader judged void, and the new one judges by what it applied', () => {
+  test('leaves what the old leader decided void, and the new one decides by what it applied', () => {
     const lease = world.register('one');
     world.pass(29_900);
     world.commits = false;

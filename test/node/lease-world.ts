@@ -62,7 +62,7 @@ export class LeaseWorld {
     }, maxContactAgeTicks);
   }
 
-  /** Another member is elected: it has the log and nothing else of its predecessor. Its first tick begins its reign. */
+  /** Another member is elected: it has the log and nothing else of its predecessor. Its first tick begins its term. */
   lead(coldStart = false): void {
     this.keeper = this.#newKeeper();
     this.raft = { ...this.raft, term: this.raft.term + 1 };

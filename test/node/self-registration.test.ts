@@ -64,7 +64,7 @@ function starting(addresses = { restAddress: 'http://h:8500', grpcAddress: 'h:85
   return registration;
 }
 
-test('a member lists itself as an instance of manifest with every face it has, and renews that', async () => {
+test('a member lists itself as an instance of manifest with every API it has, and renews that', async () => {
   starting();
   expect(registry.inputs).toEqual([
     {
@@ -79,7 +79,7 @@ test('a member lists itself as an instance of manifest with every face it has, a
   expect(registry.inputs[2]).toEqual({ ...target, lease_id: 7 });
 });
 
-test('a face that is not served is not listed', () => {
+test('an API that is not served is not listed', () => {
   starting({ restAddress: '', grpcAddress: '' });
   expect(registry.inputs).toMatchObject([{ interfaces: { CLI: 'chora-manifest' } }]);
 });

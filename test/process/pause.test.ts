@@ -53,7 +53,7 @@ test('a leader that was stopped for three lease times expires nobody and accepts
     },
     { timeoutMs: 10_000, what: 'the old leader to follow' },
   );
-  // Long enough for an unfair expiry to be judged, proposed and applied.
+  // Long enough for an unfair expiry to be decided, proposed and applied.
   await new Promise((resolve) => setTimeout(resolve, 2 * unhealthyAfterMs));
   const listed = await call(cluster.url(leader), 'GET', '/v1/services?name=steady');
   await Promise.all(services.map((service) => service.stop()));

@@ -38,7 +38,7 @@ const makers: Record<Command['type'], () => Command> = {
     term: random.count(),
     items: random.list(() => ({
       leaseId: random.count(),
-      judgedBy: random.count(),
+      heartbeatIndex: random.count(),
       to: random.boolean() ? ('removed' as const) : ('unhealthy' as const),
     })),
   }),
@@ -168,7 +168,7 @@ describe("a client's command", () => {
     ['too many leases', { type: 'heartbeats', leaseIds: Array.from({ length: 8_193 }, (_, i) => i + 1) }],
     ['a deregistration without a name', { type: 'deregister', name: '', id: 'one', leaseId: null }],
     ["a leader's term", { type: 'open-term', term: 2 ** 52, coldStart: false }],
-    ["a leader's expiry", { type: 'expire', term: 1, items: [{ leaseId: 1, judgedBy: 1, to: 'removed' }] }],
+    ["a leader's expiry", { type: 'expire', term: 1, items: [{ leaseId: 1, heartbeatIndex: 1, to: 'removed' }] }],
     ["a leader's clock", { type: 'advance-clock' }],
   ])('is refused with %s', (_, command) => {
     expect(() => decode(command)).toThrow();

@@ -57,7 +57,7 @@ test('in a random graph the levels keep every dependency that is on no cycle', (
     seed = (seed * 1_103_515_245 + 12_345) % 2 ** 31;
     return Math.floor((seed / 2 ** 31) * bound);
   };
-  let judged = 0;
+  let checked = 0;
   for (let round = 0; round < 100; round++) {
     const count = 2 + random(12);
     const lines = Array.from({ length: count }, (_, i) => {
@@ -73,7 +73,7 @@ test('in a random graph the levels keep every dependency that is on no cycle', (
     for (const { from, to } of graph.edges) {
       const [dependent, needed] = [level.get(from), level.get(to)];
       if (dependent === undefined || needed === undefined || from === to) continue;
-      judged++;
+      checked++;
       if (reaches(to, from)) expect(needed).toBe(dependent);
       else expect(needed).toBeLessThan(dependent);
     }
@@ -87,7 +87,7 @@ test('in a random graph the levels keep every dependency that is on no cycle', (
       expect(graph.edges).toEqual(expect.arrayContaining(steps));
     }
   }
-  expect(judged).toBeGreaterThan(300);
+  expect(checked).toBeGreaterThan(300);
 });
 
 test('a chain longer than any stack is walked', () => {

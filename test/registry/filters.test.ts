@@ -35,7 +35,7 @@ test.each([
   expect(isFound({ version: asked }, there)).toBe(found);
 });
 
-test('one filter after another is judged by its own range', () => {
+test('one filter after another uses its own range', () => {
   const asked = ['^1', '^2', '^1', '2.0.0', '^1'];
   expect(asked.map((version) => isFound({ version }, '1.5.0'))).toEqual([true, false, true, false, true]);
 });

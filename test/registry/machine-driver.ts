@@ -58,8 +58,8 @@ export class MachineDriver {
 
   /** Expires a lease as a leader of `term` would that knew the state as it is now. */
   expire(leaseId: number, to: 'unhealthy' | 'removed', term = this.state.term): ApplyOutcome {
-    const judgedBy = this.lease(leaseId).lastHeartbeatIndex;
-    return this.apply({ type: 'expire', term, items: [{ leaseId, judgedBy, to }] });
+    const heartbeatIndex = this.lease(leaseId).lastHeartbeatIndex;
+    return this.apply({ type: 'expire', term, items: [{ leaseId, heartbeatIndex, to }] });
   }
 
   /** A new cluster is founded at time 0, so that its revisions and lease ids count from 1. */

@@ -74,7 +74,7 @@ export class RandomLog {
     }
     if (dice < 94) {
       const term = random.integer(10) === 0 ? this.#term - 1 : this.#term;
-      return { type: 'expire', term, items: this.#someLeases(state).map((leaseId) => this.#judged(state, leaseId)) };
+      return { type: 'expire', term, items: this.#someLeases(state).map((leaseId) => this.#checkd(state, leaseId)) };
     }
     if (dice < 97) return { type: 'open-term', term: ++this.#term, coldStart: random.integer(3) === 0 };
     return dice < 99 ? { type: 'advance-clock' } : { type: 'raise-level', featureLevel: latestLevel };
@@ -88,10 +88,10 @@ export class RandomLog {
     return [...new Set(some)].sort((a, b) => a - b);
   }
 
-  #judged(state: RegistryState, leaseId: number): ExpiryItem {
-    const lastHeartbeatIndex = state.deadlineOf(leaseId)?.judgedBy ?? 0;
-    const judgedBy = this.random.integer(4) === 0 ? Math.max(0, lastHeartbeatIndex - 1) : lastHeartbeatIndex;
-    return { leaseId, judgedBy, to: this.random.boolean() ? 'unhealthy' : 'removed' };
+  #checkd(state: RegistryState, leaseId: number): ExpiryItem {
+    const lastHeartbeatIndex = state.deadlineOf(leaseId)?.heartbeatIndex ?? 0;
+    const heartbeatIndex = this.random.integer(4) === 0 ? Math.max(0, lastHeartbeatIndex - 1) : lastHeartbeatIndex;
+    return { leaseId, heartbeatIndex, to: this.random.boolean() ? 'unhealthy' : 'removed' };
   }
 
   registration(): Registration {

@@ -356,12 +356,12 @@ describe('an expiry', () => {
     expect(machine.statusOf('billing', 'one')).toBeUndefined();
   });
 
-  test('lease expiry after pause: judged before a heartbeat that is in the log ahead of it is void', () => {
+  test('lease expiry after pause: decided before a heartbeat that is in the log ahead of it is void', () => {
     machine.register('billing', 'one');
-    const judgedBy = machine.lease(1).lastHeartbeatIndex;
+    const heartbeatIndex = machine.lease(1).lastHeartbeatIndex;
     machine.heartbeat(1);
     for (const to of ['unhealthy', 'removed'] as const) {
-      const { events } = machine.apply({ type: 'expire', term: 1, items: [{ leaseId: 1, judgedBy, to }] });
+      const { events } = machine.apply({ type: 'expire', term: 1, items: [{ leaseId: 1, heartbeatIndex, to }] });
       expect(events).toEqual([]);
     }
     expect(machine.statusOf('billing', 'one')).toBe('up');
@@ -378,10 +378,13 @@ describe('an expiry', () => {
 
   test('of one lease says nothing of the others in the same entry', () => {
     for (const id of ['one', 'two', 'three']) machine.register('billing', id);
-    const judged = [1, 2, 3].map((leaseId) => ({ leaseId, judgedBy: machine.lease(leaseId).lastHeartbeatIndex }));
+    const checked = [1, 2, 3].map((leaseId) => ({
+      leaseId,
+      heartbeatIndex: machine.lease(leaseId).lastHeartbeatIndex,
+    }));
     machine.heartbeat(2);
     machine.deregister('billing', 'three');
-    const items = judged.map((item) => ({ ...item, to: 'unhealthy' as const }));
+    const items = checked.map((item) => ({ ...item, to: 'unhealthy' as const }));
     machine.apply({ type: 'expire', term: 1, items });
     expect(machine.state.counts()).toEqual({ total: 2, up: 1, unhealthy: 1, unknown: 0 });
   });
@@ -435,11 +438,11 @@ describe('a term', () => {
     expect(machine.state.revision).toBe(revision);
   });
 
-  test('that opens after a cold start makes void what was judged before it', () => {
+  test('that opens after a cold start makes void what was decided before it', () => {
     machine.register('billing', 'one');
-    const judgedBy = machine.lease(1).lastHeartbeatIndex;
+    const heartbeatIndex = machine.lease(1).lastHeartbeatIndex;
     machine.openTerm(2, true);
-    machine.apply({ type: 'expire', term: 2, items: [{ leaseId: 1, judgedBy, to: 'removed' }] });
+    machine.apply({ type: 'expire', term: 2, items: [{ leaseId: 1, heartbeatIndex, to: 'removed' }] });
     expect(machine.statusOf('billing', 'one')).toBe('unknown');
   });
 
@@ -571,7 +574,7 @@ describe('the revision', () => {
     machine.apply({ type: 'advance-clock' });
     machine.state.skip(machine.state.appliedIndex + 1);
     machine.deregister('b', 'one');
-    machine.apply({ type: 'expire', term: 1, items: [{ leaseId: 1, judgedBy: 0, to: 'removed' }] });
+    machine.apply({ type: 'expire', term: 1, items: [{ leaseId: 1, heartbeatIndex: 0, to: 'removed' }] });
     expect(machine.state.revision).toBe(1);
   });
 });
@@ -632,7 +635,11 @@ describe('an entry that concerns many instances', () => {
   const commands: readonly Command[] = [
     { type: 'open-term', term: 2, coldStart: true },
     { type: 'heartbeats', leaseIds },
-    { type: 'expire', term: 1, items: leaseIds.map((leaseId) => ({ leaseId, judgedBy: leaseId + 1, to: 'removed' })) },
+    {
+      type: 'expire',
+      term: 1,
+      items: leaseIds.map((leaseId) => ({ leaseId, heartbeatIndex: leaseId + 1, to: 'removed' })),
+    },
   ];
 
   test.each(commands)('is applied in slices, and counts as applied only at the end: $type', (command) => {
@@ -661,7 +668,7 @@ test('instances with many indexed values are removed in short slices', () => {
   const tags = Array.from({ length: 256 }, (_, i) => `tag-${i}`);
   const leaseIds = Array.from({ length: 100 }, (_, i) => machine.register('web', `${i}`, { tags }).lease_id);
   const items = leaseIds.map((leaseId) => {
-    return { leaseId, judgedBy: machine.lease(leaseId).lastHeartbeatIndex, to: 'removed' as const };
+    return { leaseId, heartbeatIndex: machine.lease(leaseId).lastHeartbeatIndex, to: 'removed' as const };
   });
   const { state } = machine;
   const expire = entry('', { type: 'expire', term: 1, items }, { wallMs: 1, leaseMs: 1 });

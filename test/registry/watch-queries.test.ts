@@ -39,7 +39,7 @@ test.each<[Record<string, unknown>, string]>([
   expect(() => parseWatchQuery(raw)).toThrow(expect.objectContaining({ code: 'invalid_parameter', field }));
 });
 
-test('what a face reads itself is no mistake', () => {
+test('what an API reads itself is no mistake', () => {
   expect(parseWatchQuery({ consistency: 'stale', service: 'web' }, ['consistency']).services).toEqual(['web']);
 });
 

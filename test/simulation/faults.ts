@@ -42,7 +42,7 @@ const forgedCommands: readonly ForwardedCommand[] = [
   { requestId: `${forgedPrefix}unknown`, command: Uint8Array.of(14 << 3, 1) },
   forged(registerNameless),
   forged({ type: 'open-term', term: 2 ** 52, coldStart: true }),
-  forged({ type: 'expire', term: 1, items: [{ leaseId: 1, judgedBy: 1, to: 'removed' }] }),
+  forged({ type: 'expire', term: 1, items: [{ leaseId: 1, heartbeatIndex: 1, to: 'removed' }] }),
   forged({ type: 'advance-clock' }),
   forged({ type: 'heartbeats', leaseIds: [1] }, { wallMs: 2 ** 52, leaseMs: 2 ** 52 }),
 ];

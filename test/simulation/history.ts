@@ -8,7 +8,7 @@ export type EndCall = <T>(
   outputOf: (value: T, input: RegistryInput) => RegistryOutput,
 ) => void;
 
-/** Writes down what clients did, for the judge of histories: a second opinion, which knows nothing of the log. */
+/** Writes down what clients did, for the history checker: a second opinion, which knows nothing of the log. */
 export class SimulatedHistory {
   readonly recorder: HistoryRecorder<RegistryInput, RegistryOutput>;
   readonly #idle: string[] = [];

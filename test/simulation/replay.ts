@@ -28,7 +28,7 @@ export function describeCounts(totals: ReadonlyMap<string, number>): string {
   return `counted: ${traffic.join(', ')}\nfaults: ${faults.map((part) => part.slice('fault '.length)).join(', ')}`;
 }
 
-/** Runs one seed, line by line. @param historyPath where what clients did is written, for the judge; `null`: nowhere */
+/** Runs one seed, line by line. @param historyPath where what clients did is written, for the history checker; `null`: nowhere */
 export async function replay(
   seed: number,
   overrides: Overrides,
@@ -50,7 +50,7 @@ export async function replay(
   if (historyPath !== null && result.history) {
     // Less is excused where it cannot have happened.
     result.history.writeTo(historyPath, 'registry', { coldStart: (result.counts.coldStarts ?? 0) > 0 });
-    console.log(`what clients did is in ${historyPath}: npm run judge -- ${historyPath}`);
+    console.log(`what clients did is in ${historyPath}: npm run check-history -- ${historyPath}`);
   }
   console.log(describeViolation(result));
   return result.violation ? 1 : 0;

@@ -273,7 +273,7 @@ class Run {
     if (this.#world.violation) return;
     const { ttlPolicy, requestTimeoutMs } = this.#scenario.settings;
     const { callTimeoutMs, minRate } = this.#scenario;
-    // What is under way may still come; then a lease is judged up to a second late, twice, and its expiry is an entry.
+    // What is under way may still come; then a lease is checked up to a second late, twice, and its expiry is an entry.
     const boundMs =
       Math.max(requestTimeoutMs, callTimeoutMs) + 3_000 + (ttlPolicy.removeAfterSeconds * 1_000 + 5_000) / minRate;
     const listed = () => this.#cluster.journal.state.counts().total;

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { judge } from '../linearizability/judge.ts';
+import { checkHistory } from '../linearizability/checker.ts';
 import { registryModel } from '../linearizability/models/registry.ts';
 import { describeViolation, replayCommand } from './replay.ts';
 import { simulate } from './run.ts';
@@ -15,20 +15,20 @@ const fixedSeeds = [
 ];
 
 /** Worlds in which the simulator itself once took what was right for wrong: see docs/correctness.md. */
-const onceMisjudged = [59_989, 74_003, 100_154];
+const onceFalseAlarms = [59_989, 74_003, 100_154];
 
 /** Seeds that nobody has tried: the clock picks them, and each is printed when it fails. */
 const firstFreshSeed = (Date.now() % 1_000_000_000) * 100;
 const freshSeeds = Array.from({ length: 5 }, (_, offset) => firstFreshSeed + offset);
 
-/** What clients did under these goes to the judge. */
-const judgedSeeds = [102, 103, 110, laterClientsFrom];
+/** What clients did under these goes to the history checker. */
+const checkedSeeds = [102, 103, 110, laterClientsFrom];
 
 const results = new Map<number, ReturnType<typeof simulate>>();
 
 /** Runs a seed only once. */
 function resultOf(seed: number): ReturnType<typeof simulate> {
-  const result = results.get(seed) ?? simulate(seed, {}, { records: judgedSeeds.includes(seed) });
+  const result = results.get(seed) ?? simulate(seed, {}, { records: checkedSeeds.includes(seed) });
   results.set(seed, result);
   return result;
 }
@@ -44,7 +44,7 @@ const limitMs = 120_000;
 describe('a simulated cluster keeps its promises while everything fails', () => {
   test.each(fixedSeeds)('under seed %i', expectToHold, limitMs);
 
-  test.each(onceMisjudged)('under seed %i, which was once misjudged', expectToHold, limitMs);
+  test.each(onceFalseAlarms)('under seed %i, which once caused a false alarm', expectToHold, limitMs);
 
   test.each(freshSeeds)('under the fresh seed %i', expectToHold, limitMs);
 });
@@ -63,11 +63,14 @@ describe('a simulation', { timeout: limitMs }, () => {
     expect((await resultOf(101)).traceHash).not.toBe((await resultOf(102)).traceHash);
   });
 
-  test.each(judgedSeeds)('leaves a linearizable history under seed %i', async (seed) => {
+  test.each(checkedSeeds)('leaves a linearizable history under seed %i', async (seed) => {
     const { history, counts } = await resultOf(seed);
-    const judgement = judge(history?.history() ?? [], registryModel({ coldStart: (counts.coldStarts ?? 0) > 0 }));
-    expect(judgement.verdict).toBe('linearizable');
-    expect(judgement.operations).toBeGreaterThan(50);
+    const checkResult = checkHistory(
+      history?.history() ?? [],
+      registryModel({ coldStart: (counts.coldStarts ?? 0) > 0 }),
+    );
+    expect(checkResult.verdict).toBe('linearizable');
+    expect(checkResult.operations).toBeGreaterThan(50);
   });
 
   test('fails when nothing goes wrong in it, for it shows nothing then', async () => {

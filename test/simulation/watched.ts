@@ -3,7 +3,7 @@ import type { ChangeEvent, InstanceRecord, Registration, WatchEvent } from '../.
 import type { Journal } from './journal.ts';
 import type { SimulatedWorld } from './world.ts';
 
-/** What a watcher watches for, by conditions that the simulator judges in its own words. */
+/** What a watcher watches for, by conditions that the simulator checks in its own words. */
 export interface WatchFilter {
   readonly services?: readonly string[];
   readonly status?: 'up' | 'unhealthy' | 'down';

@@ -182,7 +182,7 @@ export function describeTransport(name: string, makeWorld: () => Promise<World>,
         await refusal(a, b, 'a', ['99', String(PROTOCOL_VERSION)]);
       });
 
-      it.skipIf(usesTls)('until the mistake is mended', async () => {
+      it.skipIf(usesTls)('until the mistake is fixed', async () => {
         const a = await members.start('a');
         const wrong = await members.start('b', { identity: { clusterId: 'cluster-2' } });
         await refusal(a, wrong, 'a', ["'cluster-2'"]);

@@ -20,7 +20,7 @@ import { encodedOnce } from './watch-stream.ts';
 
 const batchMethods = new Set(['Heartbeats', 'HeartbeatStream']);
 
-/** The registry's gRPC face. */
+/** The registry's gRPC API. */
 export interface GrpcApi {
   /**
    * @param address port 0 takes a free one

@@ -165,7 +165,7 @@ function step(
     case 'get':
       return get(may, state, output);
     case 'list':
-      throw new Error('A list is judged as reads of its instances; partition the history first.');
+      throw new Error('A list is checked as reads of its instances; partition the history first.');
   }
 }
 

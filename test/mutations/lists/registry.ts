@@ -38,7 +38,7 @@ export const registryMutations: readonly Mutation[] = [
     problem: 28,
     title: 'An expiry counts although a heartbeat stood before it in the log',
     file: 'src/registry/registry-state.ts',
-    search: 'if (instance?.lastHeartbeatIndex !== judgedBy) return;',
+    search: 'if (instance?.lastHeartbeatIndex !== heartbeatIndex) return;',
     replacement: 'if (!instance) return;',
     caughtBy: [
       { test: 'test/registry/registry-state.test.ts', named: 'lease expiry after pause:' },
@@ -48,7 +48,7 @@ export const registryMutations: readonly Mutation[] = [
   },
   {
     problem: 28,
-    title: 'An expiry that a former leader judged is carried out',
+    title: 'An expiry that a former leader decided is carried out',
     file: 'src/registry/registry-state.ts',
     search: "if (term !== this.#term) return { type: 'done' };",
     replacement: '',

@@ -87,7 +87,7 @@ describe('votes and terms', () => {
     ['as new and shorter', 2, 3, false],
     ['the same', 3, 3, true],
   ])(
-    'up-to-date check: a candidate whose log is %s is judged by its last term first',
+    'up-to-date check: a candidate whose log is %s is compared by its last term first',
     (_, lastLogIndex, lastLogTerm, granted) => {
       const core = new LoneCore(restored({ terms: [1, 1, 3] }));
       core.step(from.voteRequest({ term: 5, lastLogIndex, lastLogTerm }));

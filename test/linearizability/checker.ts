@@ -19,7 +19,7 @@ export interface Violation<Input, Output> {
 
 export type Verdict = 'linearizable' | 'not-linearizable' | 'not-decided';
 
-export interface Judgement<Input, Output> {
+export interface CheckResult<Input, Output> {
   /** `not-linearizable` if any key is; else `not-decided` if any key is. */
   readonly verdict: Verdict;
   readonly violations: readonly Violation<Input, Output>[];
@@ -37,11 +37,11 @@ export interface Judgement<Input, Output> {
  * Whether the operations can be put into one order that the model allows, each between its call and its return.
  * Each key is searched on its own; then numbers that the keys share are compared.
  */
-export function judge<State, Input, Output>(
+export function checkHistory<State, Input, Output>(
   history: History<Input, Output>,
   model: Model<State, Input, Output>,
   limits: Partial<SearchLimits> = {},
-): Judgement<Input, Output> {
+): CheckResult<Input, Output> {
   const bounds = { ...defaultSearchLimits, ...limits };
   const violations: Violation<Input, Output>[] = [];
   const undecidedKeys: string[] = [];

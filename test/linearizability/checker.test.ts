@@ -1,12 +1,12 @@
 import { describe, expect, test } from 'vitest';
+import { checkHistory } from './checker.ts';
 import { drawFrom, generateHistory } from './generate.ts';
 import { registerInputs } from './inputs.ts';
-import { judge } from './judge.ts';
 import { type RegisterInput, type RegisterOutput, registerModel } from './models/register.ts';
 import { createRegister } from './objects.ts';
 import { HistoryRecorder } from './recorder.ts';
 import { historyFrom } from './script.ts';
-import { describeJudgement } from './timeline.ts';
+import { describeResult } from './timeline.ts';
 
 const write = (value: number) => ({ type: 'write', value }) as const;
 const read = { type: 'read' } as const;
@@ -26,11 +26,11 @@ describe('limits of the search', () => {
   });
 
   test('within them there is a verdict', () => {
-    expect(judge(history, registerModel).verdict).toBe('linearizable');
+    expect(checkHistory(history, registerModel).verdict).toBe('linearizable');
   });
 
   test.each([{ memoMax: 50 }, { stepsMax: 50 }])('past them (%o) the answer is that it is not decided', (limits) => {
-    expect(judge(history, registerModel, limits)).toMatchObject({
+    expect(checkHistory(history, registerModel, limits)).toMatchObject({
       verdict: 'not-decided',
       undecidedKeys: ['k'],
       violations: [],
@@ -39,7 +39,7 @@ describe('limits of the search', () => {
 
   test('a key that is certainly wrong outweighs one that is not decided', () => {
     const wrong = historyFrom<RegisterInput, RegisterOutput>([['z', { ...read, key: 'wrong' }, value(1)]]);
-    const both = judge([...wrong, ...history], registerModel, { memoMax: 50 });
+    const both = checkHistory([...wrong, ...history], registerModel, { memoMax: 50 });
     expect(both).toMatchObject({ verdict: 'not-linearizable', undecidedKeys: ['k'] });
   });
 });
@@ -55,8 +55,8 @@ describe('what is said of a history that is wrong', () => {
     ['c', ok],
     ['a', read, value(2)],
   ]);
-  const judgement = judge(history, registerModel);
-  const [violation] = judgement.violations;
+  const checkResult = checkHistory(history, registerModel);
+  const [violation] = checkResult.violations;
 
   test('the smallest prefix that has no order ends with the answer that broke it', () => {
     expect(violation?.culprit).toMatchObject({ process: 'b', input: read, output: value(1) });
@@ -72,7 +72,7 @@ describe('what is said of a history that is wrong', () => {
 
   test('the timeline is drawn', () => {
     expect(
-      describeJudgement(judgement, registerModel)
+      describeResult(checkResult, registerModel)
         .split('\n')
         .map((line) => line.trimEnd()),
     ).toEqual([

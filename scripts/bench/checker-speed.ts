@@ -1,13 +1,13 @@
+import { checkHistory } from '../../test/linearizability/checker.ts';
 import { drawFrom, generateHistory } from '../../test/linearizability/generate.ts';
 import { registerInputs, registryInputs } from '../../test/linearizability/inputs.ts';
-import { judge } from '../../test/linearizability/judge.ts';
 import { registerModel } from '../../test/linearizability/models/register.ts';
 import { registryModel } from '../../test/linearizability/models/registry.ts';
 import { createRegister, RegistryObject } from '../../test/linearizability/objects.ts';
 
 /**
- * Times the judge on 100,000 operations over 500 keys, a history of registers and one of the registry:
- * `node --import ./scripts/run-typescript.mjs scripts/bench/judge-speed.ts`. Not a test: it depends on the machine.
+ * Times the history checker on 100,000 operations over 500 keys, a history of registers and one of the registry:
+ * `node --import ./scripts/run-typescript.mjs scripts/bench/checker-speed.ts`. Not a test: it depends on the machine.
  */
 const operations = 100_000;
 const common = { processes: 20, operations, lost: 0.002 };
@@ -47,5 +47,5 @@ function time(
 
 const registerHistory = registers();
 const registryHistory = registry();
-time('registers', () => judge(registerHistory, registerModel));
-time('registry', () => judge(registryHistory, registryModel()));
+time('registers', () => checkHistory(registerHistory, registerModel));
+time('registry', () => checkHistory(registryHistory, registryModel()));

@@ -1,0 +1,3 @@
+import { checkHistoryCommand } from '../test/linearizability/command.ts';
+
+process.exitCode = checkHistoryCommand(process.argv.slice(2));
