@@ -45,7 +45,7 @@ export async function serveMember(options: MemberOptions, logger: Logger): Promi
   const files = options.storage === 'disk' ? new DiskFiles(options.dataDir) : null;
   const freeSpace = files && new BackgroundValue(() => freeBytesIn(options.dataDir));
   const storage = files ? new DurableStorage(files) : memoryStorage();
-  const missingFiles = new BackgroundValue(() => storage.missingFiles());
+  const missingFiles = files && new BackgroundValue(() => files.missing());
   const member = await Member.start(settingsOf(options), {
     clock: systemClock,
     random: systemRandom,
@@ -60,7 +60,7 @@ export async function serveMember(options: MemberOptions, logger: Logger): Promi
     metrics,
     memoryBytes: () => process.memoryUsage.rss(),
     freeDiskBytes: () => freeSpace?.value ?? null,
-    missingFiles: () => missingFiles.value ?? [],
+    missingFiles: () => missingFiles?.value ?? [],
   });
   metrics.watchServices(member.cluster);
   metrics.watchMember(() => ({ ...gaugesOf(member), disk_free_bytes: freeSpace?.value ?? Number.NaN }));

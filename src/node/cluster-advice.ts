@@ -233,7 +233,7 @@ export class ClusterAdvice {
     if (missing.length === 0) return null;
     const { nodeId } = this.#settings;
     return (
-      `Files were deleted from the data directory of ${nodeId}: ${names(missing)}. Do not restart ${nodeId}, because it needs them to start. ` +
+      `Files were deleted or changed in the data directory of ${nodeId}: ${names(missing)}. Do not restart ${nodeId}, because it needs them to start. ` +
       `First save a backup with "chora-manifest snapshot save". Then replace ${nodeId}, or restore the backup if a majority of the members lost files.`
     );
   }

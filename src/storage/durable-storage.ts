@@ -291,26 +291,6 @@ export class DurableStorage implements Storage {
     return this.#contents?.snapshot?.reader() ?? null;
   }
 
-  /** Files that the next start needs, and that somebody has deleted. Reads and writes of an open file do not reveal this. */
-  async missingFiles(): Promise<readonly string[]> {
-    const needed = this.#neededPaths;
-    const found = [...(await this.#files.list('.'))];
-    for (const folder of [logFolder, snapshotFolder]) {
-      const names = await this.#files.list(folder).catch((error: NodeJS.ErrnoException) => {
-        if (error.code === 'ENOENT') return [];
-        throw error;
-      });
-      found.push(...names.map((name) => `${folder}/${name}`));
-    }
-    // A snapshot can have replaced some of them meanwhile.
-    return this.#neededPaths.filter((path) => needed.includes(path) && !found.includes(path));
-  }
-
-  get #neededPaths(): readonly string[] {
-    const { log, snapshot } = this.#current();
-    return [memberPath, ...log.paths, ...(snapshot ? [snapshotPath(snapshot.stored.meta)] : [])];
-  }
-
   close(): Promise<void> {
     this.#closing ??= this.#close();
     return this.#closing;

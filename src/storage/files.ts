@@ -60,6 +60,11 @@ const checkDirectoryEveryMs = 1_000;
 const databaseFolder = 'history';
 const lockPath = `${databaseFolder}/LOCK`;
 
+interface FileFacts {
+  readonly ino: number;
+  readonly size: number;
+}
+
 class OpenFile implements DataFile {
   readonly #descriptor: number;
   readonly #checkDirectory: () => Promise<void>;
@@ -114,6 +119,8 @@ export class DiskFiles implements Files {
   readonly place: string;
   #database: Level<string, Buffer> | null = null;
   #lockInode: number | null = null;
+  /** The files that this process has read or completed, and not removed. The next start needs them. */
+  readonly #needed = new Map<string, FileFacts>();
   #directoryCheckedMs = Number.NEGATIVE_INFINITY;
   #note: { readonly path: string; readonly bytes: Uint8Array } | null = null;
   #noteTimer: NodeJS.Timeout | null = null;
@@ -126,7 +133,7 @@ export class DiskFiles implements Files {
   async lock(folders: readonly string[]): Promise<void> {
     makeDirectory(this.place);
     this.#database = await this.#openDatabase();
-    this.#lockInode = await this.#inodeOfLock();
+    this.#lockInode = (await this.#stat(lockPath))?.ino ?? null;
     for (const folder of folders) makeDirectory(this.#at(folder));
     // An earlier process may have died between a change of a folder and its sync.
     for (const folder of ['', ...folders]) await this.#syncFolder(folder);
@@ -158,19 +165,31 @@ export class DiskFiles implements Files {
   }
 
   /** `null` if there is no such file. */
-  async #inodeOfLock(): Promise<number | null> {
+  async #stat(path: string): Promise<FileFacts | null> {
     try {
-      return (await fs.stat(this.#at(lockPath))).ino;
+      return await fs.stat(this.#at(path));
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code === 'ENOENT') return null;
       throw error;
     }
   }
 
+  /** Needed files that somebody has deleted, truncated or replaced. Reads and writes of an open file do not reveal this. */
+  async missing(): Promise<readonly string[]> {
+    const missing: string[] = [];
+    for (const [path, needed] of [...this.#needed]) {
+      const found = await this.#stat(path);
+      const isIntact = found?.ino === needed.ino && found.size >= needed.size;
+      // This process can have replaced or removed it meanwhile.
+      if (!isIntact && this.#needed.get(path) === needed) missing.push(path);
+    }
+    return missing;
+  }
+
   /** The directory can be deleted or moved while this process runs, and another one put in its place, such as a restored backup. */
   async #refuseIfReplaced(): Promise<void> {
     if (this.#lockInode === null) return;
-    const inode = await this.#inodeOfLock();
+    const inode = (await this.#stat(lockPath))?.ino ?? null;
     if (inode === this.#lockInode) return;
     const change = inode === null ? 'it was deleted or moved' : 'another directory was put in its place';
     throw new Error(`${change} while this process was running`);
@@ -190,6 +209,7 @@ export class DiskFiles implements Files {
 
   async read(path: string): Promise<Buffer | null> {
     try {
+      this.#needed.set(path, await fs.stat(this.#at(path)));
       return await fs.readFile(this.#at(path));
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code === 'ENOENT') return null;
@@ -215,21 +235,27 @@ export class DiskFiles implements Files {
   async open(path: string): Promise<DataFile> {
     const descriptor = await fs.open(this.#at(path), readAndWrite);
     await fs.fdatasync(descriptor);
+    this.#needed.set(path, await fs.stat(this.#at(path)));
     return new OpenFile(descriptor, this.#checkDirectory);
   }
 
   async rename(from: string, to: string): Promise<void> {
+    const facts = await fs.stat(this.#at(from));
+    for (const path of [from, to]) this.#needed.delete(path);
     await fs.rename(this.#at(from), this.#at(to));
+    this.#needed.set(to, facts);
     await this.#syncFolder(dirname(to));
   }
 
   async remove(path: string): Promise<void> {
+    this.#needed.delete(path);
     // A member must not stop because somebody else has deleted a file that it no longer needs.
     await fs.rm(this.#at(path), { force: true });
     await this.#syncFolder(dirname(path));
   }
 
   note(path: string, bytes: Uint8Array): void {
+    this.#needed.delete(path);
     this.#note = { path, bytes };
     this.#noteTimer ??= setTimeout(() => this.#writeNote(), noteAfterMs).unref();
   }

@@ -54,11 +54,6 @@ export class LogStore {
     return new LogStore(files, seed, segmentBytes, log, current);
   }
 
-  /** The files that the log consists of. */
-  get paths(): readonly string[] {
-    return this.#segments.map(({ number }) => segmentPath(number));
-  }
-
   async write(content: FrameContent): Promise<void> {
     const { hardState } = content;
     const isPromise = hardState.term !== this.hardState.term || hardState.votedFor !== this.hardState.votedFor;

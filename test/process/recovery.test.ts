@@ -111,7 +111,7 @@ test('a member reports files that were deleted while it runs, and continues unti
   await expect.poll(snapshots, patiently).toHaveLength(1);
   const snapshot = `snapshots/${snapshots()[0]}`;
   for (const path of [snapshot, 'log/00000001.log']) rmSync(join(directory, path));
-  const deleted = 'Files were deleted from the data directory of node-1: log/00000001.log';
+  const deleted = 'Files were deleted or changed in the data directory of node-1: log/00000001.log';
   await expect.poll(advice, patiently).toContain(`${deleted} and ${snapshot}. Do not restart node-1`);
 
   await registerMany(running, 'second', 300);

@@ -110,6 +110,29 @@ test('a note replaces the beginning of its file, and is written at the latest wh
   expect(readFileSync(join(root, 'data/log/note'), 'utf8')).toBe('later');
 });
 
+async function completeFile(path: string): Promise<void> {
+  await (await files.create(`${path}.new`, 4096)).close();
+  await files.rename(`${path}.new`, path);
+}
+
+test('reports files that somebody else has deleted, truncated or replaced', async () => {
+  const at = (name: string) => join(root, 'data/log', name);
+  for (const name of ['deleted', 'replaced', 'intact', 'intact', 'removed']) await completeFile(`log/${name}`);
+  for (const name of ['truncated', 'note']) {
+    writeFileSync(at(name), 'from an earlier process');
+    await files.read(`log/${name}`);
+  }
+  await files.remove('log/removed');
+  files.note('log/note', Buffer.from('optional'));
+  expect(await files.missing()).toEqual([]);
+
+  for (const name of ['deleted', 'note']) rmSync(at(name));
+  renameSync(at('replaced'), at('replaced.1'));
+  writeFileSync(at('replaced'), Buffer.alloc(4096));
+  writeFileSync(at('truncated'), '');
+  expect(await files.missing()).toEqual(['log/deleted', 'log/replaced', 'log/truncated']);
+});
+
 test('writes fail after the directory was deleted, although the system still accepts them', async () => {
   const file = await files.create('log/one', 4096);
   rmSync(join(root, 'data'), { recursive: true });
