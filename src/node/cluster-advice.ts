@@ -92,7 +92,8 @@ export class ClusterAdvice {
     const slowness = raft.leaderId === null ? null : this.#slownessAdvice(raft);
     if (problem !== null) return advice ?? slowness ?? this.#withConnections(problem, raft);
     const independent = [
-      this.#missingFilesAdvice(),
+      // The advice on the history is to restart.
+      this.#missingFilesAdvice() ?? this.#historyAdvice(),
       advice ??
         slowness ??
         this.#copies.advice(this.#host.nowMs()) ??
@@ -100,7 +101,6 @@ export class ClusterAdvice {
         this.#adviceOnOthers(raft),
       this.#restartsAdvice() ?? this.#failoversAdvice(raft),
       this.#diskSpaceAdvice(raft),
-      this.#historyAdvice(),
       this.#optionsAdvice(),
       this.#memoryAdvice(),
       this.#clockAdvice(),

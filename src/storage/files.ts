@@ -119,6 +119,7 @@ export class DiskFiles implements Files {
   readonly place: string;
   #database: Level<string, Buffer> | null = null;
   #lockInode: number | null = null;
+  readonly #folderInodes = new Map<string, number>();
   /** The files that this process has read or completed, and not removed. The next start needs them. */
   readonly #needed = new Map<string, FileFacts>();
   #directoryCheckedMs = Number.NEGATIVE_INFINITY;
@@ -134,7 +135,10 @@ export class DiskFiles implements Files {
     makeDirectory(this.place);
     this.#database = await this.#openDatabase();
     this.#lockInode = (await this.#stat(lockPath))?.ino ?? null;
-    for (const folder of folders) makeDirectory(this.#at(folder));
+    for (const folder of folders) {
+      makeDirectory(this.#at(folder));
+      this.#folderInodes.set(folder, (await fs.stat(this.#at(folder))).ino);
+    }
     // An earlier process may have died between a change of a folder and its sync.
     for (const folder of ['', ...folders]) await this.#syncFolder(folder);
   }
@@ -190,9 +194,17 @@ export class DiskFiles implements Files {
   async #refuseIfReplaced(): Promise<void> {
     if (this.#lockInode === null) return;
     const inode = (await this.#stat(lockPath))?.ino ?? null;
-    if (inode === this.#lockInode) return;
+    if (inode === this.#lockInode || (inode === null && (await this.#wasCleanedUp()))) return;
     const change = inode === null ? 'it was deleted or moved' : 'another directory was put in its place';
     throw new Error(`${change} while this process was running`);
+  }
+
+  /** A cleanup of old files deletes the lock, too. No process can start with the rest, and this one may have the only copy of the data. */
+  async #wasCleanedUp(): Promise<boolean> {
+    for (const [folder, inode] of this.#folderInodes) {
+      if ((await this.#stat(folder))?.ino === inode) return (await this.missing()).length > 0;
+    }
+    return false;
   }
 
   /** Writes to an open file succeed even if nobody can find this file any more. */

@@ -133,6 +133,17 @@ test('reports files that somebody else has deleted, truncated or replaced', asyn
   expect(await files.missing()).toEqual(['log/deleted', 'log/replaced', 'log/truncated']);
 });
 
+test('without its lock, a process continues only if a restart would fail and the directory is still there', async () => {
+  await completeFile('member.json');
+  rmSync(join(root, 'data/history/LOCK'));
+  await expect(completeFile('log/one')).rejects.toThrow('it was deleted or moved');
+  rmSync(join(root, 'data/member.json'));
+  await completeFile('log/one');
+  expect(await files.missing()).toEqual(['member.json']);
+  renameSync(join(root, 'data'), join(root, 'data.old'));
+  await expect(completeFile('log/two')).rejects.toThrow('it was deleted or moved');
+});
+
 test('writes fail after the directory was deleted, although the system still accepts them', async () => {
   const file = await files.create('log/one', 4096);
   rmSync(join(root, 'data'), { recursive: true });
