@@ -52,11 +52,17 @@ const [moveAway, putBack, giveToOwner, save, restore, restoreDirectory, inspectD
   'inspect /var/lib',
 ].map((part) => commands.find((command) => command.includes(part)));
 
+const afterPutBack = commands[commands.indexOf(`${putBack}`) + 1];
+
 const isRoot = process.getuid?.() === 0;
 
 /** Puts a backup into an empty data directory, as root, for the user of the member. */
 async function restoreWith(command: string | undefined, dataDirectory = ''): Promise<void> {
   await run(`${command} && ${giveToOwner}`, dataDirectory);
+  expectOneOwner(dataDirectory);
+}
+
+function expectOneOwner(dataDirectory = ''): void {
   const files = readdirSync(dataDirectory, { recursive: true, encoding: 'utf8' });
   const owners = files.map((file) => statSync(join(dataDirectory, file)).uid);
   expect(new Set(owners)).toEqual(new Set([isRoot ? 1_000 : process.getuid?.()]));
@@ -169,7 +175,8 @@ test('the steps of a second restore keep both data directories, and the first on
   await cluster.kill(0);
 
   await expect(run(moveAway, directory)).rejects.toThrow('mkdir');
-  await run(putBack, directory);
+  await run(`${putBack} && ${afterPutBack}`, directory);
+  expectOneOwner(directory);
   expect(await identityIn('/var/lib/manifest')).toBe(old);
   expect(await identityIn('/var/lib/manifest.new')).not.toBe(old);
 });
