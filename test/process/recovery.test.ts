@@ -3,6 +3,7 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'n
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, expect, test } from 'vitest';
+import { restoreBackup } from '../../src/node/backup-files.ts';
 import { DataCopy, flipByte } from '../chaos/faults/data-copy.ts';
 import { SimulatedRandom } from '../simulation/random.ts';
 import { type Cluster, startCluster } from './cluster.ts';
@@ -116,6 +117,18 @@ test('a member reports files that were deleted while it runs, and continues unti
 
   await registerMany(running, 'second', 300);
   await expect.poll(advice, patiently).toContain(`${deleted}. Do not restart node-1`);
+
+  // Without a backup, the snapshot is what is left.
+  await running.kill(0);
+  running.startMember(0);
+  await running.exited(0);
+  expect(logOf(running, 0)).toContain('or a file from a folder "snapshots"');
+  const rescued = await restoreBackup(
+    join(directory, 'snapshots', `${snapshots()[0]}`),
+    `${directory}.new`,
+    Date.now(),
+  );
+  expect(rescued.header.instances).toBeGreaterThan(220);
 });
 
 test('a member whose disk fills up ends with a clear message and no acknowledged write is lost', async (context) => {

@@ -148,7 +148,7 @@ export function describeDamage(lives: () => Lives): void {
       const message = await refused((contents) => flip(contents, log, 100));
       expect(message).toContain(`The data in ${files.place} is damaged or out of date: ${log} is damaged at byte 0`);
       expect(message).toContain('put the newer one back and start this member');
-      expect(message).toContain('restore a backup or the directory of a remaining member');
+      expect(message).toContain('restore a backup, the directory of a remaining member');
       expect(message).toContain('stop all members, empty all their data directories, and start all members');
       expect(await refused(() => {})).toBe(message);
     });
