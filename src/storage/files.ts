@@ -246,8 +246,8 @@ export class DiskFiles implements Files {
 
   async open(path: string): Promise<DataFile> {
     const descriptor = await fs.open(this.#at(path), readAndWrite);
-    await fs.fdatasync(descriptor);
     this.#needed.set(path, await fs.stat(this.#at(path)));
+    await fs.fdatasync(descriptor);
     return new OpenFile(descriptor, this.#checkDirectory);
   }
 
