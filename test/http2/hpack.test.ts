@@ -5,6 +5,7 @@ import { HpackEncoder } from '../../src/http2/hpack/encoder.ts';
 import { huffmanDecode, huffmanLength, huffmanWrite } from '../../src/http2/hpack/huffman.ts';
 import type { Field } from '../../src/http2/hpack/tables.ts';
 import { Output } from '../../src/http2/output.ts';
+import { isKept } from '../garbage.ts';
 
 const bytesOf = (hex: string) => Buffer.from(hex.replaceAll(/\s/g, ''), 'hex');
 
@@ -194,4 +195,12 @@ test.each([
   const refused = () => new HpackDecoder().decode(bytesOf(hex));
   expect(refused).toThrow(ConnectionError);
   expect(refused).toThrow(expect.objectContaining({ code: errorCode.compressionError }));
+});
+
+test('a decoder does not keep the last block', async () => {
+  const decoder = new HpackDecoder();
+  const block = new WeakRef(bytesOf('82'));
+  decoder.decode(block.deref() as Buffer);
+  await expect.poll(() => isKept(block)).toBe(false);
+  expect(decoder.decode(bytesOf('82'))).toHaveLength(1);
 });

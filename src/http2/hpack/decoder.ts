@@ -5,12 +5,14 @@ import { DynamicTable, defaultTableBytes, type Field, sizeOf, staticTable } from
 /** Only short references to long fields make a block so long. Somebody wants to do harm. */
 const harmfulBytes = 1024 * 1024;
 
+const empty = Buffer.alloc(0);
+
 /** Decodes the field blocks of a connection (RFC 7541). */
 export class HpackDecoder {
   readonly #table = new DynamicTable();
   /** SETTINGS_HEADER_TABLE_SIZE, as the peer knows it. */
   readonly #maxTableBytes: number;
-  #block: Buffer = Buffer.alloc(0);
+  #block: Buffer = empty;
   #at = 0;
 
   constructor(maxTableBytes = defaultTableBytes) {
@@ -42,6 +44,8 @@ export class HpackDecoder {
       else if (bytes > harmfulBytes)
         throw new ConnectionError(errorCode.enhanceYourCalm, 'a header section is much too long');
     }
+    // Otherwise each idle connection could keep 256 KiB that no limit counts.
+    this.#block = empty;
     return bytes <= maxBytes ? fields : null;
   }
 
