@@ -51,3 +51,14 @@ test('a long message in tiny parts takes few buffers', () => {
   expect(allocate.mock.calls.at(-1)?.[0]).toBeLessThan(2.1 * bytes.length);
   allocate.mockRestore();
 });
+
+test('the first byte of a message does not keep the buffer of a long message before it', () => {
+  const reader = new MessageReader(() => {});
+  const bytes = Buffer.concat([withPrefix(Buffer.alloc(100_000)), withPrefix(Buffer.from('next'))]);
+  read(reader, bytes.subarray(0, 60_000));
+  expect(read(reader, bytes.subarray(60_000, 100_006))).toHaveLength(1);
+  reader.add(bytes.subarray(100_006));
+  const next = reader.next();
+  expect(String(next)).toBe('next');
+  expect(next?.buffer.byteLength).toBeLessThan(100);
+});

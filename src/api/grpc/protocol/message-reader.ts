@@ -56,6 +56,8 @@ export class MessageReader {
     const message = this.#buffer.subarray(start, start + length);
     this.#start = start + length;
     if (this.waitingBytes === 0) this.#buffer = empty;
+    // Only the bytes that wait are counted, so one of them must not keep the buffer of a long message.
+    else if (this.#isCopy && this.#buffer.length > Math.max(smallestBytes, 4 * this.waitingBytes)) this.#move(0);
     return message;
   }
 
