@@ -7,6 +7,8 @@ import { parseHeartbeatTarget, parseHeartbeatTargets } from '../registry/validat
 import { formatTimestamp } from '../registry/views.ts';
 import type { HeartbeatGatherer } from './heartbeat-gatherer.ts';
 import { checkWriter, mayWrite, type WriteOptions } from './members-service.ts';
+import { processBudget } from './memory-budget.ts';
+import { SharedLimit } from './shared-limit.ts';
 import type { Turns } from './turns.ts';
 
 /**
@@ -29,6 +31,7 @@ export class Heartbeats {
   readonly #host: HeartbeatsHost;
   readonly #gatherer: HeartbeatGatherer;
   readonly #turns: Turns;
+  readonly #inBatches = new SharedLimit(processBudget.heartbeats);
 
   constructor(host: HeartbeatsHost, gatherer: HeartbeatGatherer, turns: Turns) {
     this.#host = host;
@@ -46,8 +49,26 @@ export class Heartbeats {
     };
   }
 
-  /** Renews all leases that this member knows together, and looks up the others one by one. */
+  /** @throws RegistryError `service_unavailable` if too many are in progress: a batch of 40 KB can take 6 MB */
   async renewAll(inputs: readonly unknown[], options: WriteOptions = {}): Promise<HeartbeatsResult> {
+    const { client = '' } = options;
+    if (this.#inBatches.taken > 0 && !this.#inBatches.hasRoom(client, inputs.length)) {
+      throw new RegistryError(
+        'service_unavailable',
+        'Too many heartbeats are in progress. Retry in a moment, or use another member.',
+        { retryAfterSeconds: 1 },
+      );
+    }
+    const leave = this.#inBatches.take(client, inputs.length);
+    try {
+      return await this.#renewBatch(inputs, options);
+    } finally {
+      leave();
+    }
+  }
+
+  /** Renews all leases that this member knows together, and looks up the others one by one. */
+  async #renewBatch(inputs: readonly unknown[], options: WriteOptions): Promise<HeartbeatsResult> {
     const { targets, malformed } = parseHeartbeatTargets(inputs);
     const found = targets.map((target) => (mayWrite(target.name, options) ? this.#leaseOf(target) : null));
     const known = found.filter((leaseId) => leaseId !== null);

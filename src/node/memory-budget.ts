@@ -11,6 +11,9 @@ const bytesPerWatch = 48 * 1024;
 /** An open gRPC call takes 3 KB. */
 const bytesPerCall = 24 * 1024;
 
+/** A heartbeat for an unknown instance takes 1.2 KB until it has failed. */
+const bytesPerHeartbeat = 12 * 1024;
+
 /** How a member divides the heap that its process may use. In bytes where nothing else is said, most of them estimated. */
 export interface MemoryBudget {
   /**
@@ -39,6 +42,8 @@ export interface MemoryBudget {
   readonly watches: number;
   /** Number of open gRPC calls. */
   readonly calls: number;
+  /** Number of heartbeats in batches that are in progress. */
+  readonly heartbeats: number;
 }
 
 export function memoryBudget(heapBytes: number): MemoryBudget {
@@ -55,6 +60,7 @@ export function memoryBudget(heapBytes: number): MemoryBudget {
     responses: Math.min(32 * mebibyte, heapBytes / 16),
     watches: Math.min(10_000, Math.ceil(heapBytes / bytesPerWatch)),
     calls: Math.min(32_768, Math.ceil(heapBytes / bytesPerCall)),
+    heartbeats: Math.ceil(heapBytes / bytesPerHeartbeat),
   };
 }
 
