@@ -164,7 +164,12 @@ function createServer({ logger, heldMemory: memory = heldMemory }: ApiOptions, l
     { parseAs: 'buffer' },
     async (request: FastifyRequest, body: string | Buffer) => {
       refuseEncodings(request.raw);
+      const { socket } = request.raw;
+      // Bodies can arrive faster than they are parsed.
+      const waiting = memory.hold(body.length, () => socket);
       await turnToBegin(request.exchange.kind, clientOf(request.ip), body.length);
+      waiting.release();
+      if (socket.destroyed) throw new RegistryError('service_unavailable', 'The connection is closed.');
       return parseJsonBody(body as Buffer);
     },
   );
