@@ -5,6 +5,7 @@ import { setImmediate } from 'node:timers';
 import { status } from '@grpc/grpc-js';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { connectionLimit } from '../../src/api/connection-limit.ts';
+import { withPrefix } from '../../src/api/grpc/protocol/message-reader.ts';
 import { HeldMemory } from '../../src/api/held-memory.ts';
 import { waitFor } from '../process/wait-for.ts';
 import { validRegistration } from './bad-input-cases.ts';
@@ -140,6 +141,18 @@ describe('a gRPC client that does not read', () => {
     const text = Buffer.from('\0\0\0\0\x06\n\x04team', 'latin1');
     for (let i = 0; i < 10; i++) requestBeside(session, 'manifest.v1.Registry/Search', {}).end(text);
     await until(() => heldMemory.bytes > 90_000, 'ten responses');
+  });
+
+  test.each(['Heartbeats', 'HeartbeatStream'])('holds memory for the failures of %s', async (method) => {
+    const heldMemory = new HeldMemory(Number.POSITIVE_INFINITY);
+    const face = await startGrpc({ heldMemory });
+    closers.push(() => face.close());
+    const session = await deafSession(face.address);
+    const emptyHeartbeats = withPrefix(Buffer.from('0a00'.repeat(1_000), 'hex'));
+    requestBeside(session, `manifest.v1.Registry/${method}`, {}).end(emptyHeartbeats);
+    await expect.poll(() => heldMemory.bytes).toBeGreaterThan(50_000);
+    session.destroy();
+    await until(() => heldMemory.bytes === 0, 'the end of the response');
   });
 
   test('is cut off before its responses take too much memory, and others are not', async () => {

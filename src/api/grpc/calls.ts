@@ -16,7 +16,6 @@ import type { HeldMemory } from '../held-memory.ts';
 import { ResponseRoom } from '../long-responses.ts';
 import { idempotencyKeyHeader, requestIdFrom, requestIdHeader } from '../request-id.ts';
 import { turnToBegin } from '../request-turns.ts';
-import { Encoded } from './encoded.ts';
 import { inTermsOfMessages } from './field-names.ts';
 import type { CallClient, ServerCall } from './protocol/server-call.ts';
 
@@ -170,7 +169,7 @@ export function unary<Request, Response>(
         const trailer = new MetadataClass();
         trailer.set(requestIdHeader, options.requestId ?? '');
         callback(null, response, trailer);
-        whenRead(context, call, response instanceof Encoded ? response.bytes.length : 0, leave);
+        whenRead(context, call, call.responseBytes, leave);
       },
       (thrown: unknown) => {
         callback(failure(context, rules.name, thrown, options.requestId ?? ''));
@@ -188,7 +187,7 @@ interface EndingCall {
 
 /**
  * Calls `done` when the client has read the response to the end or is gone; a client that does not read is cut off.
- * @param bytes of the response, if it may be long
+ * @param bytes of the response
  */
 export function whenRead(context: CallContext, call: EndingCall, bytes: number, done: () => void): void {
   if (call.cancelled) {

@@ -8,7 +8,6 @@ import type { HeartbeatService } from '../heartbeat-counting.ts';
 import { stopping } from '../stopping.ts';
 import { type CallContext, callOptionsOf, decoded, failure, type Undecodable, whenRead } from './calls.ts';
 import type { StreamingCall } from './protocol/streaming-call.ts';
-import { roomAgain } from './room-again.ts';
 
 const name = 'HeartbeatStream';
 
@@ -59,7 +58,7 @@ export function heartbeatStream(context: CallContext, leases: HeartbeatService):
       const response = await responseTo(context, leases, stream, next.value);
       // A stream that is over takes nothing, and never says that it took it.
       if (stream.cancelled) return false;
-      if (!stream.write(response)) await roomAgain(stream);
+      await send(context, stream, response);
       if (context.closing.aborted) throw stopping();
       isIdle = true;
       return true;
@@ -73,6 +72,20 @@ export function heartbeatStream(context: CallContext, leases: HeartbeatService):
     context.closing.listen(endIfIdle);
     serve().then(() => end(null), end);
   };
+}
+
+/** Resolves when the client has taken the response, or is gone. With thousands of failures, one can have 1 MB. */
+function send({ heldMemory }: CallContext, stream: Stream, response: HeartbeatStreamResponse): Promise<void> {
+  return new Promise((resolve) => {
+    const unread = heldMemory.hold(0, () => stream.client.socket);
+    const done = () => {
+      stream.off('cancelled', done);
+      unread.release();
+      resolve();
+    };
+    stream.on('cancelled', done).write(response, done);
+    unread.grow(stream.responseBytes);
+  });
 }
 
 /**

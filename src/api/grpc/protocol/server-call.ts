@@ -67,6 +67,8 @@ export class ServerCall<Request = unknown> extends EventEmitter implements Strea
   /** The call is over. */
   cancelled = false;
   request!: Request;
+  /** Length of the last message that was sent. */
+  responseBytes = 0;
   #metadata: Metadata | null = null;
   #requestBytes = 0;
   #isComplete = false;
@@ -287,6 +289,7 @@ export class ServerCall<Request = unknown> extends EventEmitter implements Strea
       this.sendStatus({ code: grpcStatus.INTERNAL, details: 'The response cannot be encoded.' });
       return false;
     }
+    this.responseBytes = bytes.length;
     this.sendMetadata();
     this.#stream.write(withPrefix(bytes));
     return true;

@@ -36,6 +36,10 @@ export class StreamingCall<Request, Response> extends Duplex {
     return this.#call.requestBytes;
   }
 
+  get responseBytes(): number {
+    return this.#call.responseBytes;
+  }
+
   get metadata(): Metadata {
     return this.#call.metadata;
   }
