@@ -245,4 +245,32 @@ describeInBrowser('the search', () => {
       expect(page.errors).toEqual([]);
     }
   });
+
+  it('opens with a slash outside of fields, until that is turned off', async () => {
+    await using registry = await startWith(fleet);
+    await using page = await openUi(registry.url, { path: '/services' });
+    const field = page.getByRole('combobox', { name: 'Search' });
+    const hasFocus = () => field.evaluate((element) => element === document.activeElement);
+    const filter = page.getByRole('searchbox', { name: 'Name starts with' });
+    await filter.waitFor();
+    await page.keyboard.type('/a/b');
+    expect(await field.inputValue()).toBe('a/b');
+    await filter.press('/');
+    expect(await filter.inputValue()).toBe('/');
+
+    const setting = page.getByRole('checkbox', { name: 'Open the search with the key /' });
+    await field.press('Tab');
+    await page.keyboard.press('Space');
+    expect(await setting.isChecked()).toBe(false);
+    await expectAccessible(page);
+    await page.reload();
+    await field.waitFor();
+    await page.keyboard.press('/');
+    expect(await hasFocus()).toBe(false);
+    await page.keyboard.press('Control+k');
+    await setting.check();
+    await field.press('Escape');
+    await page.keyboard.press('/');
+    expect(await hasFocus()).toBe(true);
+  });
 });

@@ -4,6 +4,7 @@ import type { Problem } from '../../registry/overview.ts';
 import type { ServiceSummary } from '../../registry/service.ts';
 import { isLost } from '../live/freshness.ts';
 import { useView } from '../live/use-view.ts';
+import { recall, remember } from '../storage.ts';
 import { certainHit } from './fit.ts';
 import { useHeldOrder } from './held-order.ts';
 import { type Hit, maxHits, useHits } from './hits.ts';
@@ -18,12 +19,17 @@ const visibleHits = 10;
 /** After a longer time, nobody expects any more that Enter opens something. */
 const enterForMs = 5_000;
 
-/**
- * The key that moves the focus to the field, together with Ctrl, or Command on a Mac. A key alone would need a setting that turns
- * it off (WCAG 2.1.4), because speech input can type it by accident.
- */
-const shortcut = 'k';
 const isMac = navigator.userAgent.includes('Mac OS');
+
+/** Speech input can type a slash by accident, so users can turn this shortcut off (WCAG 2.1.4). */
+const slashKey = 'manifest-slash';
+
+/** Ctrl+K, or Command+K on a Mac, works everywhere. The slash works only outside of fields. */
+function isShortcut({ key, ctrlKey, metaKey, target }: KeyboardEvent, usesSlash: boolean): boolean {
+  if (key === 'k') return isMac ? metaKey : ctrlKey;
+  const isTyping = target instanceof Element && target.matches('input:not([type=checkbox]), textarea, select');
+  return key === '/' && usesSlash && !ctrlKey && !metaKey && !isTyping;
+}
 
 /** The search field at the top of every page. */
 export function Search() {
@@ -32,6 +38,7 @@ export function Search() {
   const [selected, select] = useState<string | null>(null);
   /** When Enter was pressed before the hits were there. */
   const [enteredAtMs, setEnteredAtMs] = useState(0);
+  const [usesSlash, setUsesSlash] = useState(() => recall('localStorage', slashKey) !== 'off');
   const field = useRef<HTMLInputElement>(null);
   const wanted = text.trim();
   const { hits: found, isComplete, error } = useHits(wanted);
@@ -47,9 +54,9 @@ export function Search() {
     change('');
     field.current?.blur();
   };
-  useEffect(() => {
+  useLayoutEffect(() => {
     const focus = (event: KeyboardEvent) => {
-      if (event.key !== shortcut || !(isMac ? event.metaKey : event.ctrlKey)) return;
+      if (!isShortcut(event, usesSlash)) return;
       event.preventDefault();
       field.current?.focus();
       // The next search replaces one that found nothing.
@@ -57,7 +64,7 @@ export function Search() {
     };
     addEventListener('keydown', focus);
     return () => removeEventListener('keydown', focus);
-  }, []);
+  }, [usesSlash]);
   useLayoutEffect(() => {
     if (!isComplete) return;
     const certain = Date.now() - enteredAtMs < enterForMs ? certainHit(hits, wanted) : undefined;
@@ -88,7 +95,7 @@ export function Search() {
         // biome-ignore lint/a11y/noRedundantRoles: without a datalist, the browser gives it another role
         role="combobox"
         aria-label="Search"
-        aria-keyshortcuts={isMac ? 'Meta+K' : 'Control+K'}
+        aria-keyshortcuts={(isMac ? 'Meta+K' : 'Control+K') + (usesSlash ? ' /' : '')}
         aria-expanded={wanted !== ''}
         aria-controls="search-hits"
         aria-activedescendant={hits[position]?.link}
@@ -101,7 +108,21 @@ export function Search() {
         // Another window can have the focus for a moment, for instance to read what to search for.
         onBlur={({ currentTarget }) => document.activeElement !== currentTarget && change('')}
       />
-      <kbd>{isMac ? '⌘K' : 'Ctrl K'}</kbd>
+      <kbd>{usesSlash ? '/' : isMac ? '⌘K' : 'Ctrl K'}</kbd>
+      {wanted === '' && (
+        // It is visible only while the search has the focus, so a click must not take the focus away.
+        <label class="shortcut soft" onMouseDown={(event) => event.preventDefault()}>
+          <input
+            type="checkbox"
+            checked={usesSlash}
+            onChange={() => {
+              remember('localStorage', slashKey, usesSlash ? 'off' : null);
+              setUsesSlash(!usesSlash);
+            }}
+          />
+          Open the search with the key /
+        </label>
+      )}
       {wanted !== '' && (
         <div class="hits">
           <HitList hits={hits} removed={removed} selected={hits[position]?.link} onOpen={open} {...events} />
