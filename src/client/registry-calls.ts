@@ -36,6 +36,7 @@ import { isWorthAnother } from './call-errors.ts';
 import type { Environment } from './environment.ts';
 import { jsonCopy } from './json-copy.ts';
 import type { Member, Transport } from './member.ts';
+import type { KnownMember } from './members.ts';
 import { type WatchCallOptions, Watches } from './watches.ts';
 
 /** A member ends a long poll a little late, so that many of them do not return at once. */
@@ -76,6 +77,14 @@ export class RegistryCalls implements RegistryService, ClusterService {
   /** Aborted when this client is closed. */
   get closing(): AbortSignal {
     return this.#attempts.closing;
+  }
+
+  /**
+   * The members whose last attempt did not fail. The one in use comes first.
+   * @internal
+   */
+  get workingMembers(): readonly Pick<KnownMember, 'address' | 'node' | 'isGiven'>[] {
+    return this.#attempts.members.working;
   }
 
   /** Ends the connections. Calls in progress fail. */

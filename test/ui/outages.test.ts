@@ -63,6 +63,30 @@ describeInBrowser('a page that stays open', () => {
     }
   });
 
+  it('names a member that responds in commands and links, after the member of the page has failed', async () => {
+    const cluster = await startCluster();
+    try {
+      const own = ((await cluster.leader()) + 1) % 3;
+      await call(cluster.url(own), 'POST', '/v1/services', registration('billing', 'billing-1'));
+      await using page = await openUi(cluster.url(own), { path: '/services/billing' });
+      // The page knows all members when it has asked each of them for its watchers.
+      await page
+        .locator('section:has(.watchers)')
+        .getByText(/^(none|\d clients?)$/)
+        .waitFor();
+      const copied = async () =>
+        /'(http.*?)'/.exec((await page.locator('.commands pre').textContent()) ?? '')?.[1] ?? '';
+      expect(await copied()).toContain(cluster.url(own));
+      await cluster.kill(own);
+      const responds = async (url: string) => (await fetch(url)).ok;
+      await expect.poll(async () => responds(await copied()), { timeout: 30_000 }).toBe(true);
+      await page.getByRole('link', { name: 'Services', exact: true }).first().click();
+      expect(await responds((await page.locator('.request a').getAttribute('href')) ?? '')).toBe(true);
+    } finally {
+      await cluster.stop();
+    }
+  });
+
   it('shows the watchers of all members, and says if some members did not respond', async () => {
     const cluster = await startCluster();
     const watching = new AbortController();

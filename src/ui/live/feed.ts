@@ -221,6 +221,7 @@ export class Feed {
     this.#connected({
       state: 'live',
       member: status.node,
+      url: this.#respondingUrl(status),
       heardAtMs,
       clockAheadMs: this.#clockAheadMs(status),
       ledAtMs: this.#isLed ? heardAtMs : ledAtMs,
@@ -228,6 +229,14 @@ export class Feed {
       needsLogin: false,
       isStatusOnly: isStatusOnly && status.leader === null,
     });
+  }
+
+  /** The address of the page, unless its member has failed. The client notices that only if it uses this member. */
+  #respondingUrl({ members }: ClusterStatus): string | null {
+    const responding = this.#calls.workingMembers.filter(({ node }) =>
+      members.some(({ id, reachable }) => reachable && id === (node ?? id)),
+    );
+    return (responding.find(({ isGiven }) => isGiven) ?? responding[0])?.address ?? null;
   }
 
   /** Records have the times of the leader. Its clock can differ from those of this computer and of the other members. */

@@ -1,4 +1,5 @@
 import { computed, signal } from '@preact/signals';
+import { registryUrl } from '../registry-url.ts';
 import { awakeSinceMs, nowMs } from './clock.ts';
 import { type Connection, firstConnection } from './view.ts';
 
@@ -32,3 +33,6 @@ export const hasLeader = computed(() => !isLost.value && connection.value.ledAtM
 export const knownAtMs = computed(() => Math.min(shownAtMs.value, connection.value.ledAtMs));
 
 export const isStatusOnly = computed(() => connection.value.isStatusOnly);
+
+/** For commands and links: the member that served this page can have failed. */
+export const respondingUrl = computed(() => connection.value.url ?? registryUrl());

@@ -57,6 +57,8 @@ export interface Connection {
   readonly member: string | null;
   /** When it responded, by the clock of the browser. */
   readonly heardAtMs: number;
+  /** The address of a member that responds; `null` if none is known. */
+  readonly url: string | null;
   /** When the cluster last had a leader. Since then, no lease has run out. */
   readonly ledAtMs: number;
   /** How far the clock of the registry is ahead of the browser's. */
@@ -77,6 +79,7 @@ export function firstConnection(): Connection {
     upToDateAtMs: null,
     member: null,
     heardAtMs: nowMs,
+    url: null,
     ledAtMs: nowMs,
     clockAheadMs: 0,
     reason: null,

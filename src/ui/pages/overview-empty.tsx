@@ -1,9 +1,9 @@
+import { respondingUrl } from '../live/freshness.ts';
 import { useView } from '../live/use-view.ts';
 import { imports } from '../parts/client-imports.ts';
 import { Commands } from '../parts/commands.tsx';
 import { Icon } from '../parts/icon.tsx';
 import { exactDuration, Since } from '../parts/time.tsx';
-import { registryUrl } from '../registry-url.ts';
 import { linkTo } from '../route.ts';
 
 interface EmptyProps {
@@ -17,16 +17,16 @@ export function Empty({ beganAt }: EmptyProps) {
     <div class="empty">
       <h1>{beganAt === null ? 'No services are registered.' : 'No services registered yet.'}</h1>
       <p>Run one of these. The service appears here immediately.</p>
-      <Commands title="Register a service" programs={registrations(registryUrl())} />
+      <Commands title="Register a service" programs={registrations(respondingUrl.value)} />
       <p class="soft waiting links">
         {beganAt === null ? (
           <>
-            Waiting for a registration at {registryUrl()}. See the <a href={linkTo('timeline')}>timeline</a> for
+            Waiting for a registration at {respondingUrl.value}. See the <a href={linkTo('timeline')}>timeline</a> for
             services that were registered before.
           </>
         ) : (
           <>
-            Waiting for the first registration at {registryUrl()}. This registry began{' '}
+            Waiting for the first registration at {respondingUrl.value}. This registry began{' '}
             <Since time={beganAt} suffix=" ago" /> without data.
           </>
         )}

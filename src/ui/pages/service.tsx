@@ -6,6 +6,7 @@ import type { Problem } from '../../registry/overview.ts';
 import type { InstanceRecord } from '../../registry/records.ts';
 import type { ServiceSummary } from '../../registry/service.ts';
 import { type Broken, neededBy, withMissing } from '../graph/shown-graph.ts';
+import { respondingUrl } from '../live/freshness.ts';
 import { useView } from '../live/use-view.ts';
 import { ChangeList } from '../parts/change-list.tsx';
 import { addressOf } from '../parts/change-row.tsx';
@@ -16,7 +17,6 @@ import { LostSince } from '../parts/lost-bar.tsx';
 import { iconOfService } from '../parts/service-icon.ts';
 import { count, counted, Since } from '../parts/time.tsx';
 import { useWholeList } from '../parts/whole-list.ts';
-import { registryUrl } from '../registry-url.ts';
 import { linkTo, type Route } from '../route.ts';
 import { GoneInstance } from './gone-instance.tsx';
 import { breaksDependents, summaryOf } from './overview-problems.tsx';
@@ -99,7 +99,7 @@ export function Service({ name, query }: ServiceProps) {
           {changes}
         </div>
         <div>
-          <Commands title="Connect" programs={commandsFor(registryUrl(), name, instances)} />
+          <Commands title="Connect" programs={commandsFor(respondingUrl.value, name, instances)} />
           <Dependencies name={name} isKnown />
           <Watchers name={name} />
         </div>

@@ -1,7 +1,7 @@
 import type { ComponentChildren } from 'preact';
 import { useLayoutEffect, useRef } from 'preact/hooks';
 import type { Environment } from '../../registry/records.ts';
-import { registryUrl } from '../registry-url.ts';
+import { respondingUrl } from '../live/freshness.ts';
 import { CopyButton } from './copy.tsx';
 import './tools.css';
 
@@ -14,7 +14,7 @@ interface ToolsProps {
 
 /** The line above a list. */
 export function Tools({ request, children }: ToolsProps) {
-  const url = registryUrl() + request;
+  const url = respondingUrl.value + request;
   return (
     <div class="tools">
       {children}
