@@ -3,7 +3,9 @@ import { Leading } from './leading.ts';
 import type { ListedService } from './listed-service.ts';
 import type { Instance, RegistryEvent } from './machine.ts';
 import type { FailedRegion } from './overview.ts';
-import { Pace, type Sliced } from './slices.ts';
+import { unhealthySince } from './service-past.ts';
+import { Pace, type Sliced, sorting } from './slices.ts';
+import { formatTimestamp } from './views.ts';
 
 /** Instances and regions looked at in one go. */
 const sliceLooks = 2_000;
@@ -20,6 +22,8 @@ interface Failures {
   unhealthy: number;
   expired: number;
   readonly services: Set<string>;
+  /** When each instance became unhealthy. */
+  readonly timesMs: number[];
 }
 
 /** Finds the regions of which most instances failed, unlike elsewhere, from the services that have a failed instance. */
@@ -40,16 +44,23 @@ export class FailedRegions {
     }
   }
 
-  #add({ registration: { name, metadata } }: Instance, kind: 'unhealthy' | 'expired'): void {
+  #add(instance: Instance, kind: 'unhealthy' | 'expired'): void {
+    const { name, metadata } = instance.registration;
     if (metadata.region === undefined) return;
-    const failures = this.#failures.get(metadata.region) ?? { unhealthy: 0, expired: 0, services: new Set() };
+    const failures = this.#failures.get(metadata.region) ?? {
+      unhealthy: 0,
+      expired: 0,
+      services: new Set(),
+      timesMs: [],
+    };
     failures[kind]++;
     failures.services.add(name);
+    failures.timesMs.push(unhealthySince(instance));
     this.#failures.set(metadata.region, failures);
   }
 
   /** Those with the most failed instances first. */
-  *finding(catalog: Catalog): Sliced<readonly FailedRegion[]> {
+  *finding(catalog: Catalog, nowMs: number): Sliced<readonly FailedRegion[]> {
     const failed = new Leading<FailedRegion>(maxRegions, (one, other) => one.instances > other.instances);
     if (this.#failures.size === 0) return failed.items;
     let allLeft = 0;
@@ -63,7 +74,7 @@ export class FailedRegions {
       allLeft -= unhealthy;
       allFailed += unhealthy + expired;
     }
-    for (const [region, { unhealthy, expired, services }] of this.#failures) {
+    for (const [region, { unhealthy, expired, services, timesMs }] of this.#failures) {
       if (this.#pace.isOver()) yield;
       const instances = unhealthy + expired;
       const left = catalog.countIn(region) - unhealthy;
@@ -72,7 +83,10 @@ export class FailedRegions {
       // If the others are as bad, or if there are none, the region is not the cause.
       if (services.size < leastServices || leftElsewhere === 0) continue;
       if (left / (left + instances) > shareElsewhere * greatestShareOfOthers) continue;
-      failed.take({ region, instances, instances_left: left, services: services.size });
+      // The median, because the first instance can have failed long before, for another reason.
+      const sorted = yield* sorting(timesMs, (one, other) => one - other, this.#pace);
+      const since = formatTimestamp(Math.round(Math.min(nowMs, sorted[Math.ceil(instances / 2) - 1] ?? nowMs)));
+      failed.take({ region, instances, instances_left: left, services: services.size, since });
     }
     return failed.items;
   }

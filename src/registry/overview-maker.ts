@@ -14,6 +14,7 @@ import {
   findingLastUpChange,
   findingUpHistory,
   type RecentFailures,
+  unhealthySince,
 } from './service-past.ts';
 import { Pace, type Sliced } from './slices.ts';
 import { formatTimestamp } from './views.ts';
@@ -106,7 +107,7 @@ export function* makingOverview(catalog: Catalog, now: Moment, history: EventHis
     if (summaries.length < maxProblems) summaries.push(candidate.summary);
     if (candidate.summary.kind === 'missing') missing++;
   }
-  const failed_regions = yield* regions.finding(catalog);
+  const failed_regions = yield* regions.finding(catalog, now.wallMs);
   const { revision, wallMs, leaseMs } = now;
   const { total, up, unhealthy, unknown } = catalog.counts();
   const found = worst.items.flatMap(
@@ -325,10 +326,6 @@ function partsOf(catalog: Catalog, candidate: Candidate, lost: LostDependents, h
       last_seen: last ? { id, version, at: formatTimestamp(last.atMs) } : null,
     },
   };
-}
-
-function unhealthySince({ lastHeartbeatMs, registration }: Instance): number {
-  return lastHeartbeatMs + registration.ttl.unhealthy_after * 1_000;
 }
 
 function timestampOf(epochMs: number, latestMs = epochMs): string | null {

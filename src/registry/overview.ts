@@ -48,6 +48,8 @@ export interface FailedRegion {
   readonly instances_left: number;
   /** Number of services that the failed instances belong to. */
   readonly services: number;
+  /** When half of the failed instances had become unhealthy; `null` if that is unknown. */
+  readonly since: string | null;
 }
 
 /** What is registered, and what needs attention. */

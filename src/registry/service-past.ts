@@ -284,6 +284,11 @@ function namesOf({ registration: { id, interfaces } }: Instance): readonly strin
   return [id, ...addresses.filter((each) => each.includes(':'))];
 }
 
+/** When an instance without further heartbeats becomes unhealthy, by the clock of the leader. */
+export function unhealthySince({ lastHeartbeatMs, registration }: Instance): number {
+  return lastHeartbeatMs + registration.ttl.unhealthy_after * 1_000;
+}
+
 /** Since its registration. */
 function hasSentHeartbeat({ registeredAtMs, lastHeartbeatMs }: Instance): boolean {
   return lastHeartbeatMs !== registeredAtMs;

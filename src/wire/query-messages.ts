@@ -1,5 +1,5 @@
 import type { DependencyGraph } from '../registry/dependencies.ts';
-import type { Overview, Problem } from '../registry/overview.ts';
+import type { FailedRegion, Overview, Problem } from '../registry/overview.ts';
 import type { InstanceRecord } from '../registry/records.ts';
 import type {
   CatalogPage,
@@ -83,7 +83,8 @@ export interface GetDependenciesResponse
 type ProblemMessage = Omit<Problem, 'last_seen' | 'removal_at' | 'since'> &
   Partial<Pick<Problem, 'last_seen' | 'removal_at' | 'since'>>;
 
-export interface GetOverviewResponse extends QueryResponse, Omit<Overview, 'problems'> {
+export interface GetOverviewResponse extends QueryResponse, Omit<Overview, 'failed_regions' | 'problems'> {
+  readonly failed_regions: readonly (Omit<FailedRegion, 'since'> & Partial<FailedRegion>)[];
   readonly problems: readonly ProblemMessage[];
 }
 
@@ -148,9 +149,10 @@ export function fromGetDependenciesResponse(response: GetDependenciesResponse): 
 }
 
 export function fromGetOverviewResponse(response: GetOverviewResponse): ReadResponse<Overview> {
-  const { revision: _, leader: __, staleness: ___, problems, ...totals } = response;
+  const { revision: _, leader: __, staleness: ___, failed_regions, problems, ...totals } = response;
   return fromQueryResponse(response, {
     ...totals,
+    failed_regions: failed_regions.map(({ since = null, ...failed }) => ({ ...failed, since })),
     problems: problems.map(({ last_seen = null, removal_at = null, since = null, ...problem }) => {
       return { ...problem, last_seen, removal_at, since };
     }),

@@ -679,7 +679,7 @@ test('names a region in which no instance is up, and how many of its instances f
   machine.pass(30_000);
   machine.heartbeat(...others);
   for (const leaseId of leases) machine.expire(leaseId, 'unhealthy');
-  const failed = { region: 'eu-2', instances: 4, instances_left: 0, services: 4 };
+  const failed = { region: 'eu-2', instances: 4, instances_left: 0, services: 4, since: '2023-11-14T22:13:50.000Z' };
   expect(failedRegions()).toEqual([failed]);
   machine.pass(30_000);
   machine.heartbeat(...others);
@@ -691,10 +691,19 @@ test('names a region in which no instance is up, and how many of its instances f
   machine.pass(1);
   machine.heartbeat(replacement);
   // Of the four instances, one was replaced.
-  expect(failedRegions()).toEqual([{ region: 'eu-2', instances: 3, instances_left: 1, services: 3 }]);
+  expect(failedRegions()).toEqual([{ ...failed, instances: 3, instances_left: 1, services: 3 }]);
   machine.pass(3_600_000);
   machine.heartbeat(...others);
   expect(failedRegions()).toEqual([]);
+});
+
+test('does not date the failure of a region by a single instance that failed earlier', () => {
+  const { 'eu-2': leases } = registerIn(['eu-1', 'eu-2'], ['billing', 'mail', 'shop', 'web']);
+  machine.pass(600_000);
+  machine.heartbeat(...leases.slice(1));
+  machine.pass(30_000);
+  for (const leaseId of leases) machine.expire(leaseId, 'unhealthy');
+  expect(failedRegions()).toMatchObject([{ since: overview().at }]);
 });
 
 test('names a region from when half of its instances failed, if those of the other regions are up', () => {

@@ -75,7 +75,7 @@ describeInBrowser('the overview', () => {
     await using page = await openUi(registry.url);
     await page.getByText('Region eu-2 no instance up').waitFor();
     expect(await page.locator('.problems li').allInnerTexts()).toEqual([
-      expect.stringMatching(/^Region eu-2 no instance up\s+Instances of 3 services unhealthy or removed\./),
+      expect.stringMatching(/^Region eu-2 no instance up\s+Instances of 3 services unhealthy or removed\.\s+\d+ s/),
       expect.stringMatching(/^billing 1 of 2 unhealthy/),
       expect.stringMatching(/^shop 1 of 2 unhealthy/),
       expect.stringMatching(/^web 1 of 2 unhealthy/),

@@ -135,7 +135,7 @@ class Registry(unittest.TestCase):
         self.assertEqual(self.client.get_overview()["failed_regions"], [])
         for name, region in ("billing", "eu-1"), ("mail", "eu-1"), ("shop", "eu-1"), ("billing", "eu-2"):
             self.client.heartbeat(name, f"{name}-{region}")
-        failed = [{"region": "eu-2", "instances": 3, "instances_left": 1, "services": 3}]
+        failed = [{"region": "eu-2", "instances": 3, "instances_left": 1, "services": 3, "since": None}]
         self.assertEqual(self.client.get_overview()["failed_regions"], failed)
 
     def test_knows_no_watchers(self) -> None:

@@ -117,7 +117,7 @@ function Advice({ status }: { readonly status: ClusterStatus }) {
 
 /** Explains the problems of many services, each of which has lost only some of its instances. */
 function FailedRegionText({ failed }: { readonly failed: FailedRegion }) {
-  const { region, instances, instances_left: left, services } = failed;
+  const { region, instances, instances_left: left, services, since } = failed;
   return (
     <>
       <Icon name="unhealthy" />
@@ -130,6 +130,8 @@ function FailedRegionText({ failed }: { readonly failed: FailedRegion }) {
       </div>
       <span class="history" />
       <div class="since">
+        {since && <Since time={since} />}
+        <br />
         <a class="action" href={linkTo('timeline', null, { region })} aria-label={`Changes in region ${region}`}>
           Changes
         </a>

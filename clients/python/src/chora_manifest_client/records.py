@@ -120,6 +120,8 @@ class FailedRegion(TypedDict):
     instances_left: int
     #: Number of services that the failed instances belong to.
     services: int
+    #: When half of the failed instances had become unhealthy.
+    since: Optional[str]
 
 
 class Overview(TypedDict):

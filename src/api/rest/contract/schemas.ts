@@ -339,6 +339,9 @@ export const schemas = {
           ),
           instances_left: count.describe('Number of instances that have not failed.'),
           services: count.describe('Number of services that the failed instances belong to.'),
+          since: timestamp
+            .nullable()
+            .describe('When half of the failed instances had become unhealthy. null if unknown.'),
         }),
       )
       .describe(

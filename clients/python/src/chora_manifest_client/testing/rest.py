@@ -567,7 +567,8 @@ def _failed_regions(records: Sequence[Record]) -> List[Record]:
         left = len(found) - len(names)
         elsewhere, left_elsewhere = total - len(found), total_left - left
         if len(set(names)) > 2 and left_elsewhere and left / len(found) <= left_elsewhere / elsewhere / 2:
-            failed.append({"region": region, "instances": len(names), "instances_left": left, "services": len(set(names))})
+            counts = {"instances": len(names), "instances_left": left, "services": len(set(names))}
+            failed.append({"region": region, **counts, "since": None})
     return sorted(failed, key=lambda each: -int(each["instances"]))[:10]
 
 
