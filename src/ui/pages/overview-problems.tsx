@@ -1,4 +1,5 @@
 import { Fragment } from 'preact';
+import { useState } from 'preact/hooks';
 import type { HistoryPage } from '../../registry/history.ts';
 import type { FailedRegion, Overview, Problem, ProblemKind } from '../../registry/overview.ts';
 import type { ClusterStatus } from '../../registry/service.ts';
@@ -20,6 +21,7 @@ import {
 } from '../parts/time.tsx';
 import { linkTo } from '../route.ts';
 import { nextStep } from './next-step.ts';
+import { ActionCommands, actionFor } from './overview-action.tsx';
 import { Unreported } from './overview-unreported.tsx';
 
 const maxShown = 12;
@@ -162,6 +164,7 @@ function allUp(instances: number): string {
 
 function ProblemText({ problem }: { readonly problem: Problem }) {
   const { service, kind, since } = problem;
+  const [isOpen, setOpen] = useState(false);
   return (
     <>
       <Icon name={problemIcons[kind]} />
@@ -185,14 +188,23 @@ function ProblemText({ problem }: { readonly problem: Problem }) {
           )}
         </p>
       </div>
-      <UpHistory problem={problem} />
-      <div class="since">
-        {since && <Since time={since} />}
-        <br />
+      <div class="history">
+        <UpHistory problem={problem} />
         <a class="action" href={linkTo('timeline', null, { service })} aria-label={`Changes of ${service}`}>
           Changes
         </a>
       </div>
+      <div class="since">
+        {since && <Since time={since} />}
+        <br />
+        {service !== 'manifest' && (
+          <button type="button" class="action" aria-expanded={isOpen} onClick={() => setOpen(!isOpen)}>
+            {actionFor(problem).title}
+            <span class="spoken">: {service}</span>
+          </button>
+        )}
+      </div>
+      {isOpen && <ActionCommands problem={problem} />}
     </>
   );
 }
@@ -280,7 +292,7 @@ function UpHistory({ problem }: { readonly problem: Problem }) {
   const x = (at: string) => Math.round(Math.max(0, ((Date.parse(at) - begin) / historyMs) * width));
   const y = (up: number) => Math.round((1 - up / highest) * height) + 1;
   const [first, ...changes] = history;
-  if (!first) return <span class="history" />;
+  if (!first) return <br />;
   const lineOf = (part: typeof changes) => part.map(({ at, up }) => `H${x(at)}V${y(up)}`).join('');
   const beganAt = since ?? first.at;
   const earlier = changes.filter(({ at }) => at < beganAt);

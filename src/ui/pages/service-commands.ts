@@ -1,6 +1,13 @@
 import type { InstanceRecord } from '../../registry/records.ts';
 import { imports } from '../parts/client-imports.ts';
 
+/** Commands of the CLI as a shell script. @param url of the registry */
+export function cliProgram(url: string, commands: readonly string[]): string {
+  return [imports.CLI, `export MANIFEST_URL=${url}`, ...commands.map((each) => `npx chora-manifest ${each}`)].join(
+    '\n',
+  );
+}
+
 /** How to use a service, by language. @param url of the registry */
 export function commandsFor(
   url: string,
@@ -13,10 +20,7 @@ export function commandsFor(
 curl -s '${url}/v1/services/${service}/instances?status=up'
 # changes as they happen
 curl -sN '${url}/v1/watch?service=${service}'`,
-    CLI: `${imports.CLI}
-export MANIFEST_URL=${url}
-npx chora-manifest get ${service}
-npx chora-manifest watch ${service}`,
+    CLI: cliProgram(url, [`get ${service}`, `watch ${service}`]),
     Python: `${imports.Python}
 
 client = ManifestClient("${url}")

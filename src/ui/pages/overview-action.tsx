@@ -1,0 +1,54 @@
+import type { Problem } from '../../registry/overview.ts';
+import { respondingUrl } from '../live/freshness.ts';
+import { useView } from '../live/use-view.ts';
+import { CopyButton } from '../parts/copy.tsx';
+import { cliProgram } from './service-commands.ts';
+
+interface Action {
+  readonly title: string;
+  readonly advice: string;
+  /** Of the CLI. */
+  readonly commands: readonly string[];
+}
+
+/** What somebody can do about a problem. @param failing ids of the affected instances that are still registered */
+export function actionFor(problem: Problem, failing = problem.affected): Action {
+  const { service, kind, instances, instances_up: up, affected_total: total } = problem;
+  const them = total === 1 ? 'it' : 'them';
+  if (instances === 0 || kind === 'down') {
+    const verb = instances === 0 ? 'Start' : 'Restart';
+    const advice = `${verb} ${service}. This command waits until an instance is up.`;
+    return { title: `${verb} it`, advice, commands: [`wait ${service} --timeout 10m`] };
+  }
+  if (kind === 'expired') {
+    const advice = 'Start new instances in the same region. This command shows when they register.';
+    return { title: `Replace ${them}`, advice, commands: [`watch ${service}`] };
+  }
+  // Draining helps only if clients have another instance to call.
+  if (up === 0 || failing.length === 0 || (kind === 'flapping' && total >= instances)) {
+    const advice = 'Read the logs of the instances. This command shows when they stopped, and their versions.';
+    return { title: 'Find out why', advice, commands: [`history ${service}`] };
+  }
+  const advice = 'Clients skip a drained instance, also after it has recovered. The option --undo reverses this.';
+  return { title: `Drain ${them}`, advice, commands: failing.map((id) => `drain ${service} ${id}`) };
+}
+
+/** The action for a problem, ready to copy. The page itself changes nothing in the registry. */
+export function ActionCommands({ problem }: { readonly problem: Problem }) {
+  const { service, kind, affected, affected_total: total } = problem;
+  // A process that gets a new id at each start leaves ids behind that cannot be drained.
+  const { value: registered } = useView('getInstances', kind === 'flapping' ? [service, {}] : null);
+  const failing = affected.filter((id) => registered?.some((each) => each.id === id) ?? true);
+  const { title, advice, commands } = actionFor(problem, failing);
+  const program = cliProgram(respondingUrl.value, commands);
+  return (
+    <div class="problem-action">
+      <p class="soft">
+        {advice}
+        {title.startsWith('Drain') && total > affected.length && ' The page of the service lists the other instances.'}
+      </p>
+      <pre>{program}</pre>
+      <CopyButton text={program} what={`the commands for ${service}`} />
+    </div>
+  );
+}

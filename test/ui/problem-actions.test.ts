@@ -1,0 +1,58 @@
+import { execFile } from 'node:child_process';
+import { promisify } from 'node:util';
+import type { Page } from 'playwright-core';
+import { expect, it } from 'vitest';
+import { projectDirectory } from '../process/python.ts';
+import { describeInBrowser, expectAccessible, openUi } from './browser.ts';
+import { instancesOf, longLease, startWith } from './registry.ts';
+
+const unhealthy = { ...longLease, heartbeat_interval: 10, unhealthy_after: 30 };
+
+/** Opens an action, and returns its commands as they are copied. */
+async function open(page: Page, title: string, service: string): Promise<string> {
+  const button = page.getByRole('button', { name: new RegExp(`^${title} ?: ${service}$`) });
+  await button.click();
+  return (await page.getByRole('listitem').filter({ has: button }).locator('pre').textContent()) ?? '';
+}
+
+function run(program: string) {
+  const direct = program.replaceAll('npx chora-manifest', 'node dist/cli/main.js');
+  return promisify(execFile)('sh', ['-ec', direct], { cwd: projectDirectory });
+}
+
+describeInBrowser('the action of a problem', () => {
+  it('has commands that drain unhealthy instances, or wait for a service', async () => {
+    await using registry = await startWith([
+      ...instancesOf('billing', 3, { metadata: { dependencies: ['pdf'] } }).map((each, i) =>
+        i > 0 ? { ...each, ttl: unhealthy } : each,
+      ),
+      ...instancesOf('mail', 1).map((each) => ({ ...each, ttl: unhealthy })),
+      ...instancesOf('web', 2).map((each, i) => (i > 0 ? { ...each, ttl: { ...unhealthy, remove_after: 60 } } : each)),
+    ]);
+    await registry.advance(60_000);
+    await using page = await openUi(registry.url);
+    await run(await open(page, 'Drain them', 'billing'));
+    const drained = (await registry.getInstances('billing')).filter(({ draining }) => draining);
+    expect(drained.map(({ id }) => id)).toEqual(['billing-2', 'billing-3']);
+    expect(await open(page, 'Restart it', 'mail')).toContain('chora-manifest wait mail');
+    expect(await open(page, 'Replace it', 'web')).toContain('chora-manifest watch web');
+    const waiting = await open(page, 'Start it', 'pdf');
+    await expectAccessible(page);
+    for (const instance of instancesOf('pdf', 1)) await registry.register(instance);
+    await run(waiting);
+    expect(page.errors).toEqual([]);
+  });
+
+  it('drains a flapping instance, but none that is gone', async () => {
+    await using registry = await startWith([...instancesOf('job', 4), ...instancesOf('web', 2)]);
+    for (const id of ['short-1', 'short-2', 'short-3']) {
+      for (const web of instancesOf('web', 1)) await registry.register(web);
+      for (const job of instancesOf('job', 1)) await registry.register({ ...job, id });
+      await registry.deregister({ name: 'job', id });
+    }
+    await using page = await openUi(registry.url);
+    expect(await open(page, 'Drain it', 'web')).toContain('chora-manifest drain web web-1');
+    await open(page, 'Drain them', 'job');
+    await page.getByText('chora-manifest history job').waitFor();
+  });
+});
