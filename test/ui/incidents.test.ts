@@ -63,4 +63,12 @@ describeInBrowser('an incident on all pages', () => {
     const line = await page.locator('.problems path.earlier').getAttribute('d');
     expect(Number(/^M(\d+)/.exec(line ?? '')?.[1])).toBeCloseTo((112 * 2) / 3, -1);
   });
+
+  it('sorts instances by the numbers in their ids', async () => {
+    const instances = instancesOf('web', 11);
+    await using registry = await startWith(instances);
+    await using page = await openUi(registry.url, { path: '/services/web' });
+    await page.getByRole('button', { name: 'web-11' }).waitFor();
+    expect(await page.locator('.service-instances button b').allTextContents()).toEqual(instances.map(({ id }) => id));
+  });
 });

@@ -1,5 +1,5 @@
 import { Fragment } from 'preact';
-import { useEffect, useRef, useState } from 'preact/hooks';
+import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
 import { fieldsOf } from '../../registry/differences.ts';
 import type { InstanceRecord, Ttl } from '../../registry/records.ts';
 import type { ServiceSummary } from '../../registry/service.ts';
@@ -11,6 +11,7 @@ import { FieldName } from '../parts/field-name.tsx';
 import { useHeldOrder } from '../parts/held-order.ts';
 import { Icon } from '../parts/icon.tsx';
 import { InstanceId, isLongId } from '../parts/instance-id.tsx';
+import { compareNaturally } from '../parts/natural-order.ts';
 import { clockOffsetMs, count, duration, exactDuration, exactTime, Since } from '../parts/time.tsx';
 import { linkTo, replaceRoute } from '../route.ts';
 import { usedSeconds } from './lease.ts';
@@ -50,7 +51,8 @@ export function Instances({ service, instances, versionCounts, nextRemovalAt, fa
   useEffect(() => table.current?.querySelector('.details')?.scrollIntoView({ block: 'nearest' }), [open]);
   const orderOf = (instance: InstanceRecord) => rankOf(instance) - (failing.includes(instance.id) ? 0.5 : 0);
   const countOf = ({ version }: InstanceRecord) => versionCounts[version] ?? 0;
-  const sorted = instances.toSorted((one, other) => orderOf(one) - orderOf(other) || countOf(one) - countOf(other));
+  const byId = useMemo(() => instances.toSorted((one, other) => compareNaturally(one.id, other.id)), [instances]);
+  const sorted = byId.toSorted((one, other) => orderOf(one) - orderOf(other) || countOf(one) - countOf(other));
   const [rows, events, removed] = useHeldOrder(sorted, ({ id }) => id);
   const shown = rows.filter(({ id }, i) => i < limit || id === open);
   const hidden = rows.length - shown.length;

@@ -5,6 +5,7 @@ import type { ServiceSummary } from '../../registry/service.ts';
 import { useHeldOrder } from '../parts/held-order.ts';
 import { Icon, type IconName } from '../parts/icon.tsx';
 import { InstanceId } from '../parts/instance-id.tsx';
+import { compareNaturally } from '../parts/natural-order.ts';
 import { iconOfService } from '../parts/service-icon.ts';
 import { Strokes } from '../parts/strokes.tsx';
 import { count, Since } from '../parts/time.tsx';
@@ -142,12 +143,10 @@ const columns: Readonly<Record<string, Column>> = {
 };
 
 /** Versions by their numbers: 1.10 is newer than 1.9. */
-const { compare } = new Intl.Collator('en', { numeric: true });
-
 /** Comparing texts is slow, and many services have the same. */
 function ranksOf(keys: readonly (string | number)[]): ReadonlyMap<string | number, number> {
   const sorted = [...new Set(keys)].sort((one, other) =>
-    typeof one === 'number' ? one - Number(other) : compare(one, String(other)),
+    typeof one === 'number' ? one - Number(other) : compareNaturally(one, String(other)),
   );
   return new Map(sorted.map((key, rank) => [key, rank]));
 }
