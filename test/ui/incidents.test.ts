@@ -71,4 +71,16 @@ describeInBrowser('an incident on all pages', () => {
     await page.getByRole('button', { name: 'web-11' }).waitFor();
     expect(await page.locator('.service-instances button b').allTextContents()).toEqual(instances.map(({ id }) => id));
   });
+
+  it('keeps the time until a removal on one line', async () => {
+    await using registry = await startWith(silent);
+    await registry.advance(120_000);
+    await using page = await openUi(registry.url);
+    const time = page.locator('.problems').getByText(/^in \d+ min$/);
+    const lines = await time.evaluate((element) => {
+      element.closest('p')?.style.setProperty('width', '1px');
+      return new Set([...element.getClientRects()].map(({ top }) => top)).size;
+    });
+    expect(lines).toBe(1);
+  });
 });

@@ -15,6 +15,7 @@ import {
   count,
   counted,
   duration,
+  exactTime,
   Since,
   secondsSince,
   secondsUntil,
@@ -277,7 +278,11 @@ function Outlook({ problem }: { readonly problem: Problem }) {
   const seconds = secondsUntil(removalAt);
   return (
     <span class="warn">
-      {one} is removed {seconds > 0 ? `in ${duration(seconds)}` : 'now'}.
+      {one} is removed{' '}
+      <time dateTime={removalAt} title={exactTime(removalAt)}>
+        {seconds > 0 ? `in ${duration(seconds)}` : 'now'}
+      </time>
+      .
     </span>
   );
 }
