@@ -83,4 +83,19 @@ describeInBrowser('an incident on all pages', () => {
     });
     expect(lines).toBe(1);
   });
+
+  it.each(['/', '/services?status=attention'])(
+    'does not strike through a service that has recovered: %s',
+    async (path) => {
+      await using registry = await startWith([...silent, ...silent.map((each) => ({ ...each, name: 'mail' }))]);
+      await registry.advance(120_000);
+      await using page = await openUi(registry.url, { path });
+      const name = page.locator('.problems, .services').getByRole('link', { name: 'database', exact: true });
+      await name.focus();
+      for (const { name, id = '' } of silent) await registry.heartbeat({ name, id });
+      await page.locator('.removed').waitFor();
+      expect(await name.evaluate((link) => getComputedStyle(link).textDecorationLine)).toBe('none');
+      expect(await page.getByText('No longer needs attention.').isVisible()).toBe(path === '/');
+    },
+  );
 });

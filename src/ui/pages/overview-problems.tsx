@@ -77,8 +77,9 @@ export function Problems({ status, overview, history }: ProblemsProps) {
       <Skippable what="problems">
         <ul {...events}>
           {shown.map((row) => (
-            <li key={row.key} class={removed.has(row) ? 'removed' : ''}>
+            <li key={row.key} class={removed.has(row) ? 'removed unlisted' : ''}>
               {row}
+              {removed.has(row) && <p class="ended soft">No longer needs attention.</p>}
             </li>
           ))}
           {total === 0 && unknown === 0 && (

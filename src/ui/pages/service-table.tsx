@@ -224,7 +224,11 @@ export function ServiceTable({ services, shown, gone, problems, query }: TablePr
       <tbody ref={body} {...events}>
         {abovePx > 0 && <Space heightPx={abovePx} />}
         {rows.slice(begin, end).map((row, i) => (
-          <tr key={nameOf(row)} class={removed.has(row) ? 'removed' : ''} aria-rowindex={begin + i + 2}>
+          <tr
+            key={nameOf(row)}
+            class={removed.has(row) ? `removed ${query.status ? 'unlisted' : ''}` : ''}
+            aria-rowindex={begin + i + 2}
+          >
             {isFilled(nameOf(row)) &&
               ('service' in row ? (
                 <GoneCells problem={row} />
