@@ -224,7 +224,14 @@ export class LocalCluster implements ClusterService {
       const isVoter = !learners.includes(id);
       const report = reports.get(id) ?? null;
       const load = this.#figures.latestOf(id);
-      if (!isWaiting(id)) return memberStatus(id, report, leaderCommit, isVoter, load);
+      if (!isWaiting(id)) {
+        const member = memberStatus(id, report, leaderCommit, isVoter, load);
+        // The last report of a new leader can be older than its election.
+        const isOlder = member.term < raft.term || (member.term === raft.term && member.role === 'candidate');
+        return id === raft.leaderId && member.reachable && isOlder
+          ? { ...member, role: 'leader', term: raft.term }
+          : member;
+      }
       // The last report of a waiting peer is about the data directory that it had before.
       const current = id === this.#settings.nodeId ? report : null;
       return { ...memberStatus(id, current, leaderCommit, isVoter, null), role: 'waiting', reachable: true };

@@ -216,6 +216,17 @@ describe('the status of the cluster', () => {
     });
   });
 
+  test.each([
+    ['candidate', 3, 'leader'],
+    ['pre-candidate', 2, 'leader'],
+    // It has stepped down, and this member does not know yet.
+    ['follower', 3, 'follower'],
+    ['candidate', 4, 'candidate'],
+  ] as const)('shows the leader of term 3 that last reported as %s in term %d as %s', async (role, term, shown) => {
+    cluster.heard('a', reportOf({ role, term, leaderId: null }));
+    expect((await cluster.status()).members[0]).toMatchObject({ id: 'a', role: shown });
+  });
+
   test('tells since when the leader leads', async () => {
     const since = async () => (await cluster.status()).leader_since;
     expect(await since()).toBeNull();
