@@ -38,7 +38,7 @@ export interface ChangesInInterval {
   /** Beginning of the interval. */
   readonly at: string;
   readonly changes: number;
-  /** Those to `unhealthy`, and expired instances. */
+  /** Those to `unhealthy`, and expired instances. An instance that did both counts once. */
   readonly failures: number;
 }
 
@@ -47,7 +47,7 @@ export interface HistoryPage {
   readonly changes: readonly PastChange[];
   /** All matching changes after `begins_after`, without groups and pages. */
   readonly total: number;
-  /** Those of them to `unhealthy`, and expired instances. */
+  /** Those of them to `unhealthy`, and expired instances. An instance that did both counts once. */
   readonly failures: number;
   /** The changes after this revision and time are counted. Older ones are on the last pages. */
   readonly begins_after: number;

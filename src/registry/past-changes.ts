@@ -118,6 +118,8 @@ function* counting(
   const intervals = new Map<number, Counts>();
   const pace = new Pace(sliceCounted);
   let failures = 0;
+  /** Leases that became unhealthy among these events. Their expiry is the same failure. */
+  const unhealthy = new Set<number>();
   for (const event of events) {
     if (pace.isOver()) yield;
     const number = Math.floor(Math.min(toMs, Math.max(fromMs, event.atMs)) / 1_000 / interval_seconds);
@@ -128,6 +130,8 @@ function* counting(
     }
     counts.changes++;
     if (!isFailure(event)) continue;
+    if (event.type !== 'expired') unhealthy.add(event.instance.leaseId);
+    else if (unhealthy.delete(event.instance.leaseId) && event.previous?.status === 'unhealthy') continue;
     counts.failures++;
     failures++;
   }

@@ -66,7 +66,7 @@ test('a change matches by what the instance was before it, too', () => {
   expect(begin).toMatchObject({ type: 'registered', before: null });
 });
 
-test('counts failures: instances that became unhealthy or expired', () => {
+test('counts one failure for an instance that became unhealthy and then expired', () => {
   register('web', 'a');
   for (const to of ['unhealthy', 'removed'] as const) {
     machine.pass(30_000);
@@ -74,14 +74,15 @@ test('counts failures: instances that became unhealthy or expired', () => {
   }
   expect(pageOf()).toMatchObject({
     total: 3,
-    failures: 2,
+    failures: 1,
     interval_seconds: 1,
     intervals: [
       { at: '2026-01-01T00:00:00.000Z', changes: 1, failures: 0 },
       { at: '2026-01-01T00:00:30.000Z', changes: 1, failures: 1 },
-      { at: '2026-01-01T00:01:00.000Z', changes: 1, failures: 1 },
+      { at: '2026-01-01T00:01:00.000Z', changes: 1, failures: 0 },
     ],
   });
+  expect(pageOf({ types: ['expired'] })).toMatchObject({ total: 1, failures: 1 });
 });
 
 test.each([1, 59, 3_600, 86_400, 500 * 86_400])(

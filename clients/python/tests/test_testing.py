@@ -231,8 +231,8 @@ class Registry(unittest.TestCase):
             ("expired", 2), ("status", 2), ("updated", 1), ("registered", 2),
         ])  # fmt: skip
         self.assertEqual(page["changes"][2]["before"], {"version": "1.0.0"})
-        self.assertEqual((page["total"], page["failures"], page["next"]), (7, 4, None))
-        self.assertEqual(sum(each["failures"] for each in page["intervals"]), 4)
+        self.assertEqual((page["total"], page["failures"], page["next"]), (7, 2, None))
+        self.assertEqual(sum(each["failures"] for each in page["intervals"]), 2)
         first = self.client.history(limit=3, type=["registered", "updated", "expired"], service="billing")
         rest = asyncio.run(self.client.history_async(before=first["next"], type=["registered", "updated", "expired"]))
         self.assertEqual([each["type"] for each in rest["changes"]], ["registered", "registered"])

@@ -256,7 +256,9 @@ export const schemas = {
       }).describe('A change.'),
     ),
     total: count.describe('Number of matching changes after begins_after, without groups.'),
-    failures: count.describe('How many of them are instances that became unhealthy or expired.'),
+    failures: count.describe(
+      'How many of them are instances that became unhealthy or expired. An instance that did both counts once.',
+    ),
     begins_after: count.describe(
       'total, failures and intervals count the changes after this revision. Older ones are on the last pages.',
     ),

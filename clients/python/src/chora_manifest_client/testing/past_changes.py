@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from typing import Any, Dict, List, Optional, Sequence
+from typing import Any, Dict, List, Optional, Sequence, Set
 
 from .state import Event, Filter, Record, State, concerns, shown, time_text
 
@@ -25,7 +25,7 @@ def history_page(
     return {
         "changes": [_change(group, conditions) for group in groups],
         "total": len(matching),
-        "failures": sum(map(_is_failure, matching)),
+        "failures": len(_failures(matching)),
         "begins_after": state.first_revision,
         "begins_at": time_text(state.first_seconds),
         "next": last and last.revision,
@@ -73,16 +73,27 @@ def _change(group: Sequence[Event], conditions: Filter) -> Record:
     }  # fmt: skip
 
 
-def _is_failure(event: Event) -> bool:
-    return event.type == "expired" or (event.type == "status" and event.record["status"] == "unhealthy")
+def _failures(events: Sequence[Event]) -> Set[int]:
+    """Their revisions. An instance that becomes unhealthy and then expires has failed once."""
+    revisions: Set[int] = set()
+    unhealthy: Set[int] = set()
+    for event in events:
+        lease = event.record["lease_id"]
+        if event.type == "status" and event.record["status"] == "unhealthy":
+            unhealthy.add(lease)
+            revisions.add(event.revision)
+        elif event.type == "expired" and lease not in unhealthy:
+            revisions.add(event.revision)
+    return revisions
 
 
 def _intervals(events: Sequence[Event], seconds: float) -> Dict[str, Any]:
     length = next((each for each in _INTERVAL_SECONDS if each * (_MAX_INTERVALS - 1) >= seconds), 7 * 86_400)
     intervals: Dict[int, Record] = {}
+    failures = _failures(events)
     for event in events:
         begin = int(event.seconds // length) * length
         counts = intervals.setdefault(begin, {"at": time_text(begin), "changes": 0, "failures": 0})
         counts["changes"] += 1
-        counts["failures"] += _is_failure(event)
+        counts["failures"] += event.revision in failures
     return {"intervals": list(intervals.values()), "interval_seconds": length}
