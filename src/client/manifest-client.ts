@@ -188,7 +188,7 @@ export class ManifestClient {
     return (await this.calls.history(query, options)).value;
   }
 
-  /** Services, instances, tags and owners that contain a text, best matches first. @param limit 10 by default, at most 100 */
+  /** Services, instances, tags, owners and regions that contain a text, best matches first. @param limit 10 by default, at most 100 */
   async search(text: string, limit?: number, options?: ReadRequestOptions): Promise<readonly SearchHit[]> {
     return (await this.calls.search({ text, limit }, options)).value;
   }

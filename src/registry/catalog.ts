@@ -342,7 +342,7 @@ export class Catalog {
     return total === null ? page.selection() : { ...page.selection(), total };
   }
 
-  /** What contains a text, best hits first, in slices. Finds services, tags and owners as they are when it comes to them. */
+  /** What contains a text, best hits first, in slices. Finds services, tags, owners and regions as they are when it comes to them. */
   *searching(text: string, limit: number): Sliced<readonly SearchHit[]> {
     const search = new TextSearch(text, limit);
     yield* search.inServices(this.#listed([...this.#names.all()]));

@@ -77,6 +77,7 @@ export class ListedService {
   readonly #versions = new ValueCounts();
   readonly #interfaces = new ValueCounts();
   readonly #owners = new ValueCounts();
+  readonly #regions = new ValueCounts();
   readonly #environments = new ValueCounts();
   readonly #tags = new ValueCounts();
   readonly #dependents: Dependents;
@@ -183,6 +184,7 @@ export class ListedService {
       this.#dependents.change(service, this.name, change > 0);
     }
     if (metadata.owner !== undefined) this.#owners.change([metadata.owner], change);
+    if (metadata.region !== undefined) this.#regions.change([metadata.region], change);
     if (metadata.environment !== undefined) this.#environments.change([metadata.environment], change);
     if (metadata.tags) this.#tags.change(metadata.tags, change);
   }
@@ -297,9 +299,9 @@ export class ListedService {
     return this.#summary;
   }
 
-  /** Each tag or owner of its instances once. */
-  valuesOf(kind: 'tag' | 'owner'): Iterable<string> {
-    return (kind === 'tag' ? this.#tags : this.#owners).all();
+  /** Each tag, owner or region of its instances once. */
+  valuesOf(kind: 'tag' | 'owner' | 'region'): Iterable<string> {
+    return (kind === 'tag' ? this.#tags : kind === 'owner' ? this.#owners : this.#regions).all();
   }
 
   /** Whether it has the status, and for each other condition an instance that meets it. */

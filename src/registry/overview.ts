@@ -72,20 +72,20 @@ export interface Overview {
 
 /** What matches a search. */
 export interface SearchHit {
-  readonly kind: 'service' | 'instance' | 'tag' | 'owner';
-  /** The service or the instance's service; absent for tags and owners. */
+  readonly kind: 'service' | 'instance' | 'tag' | 'owner' | 'region';
+  /** The service or the instance's service; absent for tags, owners and regions. */
   readonly service?: string | undefined;
   readonly instance?: string | undefined;
-  /** The text that matches: a name, an id, an address, a version, a tag or an owner. */
+  /** The text that matches: a name, an id, an address, a version, a tag, an owner or a region. */
   readonly match: string;
-  /** Absent for missing services, which others depend on, and for tags and owners. */
+  /** Absent for missing services, which others depend on, and for tags, owners and regions. */
   readonly status?: Status | undefined;
-  /** Number of services with this tag or owner. */
+  /** Number of services with this tag, owner or region. */
   readonly services?: number | undefined;
 }
 
 export interface SearchQuery {
-  /** Part of a name, id, address, version, tag or owner. */
+  /** Part of a name, id, address, version, tag, owner or region. */
   readonly text: string;
   /** 1 to 100, 10 by default. */
   readonly limit?: number | undefined;

@@ -15,7 +15,10 @@ const lowerCaseCharacters = 16;
 /** Addresses searched in the time for a look at an instance. Most instances have one or two. */
 const addressesPerLook = 16;
 
-const kinds: readonly SearchHit['kind'][] = ['service', 'tag', 'owner', 'instance'];
+/** Values that several services can share. */
+const sharedKinds = ['tag', 'owner', 'region'] as const;
+
+const kinds: readonly SearchHit['kind'][] = ['service', ...sharedKinds, 'instance'];
 
 /** Finds what contains a text, without regard to upper and lower case, and keeps the best hits. */
 export class TextSearch {
@@ -30,7 +33,7 @@ export class TextSearch {
     this.#limit = limit;
   }
 
-  /** Best first: exact matches, then services, tags, owners and instances, each with those first that begin with the text. */
+  /** Best first: exact matches, then services, tags, owners, regions and instances, each with those first that begin with the text. */
   get hits(): readonly SearchHit[] {
     return this.#hits.map(({ hit }) => hit);
   }
@@ -40,24 +43,28 @@ export class TextSearch {
     return this.#limit - this.#hits.length;
   }
 
-  /** Finds services, tags and owners, and instances with exactly this id. */
+  /** Finds services, tags, owners and regions, and instances with exactly this id. */
   *inServices(services: Iterable<ListedService>): Sliced<void> {
     const pace = new Pace(sliceTexts);
-    const counts = { tag: new Map<string, number>(), owner: new Map<string, number>() };
+    const counts = {
+      tag: new Map<string, number>(),
+      owner: new Map<string, number>(),
+      region: new Map<string, number>(),
+    };
     for (const service of services) {
       const { name } = service;
       if (this.#isIn(name)) this.#add({ kind: 'service', service: name, match: name, status: service.status });
       const entry = service.find(this.#text);
       if (entry) this.addInstance(entry.instance);
       if (pace.isOver()) yield;
-      for (const kind of ['tag', 'owner'] as const) {
+      for (const kind of sharedKinds) {
         for (const value of service.valuesOf(kind)) {
           if (this.#isIn(value)) counts[kind].set(value, (counts[kind].get(value) ?? 0) + 1);
           if (pace.isOver(1 + this.#costOf(value.length))) yield;
         }
       }
     }
-    for (const kind of ['tag', 'owner'] as const) {
+    for (const kind of sharedKinds) {
       for (const [match, services] of counts[kind]) {
         this.#add({ kind, match, services });
         if (pace.isOver()) yield;

@@ -215,7 +215,7 @@ export interface RegistryService {
   catalog(query?: CatalogQuery, options?: ServedOptions): Promise<ReadResponse<CatalogPage>>;
   /** What happened, latest first, as far as the registry remembers it. */
   history(query: HistoryQuery, options?: ServedOptions): Promise<ReadResponse<HistoryPage>>;
-  /** Services, instances, tags and owners that contain a text, best matches first. */
+  /** Services, instances, tags, owners and regions that contain a text, best matches first. */
   search(query: SearchQuery, options?: ServedOptions): Promise<ReadResponse<readonly SearchHit[]>>;
   /** Who depends on whom, of all services. */
   dependencies(options?: ServedOptions): Promise<ReadResponse<DependencyGraph>>;

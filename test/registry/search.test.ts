@@ -38,9 +38,10 @@ test('an instance with exactly this id is found among thousands that contain it'
   expect(new Set(search('7', 100).map((hit) => JSON.stringify(hit))).size).toBe(100);
 });
 
-test('tags and owners have the number of their services', () => {
+test('tags, owners and regions have the number of their services', () => {
   for (const name of ['a', 'b'])
-    for (const id of ['1', '2']) machine.register(name, id, { tags: ['core'], owner: 'us' });
+    for (const id of ['1', '2']) machine.register(name, id, { tags: ['core'], owner: 'us', region: 'eu-2' });
+  expect(search('eu')).toEqual([{ kind: 'region', match: 'eu-2', services: 2 }]);
   expect(search('core')).toEqual([{ kind: 'tag', match: 'core', services: 2 }]);
   expect(search('US')).toEqual([{ kind: 'owner', match: 'us', services: 2 }]);
 });

@@ -273,4 +273,21 @@ describeInBrowser('the search', () => {
     await page.keyboard.press('/');
     expect(await hasFocus()).toBe(true);
   });
+
+  it('finds regions, and the address and the region of a removed instance', async () => {
+    const mail = instancesOf('mail', 2).map((each, i) => ({ ...each, metadata: { region: `eu-${i + 1}` } }));
+    await using registry = await startWith(mail);
+    await registry.deregister({ name: 'mail', id: 'mail-2' });
+    await using page = await openUi(registry.url);
+    const field = page.getByRole('combobox', { name: 'Search' });
+    for (const [text, hash] of [
+      ['eu-', '#/timeline?region=eu-1'],
+      ['10.0.0.2', '#/services/mail?instance=mail-2'],
+      ['eu-2', '#/timeline?region=eu-2'],
+    ] as const) {
+      await field.fill(text);
+      await field.press('Enter');
+      await page.waitForURL(`${registry.url}/ui/${hash}`);
+    }
+  });
 });

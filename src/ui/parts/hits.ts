@@ -10,6 +10,9 @@ export const maxHits = 100;
 /** Longer texts are rejected. */
 const maxLength = 512;
 
+/** The history has no filter for addresses, so the page looks at this many of the latest removals. */
+const maxRemovals = 500;
+
 /** Names and ids consist of these characters. */
 const possibleId = /^[a-z0-9-]+$/i;
 
@@ -38,10 +41,12 @@ export function useHits(text: string): Hits {
   const instance = useLastChange(isGone ? { instance_id: text } : null);
   const name = text.toLowerCase();
   const service = useLastChange(isGone ? (found.length > 0 ? { services: [name] } : { name }) : null);
-  const past = [...instance.hits, ...service.hits].map((hit) => hitOf(hit, text));
+  const removed = useRemoved(isCurrent && found.every(({ fit }) => fit === 0) ? text : null);
+  const named = [...instance.hits, ...service.hits];
+  const past = (named.length > 0 ? named : removed.hits).map((hit) => hitOf(hit, text));
   return {
     hits: [...past, ...found].sort((one, other) => other.fit - one.fit),
-    isComplete: isCurrent && (!isGone || (instance.isCurrent && service.isCurrent)),
+    isComplete: isCurrent && removed.isCurrent && (!isGone || (instance.isCurrent && service.isCurrent)),
     error,
   };
 }
@@ -61,11 +66,32 @@ function useLastChange(query: HistoryQuery | null) {
   return { hits, isCurrent };
 }
 
+/** Instances that were removed lately and had this address, and the region of this name if it lost all of its instances. */
+function useRemoved(text: string | null) {
+  const query = { types: ['expired', 'deregistered'], limit: maxRemovals } as const;
+  const { value, isCurrent } = useView('history', text ? [query] : null);
+  if (!text) return { hits: [], isCurrent: true };
+  const hits = new Map<string, SearchHit & Pick<Hit, 'past'>>();
+  for (const past of value?.changes ?? []) {
+    const { name: service, id: instance, interfaces, metadata } = past.record;
+    const { region } = metadata;
+    if (region?.toLowerCase() === text.toLowerCase())
+      return { hits: [{ kind: 'region', match: region, past } as const], isCurrent };
+    const match = Object.values(interfaces).find((address) => fitOf(address, text) > 0);
+    const key = `${service} ${instance}`;
+    if (match && !hits.has(key)) hits.set(key, { kind: 'instance', service, instance, match, past });
+  }
+  return { hits: [...hits.values()].slice(0, maxHits), isCurrent };
+}
+
 function hitOf(hit: SearchHit & Pick<Hit, 'past'>, text: string): Hit {
   const { kind, service, instance, match } = hit;
   const link =
-    kind === 'tag' || kind === 'owner'
-      ? linkTo('services', null, { [kind]: match })
-      : linkTo('services', service ?? null, { instance });
+    // The list of services has no filter for regions.
+    kind === 'region'
+      ? linkTo('timeline', null, { region: match })
+      : kind === 'tag' || kind === 'owner'
+        ? linkTo('services', null, { [kind]: match })
+        : linkTo('services', service ?? null, { instance });
   return { ...hit, title: instance ?? service ?? match, link, fit: fitOf(match, text) };
 }

@@ -101,7 +101,7 @@ export function Search() {
         aria-activedescendant={hits[position]?.link}
         autocomplete="off"
         list={undefined}
-        placeholder="Search by name, ID, address, version, tag or owner"
+        placeholder="Search by name, ID, address, version, tag, owner or region"
         value={text}
         onInput={({ currentTarget }) => change(currentTarget.value)}
         onKeyDown={press}
@@ -216,6 +216,7 @@ function HitText({ hit, service, problem }: HitTextProps) {
         {past && (
           <>
             {past.type === 'expired' ? 'removed' : 'deregistered'} <Since time={past.at} suffix=" ago" />
+            {match !== title && ', '}
           </>
         )}
         {isPartlyUp && `${count(service.instances_up)} of ${count(all)} up`}

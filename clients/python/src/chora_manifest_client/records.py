@@ -256,7 +256,7 @@ class _SearchHitBase(TypedDict):
 
 
 class SearchHit(_SearchHitBase, total=False):
-    """Something that contains a text. ``kind`` is ``service``, ``instance``, ``tag`` or ``owner``.
+    """Something that contains a text. ``kind`` is ``service``, ``instance``, ``tag``, ``owner`` or ``region``.
 
     ``match`` is the value with the text, such as an address.
     """
@@ -264,7 +264,7 @@ class SearchHit(_SearchHitBase, total=False):
     service: str
     instance: str
     status: str
-    #: Number of services with this tag or owner.
+    #: Number of services with this tag, owner or region.
     services: int
 
 

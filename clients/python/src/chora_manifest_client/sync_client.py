@@ -391,10 +391,10 @@ class SyncManifestClient:
         return cast(HistoryPage, self._get("/v1/history", query + types + page, returns=("changes", "intervals")))
 
     def search(self, text: str, limit: int = 10, *, consistency: Optional[str] = None) -> List[SearchHit]:
-        """Returns the services, instances, tags and owners that contain a text, best matches first.
+        """Returns the services, instances, tags, owners and regions that contain a text, best matches first.
 
         Args:
-            text: part of a service name, an instance id, an address, a version, a tag or an owner. Upper and lower case
+            text: part of a service name, an instance id, an address, a version, a tag, an owner or a region. Upper and lower case
                 are the same.
             limit: at most this many, up to 100.
 

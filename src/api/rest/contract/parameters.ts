@@ -91,7 +91,8 @@ export const queryParameters = {
   },
   q: {
     schema: searchSchemas.q,
-    description: 'Part of a service name, an instance id, an address, a version, a tag or an owner. Case-insensitive.',
+    description:
+      'Part of a service name, an instance id, an address, a version, a tag, an owner or a region. Case-insensitive.',
     required: true,
   },
   transitive: { schema: truth, description: 'Include indirect dependencies.', standard: false },

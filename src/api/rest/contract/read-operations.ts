@@ -155,7 +155,7 @@ export const search = {
   prefixes: ['/v1'],
   summary: 'Search',
   description:
-    'Finds services by name, instances by id, address or version, and tags and owners. Missing services that others depend on are included. Exact matches come first, then services, tags, owners and instances.',
+    'Finds services by name, instances by id, address or version, and tags, owners and regions. Missing services that others depend on are included. Exact matches come first, then services, tags, owners, regions and instances.',
   query: ['q', 'limit', 'consistency'],
   limit: searchSchemas.limit.default(defaultSearchLimit),
   responses: readResponses('What contains the text.', 'SearchHits'),

@@ -278,12 +278,12 @@ export const schemas = {
   }),
   SearchHits: z.array(
     fieldsOf<SearchHit>()({
-      kind: z.enum(['service', 'instance', 'tag', 'owner']),
+      kind: z.enum(['service', 'instance', 'tag', 'owner', 'region']),
       service: serviceName.optional().describe('The service, or the service of the instance.'),
       instance: instanceId.optional(),
       match: z.string().describe('The value that contains the text, such as an address.'),
       status: status.optional().describe('Health of the service or instance. A missing service has none.'),
-      services: count.optional().describe('Number of services with this tag or owner.'),
+      services: count.optional().describe('Number of services with this tag, owner or region.'),
     }),
   ),
   Position: z.object({ revision: count }).describe('Position in the history.'),

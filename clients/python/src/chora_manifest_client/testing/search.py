@@ -6,7 +6,7 @@ from typing import List, Mapping, Optional, Sequence, Tuple
 
 from .state import Record
 
-_KINDS = ("service", "tag", "owner", "instance")
+_KINDS = ("service", "tag", "owner", "region", "instance")
 
 
 def search_hits(text: str, services: Mapping[str, Optional[str]], records: Sequence[Record]) -> List[Record]:
@@ -23,6 +23,7 @@ def search_hits(text: str, services: Mapping[str, Optional[str]], records: Seque
     of_services = {
         "tag": {(record["name"], tag) for record in records for tag in record["metadata"].get("tags", ())},
         "owner": {(record["name"], record["metadata"].get("owner", "")) for record in records},
+        "region": {(record["name"], record["metadata"].get("region", "")) for record in records},
     }
     for kind, found in of_services.items():
         values = [value for _, value in found]
