@@ -151,8 +151,10 @@ function expectedInstead(field: keyof Query, value: unknown): string | null {
   switch (field) {
     case 'tags':
     case 'services':
-    case 'types':
-      return Array.isArray(value) && value.every(isText) ? null : 'a list of strings, such as ["core"]';
+    case 'types': {
+      const example = { tags: 'core', services: 'billing', types: 'expired' }[field];
+      return Array.isArray(value) && value.every(isText) ? null : `a list of strings, such as ["${example}"]`;
+    }
     case 'metadata':
       return isConditions(value) ? null : 'an object from keys to strings, numbers, booleans or null';
     case 'limit':

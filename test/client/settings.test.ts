@@ -19,3 +19,9 @@ test('the gRPC client warns once that it ignores MANIFEST_URL, unless it has an 
   const text = 'The gRPC client ignores MANIFEST_URL and connects to localhost:8502. Set MANIFEST_ENDPOINTS, too.';
   expect(warnings.mock.calls).toEqual([[text, 'ManifestSettingsWarning']]);
 });
+
+test('the error for a filter that is no list has an example for this filter', async () => {
+  const client = new ManifestClient('127.0.0.1:1');
+  await expect(client.list({ services: 'web' as never })).rejects.toThrow('such as ["billing"]');
+  client.close();
+});
