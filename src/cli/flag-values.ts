@@ -36,3 +36,17 @@ export function pairOf(text: string, flag: string, like: string): [string, strin
   if (at > 0) return [text.slice(0, at), text.slice(at + 1)];
   throw new CommandError(`${flag} must be ${like}, not "${text}"`, exitCodes.usage);
 }
+
+/** Also accepts NAME/ID as one argument, because other commands print this form. */
+export function nameAndIdOf(name: string, id: string | undefined): [name: string, id: string | undefined] {
+  const [, service, instance] = /^([\w-]+)\/([\w-]+)$/.exec(name) ?? [];
+  return id === undefined && service ? [service, instance] : [name, id];
+}
+
+/** @throws CommandError if the id is missing */
+export function instanceOf(first: string, second: string | undefined): [name: string, id: string] {
+  const [name, id] = nameAndIdOf(first, second);
+  if (id) return [name, id];
+  const hint = `run "chora-manifest get ${name}" to see the ids`;
+  throw new CommandError("missing required argument 'ID'", exitCodes.usage, hint);
+}

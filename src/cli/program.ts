@@ -45,6 +45,9 @@ export async function runCommandLine(args: readonly string[], io: CommandIo): Pr
     await program.parseAsync([...known], { from: 'user' });
     return exitCodes.ok;
   } catch (error) {
+    if (error instanceof CommanderError && error.code === 'commander.unknownOption' && args[0]?.startsWith('-')) {
+      io.writeError('hint: write options after the command, such as: chora-manifest list --url URL\n');
+    }
     return report(error instanceof RegistryError ? commandErrorOf(error, url, isUrlGiven) : error, io);
   }
 }

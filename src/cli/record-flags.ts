@@ -68,8 +68,8 @@ export function propertiesFrom(flags: PropertyFlags): Record<string, unknown> {
       environment: flags.environment,
       region: flags.region,
       owner: flags.owner,
-      tags: flags.tag,
-      dependencies: flags.dependency,
+      tags: withoutCommas(flags.tag, '--tag'),
+      dependencies: withoutCommas(flags.dependency, '--dependency'),
     }),
   };
   return compact({
@@ -85,6 +85,14 @@ function metadataFrom(text: string): Record<string, unknown> {
     throw new CommandError(`--metadata must be a JSON object, such as '{"zone": "b"}', not "${text}"`, exitCodes.usage);
   }
   return parseObject(text, '--metadata');
+}
+
+/** `--url` takes a list with commas, so users try it here, too. */
+function withoutCommas(values: readonly string[] | undefined, flag: string): readonly string[] | undefined {
+  const list = values?.find((value) => value.includes(','));
+  if (list === undefined) return values;
+  const repeated = list.split(/ *, */).map((value) => `${flag} ${value}`);
+  throw new CommandError(`${flag} takes one value; repeat it: ${repeated.join(' ')}`, exitCodes.usage);
 }
 
 function unlessEmpty(object: Readonly<Record<string, unknown>>): Readonly<Record<string, unknown>> | undefined {

@@ -175,6 +175,8 @@ describe('register', () => {
     ['an interface without a type', ['a', '--interface', 'http://h'], '--interface must be TYPE=ADDRESS'],
     ['metadata that is not JSON', ['a', '--metadata', '{'], '--metadata is not valid JSON'],
     ['metadata in the form of a filter', ['a', '--metadata', 'zone=b'], `such as '{"zone": "b"}', not "zone=b"`],
+    ['tags with commas', ['a', '--tag', 'b,c'], 'repeat it: --tag b --tag c'],
+    ['dependencies with commas', ['a', '--dependency', 'b, c'], 'repeat it: --dependency b --dependency c'],
     ['metadata that is a list', ['a', '--metadata', '[]'], '--metadata must be a JSON object'],
     ['a time that is a word', ['a', '--remove-after', 'soon'], '--remove-after must be a number of seconds'],
     ['a file that is not there', ['--file', '/nowhere/at/all.json'], '--file /nowhere/at/all.json cannot be read'],

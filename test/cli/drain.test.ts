@@ -77,3 +77,20 @@ it.each([
 ])('says what is wrong with %j', async (args, code, message) => {
   expect(await drain(...args)).toMatchObject({ code, err: expect.stringContaining(message) });
 });
+
+it.each([['get'], ['drain'], ['update', '--tag', 'core'], ['deregister']])(
+  '%s accepts NAME/ID, as "list -o name" prints it',
+  async (...command) => {
+    const { code, out } = await run([...command, '--url', registry.url, 'billing/billing-1']);
+    expect([code, out.match(/billing-\d/)?.[0], out.includes('billing-2')]).toEqual([0, 'billing-1', false]);
+  },
+);
+
+it('says how to find a missing id', async () => {
+  expect(await drain('billing')).toMatchObject({ code: 2, err: expect.stringContaining('chora-manifest get billing') });
+});
+
+it('says that options belong after the command', async () => {
+  const { code, err } = await run(['--url', registry.url, 'drain', 'billing', 'billing-1']);
+  expect([code, err]).toEqual([2, expect.stringContaining('write options after the command')]);
+});

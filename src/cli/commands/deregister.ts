@@ -2,12 +2,13 @@ import type { Command } from 'commander';
 import type { CommandIo } from '../command-io.ts';
 import { addConnectionOptions, type ConnectionFlags, clientFor } from '../connection-options.ts';
 import { exitCodesHelp } from '../exit-codes.ts';
+import { instanceOf } from '../flag-values.ts';
 import { renderData } from '../output.ts';
 
 export function addDeregisterCommand(program: Command, io: CommandIo): void {
   addConnectionOptions(program.command('deregister'))
-    .argument('<NAME>', 'name of the service')
-    .argument('<ID>', 'id of the instance')
+    .argument('<NAME>', 'name of the service, or NAME/ID')
+    .argument('[ID]', 'id of the instance (required without NAME/ID)')
     .summary('remove an instance from the registry')
     .description(
       'Removes an instance from the registry. A service that still runs registers again with its next heartbeat. ' +
@@ -21,7 +22,9 @@ Examples:
   $ chora-manifest deregister billing billing-1a2b3c4d --token-file /run/secrets/manifest-token
 ${exitCodesHelp}`,
     )
-    .action((name: string, id: string, flags: ConnectionFlags) => deregister(name, id, flags, io));
+    .action((name: string, id: string | undefined, flags: ConnectionFlags) =>
+      deregister(...instanceOf(name, id), flags, io),
+    );
 }
 
 async function deregister(name: string, id: string, flags: ConnectionFlags, io: CommandIo): Promise<void> {

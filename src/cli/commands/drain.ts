@@ -6,7 +6,7 @@ import type { MaintenanceResult } from '../../registry/records.ts';
 import type { CommandIo } from '../command-io.ts';
 import { addConnectionOptions, type ConnectionFlags, clientFor } from '../connection-options.ts';
 import { CommandError, exitCodes, exitCodesHelp } from '../exit-codes.ts';
-import { wholeNumberOf } from '../flag-values.ts';
+import { instanceOf, wholeNumberOf } from '../flag-values.ts';
 import { renderData } from '../output.ts';
 
 interface DrainFlags extends ConnectionFlags {
@@ -19,8 +19,8 @@ const maxNamedIds = 5;
 
 export function addDrainCommand(program: Command, io: CommandIo): void {
   addConnectionOptions(program.command('drain'))
-    .argument('<NAME>', 'name of the service')
-    .argument('<ID>', 'id of the instance')
+    .argument('<NAME>', 'name of the service, or NAME/ID')
+    .argument('[ID]', 'id of the instance (required without NAME/ID)')
     .summary('let clients use other instances, for example before a restart')
     .description(
       'Clients that look for one instance of the service skip a draining one while another one is up. The instance stays ' +
@@ -42,7 +42,7 @@ Examples:
   $ chora-manifest drain billing billing-2 --weight 10
 ${exitCodesHelp}`,
     )
-    .action((name: string, id: string, flags: DrainFlags) => drain(name, id, flags, io));
+    .action((name: string, id: string | undefined, flags: DrainFlags) => drain(...instanceOf(name, id), flags, io));
 }
 
 async function drain(name: string, id: string, flags: DrainFlags, io: CommandIo): Promise<void> {

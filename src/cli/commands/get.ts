@@ -3,11 +3,12 @@ import { RegistryError } from '../../registry/errors.ts';
 import type { CommandIo } from '../command-io.ts';
 import { addConnectionOptions, type ConnectionFlags, clientFor } from '../connection-options.ts';
 import { exitCodesHelp } from '../exit-codes.ts';
+import { nameAndIdOf } from '../flag-values.ts';
 import { recordFormats, renderRecords } from '../records.ts';
 
 export function addGetCommand(program: Command, io: CommandIo): void {
   addConnectionOptions(program.command('get'), recordFormats)
-    .argument('<NAME>', 'name of the service')
+    .argument('<NAME>', 'name of the service, or NAME/ID')
     .argument('[ID]', 'id of one instance')
     .summary('show the instances of one service')
     .description('Shows the instances of one service, healthy ones first. With an ID, shows only that instance.')
@@ -22,7 +23,7 @@ Examples:
   $ chora-manifest list billing --status up -o json | jq -r 'sort_by(.draining)[0].interfaces.REST // empty'
 ${exitCodesHelp}`,
     )
-    .action((name: string, id: string | undefined, flags: ConnectionFlags) => get(name, id, flags, io));
+    .action((name: string, id: string | undefined, flags: ConnectionFlags) => get(...nameAndIdOf(name, id), flags, io));
 }
 
 async function get(name: string, id: string | undefined, flags: ConnectionFlags, io: CommandIo): Promise<void> {

@@ -3,7 +3,7 @@ import type { InstanceUpdate } from '../../registry/records.ts';
 import type { CommandIo } from '../command-io.ts';
 import { addConnectionOptions, type ConnectionFlags, clientFor } from '../connection-options.ts';
 import { CommandError, exitCodes, exitCodesHelp } from '../exit-codes.ts';
-import { collect } from '../flag-values.ts';
+import { collect, instanceOf } from '../flag-values.ts';
 import { renderData } from '../output.ts';
 import { addMetadataOptions, type PropertyFlags, propertiesFrom } from '../record-flags.ts';
 
@@ -12,8 +12,8 @@ interface UpdateFlags extends ConnectionFlags, PropertyFlags {}
 export function addUpdateCommand(program: Command, io: CommandIo): void {
   const command = program
     .command('update')
-    .argument('<NAME>', 'name of the service')
-    .argument('<ID>', 'id of the instance')
+    .argument('<NAME>', 'name of the service, or NAME/ID')
+    .argument('[ID]', 'id of the instance (required without NAME/ID)')
     .summary('change the tags or other properties of an instance')
     .description(
       'Changes the given properties of an instance. All others stay as they are, and so does its lease. Tags and dependencies ' +
@@ -33,7 +33,7 @@ Examples:
   $ chora-manifest update billing billing-1 --metadata '{"zone": "b", "note": null}'
 ${exitCodesHelp}`,
     )
-    .action((name: string, id: string, flags: UpdateFlags) => update(name, id, flags, io));
+    .action((name: string, id: string | undefined, flags: UpdateFlags) => update(...instanceOf(name, id), flags, io));
 }
 
 async function update(name: string, id: string, flags: UpdateFlags, io: CommandIo): Promise<void> {
