@@ -211,6 +211,7 @@ class Wait(Base):
                     client.wait_for(["a", "b"], timeout=1)
             self.assertEqual(dict(caught.exception.waiting), {"a": "unchecked", "b": "unchecked"})
             self.assertEqual((caught.exception.missing, caught.exception.unhealthy), ([], []))
+            self.assertTrue(caught.exception.message.endswith("Check the registry and its address."))
             self.assertIsInstance(caught.exception.__cause__, UnavailableError)
 
     def test_a_rejection_ends_the_wait(self) -> None:

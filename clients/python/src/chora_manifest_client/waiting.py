@@ -70,9 +70,11 @@ class Resolution:
         """One error for all services that are not up."""
         reasons = "; ".join(f"{name} {_REASONS.get(status, f'is {status}')}" for name, status in self.waiting.items())
         cause = f" ({problem})" if problem is not None else ""
+        is_outage = all(status == UNCHECKED for status in self.waiting.values())
+        advice = "Check the registry and its address" if is_outage else "Start these services, or check the names"
         error = DependenciesNotReadyError(
             "dependencies_not_ready",
-            f"Not ready{suffix}: {reasons}{cause}. Start these services, or check the names.",
+            f"Not ready{suffix}: {reasons}{cause}. {advice}.",
             field="names",
             value=list(self.waiting),
             details={"waiting": dict(self.waiting), "ready": list(self.records)},
