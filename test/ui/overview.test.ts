@@ -40,7 +40,7 @@ describeInBrowser('the overview', () => {
         services_missing: 1,
         problems_total: 2,
       });
-    await page.getByRole('heading', { name: '4 instances of 2 services; 2 need attention.' }).waitFor();
+    await page.getByRole('heading', { name: '4 instances of 3 services; 2 need attention.' }).waitFor();
     const problems = page.locator('.problems li');
     expect(await problems.allInnerTexts()).toEqual([
       expect.stringMatching(/^billing 1 of 3 unhealthy\s+At risk: reports\. billing-3 is removed in 2 h\./),
@@ -242,7 +242,7 @@ describeInBrowser('the overview', () => {
     await client.register({ name: 'web', id: 'web-1', version: '1.0.0', interfaces, ttl });
     await registry.advance(60_000);
     await using page = await openUi(registry.url);
-    await page.getByRole('heading', { name: '0 instances of 0 services; 1 needs attention.' }).waitFor();
+    await page.getByRole('heading', { name: '0 instances of 1 service; 1 needs attention.' }).waitFor();
     expect(await page.locator('.strip a').getAttribute('title')).toBe('web: removed');
     await page.getByRole('link', { name: '1 needs attention' }).click();
     const row = page.locator('table.services tbody tr');

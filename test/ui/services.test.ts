@@ -51,7 +51,7 @@ describeInBrowser('the services page', () => {
         const overview = await registry.overview();
         await page
           .getByRole('heading', {
-            name: `${overview.services} services, ${overview.instances} instances; 2 need attention`,
+            name: `4 services, ${overview.instances} instances; 2 need attention`,
           })
           .waitFor();
         expect(overview.problems_total).toBe(2);

@@ -6,6 +6,7 @@ import type { Page } from '../app.tsx';
 import { hasLeader, isLost } from '../live/freshness.ts';
 import { useView } from '../live/use-view.ts';
 import { ChangeList } from '../parts/change-list.tsx';
+import { countedServices } from '../parts/counted-services.ts';
 import { Loading } from '../parts/loading.tsx';
 import { LostSince } from '../parts/lost-bar.tsx';
 import { MemberName } from '../parts/member-name.tsx';
@@ -70,7 +71,7 @@ function Headline({ status, overview }: { readonly status: ClusterStatus; readon
     return (
       <h1 style={{ minHeight: `${heightPx.current}px` }}>
         <LostSince />
-        {counted(instances, 'instance')} of {counted(overview.services, 'service')}
+        {counted(instances, 'instance')} of {countedServices(overview)}
         {problems > 0 && `; ${count(problems)} needed attention`}.
       </h1>
     );
@@ -87,7 +88,7 @@ function Headline({ status, overview }: { readonly status: ClusterStatus; readon
           <a class="short" href={linkTo('services')}>
             {counted(instances, 'instance')}
           </a>{' '}
-          of {counted(overview.services, 'service')}
+          of {countedServices(overview)}
         </>
       )}
       {problems > 0 && (

@@ -5,6 +5,7 @@ import type { CatalogQuery, ServiceSummary } from '../../registry/service.ts';
 import type { Page } from '../app.tsx';
 import { hasLeader } from '../live/freshness.ts';
 import { useView } from '../live/use-view.ts';
+import { countedServices } from '../parts/counted-services.ts';
 import { Loading } from '../parts/loading.tsx';
 import { LostSince } from '../parts/lost-bar.tsx';
 import { count, counted } from '../parts/time.tsx';
@@ -152,14 +153,14 @@ function AllServices({ query }: { readonly query: Query }) {
 }
 
 function Headline({ overview }: { readonly overview: Overview }) {
-  const { services, instances, instances_up, problems_total } = overview;
+  const { instances, instances_up, problems_total } = overview;
   const isFine = problems_total === 0;
   const are = hasLeader.value ? 'are' : 'were';
   return (
     <h1>
       <LostSince />
       <span class={isFine ? 'soft' : ''}>
-        {counted(services, 'service')}, {counted(instances, 'instance')};{' '}
+        {countedServices(overview)}, {counted(instances, 'instance')};{' '}
       </span>
       {isFine && instances_up === instances && `all ${are} up`}
       {isFine && instances_up < instances && `${count(instances_up)} ${are} up`}
