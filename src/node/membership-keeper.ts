@@ -27,6 +27,8 @@ export class MembershipKeeper {
   readonly #logger: Logger;
   /** A refused member asks again and again, and may use any number of names. */
   readonly #refusals = new RepeatedReasons();
+  /** Commit indexes at the last two ticks, which are a second apart. */
+  #committed = { earlier: 0, last: 0 };
 
   constructor(host: MembershipHost, logger: Logger) {
     this.#host = host;
@@ -56,13 +58,15 @@ export class MembershipKeeper {
   /** Lets learners vote that have received almost the whole log. */
   tick(): void {
     const status = this.#host.core.status();
-    const { membership, progress } = status;
+    const { membership, progress, commitIndex } = status;
+    this.#committed = { earlier: this.#committed.last, last: commitIndex };
     if (status.role !== 'leader' || membership.learners.length === 0 || isJoint(membership)) return;
     const ready = progress.flatMap(({ id, mode, recentlyActive, matchIndex }) => {
       const isLevel = mode === 'replicate' && recentlyActive && status.lastIndex - matchIndex < maxMissingEntries;
       return isLevel && membership.learners.includes(id) && this.#host.canApplyLog(id) ? [id] : [];
     });
-    if (ready.length === 0 || !canLoseNewVoter(membership.voters, activeOf(membership.voters, status), ready)) return;
+    if (ready.length === 0 || !canLoseNewVoter(membership.voters, this.#working(membership.voters, status), ready))
+      return;
     const learners = membership.learners.filter((id) => !ready.includes(id));
     const verb = ready.length === 1 ? 'votes' : 'vote';
     const voters = [...membership.voters, ...ready];
@@ -82,13 +86,25 @@ export class MembershipKeeper {
     if (lead) {
       // Nothing can be written until it leads, so it has to run and to have the latest entries.
       const isReady = status.progress.some((p) => p.id === lead && p.recentlyActive && p.mode === 'replicate');
-      if (isReady) this.#host.core.transferLeadership(lead);
-    } else if (isSafeWithout(remove, status)) {
+      if (isReady && this.#working([lead], status).length > 0) this.#host.core.transferLeadership(lead);
+    } else if (this.#isSafeWithout(remove, status)) {
       const successor = remove === status.id ? successorOf(status) : null;
       // Without a leader, writes would wait for an election timeout. The successor is asked next.
       if (successor !== null) this.#host.core.transferLeadership(successor);
       else this.#remove(remove, status.membership);
     }
+  }
+
+  /** Whether a majority of the other voters works, so that the cluster continues without this one. */
+  #isSafeWithout(id: NodeId, status: RaftStatus): boolean {
+    const others = status.membership.voters.filter((each) => each !== id);
+    return this.#working(others, status).length * 2 > others.length;
+  }
+
+  /** Those that respond and store entries. A member whose disk hangs still responds to heartbeats. */
+  #working(ids: readonly NodeId[], { id: self, progress }: RaftStatus): readonly NodeId[] {
+    const working = progress.filter((peer) => peer.recentlyActive && peer.matchIndex >= this.#committed.earlier);
+    return ids.filter((id) => id === self || working.some((peer) => peer.id === id));
   }
 
   #remove(id: NodeId, membership: Membership): void {
@@ -109,16 +125,6 @@ export function successorOf({ role, progress }: RaftStatus): NodeId | null {
   const ready = progress.filter((peer) => peer.recentlyActive && peer.mode === 'replicate' && !peer.learner);
   const [first, ...others] = ready;
   return first ? others.reduce((best, peer) => (peer.matchIndex > best.matchIndex ? peer : best), first).id : null;
-}
-
-/** Whether a majority of the other voters answers, so that the cluster works without this one. */
-export function isSafeWithout(id: NodeId, status: RaftStatus): boolean {
-  const others = status.membership.voters.filter((each) => each !== id);
-  return activeOf(others, status).length * 2 > others.length;
-}
-
-function activeOf(voters: readonly NodeId[], { id: self, progress }: RaftStatus): readonly NodeId[] {
-  return voters.filter((id) => id === self || progress.some((p) => p.id === id && p.recentlyActive));
 }
 
 /**

@@ -9,6 +9,9 @@ import { problemWith } from './membership-keeper.ts';
 
 const askEveryMs = 200;
 
+/** A disk that needs this long for a write does not respond. */
+const hangingDiskMs = 4_000;
+
 /** What an operator wants: a member removed, or another leader. */
 export type Wish = { readonly remove: NodeId } | { readonly lead: NodeId };
 
@@ -59,6 +62,11 @@ export async function carryOut(wish: Wish, host: OperatorHost): Promise<void> {
   );
 }
 
+/** Whether a member can help to commit a write. */
+export function takesPart({ reachable, role, figures }: MemberStatus): boolean {
+  return reachable && role !== 'waiting' && (figures?.sync_ms ?? 0) < hangingDiskMs;
+}
+
 /** @throws RegistryError if too few voters would run with or without this member */
 export function refuseLossOfQuorum(remove: NodeId, members: readonly MemberStatus[]): void {
   const voters = members.filter(({ voter }) => voter);
@@ -71,7 +79,7 @@ export function refuseLossOfQuorum(remove: NodeId, members: readonly MemberStatu
     );
   }
   const others = voters.filter(({ id }) => id !== remove);
-  const missing = others.filter(({ reachable, role }) => !reachable || role === 'waiting');
+  const missing = others.filter((member) => !takesPart(member));
   if (others.length === 0 || missing.length * 2 < others.length) return;
   const remedy = missing.some(({ reachable }) => reachable)
     ? 'follow the advice of "chora-manifest status" for'

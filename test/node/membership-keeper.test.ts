@@ -45,3 +45,28 @@ test('a leader that is to be removed first hands over the leadership, so that wr
   keeper.request({ type: 'operator-request', remove: 'b', lead: '', join: null });
   expect(core.changeMembership).toHaveBeenCalledWith(expect.objectContaining({ voters: ['a', 'c'] }));
 });
+
+test('a member that responds and stores nothing does not count for a removal, a new voter or the leadership', () => {
+  const membership = { voters: ['a', 'b', 'c'], votersOutgoing: [], learners: [], learnersNext: [], joined: [] };
+  const follower = { mode: 'replicate', recentlyActive: true, learner: false, matchIndex: 9 };
+  const progress = [
+    { ...follower, id: 'b', matchIndex: 8 },
+    { ...follower, id: 'c' },
+    { ...follower, id: 'd', learner: true },
+  ];
+  let status = { id: 'a', role: 'leader', commitIndex: 9, lastIndex: 9, membership, progress } as unknown as RaftStatus;
+  const core = { status: () => status, changeMembership: vi.fn(), transferLeadership: vi.fn() };
+  const keeper = new MembershipKeeper(
+    { core, isFounder: () => true, canApplyLog: () => true, writeEntry: vi.fn() },
+    pino({ level: 'silent' }),
+  );
+  keeper.tick();
+  status = { ...status, membership: { ...membership, learners: ['d'] } };
+  keeper.tick();
+  keeper.request({ type: 'operator-request', remove: 'c', lead: '', join: null });
+  keeper.request({ type: 'operator-request', remove: '', lead: 'b', join: null });
+  expect(core.changeMembership).not.toHaveBeenCalled();
+  expect(core.transferLeadership).not.toHaveBeenCalled();
+  keeper.request({ type: 'operator-request', remove: 'b', lead: '', join: null });
+  expect(core.changeMembership).toHaveBeenCalledWith(expect.objectContaining({ voters: ['a', 'c'] }));
+});

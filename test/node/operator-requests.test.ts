@@ -75,6 +75,15 @@ test('refuses to remove a member that is needed because another one waits with a
   );
 });
 
+test('refuses to remove a member that is needed because the disk of another one does not respond', async () => {
+  const host = hostWithout();
+  const hanging = { figures: { sync_ms: 5_000 } } as MemberStatus;
+  const members = (await host.members()).map((each) => (each.id === 'c' ? { ...each, ...hanging } : each));
+  await expect(carryOut({ remove: 'b' }, { ...host, members: async () => members })).rejects.toThrow(
+    'the cluster would stop. First follow the advice of "chora-manifest status" for c, or remove it.',
+  );
+});
+
 test('refers to the restore when a majority is lost, because no member can be removed then', async () => {
   for (const remove of ['b', 'c']) {
     await expect(carryOut({ remove }, hostWithout('b', 'c'))).rejects.toThrow(

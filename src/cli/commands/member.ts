@@ -1,6 +1,6 @@
 import { Argument, type Command } from 'commander';
 import { problemWith } from '../../node/membership-keeper.ts';
-import { refuseLossOfQuorum } from '../../node/operator-requests.ts';
+import { refuseLossOfQuorum, takesPart } from '../../node/operator-requests.ts';
 import { initialMembership } from '../../raft/membership.ts';
 import type { CommandIo } from '../command-io.ts';
 import { CommandError, exitCodes, exitCodesHelp } from '../exit-codes.ts';
@@ -64,9 +64,7 @@ async function effectOfRemoval(remove: string, flags: OperatorFlags): Promise<st
   if (problem !== null) throw new CommandError(problem, exitCodes.notFound);
   refuseLossOfQuorum(remove, members);
   const left = voters.filter((id) => id !== remove).length;
-  const counts = members.some(
-    ({ id, voter, reachable, role }) => id === remove && voter && reachable && role !== 'waiting',
-  );
+  const counts = members.some((member) => member.id === remove && member.voter && takesPart(member));
   const smallerMajority = Math.floor(voters.length / 2) - Math.floor(left / 2);
   const tolerated = Math.max(0, failures_tolerated - Number(counts) + smallerMajority);
   return `Without ${remove}: ${left} ${left === 1 ? 'voter' : 'voters'}, ${renderTolerance(tolerated)}. Nothing was changed.\n`;
