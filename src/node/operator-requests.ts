@@ -54,12 +54,13 @@ export async function carryOut(wish: Wish, host: OperatorHost): Promise<void> {
     host.ask(request);
     await new Promise<void>((resolve) => host.clock.after(askEveryMs, resolve));
   }
-  if (remove) refuseLossOfQuorum(remove, await host.members());
-  const failed = lead ? `${lead} did not become the leader` : `${remove} was not removed`;
-  throw new RegistryError(
-    'outcome_unknown',
-    `${failed} within ${host.timeoutMs / 1_000} s. See "chora-manifest status", and try again.`,
-  );
+  const within = `within ${host.timeoutMs / 1_000} s`;
+  // The removal can be in the leader's log, so this is no refusal, whatever the reason.
+  const failed = lead
+    ? `${lead} did not become the leader ${within}.`
+    : `The removal of ${remove} was not confirmed ${within}, and may still happen.`;
+  const reason = remove ? lossOfQuorum(remove, await host.members()) : null;
+  throw new RegistryError('outcome_unknown', `${failed} ${reason ?? 'See "chora-manifest status", and try again.'}`);
 }
 
 /** Whether a member can help to commit a write. */
@@ -69,24 +70,27 @@ export function takesPart({ reachable, role, figures }: MemberStatus): boolean {
 
 /** @throws RegistryError if too few voters would run with or without this member */
 export function refuseLossOfQuorum(remove: NodeId, members: readonly MemberStatus[]): void {
+  const reason = lossOfQuorum(remove, members);
+  if (reason !== null) throw new RegistryError('validation_error', reason);
+}
+
+function lossOfQuorum(remove: NodeId, members: readonly MemberStatus[]): string | null {
   const voters = members.filter(({ voter }) => voter);
   const stopped = voters.filter(({ reachable }) => !reachable);
   if (stopped.length > 0 && stopped.length * 2 >= voters.length) {
-    throw new RegistryError(
-      'validation_error',
+    return (
       `Fewer than a majority of the members are running, so none can be removed. Start ${names(stopped.map(({ id }) => id))}. ` +
-        'If they are lost for good, see "Back up and restore" in docs/operations.md.',
+      'If they are lost for good, see "Back up and restore" in docs/operations.md.'
     );
   }
   const others = voters.filter(({ id }) => id !== remove);
   const missing = others.filter((member) => !takesPart(member));
-  if (others.length === 0 || missing.length * 2 < others.length) return;
+  if (others.length === 0 || missing.length * 2 < others.length) return null;
   const remedy = missing.some(({ reachable }) => reachable)
     ? 'follow the advice of "chora-manifest status" for'
     : 'start';
-  throw new RegistryError(
-    'validation_error',
+  return (
     `Without ${remove}, fewer than a majority of the members would take part, and the cluster would stop. First ${remedy} ` +
-      `${names(missing.map(({ id }) => id))}, or remove ${missing.length === 1 ? 'it' : 'one of them'}.`,
+    `${names(missing.map(({ id }) => id))}, or remove ${missing.length === 1 ? 'it' : 'one of them'}.`
   );
 }

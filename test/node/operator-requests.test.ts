@@ -45,7 +45,7 @@ test('a member that joins does not take those for removed that joined after the 
     members: async () => [{ id: 'a', voter: true, reachable: true } as MemberStatus],
     ask: ({ remove }) => asked.push(remove),
   };
-  await expect(carryOut({ remove: 'd' }, host)).rejects.toThrow('d was not removed');
+  await expect(carryOut({ remove: 'd' }, host)).rejects.toThrow('The removal of d was not confirmed');
   expect(asked).toContain('d');
 });
 
@@ -90,6 +90,18 @@ test('refers to the restore when a majority is lost, because no member can be re
       /^Fewer than a majority .* Start b and c\. If they are lost for good, see "Back up and restore"/,
     );
   }
+});
+
+test('does not report a refusal if the majority is lost after the leader was asked', async () => {
+  let { members } = hostWithout('c');
+  const ask = () => {
+    ({ members } = hostWithout('b', 'c'));
+  };
+  const host = { ...hostWithout(), timeoutMs: 100, members: () => members(), ask };
+  await expect(carryOut({ remove: 'c' }, host)).rejects.toMatchObject({
+    code: 'outcome_unknown',
+    message: expect.stringMatching(/may still happen\..* Start b and c\./),
+  });
 });
 
 test('says that the only member cannot be removed, and names no others to start', async () => {
