@@ -94,14 +94,15 @@ export class KnownMembers {
   /** This member's log says so, after the entry at `appliedIndex`. */
   applied(appliedIndex: number, membership: Membership): void {
     this.#own = { appliedIndex, membership };
-    if (this.#told && this.#told.appliedIndex <= appliedIndex) this.#told = null;
+    if (this.#told && !isLater(this.#told, this.#own)) this.#told = null;
     this.#changed();
   }
 
   /** A peer of the same cluster says so. */
   told(appliedIndex: number, membership: Membership): void {
-    if (appliedIndex <= ((this.#told ?? this.#own)?.appliedIndex ?? 0)) return;
-    this.#told = { appliedIndex, membership };
+    const told = { appliedIndex, membership };
+    if (!isLater(told, this.#told ?? this.#own)) return;
+    this.#told = told;
     this.#changed();
   }
 
@@ -114,6 +115,12 @@ export class KnownMembers {
     const members = [...told, ...(this.#own?.membership.joined ?? []), ...this.#founders];
     this.#incarnations = new Map(members.map(({ id, incarnation }) => [id, incarnation]));
   }
+}
+
+/** The index is not enough: an old copy of a data directory can have continued alone, and have more entries than its cluster. */
+function isLater({ appliedIndex, membership }: KnownMembership, other: KnownMembership | null): boolean {
+  const isUnknown = (member: JoinedMember) => !other?.membership.joined.some(({ id }) => id === member.id);
+  return appliedIndex > (other?.appliedIndex ?? 0) || membership.joined.some(isUnknown);
 }
 
 export function isSameDirectory(one: Founder, other: Founder | undefined): boolean {

@@ -514,6 +514,16 @@ describe('a founded member', () => {
     expect(founding.isServing(0)).toBe(true);
   });
 
+  test('does not serve an old copy from before others joined, also if it has applied more entries than they have', () => {
+    const founding = member({ founders: disks('a1'), hasVoted: true });
+    founding.applied(200, initialMembership(['a']));
+    const membership = { ...initialMembership(['a', 'b']), joined: [{ id: 'b', incarnation: 'b1', address: 'b:1' }] };
+    founding.heard('b', 'b1', says({ founders: disks('a1'), founded: true, membership, appliedIndex: 9 }), 0);
+    expect(founding.isServing(0)).toBe(false);
+    founding.applied(201, initialMembership(['a']));
+    expect(founding.isServing(0)).toBe(false);
+  });
+
   test('asks for --peers with all members when others joined a cluster of one', () => {
     const founding = member({ founders: disks('a1'), hasVoted: true, configured: ['a'] });
     const joined = [{ id: 'b', incarnation: 'b1', address: 'b:1' }];
