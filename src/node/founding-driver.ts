@@ -168,7 +168,7 @@ export class FoundingDriver {
     const { displacedBy } = this.#founding;
     if (!wasDisplaced && displacedBy.length > 0) this.#storage.displace(displacedBy).catch(this.#host.failed);
     this.#connectToUnconfigured();
-    if (this.isServing && this.#founding.isJoining(introduction))
+    if (this.isServing && this.#founding.isJoining({ id: from, incarnation }, introduction))
       this.#host.joins({ id: from, incarnation, address: introduction.address });
     if (!wasFounded) this.#advance();
     // A founded peer that is behind may not know members that joined meanwhile, and would reject them.

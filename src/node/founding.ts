@@ -193,9 +193,13 @@ export class Founding {
     return !membership?.joined.some((member) => member.id === self.id && member.address === address);
   }
 
-  /** Whether the sender has to be added to this cluster. A member with the data of another cluster could never take part. */
-  isJoining({ joins, founders }: Introduction): boolean {
-    return joins && (founders.length === 0 || areSameFounders(founders, this.#members.founders));
+  /**
+   * Whether the sender has to be added to this cluster, or has moved. A sender with founders was added before. If this log does
+   * not say so, it can be an old copy, and would replace the sender's data.
+   */
+  isJoining(sender: Founder, { joins, founders }: Introduction): boolean {
+    const joined = this.#members.own?.membership.joined ?? [];
+    return joins && (founders.length === 0 || joined.some((member) => isSameDirectory(member, sender)));
   }
 
   heard(from: NodeId, incarnation: string, introduction: Introduction, nowMs: number, machine = ''): void {

@@ -299,7 +299,10 @@ export class Member {
 
   /** Also those that are configured and do not take part: their status shows who does. */
   #peers(): NodeId[] {
-    const everybody = new Set([...memberIds(this.#parts.standing.membership), ...this.#settings.initialVoters]);
+    const { membership, leaderId } = this.#parts.standing;
+    const everybody = new Set([...memberIds(membership), ...this.#settings.initialVoters]);
+    // The leader compares the histories. An old copy of a data directory may not have it as a member.
+    if (leaderId !== null) everybody.add(leaderId);
     everybody.delete(this.#settings.nodeId);
     return [...everybody];
   }

@@ -524,6 +524,18 @@ describe('a founded member', () => {
     expect(founding.isServing(0)).toBe(false);
   });
 
+  test('does not add a member again that has data of this cluster and is missing in this log', () => {
+    const founding = member({ founders: disks('a1'), hasVoted: true });
+    const b = { id: 'b', incarnation: 'b1', address: 'b:1' };
+    // It has just started, and has not applied the entry that added it.
+    const restarted = says({ joins: true, founders: disks('a1'), founded: true });
+    founding.applied(5, initialMembership(['a']));
+    expect(founding.isJoining(b, says({ joins: true }))).toBe(true);
+    expect(founding.isJoining(b, restarted)).toBe(false);
+    founding.applied(9, { ...initialMembership(['a', 'b']), joined: [b] });
+    expect(founding.isJoining(b, restarted)).toBe(true);
+  });
+
   test('asks for --peers with all members when others joined a cluster of one', () => {
     const founding = member({ founders: disks('a1'), hasVoted: true, configured: ['a'] });
     const joined = [{ id: 'b', incarnation: 'b1', address: 'b:1' }];

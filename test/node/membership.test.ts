@@ -112,6 +112,31 @@ test('a member with a copy of its data directory from before others joined serve
   expect((await cluster.member('a').failed).message).toContain('is damaged or out of date');
 });
 
+test('a copy from before others joined stops when they return, also if it has more entries than they have', async () => {
+  cluster = new MemoryCluster({ snapshotEveryEntries: 30, keepEntries: 5 });
+  await cluster.startWith(['a'], 'a');
+  await cluster.member('a').registry.register(registration('early'));
+  await cluster.stop('a');
+  const copy = cluster.disks.get('a')?.copy() ?? new Map();
+  await cluster.startWith(['a'], 'a');
+  await join('b');
+  await join('c');
+  await cluster.member('b').registry.register(registration('late'));
+  await cluster.stop();
+  cluster.disks.get('a')?.replaceBy(copy);
+  await cluster.startWith(['a'], 'a');
+  const alone = cluster.member('a');
+  while (alone.status().snapshotIndex < 200) await alone.registry.register(registration('alone'));
+  await cluster.stop('a');
+  // As in production, where a member that can be joined waits for its election timeout.
+  cluster.settingsOf.set('a', { listenMs: 1 });
+  await cluster.startWith(['a'], 'a');
+  await cluster.leader();
+  await cluster.start('b', 'c');
+  expect((await cluster.member('a').failed).message).toMatch(/different histories|is damaged or out of date/);
+  await cluster.member('b').registry.register(registration('web'));
+});
+
 test('a member that was away while all others were replaced finds its way back', async () => {
   await founded();
   await cluster.stop('c');

@@ -57,8 +57,8 @@ export const memberMutations: readonly Mutation[] = [
     problem: 9,
     title: 'A member adds others to a cluster of one that was left over from a test',
     file: 'src/node/founding-driver.ts',
-    search: 'if (this.isServing && this.#founding.isJoining(introduction))',
-    replacement: 'if (wasFounded && this.#founding.isJoining(introduction))',
+    search: 'if (this.isServing && this.#founding.isJoining({ id: from, incarnation }, introduction))',
+    replacement: 'if (wasFounded && this.#founding.isJoining({ id: from, incarnation }, introduction))',
     caughtBy: [{ simulatorSeeds: 5, from: 320_000 }],
   },
   {
