@@ -163,8 +163,10 @@ function displaced({ self, founders, heard, displacedBy }: Situation): string | 
 }
 
 function otherCluster({ self, configured, heard, unconnected, displacedBy }: Situation): string | null {
+  // A peer with a membership has data, also while it does not serve clients.
   const founded = [...heard].filter(
-    ([, { founded, founders }]) => founded || (founders.length > 0 && !haveSameMembers(idsOf(founders), configured)),
+    ([, { founded, founders, membership }]) =>
+      founded || membership !== null || (founders.length > 0 && !haveSameMembers(idsOf(founders), configured)),
   );
   const [first] = founded;
   if (!first) return null;

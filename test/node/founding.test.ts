@@ -68,6 +68,11 @@ function hearing(known: Known, peers: Readonly<Record<string, Partial<Introducti
 }
 
 describe('a new data directory', () => {
+  test('does not advise emptying the last member of a cluster while that one starts', () => {
+    const founding = hearing({ self: 'a2' }, { b1: { founders: firstDisks, membership: initialMembership(['b']) } });
+    expect(founding.advice(0)).toMatch(/^a was removed from the cluster of b\./);
+  });
+
   test('gets founders when all configured members are new and agree on the configuration', () => {
     expect(hearing({}, { b1: {}, c1: {} }).proposal(0)).toEqual(firstDisks);
     expect(hearing({}, { b1: { founders: firstDisks }, c1: {} }).proposal(0)).toEqual(firstDisks);
