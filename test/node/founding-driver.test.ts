@@ -87,8 +87,9 @@ test('adds no member that has the data of another cluster, such as one that retu
   const joins = vi.fn();
   const host = { nowMs: () => 0, send: () => {}, connect: () => {}, hears: () => true, isLed: () => true, joins };
   const driver = driverOf(host as unknown as FoundingHost);
-  driver.applied(9, initialMembership(['a', 'b']));
   const membership = initialMembership(['a', 'b']);
+  // e joined earlier, and has moved.
+  driver.applied(9, { ...membership, learners: ['e'], joined: [{ id: 'e', incarnation: 'e1', address: 'old:1' }] });
   const introduction = {
     type: 'introduction',
     configured: ['a'],
