@@ -102,6 +102,15 @@ class Base(unittest.TestCase):
 
 
 class UpToDate(Base):
+    def test_a_late_list_does_not_restore_a_service_that_has_ended(self) -> None:
+        late = self.client._request_instances(None, ())
+        self.cache.list_services()
+        self.registry.remove_instance("s", "s-1")
+        self.await_watches()
+        [view] = self.cache._views.values()
+        view.load(None, *late, self.time.now)
+        self.assertEqual(self.cache.list_services(), ())
+
     def test_thousands_of_reads_cost_one_request_and_one_watch(self) -> None:
         self.assertEqual(self.watched_ids(), ["s-1"])
         before = list(self.registry.log)

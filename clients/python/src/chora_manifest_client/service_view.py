@@ -224,9 +224,11 @@ class ServiceView:
 
     def _replace(self, name: str, found: Sequence[ServiceRecord], revision: int, is_new_cluster: bool) -> None:
         """Takes the whole state of one service."""
+        # A view of all forgets a service without instances, and with it the revision of its end.
+        known = self._revision_of(name) if self._has_all else self._services[name].revision
+        if revision < known and not is_new_cluster:
+            return  # a later response or event has arrived
         service = self._services.setdefault(name, _Service())
-        if revision < service.revision and not is_new_cluster:
-            return  # a later response has arrived
         # A service that registers again is up, so a view of another status would not notice.
         is_lost = is_new_cluster and dict(self._filters).get("status", "up") == "up"
         if service and is_lost:
