@@ -60,6 +60,12 @@ describe.each(clientNames)('the %s client', { timeout: 60_000 }, (name) => {
     expect(new Set(members.seen.map(({ member }) => member)).size).toBe(3);
   });
 
+  test.each([404, 502, 503])('asks the next member if a proxy responds with %i and JSON', async (status) => {
+    const foreign = { status, body: { status, error: 'No upstream', message: 'Try again.' } };
+    const { driver } = await begin('list', 2, (_, earlier) => (earlier.length === 0 ? foreign : empty));
+    expect(await driver.prints('the list')).toEqual([]);
+  });
+
   test('returns to its own member after an outage', async () => {
     const isHeartbeat = ({ path }: SeenRequest) => path.includes('heartbeat');
     const script: Script = (request, earlier) => {

@@ -144,9 +144,16 @@ def error_of(
     )
 
 
+def _is_own(body: Any) -> bool:
+    """Whether the registry sent this error. Many proxies also send JSON with a field ``error``."""
+    if not isinstance(body, dict) or not isinstance(body.get("error"), str):
+        return False
+    return body["error"] in _CLASS_BY_CODE or ("request_id" in body and "retryable" in body)
+
+
 def error_in(status: int, body: Any, request_id: str, retry_after_seconds: Optional[float], url: str) -> ManifestError:
     """The error in a response of the registry, or one that says that something else responded."""
-    if not isinstance(body, dict) or not isinstance(body.get("error"), str):
+    if not _is_own(body):
         message = f"{url} responded with status {status}, but not as a registry does. Check manifest_url and any proxy."
         code = _CODE_BY_STATUS.get(status, "outcome_unknown" if status >= 500 else "not_found")
         error = error_of(
