@@ -3,6 +3,9 @@
 import asyncio
 import contextvars
 import inspect
+import os
+import subprocess
+import sys
 import threading
 import unittest
 from typing import Any, Callable, Dict, Tuple
@@ -30,6 +33,23 @@ class Twins(unittest.TestCase):
 
         asyncio.run(main())
         return server
+
+    def test_calls_work_in_a_thread_that_outlives_the_main_thread(self) -> None:
+        server = ScriptedServer(Respond(200, record("s", "s-1")))
+        self.addCleanup(server.stop)
+        program = f"""
+import asyncio, threading
+from chora_manifest_client import ManifestClient
+def serve():
+    threading.main_thread().join()
+    print(asyncio.run(ManifestClient({server.url!r}).get_service_async("s"))["id"])
+threading.Thread(target=serve).start()
+"""
+        variables = {**os.environ, "PYTHONPATH": os.pathsep.join(sys.path)}
+        ended = subprocess.run([sys.executable, "-c", program], env=variables, capture_output=True, text=True, timeout=30)
+        if "can't create new thread" in ended.stderr:
+            self.skipTest("this version of Python starts no threads after the end of the main thread")
+        self.assertEqual(ended.stdout, "s-1\n", ended.stderr)
 
     def test_every_call_has_a_twin_with_the_same_arguments(self) -> None:
         for name in CALLS:

@@ -36,7 +36,13 @@ class CallThreads:
                 self._executor = ThreadPoolExecutor(self._calls_at_once, thread_name_prefix=self._name)
             # The call sees the context variables of its task, as with asyncio.to_thread: tracing needs them.
             context = contextvars.copy_context()
-            return self._executor.submit(lambda: context.run(call))
+            try:
+                return self._executor.submit(lambda: context.run(call))
+            except RuntimeError as error:
+                if "cannot schedule new futures" not in str(error):
+                    raise
+        # Python ends all executors with the main thread, also if an event loop continues in another thread.
+        return _in_own_thread(lambda: context.run(call), self._name)
 
     def close(self) -> None:
         """Accepts no more calls. Those that have begun continue."""
@@ -50,3 +56,18 @@ class CallThreads:
         """Called in a forked child, which has none of the parent's threads."""
         self._lock = threading.RLock()
         self._executor = None
+
+
+def _in_own_thread(call: Callable[[], _T], name: str) -> "Future[_T]":
+    future: "Future[_T]" = Future()
+
+    def run() -> None:
+        if not future.set_running_or_notify_cancel():
+            return
+        try:
+            future.set_result(call())
+        except BaseException as error:
+            future.set_exception(error)
+
+    threading.Thread(target=run, name=name).start()
+    return future
