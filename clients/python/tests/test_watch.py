@@ -11,6 +11,7 @@ from unittest import mock
 
 import support  # noqa: F401
 from support.events import COMMENT, change, closed, current, event_text, marker
+from support.fake_clock import FakeClock
 from support.forking import in_forked_child
 from support.scripted_server import HangUp, Respond, ScriptedServer, StaySilent, Stream, refuse, unused_url
 
@@ -246,6 +247,18 @@ class Resuming(Base):
             self.assertEqual(next(watch).revision, 6)
             watch.close()
             server._behaviours = [Stream(change(6))]
+
+    def test_looks_for_members_once_a_minute(self) -> None:
+        fake = FakeClock()
+        server = self.serve(Stream(change(6)))
+        watch = self.client(server.url, discover=True, environment=fake.environment).watch(from_revision=5)
+        with mock.patch.object(watch._calls.members, "_discover") as discover:
+            next(watch)
+            fake.run_background()
+            fake.now += 61
+            watch._note_event()
+            fake.run_background()
+        self.assertEqual(discover.call_count, 2)
 
     def test_patience_ends_however_long_the_member_asks_to_wait(self) -> None:
         busy = self.serve(refuse(503, "service_unavailable", retryable=True, retry_after="20"))

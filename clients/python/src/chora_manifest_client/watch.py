@@ -201,8 +201,10 @@ class Watch:
         self._has_worked = True
         self._has_warned = False
         was_connected, self._is_connected = self._is_connected, not (self._is_closed or self._order.is_holding_back)
-        if self._known is not None and self._is_connected and not was_connected:
-            self._calls.members.worked(self._known)
+        if self._known is not None and self._is_connected:
+            if not was_connected:
+                self._calls.members.worked(self._known)
+            # A program that only watches needs the new addresses of members, too.
             self._calls.members.discover(self._known)
 
     def _interrupted(self, problem: Exception) -> None:
