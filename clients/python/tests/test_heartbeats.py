@@ -467,6 +467,8 @@ class Threaded(Base):
         with self.assertRaises(ManifestError) as caught:
             manager.start()
         self.assertEqual(caught.exception.error_code, "already_started")
+        manager.stop()
+        self.assertRaisesRegex(ManifestError, "Create another", manager.start)
 
     def test_ends_when_its_client_is_closed(self) -> None:
         manager = self.start(self.register())

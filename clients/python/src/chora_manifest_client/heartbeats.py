@@ -121,7 +121,8 @@ class HeartbeatManagerBase:
 
     def _begin(self) -> None:
         if self.is_owner:
-            raise ManifestError("already_started", f"The heartbeats of {self._kept} have started already.")
+            message = f"The heartbeats of {self._kept} can start only once. Create another manager, or call registered() again."
+            raise ManifestError("already_started", message)
         self._owner_pid = os.getpid()
         self._kept.begin()
         self._client._calls.discover()
