@@ -12,7 +12,8 @@ export class ManifestClient extends Client {
    * @throws RegistryError `invalid_parameter`
    */
   constructor(members: MemberAddresses = fromEnvironment('MANIFEST_URL') ?? defaultUrl(), settings: CallSettings = {}) {
-    super(restTransport, members, { authToken: fromEnvironment('MANIFEST_AUTH_TOKEN'), ...settings });
+    const { authToken = fromEnvironment('MANIFEST_AUTH_TOKEN') } = settings;
+    super(restTransport, members, { ...settings, authToken });
   }
 }
 

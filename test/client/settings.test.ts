@@ -1,5 +1,6 @@
 import { afterEach, expect, test, vi } from 'vitest';
 import { ManifestClient } from '../../src/client/grpc/index.ts';
+import { ManifestClient as RestClient } from '../../src/client/index.ts';
 
 afterEach(() => {
   vi.unstubAllEnvs();
@@ -24,4 +25,11 @@ test('the error for a filter that is no list has an example for this filter', as
   const client = new ManifestClient('127.0.0.1:1');
   await expect(client.list({ services: 'web' as never })).rejects.toThrow('such as ["billing"]');
   client.close();
+});
+
+test.each([ManifestClient, RestClient])('uses MANIFEST_AUTH_TOKEN if authToken is undefined (%#)', async (Client) => {
+  // The client rejects this token before it sends anything.
+  vi.stubEnv('MANIFEST_AUTH_TOKEN', 'two\nlines');
+  using client = new Client(undefined, { authToken: undefined, timeoutMs: 100 });
+  await expect(client.heartbeat({ name: 'a', id: 'a-1' })).rejects.toMatchObject({ field: 'authToken' });
 });

@@ -13,7 +13,8 @@ export class ManifestClient extends Client {
    * @throws RegistryError `invalid_parameter`
    */
   constructor(members: MemberAddresses = defaultAddresses(), settings: CallSettings = {}) {
-    super(grpcTransport, members, { authToken: process.env.MANIFEST_AUTH_TOKEN || null, ...settings });
+    const { authToken = process.env.MANIFEST_AUTH_TOKEN } = settings;
+    super(grpcTransport, members, { ...settings, authToken });
   }
 }
 
