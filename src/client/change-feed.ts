@@ -45,12 +45,12 @@ export class ChangeFeed {
     signal?.addEventListener('abort', abort);
     try {
       while (!signal?.aborted) {
-        const [next] = this.#differences;
-        if (next) {
-          this.#differences.delete(next[0]);
-          const change = toChange(next[1]);
+        // One pass, which also finds later entries. A new one for each change would skip all deleted entries again.
+        for (const [key, difference] of this.#differences) {
+          this.#differences.delete(key);
+          const change = toChange(difference);
           if (change) yield change;
-          continue;
+          if (signal?.aborted) return;
         }
         if (this.#end?.error) throw this.#end.error;
         if (this.#end) return;
