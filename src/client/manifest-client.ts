@@ -2,6 +2,7 @@ import type { DependencyGraph } from '../registry/dependencies.ts';
 import { RegistryError } from '../registry/errors.ts';
 import type { HistoryPage, HistoryQuery } from '../registry/history.ts';
 import type { Overview, SearchHit } from '../registry/overview.ts';
+import { checkOnlyFilters } from '../registry/query-parameters.ts';
 import type {
   DeregistrationResult,
   HeartbeatResult,
@@ -155,6 +156,7 @@ export class ManifestClient {
     filter: InstanceFilter = {},
     options?: ReadRequestOptions,
   ): Promise<readonly InstanceRecord[]> {
+    checkOnlyFilters(filter);
     return (await this.calls.getInstances(name, filter, options)).value;
   }
 
@@ -167,6 +169,7 @@ export class ManifestClient {
 
   /** As `list`, page by page: for long lists. */
   async *instances(filter: InstanceFilter = {}, options?: ReadRequestOptions): AsyncGenerator<InstanceRecord, void> {
+    checkOnlyFilters(filter);
     const pages = pagesOf((cursor) => this.calls.list({ ...filter, cursor, limit: pageSize }, options));
     for await (const { instances } of pages) yield* instances;
   }
@@ -176,6 +179,7 @@ export class ManifestClient {
     filter: Omit<CatalogQuery, 'limit' | 'cursor'> = {},
     options?: ReadRequestOptions,
   ): Promise<readonly ServiceSummary[]> {
+    checkOnlyFilters(filter);
     const all: ServiceSummary[] = [];
     for await (const { services } of pagesOf((cursor) => this.calls.catalog({ ...filter, cursor }, options))) {
       all.push(...services);

@@ -146,6 +146,15 @@ export function rejectFilters(options: object): void {
   throw new RegistryError('invalid_parameter', message, { field });
 }
 
+/** For calls that return all results, which would ignore `limit` or `from`. @throws RegistryError `invalid_parameter` */
+export function checkOnlyFilters(filter: object): void {
+  for (const [field, value] of Object.entries(filter ?? {})) {
+    const parameter = parameterOf.get(field);
+    if (value === undefined || parameter === undefined || Object.hasOwn(filterParameters, parameter)) continue;
+    throw new RegistryError('invalid_parameter', `This call returns all results, and has no "${field}".`, { field });
+  }
+}
+
 /** What the field must be, if the value is something else. */
 function expectedInstead(field: keyof Query, value: unknown): string | null {
   switch (field) {
