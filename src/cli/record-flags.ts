@@ -61,6 +61,9 @@ export function propertiesFrom(flags: PropertyFlags): Record<string, unknown> {
   const interfaces = (flags.interface ?? []).map((pair) =>
     pairOf(pair, '--interface', 'TYPE=ADDRESS, such as REST=http://10.0.0.7:9000'),
   );
+  if (new Set(interfaces.map(([type]) => type)).size < interfaces.length) {
+    throw new CommandError('--interface cannot be repeated for the same type', exitCodes.usage);
+  }
   const metadata = {
     ...(flags.metadata === undefined ? {} : metadataFrom(flags.metadata)),
     ...compact({
@@ -119,7 +122,8 @@ function recordIn(file: string, name: string | undefined, io: CommandIo): Record
   } catch (error) {
     throw new CommandError(`--file ${file} cannot be read: ${messageOf(error)}`, exitCodes.usage);
   }
-  return parseObject(text, `--file ${file}`);
+  // PowerShell and some editors begin a file with a byte order mark.
+  return parseObject(text.replace(/^\uFEFF/, ''), `--file ${file}`);
 }
 
 function parseObject(text: string, source: string): Record<string, unknown> {

@@ -133,6 +133,12 @@ describe('register', () => {
     expect(fake?.last.body).toEqual(recordOf('a', 'from-input'));
   });
 
+  it('reads a file that begins with a byte order mark, as PowerShell writes it', async () => {
+    const { url } = await registry(created);
+    const input = `\uFEFF${JSON.stringify(recordOf('a', 'a-1'))}`;
+    expect((await run(['register', '--file', '-', '--url', url], { input })).out).toBe('a-1\n');
+  });
+
   it('replaces values from the file by those of the options, so that several instances can share a file', async () => {
     const { url } = await registry(created);
     const input = JSON.stringify({
@@ -173,6 +179,7 @@ describe('register', () => {
     ['no name', ['--version', '1.0.0'], 'NAME is missing'],
     ['a name and a file', ['a', '--file', '-'], 'use either NAME or --file'],
     ['an interface without a type', ['a', '--interface', 'http://h'], '--interface must be TYPE=ADDRESS'],
+    ['an interface twice', ['a', '--interface', 'CLI=a', '--interface', 'CLI=b'], 'repeated for the same type'],
     ['metadata that is not JSON', ['a', '--metadata', '{'], '--metadata is not valid JSON'],
     ['metadata in the form of a filter', ['a', '--metadata', 'zone=b'], `such as '{"zone": "b"}', not "zone=b"`],
     ['tags with commas', ['a', '--tag', 'b,c'], 'repeat it: --tag b --tag c'],
