@@ -394,8 +394,8 @@ class SyncManifestClient:
         """Returns the services, instances, tags, owners and regions that contain a text, best matches first.
 
         Args:
-            text: part of a service name, an instance id, an address, a version, a tag, an owner or a region. Upper and lower case
-                are the same.
+            text: part of a service name, an instance id, an address, a version, a tag, an owner or a region.
+                Upper and lower case are the same.
             limit: at most this many, up to 100.
 
         Raises:
