@@ -57,6 +57,14 @@ function putBack(ids: readonly NodeId[]): string {
     : `If you have the latest data directories of ${names(ids)}, for example on disks that are not mounted, stop these members, put the directories back, and start them.`;
 }
 
+/** Nobody can tell which of two clusters with the same names has the right data. The one with a majority need not be it. */
+function mistakenClusterAdvice(majority: readonly NodeId[], others: readonly NodeId[]): string {
+  return (
+    `If ${names(majority)} began a new cluster by mistake, for example because disks were not mounted, keep the data of ${names(others)}: ` +
+    `stop ${names(majority)}, and put the earlier data directories back.`
+  );
+}
+
 /** For the operator of a member that waits: what it found, and what to do. */
 export function adviceToNewMember(situation: Situation): string {
   if (situation.joins) return adviceToJoiningMember(situation);
@@ -307,7 +315,7 @@ export function adviceToMember(situation: Situation): string | null {
       );
     }
     const join = `stop ${self.id}, and start it with an empty data directory and --join true.`;
-    return `This data directory is from another cluster than the one of ${names(elsewhere)}. ${putBack([self.id])} Otherwise, ${isReplaced ? replaceAdvice([self.id]) : join}`;
+    return `This data directory is from another cluster than the one of ${names(elsewhere)}. ${mistakenClusterAdvice(elsewhere, [self.id])} ${putBack([self.id])} Otherwise, ${isReplaced ? replaceAdvice([self.id]) : join}`;
   }
   const restored = replaced.map(({ id }) => id).filter((id) => isRestored(heard.get(id)?.founders ?? []));
   if (restored.length > 0) {
@@ -332,8 +340,11 @@ export function adviceToMember(situation: Situation): string | null {
   if (replaced.length > 0) {
     const ids = replaced.map(({ id }) => id);
     const directories = ids.length === 1 ? 'a new data directory' : 'new data directories';
+    const found = isReplaced
+      ? `the data of another cluster and cannot take part. ${mistakenClusterAdvice(running, elsewhere)}`
+      : `${directories} and cannot take part.`;
     const trial = waiting.length > 0 ? ` ${trialAdvice(waiting)}` : '';
-    return `${names(ids)} started with ${directories} and cannot take part.${trial} ${adviceOnLostData(ids, [self.id], voters, unconnected)}`;
+    return `${names(ids)} started with ${found}${trial} ${adviceOnLostData(ids, [self.id], voters, unconnected)}`;
   }
   // Others can be members of a cluster from before a backup was restored.
   const isExpected = (id: NodeId) => members.includes(id) || configured.includes(id);

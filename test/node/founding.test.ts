@@ -425,10 +425,19 @@ describe('a founded member', () => {
     expect(founding.advice(0)).toMatch(/^d was removed from the cluster\./);
   });
 
+  test('advises keeping the earlier data if a cluster was founded while the disks were not mounted', () => {
+    const mistaken = { founders: disks('a2', 'b2', 'c2'), founded: true };
+    const keep =
+      /If b and c began a new cluster by mistake, .* keep the data of a: stop b and c, .* Otherwise, replace a/;
+    expect(hearing(founded, { b2: mistaken, c2: mistaken }).advice(0)).toMatch(keep);
+    const other = hearing({ ...mistaken, self: 'b2', hasVoted: true }, { a1: { founders: firstDisks, founded: true } });
+    expect(other.advice(0, new Map(), [], ['c'])).toMatch(keep);
+  });
+
   test('blames the member with the data of an old cluster while its own cluster has a majority', () => {
     const founding = hearing(founded, { b2: { founders: disks('a2', 'b2', 'c2'), founded: true } });
     expect(founding.advice(0, new Map(), [], ['c'])).toMatch(
-      /^b started with a new data directory and cannot take part\..*member remove b /,
+      /^b started with the data of another cluster and cannot take part\..*member remove b /,
     );
     expect(founding.advice(0)).toMatch(/^This data directory is from another cluster than the one of b\./);
     // Only the stopped member can tell which of the two clusters continues.
