@@ -246,13 +246,14 @@ function waitingToJoin({ heard }: Situation): string | null {
   return `${names(ids)} ${ids.length === 1 ? 'waits' : 'wait'} for a running cluster to join. To found a new cluster, start all members without --join.`;
 }
 
-/** Some member counts on a data directory that is gone. No cluster was founded, so there is no data to keep. */
+/** Some member counts on a data directory that is gone. No cluster was founded, so there is no data except a backup. */
 function replacedWhileFounding({ self, founders, heard }: Situation): string | null {
+  const restore = [self, ...heard.values()].some(({ restored }) => restored) ? 'restore the backup again, ' : '';
   for (const expected of [founders, ...[...heard.values()].map((peer) => peer.founders)]) {
     for (const { id, incarnation } of expected) {
       const actual = id === self.id ? self.incarnation : heard.get(id)?.incarnation;
       if (actual !== undefined && actual !== incarnation) {
-        return `The data directory of ${id} was replaced while the cluster was being founded. Stop all members, empty all their data directories, and start all members.`;
+        return `The data directory of ${id} was replaced while the cluster was being founded. Stop all members, empty all their data directories, ${restore}and start all members.`;
       }
     }
   }

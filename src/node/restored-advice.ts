@@ -36,7 +36,7 @@ export function unfinishedRestoreAdvice(restored: readonly NodeId[], old: readon
     old.length === 1 ? ['runs', 'its data directory', 'it'] : ['run', 'their data directories', 'them'];
   return (
     `The new cluster cannot begin with the backup of ${names(restored)}, because ${names(old)} still ${run} with the data of the old cluster. ` +
-    `Stop ${names(old)}, empty ${directories}, and start ${them} again. To continue with the old cluster instead, stop ${names(restored)}, and start a majority of the old members.`
+    `Stop ${names(old)}, move ${directories} away, and start ${them} again. The old data can be newer than the backup. To continue with the old cluster instead, stop ${names(restored)}, and start a majority of the old members.`
   );
 }
 

@@ -218,7 +218,7 @@ describe('a new data directory', () => {
         b1: { founders: disks('a0', 'b1', 'c0'), founded: true, membership: initialMembership(['b', 'd', 'e']) },
         c1: { restored: true },
       },
-      /cannot begin with the backup of c, because b still runs with the data of the old cluster\. Stop b, empty its data/,
+      /cannot begin with the backup of c, because b still runs with the data of the old cluster\. Stop b, move its data directory away/,
     ],
     [
       'a majority lost its directories',
@@ -239,6 +239,11 @@ describe('a new data directory', () => {
       'a member counts on a directory that was replaced',
       { b1: { founders: disks('a1', 'b1', 'c0') }, c1: {} },
       /The data directory of c was replaced while the cluster was being founded/,
+    ],
+    [
+      'a member with a backup counts on a directory that was replaced',
+      { b1: { founders: disks('a1', 'b1', 'c0'), restored: true }, c1: {} },
+      /was being founded\. Stop all members, empty all their data directories, restore the backup again, and start/,
     ],
     [
       'two members begin with a backup',
@@ -395,7 +400,7 @@ describe('a founded member', () => {
       'it was not stopped for a restore',
       founded,
       { b2: {}, c2: { restored: true } },
-      /cannot begin with the backup of c, because a still runs with the data of the old cluster\. Stop a, empty its data/,
+      /cannot begin with the backup of c, because a still runs with the data of the old cluster\. Stop a, move its data directory away/,
     ],
   ])('says what to do when %s', (_, known, peers, advice) => {
     const founding = hearing(known, peers);
