@@ -441,7 +441,9 @@ export class Roles {
     if (request.type === 'pre-vote-request') {
       const term = granted ? request.term : this.#term;
       const address = { from: this.#id, to: request.from, term };
-      this.#persistence.send({ type: 'pre-vote-response', ...address, granted, ...known });
+      // The candidate stays in its term, whose leader can still replace what a later one has committed.
+      const hidden = granted && term === this.#term ? { commitIndex: 0, commitTerm: 0 } : {};
+      this.#persistence.send({ type: 'pre-vote-response', ...address, granted, ...known, ...hidden });
       return;
     }
     if (granted) {

@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest';
 import { encodeMembership } from '../../../src/raft/membership.ts';
 import type { Entry, Membership } from '../../../src/raft/types.ts';
 import { Cluster } from '../harness/cluster.ts';
-import { from, membership, restored } from '../harness/fixtures.ts';
+import { entriesOf, from, membership, restored } from '../harness/fixtures.ts';
 import { LoneCore } from '../harness/lone-core.ts';
 
 /*
@@ -48,6 +48,17 @@ describe('votes and terms', () => {
     expect([core.status.role, core.status.term]).toEqual(['pre-candidate', 5]);
     core.step(from.preVoteResponse({ term: 5 }), from.preVoteResponse({ term: 7 }));
     expect(core.status.role).not.toBe('candidate');
+  });
+
+  test('a pre-vote of a later term commits nothing that the leader of this term may still replace', () => {
+    // The leader of term 4 has committed the entry of term 2. The leader of term 3 has another one, and can still send it.
+    const voter = new LoneCore(restored({ terms: [1, 2], term: 4, commitIndex: 2 }));
+    voter.step(from.preVoteRequest({ term: 4, lastLogIndex: 2, lastLogTerm: 2 }));
+    const core = new LoneCore(restored({ terms: [1, 2], term: 3, voters: ['a', 'b', 'c', 'd', 'e'] }));
+    core.timeOut();
+    core.step({ ...voter.only('pre-vote-response'), from: 'b', to: 'a', acknowledgedTerm: 0 });
+    core.step(from.append({ from: 'c', term: 3, prevLogIndex: 1, prevLogTerm: 1, entries: entriesOf([3], 1) }));
+    expect(core.status).toMatchObject({ leaderId: 'c', commitIndex: 0 });
   });
 
   test('vote retention on step-down: a candidate that steps down within its term keeps the vote it gave itself', () => {
