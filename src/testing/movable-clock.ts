@@ -2,8 +2,10 @@ import { setImmediate } from 'node:timers';
 import type { Clock } from '../node/environment.ts';
 import { systemClock } from '../node/system-environment.ts';
 
-/** Turns of the event loop between two timers: enough to write, commit and apply what a timer started. */
+/** Turns of the event loop that are enough to write, commit and apply what a timer started. */
 const turnsPerTimer = 8;
+
+const nextTurn = () => new Promise((resolve) => setImmediate(resolve));
 
 interface Timer {
   readonly atMs: number;
@@ -15,6 +17,8 @@ interface Timer {
 export class MovableClock implements Clock {
   readonly #timers = new Set<Timer>();
   #aheadMs = 0;
+  /** Whether work was scheduled for the next turn of the event loop. */
+  #isBusy = false;
 
   monotonicMs(): number {
     return systemClock.monotonicMs() + this.#aheadMs;
@@ -25,7 +29,10 @@ export class MovableClock implements Clock {
   }
 
   after(delayMs: number, callback: () => void): () => void {
-    if (delayMs <= 0) return systemClock.after(0, callback);
+    if (delayMs <= 0) {
+      this.#isBusy = true;
+      return systemClock.after(0, callback);
+    }
     const timer: Timer = {
       atMs: this.monotonicMs() + delayMs,
       callback,
@@ -44,7 +51,11 @@ export class MovableClock implements Clock {
     for (let next = this.#next(); next && next.atMs <= untilMs; next = this.#next()) {
       this.#moveTo(next.atMs);
       this.#run(next);
-      for (let turn = 0; turn < turnsPerTimer; turn++) await new Promise((resolve) => setImmediate(resolve));
+      await nextTurn();
+      // Most timers start nothing, and an hour has 36,000 of them.
+      if (!this.#isBusy) continue;
+      for (let turn = 1; turn < turnsPerTimer; turn++) await nextTurn();
+      this.#isBusy = false;
     }
     this.#moveTo(untilMs);
   }
