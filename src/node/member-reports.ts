@@ -38,7 +38,7 @@ export class MemberReports {
 
   /** Whether messages of this member arrive. */
   hears(id: NodeId): boolean {
-    return this.of(id)?.reachable ?? false;
+    return id === this.#nodeId || (this.of(id)?.reachable ?? false);
   }
 
   heard(from: NodeId, report: MemberReport, machine: string): void {
@@ -73,15 +73,27 @@ export class MemberReports {
       return { report: this.#own.report(), atMs, clockAheadMs: 0, machine: '', restartsAtMs: [], reachable: true };
     }
     const heard = this.#others.get(id);
-    return heard ? { ...heard, reachable: atMs - heard.atMs <= reachableMs } : null;
+    if (!heard) return null;
+    // Every member calls this dozens of times a second, and a spread takes many times as long.
+    const { report, clockAheadMs, machine, restartsAtMs } = heard;
+    return {
+      report,
+      atMs: heard.atMs,
+      clockAheadMs,
+      machine,
+      restartsAtMs,
+      reachable: atMs - heard.atMs <= reachableMs,
+    };
   }
 
   /** Of the other members; also old ones. */
   get others(): (readonly [NodeId, HeardReport])[] {
-    return [...this.#others.keys()].flatMap((id) => {
+    const others: (readonly [NodeId, HeardReport])[] = [];
+    for (const id of this.#others.keys()) {
       const heard = this.of(id);
-      return heard ? [[id, heard] as const] : [];
-    });
+      if (heard) others.push([id, heard]);
+    }
+    return others;
   }
 
   /** How far the clocks of the other reachable members are ahead of this member's. */
