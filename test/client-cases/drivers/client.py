@@ -3,7 +3,6 @@
 import json
 import signal
 import sys
-import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
@@ -27,8 +26,9 @@ def attempt(call):
 
 
 task, urls, timeout = sys.argv[1], sys.argv[2], float(sys.argv[3])
-stopped = threading.Event()
-signal.signal(signal.SIGTERM, lambda *_: stopped.set())
+# Not an Event: the handler would wait forever for its lock if the signal interrupted a wait for it.
+signals = []
+signal.signal(signal.SIGTERM, lambda number, _: signals.append(number))
 client = ManifestClient(urls, timeout=timeout)
 if task == "list":
     attempt(lambda: [record["id"] for record in client.list_services()])
@@ -54,7 +54,8 @@ elif task == "keep":
     with web as kept:
         show(f"registered {kept.id}")
         was_superseded = False
-        while not stopped.wait(0.02):
+        while not signals:
+            time.sleep(0.02)
             if kept.manager.is_superseded and not was_superseded:
                 was_superseded = True
                 show("superseded")
@@ -63,11 +64,12 @@ elif task == "several":
         for instance_id in ("web-3", "web-2", "web-1"):
             stack.enter_context(client.registered("web", "1.0.0", {"REST": "http://web"}, instance_id=instance_id))
         show("registered")
-        stopped.wait()
+        while not signals:
+            time.sleep(0.02)
 elif task == "follow":
     registry = CachedRegistry(client)
     last = None
-    while not stopped.is_set():
+    while not signals:
         ids = [record["id"] for record in registry.get_instances("web")]
         if ids != last:
             show(ids)
