@@ -28,7 +28,7 @@ export const screens = {
   phone: { width: 390, height: 844 },
 } as const;
 
-export async function launchChromium(): Promise<Browser> {
+export async function launchChromium(moreArgs: readonly string[] = []): Promise<Browser> {
   if (chromiumPath === null) {
     throw new Error('Found no Chromium on the PATH. Install it, or set CHROMIUM_PATH to the path of the program.');
   }
@@ -36,5 +36,5 @@ export async function launchChromium(): Promise<Browser> {
   const args = ['--disable-gpu', '--disable-quic', '--disable-background-networking', '--disable-component-update'];
   // Without a language, which servers often lack, the first one fails to format numbers.
   const env = { ...process.env, LC_ALL: 'en_US.UTF-8' };
-  return chromium.launch({ executablePath: chromiumPath, args, env });
+  return chromium.launch({ executablePath: chromiumPath, args: [...args, ...moreArgs], env });
 }

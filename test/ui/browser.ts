@@ -1,3 +1,4 @@
+import { readFile } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import type { Browser, Page } from 'playwright-core';
 import { afterAll, describe, expect } from 'vitest';
@@ -9,6 +10,9 @@ interface OpenOptions {
   readonly size?: keyof typeof screens;
   readonly theme?: 'light' | 'dark';
 }
+
+/** A page lives for seconds, so it does not pay to optimize its code. */
+const v8Option = '--js-flags=--max-opt=1 --single-threaded-gc';
 
 let browser: Browser | null = null;
 
@@ -29,7 +33,7 @@ export function describeInBrowser(title: string, tests: () => void): void {
 
 /** Opens a page of the web UI in a session of its own. The page closes itself with `await using`. */
 export async function openUi(url: string, { path = '/', size = 'desktop', theme = 'light' }: OpenOptions = {}) {
-  browser ??= await launchChromium();
+  browser ??= await launchChromium([v8Option]);
   const context = await browser.newContext({ viewport: screens[size], colorScheme: theme });
   // A browser on a busy machine is slow.
   context.setDefaultTimeout(60_000);
@@ -63,9 +67,11 @@ const axePath = createRequire(import.meta.url).resolve('axe-core/axe.min.js');
 /** Checks the page against the rules for accessibility of axe-core. */
 export async function expectAccessible(page: Page): Promise<void> {
   // Not as a script element, which the page's Content Security Policy forbids.
-  const { readFile } = await import('node:fs/promises');
-  await page.evaluate(await readFile(axePath, 'utf8'));
-  const violations = await page.evaluate('axe.run().then(({ violations }) => violations)');
+  if (await page.evaluate('typeof axe === "undefined"')) await page.evaluate(await readFile(axePath, 'utf8'));
+  // All rules run. The option only omits the details of elements that pass.
+  const violations = await page.evaluate(
+    'axe.run({ resultTypes: ["violations"] }).then(({ violations }) => violations)',
+  );
   const found = (violations as { id: string; help: string; nodes: { html: string; failureSummary: string }[] }[]).map(
     ({ id, help, nodes }) => ({
       id,
