@@ -3,12 +3,12 @@
  * down or break its disk while it runs. Plain JavaScript: Node 20 takes no types. The file named by CHAOS_CONTROLS holds
  * JSON, as `member-controls.ts` writes it; a number of its own in it is written back once it is in force.
  */
-import fs, { readFileSync, renameSync, writeFileSync } from 'node:fs';
+import fs, { existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 
 const file = process.env.CHAOS_CONTROLS;
-const lookEveryMs = 25;
+const lookEveryMs = 100;
 
 let controls = { number: 0, clockOffsetMs: 0, writeDelayMs: 0, writeError: null };
 
@@ -33,13 +33,8 @@ fs.write[promisify.custom] = async (...parts) => {
 };
 
 function look() {
-  let found;
-  try {
-    found = JSON.parse(readFileSync(file, 'utf8'));
-  } catch (error) {
-    if (error.code === 'ENOENT') return;
-    throw error;
-  }
+  if (!existsSync(file)) return;
+  const found = JSON.parse(readFileSync(file, 'utf8'));
   if (found.number === controls.number) return;
   controls = found;
   writeFileSync(`${file}.seen.new`, String(controls.number));

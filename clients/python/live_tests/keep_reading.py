@@ -1,4 +1,4 @@
-"""Reads the instances of ``steady`` from memory without pause until its input ends, then prints a report as JSON.
+"""Reads the instances of ``steady`` from memory every 10 ms until its input ends, then prints a report as JSON.
 
 It prints ``started`` when a watch keeps them up to date, and each new set of states.
 """
@@ -29,7 +29,7 @@ def main() -> None:
         live.await_watches(cache)
         print("started", flush=True)
         threading.Thread(target=await_end, args=(end,), daemon=True).start()
-        while not end.wait(0.001):
+        while not end.wait(0.01):
             try:
                 records = cache.get_instances("steady")
             except Exception as problem:

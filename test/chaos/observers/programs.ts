@@ -1,7 +1,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { createInterface } from 'node:readline';
-import { program } from '../../process/cluster.ts';
+import { fastProgram } from '../../process/cluster.ts';
 import { outputOf, startPython } from '../../process/python.ts';
 
 /** A program of `clients/python/live_tests`. It prints `started`, and at the end of its input a report as JSON. */
@@ -47,7 +47,7 @@ export function keepWithCommand(urls: readonly string[], name: string, id: strin
   const child: ChildProcess = spawn(
     process.execPath,
     [
-      ...[program, 'register', name, '--id', id, '--version', '1.0.0', '--interface', 'CLI=kept', ...lease],
+      ...[fastProgram(), 'register', name, '--id', id, '--version', '1.0.0', '--interface', 'CLI=kept', ...lease],
       ...['--keep-alive', '--', process.execPath, '-e', service],
     ],
     { stdio: 'ignore', env: { PATH: process.env.PATH ?? '', MANIFEST_URL: urls.join(',') } },

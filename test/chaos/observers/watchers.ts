@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { createInterface } from 'node:readline';
 import type { ManifestClient } from '../../../src/client/manifest-client.ts';
 import { openEvents } from '../../event-source.ts';
-import { program } from '../../process/cluster.ts';
+import { fastProgram } from '../../process/cluster.ts';
 import type { Received } from './received.ts';
 
 /** One watch that goes on for the whole run. */
@@ -86,7 +86,7 @@ export function watchWithCommand(
 ): Watcher {
   const child = spawn(
     process.execPath,
-    [program, 'watch', '--from', String(from), '--url', urls.join(','), '-o', 'json'],
+    [fastProgram(), 'watch', '--from', String(from), '--url', urls.join(','), '-o', 'json'],
     { stdio: ['ignore', 'pipe', 'ignore'], env: { PATH: process.env.PATH ?? '' } },
   );
   signal.addEventListener('abort', () => child.kill('SIGKILL'), { once: true });
