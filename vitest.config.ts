@@ -2,6 +2,7 @@ import { availableParallelism } from 'node:os';
 import { defineConfig } from 'vitest/config';
 import { failedFiles } from './test/flaky-reporter.ts';
 import LongestFirst from './test/longest-first.ts';
+import { v8Flags } from './test/v8-flags.ts';
 
 /** Long random searches. `npm run check` leaves them to `npm test`. */
 const searches = ['test/simulation/**', 'test/storage/{crash,every-byte}.test.ts'];
@@ -14,8 +15,10 @@ const isolated = ['test/api/stuck-clients', 'test/storage/disk-files', 'test/tra
 /** More than there are cores: most tests wait most of the time. `test/process/cluster.ts` has ports for 24 workers. */
 const maxWorkers = Math.min(3 * availableParallelism() + 1, 20);
 
+const workerOptions = { maxWorkers, execArgv: v8Flags };
+
 const unitOptions = {
-  maxWorkers,
+  ...workerOptions,
   // Some compute for ten seconds, and the workers share the cores.
   testTimeout: 60_000,
 };
@@ -24,7 +27,7 @@ const unitOptions = {
 const processOptions = {
   globalSetup: 'test/process/bundle-program.ts',
   isolate: false,
-  maxWorkers,
+  ...workerOptions,
   testTimeout: 300_000,
   hookTimeout: 120_000,
 };

@@ -23,8 +23,15 @@ export type ClientName = (typeof clientNames)[number];
 
 const folder = (path: string) => fileURLToPath(new URL(path, import.meta.url));
 
+export const typeScriptDriver = folder('drivers/client.ts');
+
+/** The same program in one file, which starts faster (`bundle-program.ts`). */
+const bundledDriver = process.env.TEST_BUNDLED_DRIVER;
+
 const commands: Readonly<Record<ClientName, readonly string[]>> = {
-  TypeScript: [process.execPath, '--import', folder('../../scripts/run-typescript.mjs'), folder('drivers/client.ts')],
+  TypeScript: bundledDriver
+    ? [process.execPath, bundledDriver]
+    : [process.execPath, '--import', folder('../../scripts/run-typescript.mjs'), typeScriptDriver],
   Python: [process.env.PYTHON ?? 'python3', folder('drivers/client.py')],
 };
 

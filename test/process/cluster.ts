@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { ClusterStatus } from '../../src/registry/service.ts';
+import { v8Flags } from '../v8-flags.ts';
 import { waitFor } from './wait-for.ts';
 
 export const program = fileURLToPath(new URL('../../dist/cli/main.js', import.meta.url));
@@ -14,6 +15,12 @@ export const fastProgram = () => process.env.TEST_BUNDLED_PROGRAM ?? program;
 
 /** Of every cluster that a test starts. */
 export const clusterSecret = 'a-secret-of-a-cluster-that-only-tests-know';
+
+/** Without the last one, Node.js parses its root certificates at each start, although peers trust none of them. */
+const memberFlags = [...v8Flags, '--use-openssl-ca'];
+
+/** Between two attempts to reach members that start or elect a leader. */
+const everyMs = 100;
 
 export interface ClusterOptions {
   readonly nodes?: number;
@@ -103,7 +110,9 @@ export class Cluster {
   startMember(i: number, env: Readonly<Record<string, string>> = {}): ChildProcess {
     const member = this.#member(i);
     if (member.child) throw new Error(`${member.id} is already running.`);
-    const child = spawn(process.execPath, [fastProgram(), 'serve'], {
+    // Benchmarks, and tests that limit the heap, need the defaults of V8.
+    const isTuned = fastProgram() !== program && !{ ...this.#env, ...env }.NODE_OPTIONS?.includes('-space-size');
+    const child = spawn(process.execPath, [...(isTuned ? memberFlags : []), fastProgram(), 'serve'], {
       stdio: ['ignore', 'pipe', 'pipe'],
       env: {
         PATH: process.env.PATH ?? '',
@@ -175,7 +184,7 @@ export class Cluster {
         }
         return undefined;
       },
-      { timeoutMs, what: 'a leader that serves' },
+      { timeoutMs, everyMs, what: 'a leader that serves' },
     );
   }
 
@@ -194,7 +203,7 @@ export class Cluster {
           });
           return response.ok ? true : undefined;
         },
-        { timeoutMs, what: `${member.id} to answer a read` },
+        { timeoutMs, everyMs, what: `${member.id} to answer a read` },
       );
     }
   }

@@ -1,7 +1,7 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { type Cluster, clusterSecret, program, startCluster } from './cluster.ts';
+import { type Cluster, clusterSecret, fastProgram, startCluster } from './cluster.ts';
 import { call } from './rest.ts';
 import { waitFor } from './wait-for.ts';
 
@@ -65,7 +65,7 @@ async function run(...words: readonly string[]): Promise<{ readonly status: numb
     MANIFEST_URL: [3, 4].map((i) => cluster.url(i)).join(','),
     MANIFEST_CLUSTER_SECRET: clusterSecret,
   };
-  const child = spawn(process.execPath, [program, ...words], { env });
+  const child = spawn(process.execPath, [fastProgram(), ...words], { env });
   let output = '';
   for (const stream of [child.stdout, child.stderr]) stream.on('data', (text) => (output += text));
   const [status] = (await once(child, 'close')) as [number];

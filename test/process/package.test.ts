@@ -6,6 +6,7 @@ import { join, relative } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { packNpmPackages } from '../../scripts/release/artifacts.ts';
+import { v8Flags } from '../v8-flags.ts';
 import { freePorts } from './cluster.ts';
 import { projectDirectory } from './python.ts';
 import { call } from './rest.ts';
@@ -248,7 +249,7 @@ test('CommonJS projects find their types with the module resolution that was the
   const options =
     '--noEmit --strict --skipDefaultLibCheck --target es2022 --module commonjs --moduleResolution node10 --types node';
   const parameters = [...options.split(' '), '--typeRoots', from('node_modules/@types'), 'common.ts'];
-  await run(process.execPath, [installed('typescript/bin/tsc'), ...parameters], {
+  await run(process.execPath, [...v8Flags, installed('typescript/bin/tsc'), ...parameters], {
     cwd: both(),
     timeout: 240_000,
   });

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { Cluster } from './cluster.ts';
+import { Cluster, fastProgram } from './cluster.ts';
 import { waitFor } from './wait-for.ts';
 
 /** Runs the code of README.md as printed, except for ports and for the length of commands that never end. */
@@ -94,8 +94,8 @@ test('every curl command works', async () => {
 test('every command line works', async () => {
   // Five times npx takes longer than a lease on a busy machine. The first test uses npx.
   const code = blockWith('graph billing --dependents')
-    .replaceAll('npx chora-manifest', 'node dist/cli/main.js')
-    .replace(/(node dist.* watch --initial)/, 'timeout 5 $1 || true');
+    .replace(/(npx chora-manifest.* watch --initial)/, 'timeout 5 $1 || true')
+    .replaceAll('npx chora-manifest', `node '${fastProgram()}'`);
   const said = await run(`set -e\n${code}`);
   expect(said).toMatch(/billing[\s\S]*web/);
   expect(said).toContain('current');
