@@ -98,4 +98,20 @@ describeInBrowser('an incident on all pages', () => {
       expect(await page.getByText('No longer needs attention.').isVisible()).toBe(path === '/');
     },
   );
+
+  it('does not hide a failure in production behind instances in staging', async () => {
+    const ttl = { heartbeat_interval: 10, unhealthy_after: 30, remove_after: 600 };
+    await using registry = await startWith([
+      ...instancesOf('pay', 2, { metadata: { environment: 'staging' } }).slice(1),
+      ...instancesOf('pay', 1, { metadata: { environment: 'production' } }).map((each) => ({ ...each, ttl })),
+    ]);
+    await registry.advance(60_000);
+    await using page = await openUi(registry.url, { path: '/services?environment=production' });
+    await page.getByText('include its instances in all environments').waitFor();
+    await page.getByRole('link', { name: 'pay' }).click();
+    await page.getByRole('row', { name: /^unhealthy pay-1 .*production/ }).waitFor();
+    await page.goBack();
+    await registry.advance(600_000);
+    await page.getByText('1 service without instances in production may match as well.').waitFor();
+  });
 });

@@ -61,6 +61,7 @@ export function Instances({ service, instances, versionCounts, nextRemovalAt, fa
   // The version that fails matters more than the addresses if there is no room for both.
   const hasVersions = Object.keys(versionCounts).length > 1;
   const hasRegions = instances.some(({ metadata }) => metadata.region !== undefined);
+  const hasEnvironments = new Set(instances.map(({ metadata }) => metadata.environment)).size > 1;
   const common = ttl && instances.every((each) => isEqual(each.ttl, ttl)) ? ttl : null;
   return (
     <section class="service-instances">
@@ -83,6 +84,7 @@ export function Instances({ service, instances, versionCounts, nextRemovalAt, fa
         class={[
           shown.some(({ id }) => isLongId(id)) && 'long-ids',
           hasVersions && 'versions',
+          hasEnvironments && 'environments',
           !hasRegions && 'no-regions',
         ]
           .filter(Boolean)
@@ -92,6 +94,7 @@ export function Instances({ service, instances, versionCounts, nextRemovalAt, fa
           <tr>
             <th>Instance</th>
             <th class="address">Address</th>
+            {hasEnvironments && <th>Environment</th>}
             <th class="wide region">Region</th>
             <th class="version">Version</th>
             <th class="number wide registered">Registered</th>
@@ -107,10 +110,11 @@ export function Instances({ service, instances, versionCounts, nextRemovalAt, fa
                 instance={instance}
                 nextRemovalAt={nextRemovalAt}
                 isFailing={failing.includes(instance.id)}
+                hasEnvironment={hasEnvironments}
                 isOpen={instance.id === open}
                 isRemoved={removed.has(instance)}
               />
-              {instance.id === open && <Details instance={instance} />}
+              {instance.id === open && <Details instance={instance} columns={hasEnvironments ? 8 : 7} />}
             </Fragment>
           ))}
         </tbody>
@@ -132,12 +136,13 @@ interface RowProps extends LeaseProps {
   readonly service: string;
   readonly instance: InstanceRecord;
   readonly isFailing: boolean;
+  readonly hasEnvironment: boolean;
   readonly isOpen: boolean;
   /** Not registered any more, but the pointer is on the list. */
   readonly isRemoved: boolean;
 }
 
-function Row({ service, instance, nextRemovalAt, isFailing, isOpen, isRemoved }: RowProps) {
+function Row({ service, instance, nextRemovalAt, isFailing, hasEnvironment, isOpen, isRemoved }: RowProps) {
   const { id, status, draining, version, interfaces, metadata, registered_at } = instance;
   const address = addressOf(interfaces) ?? Object.values(interfaces)[0];
   const toggle = () => replaceRoute(linkTo('services', service, { instance: isOpen ? undefined : id }));
@@ -155,6 +160,7 @@ function Row({ service, instance, nextRemovalAt, isFailing, isOpen, isRemoved }:
       <td class="mono address" title={address}>
         {address}
       </td>
+      {hasEnvironment && <td>{metadata.environment}</td>}
       <td class="wide region">{metadata.region}</td>
       <td class="version">
         <InstanceId id={version} isInColumn />
@@ -247,8 +253,10 @@ function percent(share: number): string {
 /** Everything else that the record of an instance says. */
 function Details({
   instance: { id, version, interfaces, metadata, ttl, lease_id, registered_at, revision, draining, weight },
+  columns,
 }: {
   readonly instance: InstanceRecord;
+  readonly columns: number;
 }) {
   const facts = [
     ['version', version],
@@ -263,7 +271,7 @@ function Details({
   ] as const;
   return (
     <tr class="details">
-      <td colSpan={7}>
+      <td colSpan={columns}>
         <dl class="mono">
           <dt>id</dt>
           <dd>

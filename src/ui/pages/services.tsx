@@ -90,8 +90,13 @@ function AllServices({ query }: { readonly query: Query }) {
       </h1>
     );
   }
+  const listed = new Set(query.environment ? found?.services.map(({ name }) => name) : []);
+  // A service can lose all instances of one environment and keep those of another.
+  const mayHaveLeft = ({ service, instances_expired }: Problem) =>
+    query.environment && instances_expired > 0 && service.startsWith(query.name ?? '') && !listed.has(service);
+  const unlisted = problems.filter((problem) => withoutInstances.includes(problem) || mayHaveLeft(problem));
   // Their owners are unknown, for instance. Without a word, a team would miss the services that are down completely.
-  const mayMatch = !isWithGone && (!query.status || query.status === needsAttention) ? withoutInstances.length : 0;
+  const mayMatch = !isWithGone && (!query.status || query.status === needsAttention) ? unlisted.length : 0;
   const request = requestFor(query, problems, found?.total ?? 0);
   return (
     <>
@@ -113,10 +118,13 @@ function AllServices({ query }: { readonly query: Query }) {
           {error.message}
         </p>
       )}
+      {query.environment && !error && (
+        <p class="soft">The status and the numbers of a service include its instances in all environments.</p>
+      )}
       {mayMatch > 0 && (
         <p class="soft links">
-          {counted(mayMatch, 'service')} without instances may match as well.{' '}
-          <a href={linkTo('services', null, { name: query.name, status: needsAttention })}>Show them</a>
+          {counted(mayMatch, 'service')} without instances{query.environment && ` in ${query.environment}`} may match as
+          well. <a href={linkTo('services', null, { name: query.name, status: needsAttention })}>Show them</a>
         </p>
       )}
       {found && (
