@@ -21,7 +21,7 @@ function run(program: string) {
 }
 
 describeInBrowser('the action of a problem', () => {
-  it('has commands that drain unhealthy instances, or wait for a service', async () => {
+  it('has commands that show the history of unhealthy instances, or wait for a service', async () => {
     await using registry = await startWith([
       ...instancesOf('billing', 3, { metadata: { dependencies: ['pdf'] } }).map((each, i) =>
         i > 0 ? { ...each, ttl: unhealthy } : each,
@@ -31,11 +31,10 @@ describeInBrowser('the action of a problem', () => {
     ]);
     await registry.advance(60_000);
     await using page = await openUi(registry.url);
-    await run(await open(page, 'Drain them', 'billing'));
-    const drained = (await registry.getInstances('billing')).filter(({ draining }) => draining);
-    expect(drained.map(({ id }) => id)).toEqual(['billing-2', 'billing-3']);
+    expect((await run(await open(page, 'Find out why', 'billing'))).stdout).toContain('unhealthy');
     expect(await open(page, 'Restart it', 'mail')).toContain('chora-manifest wait mail');
     expect(await open(page, 'Replace it', 'web')).toContain('chora-manifest watch web');
+    await page.getByText('If they are in another region').waitFor();
     const waiting = await open(page, 'Start it', 'pdf');
     await expectAccessible(page);
     for (const instance of instancesOf('pdf', 1)) await registry.register(instance);
@@ -51,7 +50,9 @@ describeInBrowser('the action of a problem', () => {
       await registry.deregister({ name: 'job', id });
     }
     await using page = await openUi(registry.url);
-    expect(await open(page, 'Drain it', 'web')).toContain('chora-manifest drain web web-1');
+    await run(await open(page, 'Drain it', 'web'));
+    const drained = (await registry.getInstances('web')).filter(({ draining }) => draining);
+    expect(drained.map(({ id }) => id)).toEqual(['web-1']);
     await open(page, 'Drain them', 'job');
     await page.getByText('chora-manifest history job').waitFor();
   });

@@ -21,15 +21,17 @@ export function actionFor(problem: Problem, failing = problem.affected): Action 
     return { title: `${verb} it`, advice, commands: [`wait ${service} --timeout 10m`] };
   }
   if (kind === 'expired') {
-    const advice = 'Start new instances in the same region. This command shows when they register.';
+    const advice =
+      'Start new instances. If they are in another region, this problem stays listed for an hour. This command shows when they register.';
     return { title: `Replace ${them}`, advice, commands: [`watch ${service}`] };
   }
-  // Draining helps only if clients have another instance to call.
-  if (up === 0 || failing.length === 0 || (kind === 'flapping' && total >= instances)) {
+  // Draining helps only if clients have another instance to call. They skip an unhealthy one anyway, and its removal ends the drain.
+  if (kind === 'unhealthy' || up === 0 || failing.length === 0 || total >= instances) {
     const advice = 'Read the logs of the instances. This command shows when they stopped, and their versions.';
     return { title: 'Find out why', advice, commands: [`history ${service}`] };
   }
-  const advice = 'Clients skip a drained instance, also after it has recovered. The option --undo reverses this.';
+  const advice =
+    'Clients skip a drained instance while another one is up. This ends with the option --undo, or when the instance is deregistered or removed.';
   return { title: `Drain ${them}`, advice, commands: failing.map((id) => `drain ${service} ${id}`) };
 }
 
