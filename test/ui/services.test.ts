@@ -51,7 +51,7 @@ describeInBrowser('the services page', () => {
         const overview = await registry.overview();
         await page
           .getByRole('heading', {
-            name: `4 services, ${overview.instances} instances; 2 need attention`,
+            name: `4 services, ${overview.instances} instances; 2 services need attention`,
           })
           .waitFor();
         expect(overview.problems_total).toBe(2);
@@ -113,7 +113,7 @@ describeInBrowser('the services page', () => {
     // Phones begin with a capital letter, and a name that was copied can have a space.
     await page.getByLabel('Name starts with').fill('Gate ');
     await expectNames(page, 'gateway');
-    await page.getByRole('link', { name: '1 needs attention' }).click();
+    await page.getByRole('link', { name: '1 service needs attention' }).click();
     await found.getByText('1 service', { exact: true }).waitFor();
   });
 
@@ -435,7 +435,7 @@ describeInBrowser('the services page', () => {
       await route.continue();
     });
     await page.reload();
-    await page.getByRole('heading', { name: '1 needs attention' }).waitFor();
+    await page.getByRole('heading', { name: '1 service needs attention' }).waitFor();
     expect(await page.getByText('No matching services').count()).toBe(0);
     release();
     await page.getByRole('link', { name: 'web' }).waitFor();

@@ -95,7 +95,8 @@ function Headline({ status, overview }: { readonly status: ClusterStatus; readon
         <>
           ;{' '}
           <a class="warn short" href={linkTo('services', null, { status: 'attention' })}>
-            {count(problems)} {!hasLeader.value ? 'needed' : problems === 1 ? 'needs' : 'need'} attention
+            {unknown > 0 ? counted(problems, 'service') : count(problems)}{' '}
+            {!hasLeader.value ? 'needed' : problems === 1 ? 'needs' : 'need'} attention
           </a>
         </>
       )}

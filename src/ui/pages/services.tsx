@@ -174,7 +174,8 @@ function Headline({ overview }: { readonly overview: Overview }) {
       {isFine && instances_up < instances && `${count(instances_up)} ${are} up`}
       {!isFine && (
         <a class="warn" href={linkTo('services', null, { status: needsAttention })}>
-          {count(problems_total)} {!hasLeader.value ? 'needed' : problems_total === 1 ? 'needs' : 'need'} attention
+          {counted(problems_total, 'service')} {!hasLeader.value ? 'needed' : problems_total === 1 ? 'needs' : 'need'}{' '}
+          attention
         </a>
       )}
     </h1>
