@@ -114,4 +114,12 @@ describeInBrowser('an incident on all pages', () => {
     await registry.advance(600_000);
     await page.getByText('1 service without instances in production may match as well.').waitFor();
   });
+
+  it('draws a gap for each removed instance of a service that has none left', async () => {
+    const ttl = { heartbeat_interval: 10, unhealthy_after: 30, remove_after: 60 };
+    await using registry = await startWith(instancesOf('database', 5).map((each) => ({ ...each, ttl })));
+    await registry.advance(120_000);
+    await using page = await openUi(registry.url);
+    expect((await page.locator('.strip path.missing').getAttribute('d'))?.match(/M/g)).toHaveLength(5);
+  });
 });

@@ -91,7 +91,12 @@ function servicesOf(services: readonly ServiceSummary[], overview: Overview): Sh
     const state = instances_unhealthy > 0 || removedFrom.has(name) ? 'unhealthy' : up > 0 ? 'up' : 'unknown';
     return { name, title, up: 0, unhealthy: 0, unknown: 0, missing: 0, [state]: 1 };
   });
-  const missing = problemsOf(overview).filter((problem) => problem.missing > 0);
+  const missing = problemsOf(overview)
+    .filter((problem) => problem.missing > 0)
+    .map((gone) => {
+      const removed = isEachInstance ? removedFrom.get(gone.name) : 0;
+      return removed ? { ...gone, missing: Math.min(maxGaps, removed) } : gone;
+    });
   return [...shown, ...missing].sort((one, other) => (one.name < other.name ? -1 : 1));
 }
 
