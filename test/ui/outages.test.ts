@@ -163,6 +163,7 @@ describeInBrowser('a page that stays open', () => {
       await page.getByText('50 min without a heartbeat').waitFor();
       await cluster.kill(1);
       await page.getByRole('heading', { name: 'node-2 not reachable, tolerates no failure.' }).waitFor();
+      await page.getByRole('status').getByText('Not reachable: node-2.').waitFor();
       const ttl = { heartbeat_interval: 1, unhealthy_after: 2, remove_after: 3_600 };
       await call(cluster.url(0), 'POST', '/v1/services', { ...registration('silent', 'silent-1'), ttl });
       await page.getByText('silent-1 is removed in 60 min.').waitFor();

@@ -54,6 +54,7 @@ export function Problems({ status, overview, history }: ProblemsProps) {
     ...(unknown > 0 ? [<Unreported key="unreported" />] : []),
     ...overview.failed_regions.map((failed) => <FailedRegionText key={`region ${failed.region}`} failed={failed} />),
   ];
+  const silent = status.members.filter(({ reachable }) => !reachable).map(({ id }) => id);
   const services = problems.map((problem) => <ProblemText key={problem.service} problem={problem} />);
   const [rows, events, removed] = useHeldOrder([...causes, ...services], ({ key }) => String(key));
   const shown = rows.filter((row, i) => i < causes.length + maxShown || causes.includes(row));
@@ -70,6 +71,7 @@ export function Problems({ status, overview, history }: ProblemsProps) {
       </div>
       {/* Screen readers announce it when it changes. The list has countdowns, and the headline changes with each registration. */}
       <p class="spoken" role="status">
+        {silent.length > 0 && `Not reachable: ${silent.join(', ')}. `}
         {total > 0
           ? `Services with problems: ${count(total)}. Worst: ${problems[0]?.service}.`
           : 'No service has a problem.'}
