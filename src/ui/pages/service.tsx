@@ -134,6 +134,7 @@ function Headline({ summary, problem, problems }: HeadlineProps) {
       ) : (
         <Up summary={summary} />
       )}
+      {summary.instances_draining > 0 && <span class="short">, {count(summary.instances_draining)} draining</span>}
       <span class="soft">, {dependents > 0 ? `needed by ${count(dependents)}` : 'not needed by other services'}</span>
       {cause && (
         <span class="warn">
