@@ -122,4 +122,12 @@ describeInBrowser('an incident on all pages', () => {
     await using page = await openUi(registry.url);
     expect((await page.locator('.strip path.missing').getAttribute('d'))?.match(/M/g)).toHaveLength(5);
   });
+
+  it('does not take the region of the last instance for that of the service', async () => {
+    await using registry = await startWith(instancesOf('web', 1, { metadata: { region: 'eu-2' } }));
+    await registry.deregister({ name: 'web', id: 'web-1' });
+    await using page = await openUi(registry.url, { path: '/services/web' });
+    await page.getByText('Last seen: web-1 at 10.0.0.1:9000 in eu-2,').waitFor();
+    expect(await page.getByText('region eu-2').count()).toBe(0);
+  });
 });

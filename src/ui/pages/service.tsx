@@ -204,13 +204,15 @@ function Unregistered({ name, problem, history }: UnregisteredProps) {
         {name} <span class={problem || dependents > 0 ? 'bad' : 'soft'}>is not registered</span>
         {dependents > 0 && <span class="soft">, needed by {count(dependents)}</span>}
       </h1>
-      {last && <Facts instances={[last.record]} />}
+      {/* The other instances may have been in other regions. */}
+      {last && <Facts instances={[{ ...last.record, metadata: { ...last.record.metadata, region: '' } }]} />}
       {history && (
         <p class="soft">
           {last ? (
             <>
               Last seen: {last.record.id}
-              {address && ` at ${address}`}, version {last.record.version},{' '}
+              {address && ` at ${address}`}
+              {last.record.metadata.region && ` in ${last.record.metadata.region}`}, version {last.record.version},{' '}
               <Since time={lastSignOf(last)} suffix=" ago" />
             </>
           ) : (
