@@ -130,4 +130,10 @@ describeInBrowser('an incident on all pages', () => {
     await page.getByText('Last seen: web-1 at 10.0.0.1:9000 in eu-2,').waitFor();
     expect(await page.getByText('region eu-2').count()).toBe(0);
   });
+
+  it('tells screen readers of no change in a chart that has none', async () => {
+    await using registry = await startWith(billing);
+    await using page = await openUi(registry.url, { path: '/timeline?name=other' });
+    expect(await page.locator('.history-chart .spoken').textContent()).toContain('At most 0 changes');
+  });
 });

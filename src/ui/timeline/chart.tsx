@@ -28,7 +28,7 @@ export function Chart({ page, at }: ChartProps) {
     const bars = Math.max(minBars, Math.ceil((endMs - Date.parse(page.begins_at)) / stepMs));
     return { startMs: endMs - bars * stepMs, bars };
   }, [page]);
-  const most = Math.max(1, ...page.intervals.map(({ changes }) => changes));
+  const most = Math.max(0, ...page.intervals.map(({ changes }) => changes));
   const timeOf = formatFor(stepMs, bars * stepMs);
   const positionOf = (time: string) => (Date.parse(time) - startMs) / stepMs;
   return (
