@@ -89,7 +89,7 @@ describeInBrowser('the graph', () => {
   it('shows which services break without the selected one, as the API returns them', async () => {
     await using page = await openUi(registry.url, { path: '/graph', theme: 'dark' });
     await page.locator('.sheet [data-name=database]').click();
-    await page.getByText('Without database, accounts and planner break, and 3 others indirectly.').waitFor();
+    await page.getByText('Without database: accounts and planner break, and 3 others indirectly.').waitFor();
     expect(page.url()).toContain('#/graph/database');
     const response = await fetch(`${registry.url}/v1/services/database/dependents?transitive=true`);
     const { dependents } = (await response.json()) as { dependents: readonly RelatedService[] };
@@ -105,7 +105,7 @@ describeInBrowser('the graph', () => {
     await using registry = await startWith(dependents.map((each) => ({ ...each, metadata })));
     await registry.advance(longLease.remove_after * 1_000);
     await using page = await openUi(registry.url, { path: '/graph/ledger' });
-    await page.getByText(/^Without ledger, gone-0, .* and 7 more break\./).waitFor();
+    await page.getByText(/^Without ledger: gone-0, .* and 7 more break\./).waitFor();
   });
 
   it('shows long names in the last column', async () => {
@@ -123,7 +123,7 @@ describeInBrowser('the graph', () => {
       expect(y + height).toBeLessThanOrEqual(buttons?.y ?? 0);
       // The text above the diagram gets longer, and nothing moves.
       await page.locator('.sheet [data-name=database]').hover();
-      await page.getByText('Without database, ').waitFor();
+      await page.getByText('Without database: ').waitFor();
       expect((await text.boundingBox())?.y).toBe(y);
     }
     // Selecting a service adds buttons.
@@ -161,7 +161,7 @@ describeInBrowser('the graph', () => {
     await page.getByRole('combobox', { name: 'Service' }).focus();
     await page.keyboard.type('mail');
     await page.keyboard.press('Enter');
-    await page.getByText('Without mail, billing breaks, and 1 other indirectly.').waitFor();
+    await page.getByText('Without mail: billing breaks, and 1 other indirectly.').waitFor();
     // The field keeps the focus, so the next key leads to what is behind it.
     await page.keyboard.press('Control+a');
     await page.keyboard.type('shop');
@@ -170,7 +170,7 @@ describeInBrowser('the graph', () => {
     expect(await page.evaluate('document.activeElement.textContent')).toBe('All services');
     await page.getByRole('definition').getByRole('link', { name: 'billing' }).focus();
     await page.keyboard.press('Enter');
-    await page.getByText('Without billing,').waitFor();
+    await page.getByText('Without billing:').waitFor();
     await page.getByRole('definition').getByRole('link', { name: 'shop' }).focus();
     await page.keyboard.press('Enter');
     await page.getByText('No other service needs shop.').waitFor();
@@ -181,7 +181,7 @@ describeInBrowser('the graph', () => {
     // Phones begin with a capital letter.
     await field.fill('Billing');
     await field.press('Enter');
-    await page.getByText('Without billing,').waitFor();
+    await page.getByText('Without billing:').waitFor();
   });
 
   it('shows the whole text beside the buttons, and the focus in the list below', async () => {
@@ -284,15 +284,15 @@ describeInBrowser('the graph', () => {
     await start.waitFor();
     expect(await page.locator('.diagram').count()).toBe(0);
     await start.getByRole('link', { name: 'service-107' }).click();
-    await page.getByText('Without service-107, service-117 and service-299 break, and 18 others indirectly.').waitFor();
+    await page.getByText('Without service-107: service-117 and service-299 break, and 18 others indirectly.').waitFor();
     await expect.poll(() => page.locator('.sheet [data-name]').count(), patience).toBe(31);
     // "Back" changes what is below the pointer.
     await page.locator('.sheet [data-name=service-117]').click();
-    await page.getByText('Without service-117, service-127 breaks').waitFor();
+    await page.getByText('Without service-117: service-127 breaks').waitFor();
     await page.goBack();
-    await page.getByText('Without service-107, ').waitFor();
+    await page.getByText('Without service-107: ').waitFor();
     await page.locator('.sheet [data-name=service-117]').hover();
-    await page.getByText('Without service-117, ').waitFor();
+    await page.getByText('Without service-117: ').waitFor();
     await page.goBack();
     await start.waitFor();
     await page.goForward();

@@ -398,7 +398,7 @@ describeInBrowser('the overview', () => {
     await page.locator('.related').getByRole('link', { name: 'accounts' }).waitFor();
     await page.getByRole('link', { name: 'Graph' }).last().click();
     await page.getByRole('heading', { name: 'accounts and vault are missing.' }).waitFor();
-    await page.getByText('Without vault, accounts breaks, and 1 other indirectly.').waitFor();
+    await page.getByText('Without vault: accounts breaks, and 1 other indirectly.').waitFor();
     // The order in which they have to start again.
     expect(await page.locator('.startup dd .name').allTextContents()).toEqual(['vault', 'accounts', 'gateway']);
     expect(page.errors).toEqual([]);

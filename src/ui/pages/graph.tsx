@@ -267,7 +267,7 @@ function OutageText({ outage: { name, dependents, dependencies }, isMissing, pro
         <>No other service needs {title}.</>
       ) : (
         <>
-          Without {title},{' '}
+          Without {title}:{' '}
           <Related services={dependents} total={problem?.dependents_total} verb={['breaks', 'break']} />.
         </>
       )}{' '}
