@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import enum
 import inspect
 import os
 import signal
@@ -60,6 +61,17 @@ class Blocks(Base):
             beats = later.manager.heartbeats
             self.registry.await_that(lambda: later.manager.heartbeats > beats)
             self.assertEqual(list(self.registry.listed), [("s", "s-1")])
+        self.assertEqual(self.registry.listed, {})
+
+    def test_members_of_an_enum_count_as_their_values(self) -> None:
+        class Word(str, enum.Enum):
+            NAME = "s"
+            KEY = "zone"
+
+        with self.client.registered(Word.NAME, "1.0.0", {"CLI": "s"}, {Word.KEY: Word.NAME}) as instance:
+            self.registry.await_that(lambda: instance.manager.heartbeats >= 1)
+            self.assertEqual(self.client.get_service(Word.NAME)["id"], instance.id)
+            self.assertEqual(len(self.client.list_services(service=Word.NAME, metadata={Word.KEY: Word.NAME})), 1)
         self.assertEqual(self.registry.listed, {})
 
     def test_an_exception_goes_through_and_the_instance_is_deregistered(self) -> None:

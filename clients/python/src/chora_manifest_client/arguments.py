@@ -13,10 +13,15 @@ _INSTANCE_ID = re.compile(r"[a-zA-Z0-9-]{1,128}")
 _TOKEN = re.compile(r"[\x21-\x7e]+")
 
 
+def plain(text: str) -> str:
+    """The characters of a string. A member of ``class Service(str, Enum)`` is otherwise formatted as ``Service.BILLING``."""
+    return str.__str__(text) if isinstance(text, str) else text
+
+
 def service_name(value: Any, field: str = "name") -> str:
     """The name of a service."""
     if isinstance(value, str) and _NAME.fullmatch(value):
-        return value
+        return plain(value)
     raise ValidationError(
         "validation_error",
         f"{field} must be 1 to 64 lowercase letters, digits and hyphens, such as 'my-service'; got {_shown(value)}.",
@@ -28,7 +33,7 @@ def service_name(value: Any, field: str = "name") -> str:
 def instance_id(value: Any, field: str = "instance_id") -> str:
     """The id of an instance."""
     if isinstance(value, str) and _INSTANCE_ID.fullmatch(value):
-        return value
+        return plain(value)
     raise ValidationError(
         "validation_error",
         f"{field} must be 1 to 128 letters, digits and hyphens, as register() returned it; got {_shown(value)}.",

@@ -83,7 +83,7 @@ def filter_query(filters: Mapping[str, Any], known: type = Filters) -> Query:
         text = text_of(value)
         if text is None:
             raise _invalid(f"metadata[{key!r}] must be a string, a number, a boolean or None.", f"metadata.{key}")
-        query.append((f"metadata.{key}", text))
+        query.append((f"metadata.{arguments.plain(key)}", text))
     return tuple(query)
 
 

@@ -10,6 +10,7 @@ from urllib.parse import urlencode
 
 from ._version import __version__
 from .address import Address
+from .arguments import plain
 from .connections import Connections, HttpResponse, NoResponseError, NotHttpError, NotSentError, StaleConnectionError
 from .errors import ManifestError, error_in, error_of
 from .event_stream import EventStream
@@ -37,7 +38,8 @@ class Request:
 
     @property
     def target(self) -> str:
-        return self.path + (f"?{urlencode(self.query)}" if self.query else "")
+        query = urlencode([(name, plain(value)) for name, value in self.query])
+        return self.path + (f"?{query}" if query else "")
 
 
 @dataclass(frozen=True)

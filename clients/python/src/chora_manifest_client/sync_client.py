@@ -622,13 +622,12 @@ def registration_body(
     ttl: Optional[Mapping[str, float]],
 ) -> Tuple[str, bytes]:
     """The id of the instance, and the request body. The arguments are those of ``register``."""
-    arguments.service_name(name)
+    name = arguments.service_name(name)
     if not interfaces:
         message = 'interfaces must have at least one interface, such as {"REST": "http://10.0.0.10:9000"}.'
         raise ValidationError("validation_error", message, field="interfaces", value=interfaces)
     # An id that exists before the request is sent makes it safe to repeat.
-    own_id = f"{name}-{secrets.token_hex(4)}" if instance_id is None else instance_id
-    arguments.instance_id(own_id)
+    own_id = arguments.instance_id(f"{name}-{secrets.token_hex(4)}" if instance_id is None else instance_id)
     fields = _given(version=version, interfaces=interfaces, metadata=metadata, ttl=ttl)
     return own_id, arguments.json_body({"name": name, "id": own_id, **fields})
 
