@@ -56,7 +56,7 @@ class Events(Base):
             .send(change(8, "deregistered"))
         )  # fmt: skip
         with self.client(server.url).watch() as watch:
-            self.assertEqual(watch.revision, None)
+            self.assertEqual(watch.revision, 4)
             events = [event for _, event in zip(range(3), watch)]
             self.assertEqual([each.type for each in events], ["registered", "status", "deregistered"])
             self.assertEqual([each.revision for each in events], [5, 6, 8])

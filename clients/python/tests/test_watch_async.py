@@ -41,6 +41,22 @@ class Async(unittest.TestCase):
 
         asyncio.run(main())
 
+    def test_the_revision_is_known_and_advances_without_changes(self) -> None:
+        stream = Stream(marker("progress", 4))
+        client = self.client(stream)
+
+        async def main() -> None:
+            async with client.watch_async() as events:
+                self.assertEqual(events.revision, 4)
+                waiting = asyncio.ensure_future(events.__anext__())
+                stream.send(marker("progress", 9))
+                while events.revision != 9:
+                    await asyncio.sleep(0.002)
+                self.assertFalse(waiting.done())
+                waiting.cancel()
+
+        asyncio.run(asyncio.wait_for(main(), 30))
+
     def test_a_wait_that_was_cancelled_loses_no_event(self) -> None:
         stream = Stream(marker("progress", 4))
         client = self.client(stream)

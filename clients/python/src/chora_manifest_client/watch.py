@@ -33,7 +33,8 @@ class Watch:
     continues with a connection of its own.
 
     Attributes:
-        revision: everything through this revision was delivered; a later watch can begin there. ``None`` before the first.
+        revision: everything through this revision was delivered; a later watch can begin there. ``None`` until the watch has
+            begun, and with ``initial`` until ``synced``.
     """
 
     def __init__(
@@ -131,6 +132,8 @@ class Watch:
         try:
             while self._delivered() is None and not self._is_closed:
                 self._fill()
+            if self._ready and self._ready[0].type == PROGRESS:
+                self.revision = self._ready[0].revision
         except BaseException:
             self.close()
             raise

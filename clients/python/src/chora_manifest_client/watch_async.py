@@ -11,7 +11,7 @@ from typing import AsyncIterator, Callable, Deque, Optional, Tuple, Type
 
 from . import fork_safety
 from .watch import Watch
-from .watch_events import WatchEvent
+from .watch_events import PROGRESS, WatchEvent
 
 #: Events that may lie ready; while there are more, the thread waits, and then the registry.
 _READY_AT_MOST = 1_000
@@ -41,14 +41,16 @@ class AsyncWatch:
         """See ``Watch.__next__``."""
         reader = self._reader
         reader.start()
-        await reader.comes_to(lambda: bool(reader.ready) or reader.has_ended)
-        event = reader.take()
-        if event is None:
-            reader.raise_problem()
-            raise StopAsyncIteration
-        if event.revision is not None and event.type != "compacted":
-            self.revision = event.revision
-        return event
+        while True:
+            await reader.comes_to(lambda: bool(reader.ready) or reader.has_ended)
+            event = reader.take()
+            if event is None:
+                reader.raise_problem()
+                raise StopAsyncIteration
+            if event.revision is not None and event.type != "compacted":
+                self.revision = event.revision
+            if event.type != PROGRESS:
+                return event
 
     def close(self) -> None:
         """Ends the watch at once; does not wait. May be called more than once, from anywhere."""
@@ -64,6 +66,8 @@ class AsyncWatch:
             await self._reader.comes_to(lambda: self._reader.has_begun or self._reader.has_ended)
             if not self._reader.has_begun:
                 self._reader.raise_problem()
+            if self.revision is None:
+                self.revision = self._reader.first_revision
         except BaseException:
             self.close()
             raise
@@ -90,6 +94,7 @@ class _Reader:
         self._watch = watch
         self.ready: Deque[WatchEvent] = deque()
         self.has_begun = False
+        self.first_revision: Optional[int] = None
         self.has_ended = False
         self._is_closed = False
         self._is_full = False
@@ -107,9 +112,10 @@ class _Reader:
     def _run(self) -> None:
         try:
             with self._watch as events:
+                self.first_revision = events.revision
                 self.has_begun = True
                 self._wake()
-                for event in events:
+                for event in iter(events.next_of_any_type, None):
                     self._wait_for_room()
                     self.ready.append(event)
                     self._wake()
