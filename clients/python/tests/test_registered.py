@@ -20,6 +20,7 @@ from support.fake_registry import FakeRegistry
 from support.scripted_server import Behaviour, Received, refuse
 
 from chora_manifest_client import ManifestClient, ManifestError, OutcomeUnknownError, UnavailableError, ValidationError
+from chora_manifest_client.environment import Environment
 from chora_manifest_client.exit_handlers import ExitHandlers
 
 PRELUDE = """
@@ -42,6 +43,14 @@ class Base(unittest.TestCase):
         self.addCleanup(self.registry.stop)
         self.client = ManifestClient(self.registry.url, retries=0)
         self.addCleanup(self.client.close)
+
+    def lose_next_response(self) -> None:
+        def lose(request: Received) -> Behaviour:
+            self.registry.instead = None
+            self.registry.api.respond(request.method, request.path, request.headers, request.body)
+            return refuse(504, "outcome_unknown", retryable=True)
+
+        self.registry.instead = lose
 
 
 class Blocks(Base):
@@ -149,6 +158,18 @@ class Blocks(Base):
         self.registry.log.clear()
         asyncio.run(main())
         self.assertEqual(failures, [1, 1])
+
+    def test_a_task_that_is_cancelled_between_attempts_deregisters_a_registration_without_response(self) -> None:
+        async def main() -> None:
+            task: Any = asyncio.current_task()
+            settings: Any = {"keep_trying": True, "on_failure": lambda *_: task.cancel()}
+            async with self.client.registered_async("s", "1.0.0", {"CLI": "s"}, **settings):
+                self.fail("the block ran")
+
+        self.lose_next_response()
+        with self.assertRaises(asyncio.CancelledError):
+            asyncio.run(main())
+        self.registry.await_that(lambda: not self.registry.listed, 10)
 
     def test_closing_the_client_ends_the_attempts(self) -> None:
         self.registry.instead = lambda _: refuse(503, "service_unavailable", retryable=True)
@@ -428,6 +449,16 @@ class Signals(Base):
             asyncio.run(main(repeats))
             self.assertEqual(len(received), 1 + repeats)
             received.clear()
+
+    def test_a_signal_between_attempts_first_deregisters_a_registration_without_response(self) -> None:
+        listed: List[int] = []
+        signal.signal(signal.SIGTERM, lambda *_: listed.append(len(self.registry.listed)))
+        environment = Environment(sleep=lambda _: os.kill(os.getpid(), signal.SIGTERM))
+        self.lose_next_response()
+        with ManifestClient(self.registry.url, retries=0, environment=environment) as client:
+            with self.assertRaises(OutcomeUnknownError):
+                client.registered("s", "1.0.0", {"CLI": "s"}, keep_trying=True, handle_signals=True).__enter__()
+        self.assertEqual(listed, [0])
 
     def test_a_signal_ends_the_attempts_also_if_the_handler_before_only_notes_it(self) -> None:
         signal.signal(signal.SIGTERM, lambda *_: None)

@@ -140,7 +140,8 @@ class ExitHandlers:
         """Prepares the handlers. ``while_registering`` installs them.
 
         Args:
-            release: deregisters an instance whose heartbeats have started. Returns false if there was none.
+            release: deregisters an instance whose heartbeats have started, or whose registration got no response. Returns
+                false if there was none.
             give_back: deregisters one whose heartbeats have not started.
         """
         self._release = release

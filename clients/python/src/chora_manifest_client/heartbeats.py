@@ -108,7 +108,12 @@ class HeartbeatManagerBase:
 
     def release(self) -> bool:
         """Deregisters in a signal handler or at exit. Returns false if there was nothing to deregister."""
-        return self.is_owner and self._kept.release()
+        return (self.is_owner or self.is_unconfirmed) and self._kept.release()
+
+    @property
+    def is_unconfirmed(self) -> bool:
+        """Whether the first registration got no response, so that the instance may be listed without heartbeats."""
+        return self._owner_pid is None and self._client._leases.is_unconfirmed(self.service_name, self.instance_id)
 
     def give_back(self) -> None:
         """Deregisters an instance whose heartbeats have not started."""

@@ -105,8 +105,12 @@ class RegisteredInstance(_Block):
                     hook()
                 except Exception as problem:
                     self.manager.first_attempts.hook_failed(problem)
-            for seconds in self._pauses(failure):
-                self._leases.calls.environment.sleep(seconds)
+            try:
+                for seconds in self._pauses(failure):
+                    self._leases.calls.environment.sleep(seconds)
+            except BaseException:  # such as KeyboardInterrupt
+                self.manager.release()
+                raise
 
     def _begin(self) -> None:
         with self._exit_handlers.while_registering():
@@ -172,9 +176,14 @@ class AsyncRegisteredInstance(_Block):
                 return self
             except ManifestError as error:
                 failure = error
-            await self.manager.first_attempts.run(self._note_failure(failure))
-            for seconds in self._pauses(failure):
-                await asyncio.sleep(seconds)
+            try:
+                await self.manager.first_attempts.run(self._note_failure(failure))
+                for seconds in self._pauses(failure):
+                    await asyncio.sleep(seconds)
+            except asyncio.CancelledError:
+                if self.manager.is_unconfirmed:
+                    self.manager.release_in_thread()
+                raise
 
     async def _begin(self) -> None:
         with self._exit_handlers.while_registering():
