@@ -5,6 +5,7 @@ import contextlib
 import enum
 import inspect
 import os
+import random
 import signal
 import subprocess
 import sys
@@ -82,6 +83,13 @@ class Blocks(Base):
             self.assertEqual(self.client.get_service(Word.NAME)["id"], instance.id)
             self.assertEqual(len(self.client.list_services(service=Word.NAME, metadata={Word.KEY: Word.NAME})), 1)
         self.assertEqual(self.registry.listed, {})
+
+    def test_the_random_sequence_of_the_program_stays_the_same(self) -> None:
+        before = random.getstate()
+        with ManifestClient(self.registry.url) as client, client.registered("s", "1.0.0", {"CLI": "s"}) as instance:
+            self.registry.await_that(lambda: instance.manager.heartbeats >= 1)
+            client.wait_for(["s"])
+        self.assertTrue(random.getstate() == before)
 
     def test_an_exception_goes_through_and_the_instance_is_deregistered(self) -> None:
         with self.assertRaises(KeyError):

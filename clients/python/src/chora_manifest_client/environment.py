@@ -10,6 +10,9 @@ from typing import Callable
 
 from . import clock
 
+#: From 0 up to 1. Programs seed the module ``random``: their sequence must not change, and their clients must still differ.
+system_random = _random.SystemRandom().random
+
 
 def _start_thread(task: Callable[[], None]) -> None:
     threading.Thread(target=task, name="manifest-background", daemon=True).start()
@@ -22,6 +25,6 @@ class Environment:
     monotonic: Callable[[], float] = clock.monotonic
     sleep: Callable[[float], None] = time.sleep
     #: From 0 up to 1.
-    random: Callable[[], float] = _random.random
+    random: Callable[[], float] = system_random
     #: Runs a task that nobody waits for. Raises ``RuntimeError`` if no thread can start.
     in_background: Callable[[Callable[[], None]], None] = _start_thread

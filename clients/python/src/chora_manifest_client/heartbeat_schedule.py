@@ -5,11 +5,11 @@ from __future__ import annotations
 import asyncio
 import inspect
 import logging
-import random
 from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any, Awaitable, Callable, Iterable, List, Optional, Union
 
+from .environment import system_random
 from .kept_registration import Beat
 
 _logger = logging.getLogger("chora_manifest_client")
@@ -46,7 +46,7 @@ class HeartbeatSchedule:
         label: str,
         instance_id: str,
         hooks: HeartbeatHooks,
-        chance: Callable[[], float] = random.random,
+        chance: Callable[[], float] = system_random,
         *,
         action: str = "heartbeat",
     ) -> None:

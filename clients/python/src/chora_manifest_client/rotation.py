@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-import random
 from typing import Callable, Dict, Sequence, Tuple
 
+from .environment import system_random
 from .records import ServiceRecord
 
 # After a cold start of the registry all instances are "unknown" until their next heartbeat, and most of them are healthy.
@@ -21,7 +21,7 @@ class Rotation:
     Thread safe, also in signal handlers.
     """
 
-    def __init__(self, chance: Callable[[], float] = random.random) -> None:
+    def __init__(self, chance: Callable[[], float] = system_random) -> None:
         self._chance = chance
         self._turns: Dict[str, int] = {}
         #: The latest records of each service, with those that are usable. A cache passes the same tuple until they change.
