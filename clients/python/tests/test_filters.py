@@ -78,3 +78,22 @@ class FilterQuery(unittest.TestCase):
 
 if __name__ == "__main__":
     unittest.main()
+
+
+class OtherParameters(unittest.TestCase):
+    def setUp(self) -> None:
+        self.registry = FakeRegistry()
+        self.addCleanup(self.registry.stop)
+        self.registry.list_instance("s", "s-1")
+        self.client = ManifestClient(self.registry.url, discover=False)
+        self.addCleanup(self.client.close)
+
+    def test_the_overview_and_dependencies_can_be_stale(self) -> None:
+        async def main() -> None:
+            await self.client.get_overview_async(consistency="stale")
+            await self.client.get_dependencies_async(consistency="stale")
+            await self.client.get_dependencies_async("s", consistency="stale")
+            await self.client.get_dependents_async("s", consistency="stale")
+
+        asyncio.run(main())
+        self.assertEqual([path.partition("?")[2] for path in self.registry.requests], ["consistency=stale"] * 4)

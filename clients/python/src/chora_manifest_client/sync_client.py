@@ -440,13 +440,15 @@ class SyncManifestClient:
         return found, first_revision or 0
 
     @overload
-    def get_dependencies(self) -> DependencyGraph: ...
+    def get_dependencies(self, *, consistency: Optional[str] = None) -> DependencyGraph: ...
 
     @overload
-    def get_dependencies(self, name: str, *, transitive: bool = False) -> ServiceDependencies: ...
+    def get_dependencies(
+        self, name: str, *, transitive: bool = False, consistency: Optional[str] = None
+    ) -> ServiceDependencies: ...
 
     def get_dependencies(
-        self, name: Optional[str] = None, *, transitive: bool = False
+        self, name: Optional[str] = None, *, transitive: bool = False, consistency: Optional[str] = None
     ) -> Union[DependencyGraph, ServiceDependencies]:
         """Returns the dependencies of one service, or the dependency graph of all services.
 
@@ -459,15 +461,18 @@ class SyncManifestClient:
             UnavailableError: no member could be reached.
         """
         if name is None:
-            return cast(DependencyGraph, self._get("/v1/dependencies", returns=("services", "edges")))
-        return cast(ServiceDependencies, self._related(name, "dependencies", transitive))
+            query = _query(consistency=consistency)
+            return cast(DependencyGraph, self._get("/v1/dependencies", query, returns=("services", "edges")))
+        return cast(ServiceDependencies, self._related(name, "dependencies", transitive, consistency))
 
-    def get_dependents(self, name: str, *, transitive: bool = False) -> ServiceDependents:
+    def get_dependents(
+        self, name: str, *, transitive: bool = False, consistency: Optional[str] = None
+    ) -> ServiceDependents:
         """Returns the services that depend on a service. The arguments are those of ``get_dependencies``."""
-        return cast(ServiceDependents, self._related(name, "dependents", transitive))
+        return cast(ServiceDependents, self._related(name, "dependents", transitive, consistency))
 
-    def _related(self, name: str, direction: str, transitive: bool) -> Any:
-        query = _query(transitive="true" if transitive else None)
+    def _related(self, name: str, direction: str, transitive: bool, consistency: Optional[str]) -> Any:
+        query = _query(transitive="true" if transitive else None, consistency=consistency)
         return self._get(f"/v1/services/{arguments.service_name(name)}/{direction}", query, returns=(direction,))
 
     def resolve(self, names: Iterable[str]) -> Dict[str, ServiceRecord]:
@@ -568,13 +573,13 @@ class SyncManifestClient:
         """
         return cast(HealthReport, self._calls.call(Request("GET", "/v1/health", expects=503, returns=("status",))).content)
 
-    def get_overview(self) -> Overview:
+    def get_overview(self, *, consistency: Optional[str] = None) -> Overview:
         """Returns how much is registered, and the services that need attention, worst first.
 
         Raises:
             UnavailableError: no member could be reached.
         """
-        return cast(Overview, self._get("/v1/overview", returns=("problems",)))
+        return cast(Overview, self._get("/v1/overview", _query(consistency=consistency), returns=("problems",)))
 
     def get_watchers(self, name: str) -> List[WatcherRecord]:
         """Returns the clients that watch or long-poll a service at the member that responds.
