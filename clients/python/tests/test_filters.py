@@ -97,3 +97,8 @@ class OtherParameters(unittest.TestCase):
 
         asyncio.run(main())
         self.assertEqual([path.partition("?")[2] for path in self.registry.requests], ["consistency=stale"] * 4)
+
+    def test_a_lease_id_of_zero_is_rejected(self) -> None:
+        self.assertRaises(ValidationError, self.client.update, "s", "s-1", version="2.0.0", lease_id=0)
+        self.assertRaises(ValidationError, self.client.deregister, "s", "s-1", 0)
+        self.assertEqual(self.registry.requests, [])

@@ -156,7 +156,7 @@ class Leases:
         returns = ("version", "interfaces", "metadata", "ttl", "lease_id")
         key = (name, instance_id)
         with self.turn(name, instance_id):
-            request = Request("PATCH", path, _fence(lease_id or self._own_lease_id(key)), body, returns=returns)
+            request = Request("PATCH", path, _fence(self._lease_id_for(key, lease_id)), body, returns=returns)
             record = cast(ServiceRecord, self.calls.call(request).content)
             with self._lock:
                 registration = self.registration_of(*key)
@@ -179,13 +179,12 @@ class Leases:
         """
         key, path = (name, instance_id), _path(name, instance_id)
         with self.turn(name, instance_id):
-            own_lease_id = self._own_lease_id(key)
-            is_own = lease_id in (None, own_lease_id)
+            is_own = lease_id in (None, self._own_lease_id(key))
             unconfirmed = self._unconfirmed.get(key) if is_own else None
             members = self.calls.members
             limit_seconds = LEAST_ATTEMPT_SECONDS if members.is_outage else min(self.calls.timeout_seconds, max_seconds)
             try:
-                self._delete(key, path, lease_id or own_lease_id, unconfirmed, limit_seconds)
+                self._delete(key, path, self._lease_id_for(key, lease_id), unconfirmed, limit_seconds)
             except (ServiceNotFoundError, UnavailableError, LeaseMismatchError) as error:
                 members.is_outage = members.is_outage or isinstance(error, UnavailableError)
                 # It may be gone. Its heartbeats must not register it again.
@@ -217,6 +216,9 @@ class Leases:
             # The lost response may have had the newer lease. If that request never arrived, the old lease makes this one fail.
             registration = self.register(*key, unconfirmed.body, max(LEAST_ATTEMPT_SECONDS, deadline - now()), lease_id)
             self._delete(key, path, registration.lease_id, None, max(LEAST_ATTEMPT_SECONDS, deadline - now()))
+
+    def _lease_id_for(self, key: _Key, given: Optional[int]) -> Optional[int]:
+        return self._own_lease_id(key) if given is None else arguments.whole_number(given, "lease_id", 1)
 
     def _own_lease_id(self, key: _Key) -> Optional[int]:
         """Sent by default, so that an old process neither changes nor removes the instance of its successor."""
