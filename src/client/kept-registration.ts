@@ -12,6 +12,7 @@ import { newIdempotencyKey, withId } from './arguments.ts';
 import { isLost, isMismatch, isUnknown } from './call-errors.ts';
 import { onAbort } from './ending.ts';
 import { HeartbeatSchedule } from './heartbeat-schedule.ts';
+import { jsonCopy } from './json-copy.ts';
 import {
   callHook,
   type KeepOptions,
@@ -170,10 +171,12 @@ export class KeptRegistration implements AsyncDisposable {
       if (this.#isStopped) {
         throw new RegistryError('service_gone', `${labelOf(this)} is no longer kept registered: register it again.`);
       }
-      const update = { lease_id: this.leaseId, ...changes, name: this.name, id: this.id };
+      const { lease_id = this.leaseId } = changes;
+      const update = { ...changes, lease_id, name: this.name, id: this.id };
       const record = await this.#keeping.calls.update(update, options);
-      const { version, interfaces, metadata } = record;
-      this.#body = { ...this.#body, version, interfaces, metadata };
+      const { version, interfaces, metadata } = jsonCopy(record);
+      // With the lease of another process, the record has the addresses of that process.
+      if (record.lease_id === this.leaseId) this.#body = { ...this.#body, version, interfaces, metadata };
       return record;
     });
   }

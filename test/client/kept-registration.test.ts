@@ -143,6 +143,19 @@ describe.each(protocols)('over %s', (protocol) => {
       expect(await kept.stop()).toEqual({ outcome: 'deregistered', error: null });
     });
 
+    test('keeps its own addresses if it updates the instance of another process', async () => {
+      const there = await member();
+      const kept = await clientOf([there]).keepRegistered(registration, { ...soon, onSuperseded: () => {} });
+      const { lease_id } = await there.fake.register({ ...registration, interfaces: { REST: 'http://10.0.0.2:80' } });
+      const unfenced = kept.update({ version: '2.0.0', lease_id: undefined } as never);
+      expect(await failureOf(unfenced)).toMatchObject({ code: 'lease_mismatch' });
+      await kept.update({ version: '2.0.0', lease_id });
+      await there.fake.deregister(target);
+      await until('it to be registered again', () => kept.reregistrations === 1);
+      expect((await there.fake.list({})).value.instances).toMatchObject([{ interfaces: registration.interfaces }]);
+      await kept.stop();
+    });
+
     test('is not listed if it is stopped while it returns from another process', async () => {
       const registry = new LateRegistry();
       const kept = await clientOf([await member(registry)]).keepRegistered(registration, soon);
