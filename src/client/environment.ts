@@ -28,7 +28,8 @@ export const systemEnvironment: Environment = {
     }, waitMs);
     return () => clearTimeout(timer);
   },
-  random: () => Math.random(),
+  // Programs and tests seed or replace `Math.random`. Their instances must still get different ids.
+  random: () => (crypto.getRandomValues(new Uint32Array(1))[0] ?? 0) / 2 ** 32,
 };
 
 /** Resolves after `delayMs`, or when the signal is aborted. */

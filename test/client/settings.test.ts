@@ -1,4 +1,6 @@
 import { afterEach, expect, test, vi } from 'vitest';
+import { withId } from '../../src/client/arguments.ts';
+import { systemEnvironment } from '../../src/client/environment.ts';
 import { ManifestClient } from '../../src/client/grpc/index.ts';
 import { ManifestClient as RestClient } from '../../src/client/index.ts';
 
@@ -32,4 +34,10 @@ test.each([ManifestClient, RestClient])('uses MANIFEST_AUTH_TOKEN if authToken i
   vi.stubEnv('MANIFEST_AUTH_TOKEN', 'two\nlines');
   using client = new Client(undefined, { authToken: undefined, timeoutMs: 100 });
   await expect(client.heartbeat({ name: 'a', id: 'a-1' })).rejects.toMatchObject({ field: 'authToken' });
+});
+
+test('generated ids differ although the program replaces Math.random', () => {
+  vi.spyOn(Math, 'random').mockReturnValue(0.5);
+  const newId = () => withId({ name: 'web' }, systemEnvironment).id;
+  expect(newId()).not.toBe(newId());
 });
