@@ -17,15 +17,16 @@ export function jsonCopy<T>(input: T): T {
 /** `undefined` for what JSON omits, such as functions. */
 function textOf(field: string, value: unknown): string | undefined {
   try {
-    return JSON.stringify(value, rejectNonFinite);
+    return JSON.stringify(value, rejectLosses);
   } catch (error) {
     const [problem] = (error as Error).message.split('\n');
     throw new RegistryError('validation_error', `${field} cannot be written as JSON: ${problem}.`, { field });
   }
 }
 
-/** JSON.stringify would replace these numbers by null. */
-function rejectNonFinite(key: string, value: unknown): unknown {
+/** JSON.stringify would replace these numbers by null, and these collections by empty objects. */
+function rejectLosses(key: string, value: unknown): unknown {
   if (typeof value === 'number' && !Number.isFinite(value)) throw new Error(`${key || 'the value'} is ${value}`);
+  if (value instanceof Map || value instanceof Set) throw new Error(`${key || 'the value'} is a Map or a Set`);
   return value;
 }

@@ -218,6 +218,7 @@ export class ManifestClient {
 
   /** The matching instances in memory, kept up to date by a watch: reading them costs no request. */
   follow(filter: InstanceFilter = {}, options: FollowOptions = {}): ServiceView {
+    checkOnlyFilters(filter);
     return new ServiceView(this.calls, filter, options);
   }
 

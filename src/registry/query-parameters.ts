@@ -146,12 +146,17 @@ export function rejectFilters(options: object): void {
   throw new RegistryError('invalid_parameter', message, { field });
 }
 
-/** For calls that return all results, which would ignore `limit` or `from`. @throws RegistryError `invalid_parameter` */
-export function checkOnlyFilters(filter: object): void {
+/**
+ * For calls that would ignore the parameters of others, such as `limit` or `from`.
+ * @param own parameters of this call that are no filters
+ * @throws RegistryError `invalid_parameter`
+ */
+export function checkOnlyFilters(filter: object, ...own: readonly (keyof Query)[]): void {
   for (const [field, value] of Object.entries(filter ?? {})) {
     const parameter = parameterOf.get(field);
     if (value === undefined || parameter === undefined || Object.hasOwn(filterParameters, parameter)) continue;
-    throw new RegistryError('invalid_parameter', `This call returns all results, and has no "${field}".`, { field });
+    if (own.some((name) => name === field)) continue;
+    throw new RegistryError('invalid_parameter', `This call has no parameter "${field}".`, { field });
   }
 }
 
@@ -189,7 +194,7 @@ function isWhole(value: unknown): value is number {
 }
 
 function isConditions(value: unknown): boolean {
-  if (typeof value !== 'object' || value === null || Array.isArray(value)) return false;
+  if (typeof value !== 'object' || value === null || Symbol.iterator in value) return false;
   return Object.values(value).every((each) => each === null || ['string', 'number', 'boolean'].includes(typeof each));
 }
 

@@ -9,5 +9,19 @@ test.each([{ limit: 1 }, { offset: 1 }, { types: ['expired'] }, { from: 3 }])(
     await expect(client.list(filter)).rejects.toMatchObject(error);
     await expect(client.catalog(filter)).rejects.toMatchObject(error);
     await expect(client.getInstances('web', filter)).rejects.toMatchObject(error);
+    expect(() => client.follow(filter)).toThrow(error.field);
   },
 );
+
+test('watches and the history reject the parameters of each other', async () => {
+  using client = new ManifestClient('127.0.0.1:1', { timeoutMs: 100 });
+  await expect(client.watch({ types: ['expired'] } as object).next()).rejects.toMatchObject({ field: 'types' });
+  await expect(client.history({ from: 3 } as object)).rejects.toMatchObject({ field: 'from' });
+});
+
+test('a Map is rejected as metadata, because it would count as empty', async () => {
+  using client = new ManifestClient('127.0.0.1:1', { timeoutMs: 100 });
+  const metadata = new Map([['zone', 'b']]) as never;
+  await expect(client.list({ metadata })).rejects.toMatchObject({ field: 'metadata' });
+  await expect(client.update({ name: 'web', id: 'web-1', metadata })).rejects.toMatchObject({ field: 'metadata' });
+});

@@ -6,7 +6,7 @@ import type { HistoryPage, HistoryQuery } from '../../registry/history.ts';
 import { isLoopback } from '../../registry/loopback.ts';
 import { HealthyFirst } from '../../registry/maintenance.ts';
 import type { Overview, SearchHit, SearchQuery, WatcherRecord } from '../../registry/overview.ts';
-import { checkFilters } from '../../registry/query-parameters.ts';
+import { checkFilters, checkOnlyFilters } from '../../registry/query-parameters.ts';
 import type {
   DeregistrationResult,
   HeartbeatResult,
@@ -204,6 +204,7 @@ class GrpcMember implements Member {
 
   async history(query: HistoryQuery = {}, options: ReadOptions = {}): Promise<ReadResponse<HistoryPage>> {
     checkFilters(query);
+    checkOnlyFilters(query, 'types', 'before', 'grouped', 'limit');
     return fromGetHistoryResponse(await this.#call(method.history, toGetHistoryRequest(query, options), options));
   }
 
@@ -224,6 +225,7 @@ class GrpcMember implements Member {
 
   async *watch(query: WatchQuery, options: WatchOptions = {}): AsyncGenerator<WatchEvent, void> {
     checkFilters(query);
+    checkOnlyFilters(query, 'from', 'initial');
     const { path, requestSerialize, responseDeserialize } = method.watch;
     const request = toWatchRequest(query, options);
     const metadata = metadataOf(options);
