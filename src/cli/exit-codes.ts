@@ -76,10 +76,13 @@ const outcomes = (at: string): Readonly<Record<RegistryError['code'], Outcome>> 
 });
 
 /** An error of the registry as the command line reports it. @param isGiven whether `url` is from the command line */
-export function commandErrorOf({ code, message }: RegistryError, url: string, isGiven: boolean): CommandError {
+export function commandErrorOf(error: RegistryError, url: string, isGiven: boolean): CommandError {
+  const { code, message, details } = error;
+  // A registration that is repeated without its generated id is a second instance.
+  const id = code === 'outcome_unknown' && details?.instance_id ? ` The id is ${details.instance_id}.` : '';
   const [exitCode, hint = null] = outcomes(isGiven ? ` --url ${url}` : '')[code];
   return new CommandError(
-    `${message} [${code}]`,
+    `${message}${id} [${code}]`,
     exitCode,
     code === 'service_unavailable' ? hint + orStart(url) : hint,
   );
