@@ -83,6 +83,9 @@ export class Watching {
           continue;
         }
         if (step.kind === 'compacted') {
+          // Thousands of watches can get here at once, and each searches the state.
+          await options.turn?.();
+          if (options.signal?.aborted) return;
           subscription.close();
           const state = this.#host.state();
           const { position } = subscription;

@@ -228,6 +228,21 @@ describe('a watch', () => {
     }
   });
 
+  test('from an unknown position waits for its turn before it searches the state', async () => {
+    register('web');
+    let giveTurn = () => {};
+    const turn = () =>
+      new Promise<void>((resolve) => {
+        giveTurn = resolve;
+      });
+    const { events } = watch({ from: 1_000 }, { turn });
+    await turns();
+    expect(events).toEqual([]);
+    giveTurn();
+    await turns();
+    expect(events).toEqual(['compacted 1', 'current one', 'synced 1']);
+  });
+
   test('gets its position every 15 s, so that silence means a lost member', async () => {
     const { events } = watch({ services: ['web'] });
     await turns();
