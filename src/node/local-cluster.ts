@@ -4,7 +4,14 @@ import { type FigureHistory, type Load, loadFigures, type MemberFigures } from '
 import { latestLevel } from '../registry/levels.ts';
 import type { WatcherRecord } from '../registry/overview.ts';
 import type { RegistryState } from '../registry/registry-state.ts';
-import type { ClusterService, ClusterStatus, HealthReport, MemberStatus, StatusOptions } from '../registry/service.ts';
+import type {
+  ClusterService,
+  ClusterStatus,
+  HealthReport,
+  MemberStatus,
+  ServedOptions,
+  StatusOptions,
+} from '../registry/service.ts';
 import { hashInSlices } from '../registry/snapshot.ts';
 import { formatTimestamp } from '../registry/views.ts';
 import type { ConnectionProblem, MemberReport } from '../transport/transport.ts';
@@ -48,7 +55,7 @@ export interface LocalClusterHost {
   /** Files that were deleted from the data directory, and that the next start needs. */
   missingFiles(): readonly string[];
   /** Of this member, oldest first. */
-  watchersOf(service: string): Promise<readonly Watcher[]>;
+  watchersOf(service: string, options: ServedOptions): Promise<readonly Watcher[]>;
   /** Of this member. */
   snapshot(): { readonly index: number; readonly sizeBytes: number; readonly wallMs: number } | null;
   /** When this member became the leader, by its wall clock; `null` if it does not lead. */
@@ -291,8 +298,8 @@ export class LocalCluster implements ClusterService {
     };
   }
 
-  async watchers(service: string): Promise<readonly WatcherRecord[]> {
-    const watchers = await this.#host.watchersOf(service);
+  async watchers(service: string, options: ServedOptions = {}): Promise<readonly WatcherRecord[]> {
+    const watchers = await this.#host.watchersOf(service, options);
     const member = this.#settings.nodeId;
     return watchers.map(({ client = '', sinceMs = 0 }) => ({
       member,

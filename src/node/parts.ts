@@ -278,7 +278,7 @@ export class Parts {
         historyFailure: () => environment.archive?.failure ?? null,
         freeDiskBytes: () => environment.freeDiskBytes?.() ?? null,
         missingFiles: () => environment.missingFiles?.() ?? [],
-        watchersOf: (service) => this.watches.watchersOf(service),
+        watchersOf: (service, options) => this.watches.watchersOf(service, options),
         snapshot: () => this.snapshots.current,
         leadsSinceMs: () => this.leadsSinceMs,
         rejectedHeartbeats: () => this.rejectedHeartbeats.advice,

@@ -1,7 +1,7 @@
 import { RegistryError } from '../registry/errors.ts';
 import { EventHistory, type HistoryStart } from '../registry/event-history.ts';
 import type { RegistryEvent } from '../registry/machine.ts';
-import type { InstanceFilter } from '../registry/service.ts';
+import type { InstanceFilter, ServedOptions } from '../registry/service.ts';
 import { expiredMs } from '../registry/service-past.ts';
 import { Pace, type Sliced } from '../registry/slices.ts';
 import { type Topic, topicsOf } from '../registry/watching.ts';
@@ -45,6 +45,9 @@ const bytesPerPlace = 8 * 1024;
 
 /** Estimated. */
 const bytesPerTopic = 400;
+
+/** Estimated memory of a watcher in a response. */
+const bytesPerListedWatcher = 512;
 
 /** Once half of the places are taken, one client gets at most this share of all places. */
 const shareOfClient = 0.1;
@@ -129,8 +132,9 @@ export class WatchHub {
   }
 
   /** Watchers whose filter includes the service, oldest first. */
-  watchersOf(service: string): Promise<readonly Watcher[]> {
-    return this.#turns.inSlices(this.#findingWatchers(service));
+  async watchersOf(service: string, { client, reserve }: ServedOptions = {}): Promise<readonly Watcher[]> {
+    await reserve?.(bytesPerListedWatcher * this.watchers);
+    return this.#turns.inSlices(this.#findingWatchers(service), { client });
   }
 
   *#findingWatchers(service: string): Sliced<readonly Watcher[]> {

@@ -298,7 +298,7 @@ export interface ClusterService {
   status(options?: StatusOptions): Promise<ClusterStatus>;
   health(options?: CallOptions): Promise<HealthReport>;
   /** Open watches and long polls of the member that responds whose filter includes a service, oldest first. */
-  watchers(service: string, options?: CallOptions): Promise<readonly WatcherRecord[]>;
+  watchers(service: string, options?: ServedOptions): Promise<readonly WatcherRecord[]>;
   /** Load of all members over the last two minutes. */
   figures(options?: CallOptions): Promise<FigureHistory>;
 }

@@ -72,6 +72,17 @@ function said(event: WatchEvent): string {
   return 'record' in event ? `${event.type} ${event.record.id} ${event.revision}` : `${event.type} ${event.revision}`;
 }
 
+test('a list of watchers is made only when there is memory for it', async () => {
+  for (let i = 0; i < 100; i++) hub.subscribe({}, 0);
+  let reservedBytes = 0;
+  const reserve = async (bytes: number) => {
+    reservedBytes = bytes;
+    throw new Error('no memory');
+  };
+  await expect(hub.watchersOf('web', { reserve })).rejects.toThrow('no memory');
+  expect(reservedBytes).toBeGreaterThan(100 * 100);
+});
+
 describe('a watch', () => {
   test('does not wait for those of another client that read the history', async () => {
     for (let i = 0; i < 3_000; i++) register('web');

@@ -190,7 +190,8 @@ export function clusterImplementation(context: CallContext): Implementation {
       context,
       { name: 'Watchers', admission: 'other' },
       async ({ service }, options, call) => {
-        const response = { watchers: await cluster.watchers(parseName(service, 'service'), options) };
+        const name = parseName(service, 'service');
+        const response = { watchers: await cluster.watchers(name, readOptions({}, options, call)) };
         return encodedInSlices(watchers, response, (watcher) => watcher, call);
       },
     ),

@@ -19,7 +19,7 @@ import {
   moveLeadership,
   removeMember,
 } from './contract/other-operations.ts';
-import { callOptions, pathParameter, queryOf, refuseOtherParameters } from './requests.ts';
+import { callOptions, pathParameter, queryOf, readOptions, refuseOtherParameters } from './requests.ts';
 import type { Route } from './route.ts';
 import { jsonInSlices } from './sliced-json.ts';
 
@@ -59,7 +59,7 @@ export function operationRoutes({ cluster, metrics, operations, passTokenOn }: A
         refuseOtherParameters(request, []);
         const watchers = await cluster.watchers(
           parseName(pathParameter(request, 'name')),
-          callOptions(request, passTokenOn),
+          readOptions(request, reply, passTokenOn),
         );
         return reply.type('application/json; charset=utf-8').send(await jsonInSlices(watchers, clientOf(request.ip)));
       },
