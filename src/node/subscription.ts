@@ -38,7 +38,7 @@ export interface Subscription {
    * @throws RegistryError why the watch has ended
    */
   take(): Step;
-  /** Continues after this revision. To be called after `compacted`, by a watcher that got the events elsewhere. */
+  /** Continues with the history after this revision: the watcher got events elsewhere, or could not deliver what it took. */
   continueAfter(revision: number): void;
   /** Calls `wake` once when there is something to take; `null` takes it back. At most one waits. */
   onceChanged(wake: (() => void) | null): void;
@@ -73,7 +73,8 @@ export class HubSubscription implements Subscription {
   readonly #filter: InstanceFilter;
   readonly #cost: ReturnType<typeof matchingCost>;
   #position: number;
-  #queue: RegistryEvent[] = [];
+  /** Revisions. The events themselves would stay in memory after the history has forgotten them. */
+  #queue: number[] = [];
   #mode: 'behind' | 'live' = 'behind';
   #failure: RegistryError | null = null;
   #wake: (() => void) | null = null;
@@ -111,7 +112,7 @@ export class HubSubscription implements Subscription {
     if (event.revision <= this.#position) return false;
     if (!concerns(event, this.#filter)) return false;
     if (this.#queue.length < this.#hub.queuedEvents) {
-      this.#queue.push(event);
+      this.#queue.push(event.revision);
       this.#notify();
     } else this.fallBehind();
     return true;
@@ -128,8 +129,10 @@ export class HubSubscription implements Subscription {
   take(): Step {
     if (this.#failure) throw this.#failure;
     const { history } = this.#hub;
+    const [first] = this.#queue;
+    if (first !== undefined && !history.reachesBackTo(first - 1)) this.continueAfter(first - 1);
     if (this.#mode === 'live') {
-      const events = this.#queue;
+      const events = this.#queue.map((revision) => history.at(revision));
       this.#queue = [];
       this.#position = Math.max(this.#position, this.#hub.offeredRevision, events.at(-1)?.revision ?? 0);
       return { kind: 'events', events };
@@ -156,6 +159,7 @@ export class HubSubscription implements Subscription {
 
   continueAfter(revision: number): void {
     this.#position = revision;
+    this.fallBehind();
   }
 
   get isBehind(): boolean {

@@ -1,3 +1,4 @@
+import type { RegistryEvent } from '../registry/machine.ts';
 import type { ChangeType, WatchEvent } from '../registry/records.ts';
 import type { RegistryState } from '../registry/registry-state.ts';
 import type { Hold, InstanceFilter, ServedOptions, WatchQuery } from '../registry/service.ts';
@@ -21,6 +22,21 @@ export interface WatchingHost {
   state(): RegistryState;
   /** Resolves when this member has applied what the cluster had committed. @throws RegistryError */
   ready(options: ServedOptions): Promise<unknown>;
+}
+
+/** Events that a watch delivers next. It does not keep them in memory: its client decides how long this takes. */
+interface DueEvents {
+  readonly revisions: readonly number[];
+  /** `undefined` if the event is no longer in memory. */
+  readonly eventOf: (revision: number) => RegistryEvent | undefined;
+  readonly isArchived?: true;
+}
+
+/** Finds the events of a page for as long as the archive keeps it in memory. */
+function weaklyIn(page: readonly RegistryEvent[]): DueEvents['eventOf'] {
+  const kept = new WeakRef(page);
+  const first = page[0]?.revision ?? 0;
+  return (revision) => kept.deref()?.[revision - first];
 }
 
 /** Watches and held queries, served from this member's own state. */
@@ -69,20 +85,8 @@ export class Watching {
     try {
       while (!options.signal?.aborted) {
         if (subscription.isBehind) await this.#turns.next({ client });
-        const step = subscription.take();
-        const archived =
-          step.kind === 'compacted' && (await this.#hub.archive?.around(subscription.position + 1, client));
-        if (archived) {
-          const missed = archived.filter(({ revision }) => revision > subscription.position);
-          for (const event of missed) {
-            if (!concerns(event, filter)) continue;
-            isProgressDue = false;
-            yield toChangeEvent(event, filter);
-          }
-          subscription.continueAfter(missed.at(-1)?.revision ?? subscription.position);
-          continue;
-        }
-        if (step.kind === 'compacted') {
+        const due = this.#takeFromMemory(subscription) ?? (await this.#takeFromArchive(subscription, filter, client));
+        if (!due) {
           // Thousands of watches can get here at once, and each searches the state.
           await options.turn?.();
           if (options.signal?.aborted) return;
@@ -98,18 +102,49 @@ export class Watching {
           continue;
         }
         let delivered = 0;
-        for (const event of step.events) {
+        for (const revision of due.revisions) {
+          const event = due.eventOf(revision);
+          if (!event) {
+            subscription.continueAfter(revision - 1);
+            break;
+          }
           isProgressDue = false;
           yield toChangeEvent(event, filter);
           if (++delivered % eventsPerTurn === 0) await this.#turns.next({ client });
         }
-        if (step.events.length > 0 || subscription.isBehind) continue;
+        if (due.revisions.length > 0 || due.isArchived || subscription.isBehind) continue;
         if (isProgressDue) yield { type: 'progress', revision: subscription.position };
         isProgressDue = (await this.#wait(subscription, progressMs, options.signal)) === 'quiet';
       }
     } finally {
       subscription.close();
     }
+  }
+
+  /** @returns `null` if the history in memory does not have the next events */
+  #takeFromMemory(subscription: Subscription): DueEvents | null {
+    const step = subscription.take();
+    if (step.kind === 'compacted') return null;
+    return { revisions: step.events.map(({ revision }) => revision), eventOf: this.#eventInMemory };
+  }
+
+  readonly #eventInMemory = (revision: number): RegistryEvent | undefined => {
+    const { history } = this.#hub;
+    return history.reachesBackTo(revision - 1) ? history.at(revision) : undefined;
+  };
+
+  /** @returns `null` if the archive does not have the next events */
+  async #takeFromArchive(
+    subscription: Subscription,
+    filter: InstanceFilter,
+    client?: string,
+  ): Promise<DueEvents | null> {
+    const { position } = subscription;
+    const page = await this.#hub.archive?.around(position + 1, client);
+    if (!page) return null;
+    subscription.continueAfter(page.at(-1)?.revision ?? position);
+    const missed = page.filter((event) => event.revision > position && concerns(event, filter));
+    return { revisions: missed.map(({ revision }) => revision), eventOf: weaklyIn(page), isArchived: true };
   }
 
   /**

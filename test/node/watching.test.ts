@@ -9,12 +9,14 @@ import { Turns } from '../../src/node/turns.ts';
 import { WatchHub, type WatchLimits } from '../../src/node/watch-hub.ts';
 import { Watching } from '../../src/node/watching.ts';
 import { encodeCommand } from '../../src/registry/commands.ts';
+import { decodeEvents, encodeEvents } from '../../src/registry/event-page.ts';
 import { defaultTtlPolicy } from '../../src/registry/lease-times.ts';
 import type { Command } from '../../src/registry/machine.ts';
 import type { WatchEvent } from '../../src/registry/records.ts';
 import { RegistryState } from '../../src/registry/registry-state.ts';
 import type { ServedOptions, WatchQuery } from '../../src/registry/service.ts';
 import { parseRegistration } from '../../src/registry/validation.ts';
+import { isKept } from '../garbage.ts';
 import { waitFor } from '../process/wait-for.ts';
 import { HandClock } from './hand-clock.ts';
 
@@ -252,6 +254,44 @@ describe('a watch', () => {
     giveTurn();
     await turns();
     expect(events).toEqual(['compacted 1', 'current one', 'synced 1']);
+  });
+
+  test.each([
+    ['took', false],
+    ['has not taken yet', true],
+  ])('that is not read does not keep events in memory that it %s, and knows that it missed them', async (_, isLive) => {
+    begin({ historyEvents: 5 });
+    register('web', 'first');
+    const unread = watching.watch({ from: 0 }, {});
+    if (isLive) void unread.next().then(() => unread.next());
+    await turns();
+    if (isLive) register('web', 'second');
+    await turns();
+    register('web', 'missed');
+    const missed = new WeakRef(hub.history.at(state.revision));
+    if (!isLive) await unread.next();
+    await turns();
+    for (let i = 0; i < 5; i++) register('web');
+    await waitFor(() => !isKept(missed) || undefined, { timeoutMs: 2_000, what: 'the event to be freed' });
+    expect((await unread.next()).value).toMatchObject({ type: 'compacted' });
+  });
+
+  test('that is not read does not keep a page of the archive in memory, and reads it again', async () => {
+    begin({ historyEvents: 5 });
+    for (const id of ['1', '2', '3']) register('web', id);
+    const stored = encodeEvents(hub.history.after(0, 3));
+    const lastEvents: WeakRef<object>[] = [];
+    const around = async () => {
+      const page = decodeEvents(stored);
+      lastEvents.push(new WeakRef(page.at(-1) ?? {}));
+      return page;
+    };
+    for (let i = 0; i < 5; i++) register('api');
+    Object.assign(hub, { archive: { around } });
+    const unread = watching.watch({ from: 0 }, {});
+    expect((await unread.next()).value).toMatchObject({ revision: 1 });
+    await waitFor(() => !lastEvents.some(isKept) || undefined, { timeoutMs: 2_000, what: 'the page to be freed' });
+    for (const revision of [2, 3, 4]) expect((await unread.next()).value).toMatchObject({ revision });
   });
 
   test('gets its position every 15 s, so that silence means a lost member', async () => {

@@ -19,7 +19,8 @@ export class StreamingCall<Request, Response> extends Duplex {
   #written: (() => void) | null = null;
 
   constructor(call: ServerCall<Request>) {
-    super({ objectMode: true, readableHighWaterMark: 1 });
+    // Messages that wait here are not counted, and each can be long.
+    super({ objectMode: true, readableHighWaterMark: 1, writableHighWaterMark: 2 });
     this.#call = call;
     this.request = call.request;
     this.on('error', (error) => {
