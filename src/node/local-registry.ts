@@ -59,6 +59,9 @@ const maxIdDraws = 8;
 /** Records made before sockets and timers get their turn. */
 const recordsPerTurn = 500;
 
+/** A search that pauses keeps two references for each service. */
+const bytesPerSearchedService = 16;
+
 /** Estimated memory of a service in a page of the catalog. */
 const bytesPerSummary = 512;
 
@@ -431,6 +434,7 @@ export class LocalRegistry implements RegistryService {
     await this.#turns.inSlices(this.#host.state().tidying(), requester);
     const staleness = await this.#readiness.ready(options);
     const readyMs = this.#host.nowMs();
+    if (!isInOneService) await options.reserve?.(bytesPerSearchedService * this.#host.state().serviceCount);
     await options.turn?.(isInOneService);
     requester.check?.();
     const waitedMs = this.#host.nowMs() - readyMs;

@@ -406,7 +406,7 @@ export class Catalog {
       const begin = isCursors ? (this.#services.get(name)?.positionAfter(page.after.id) ?? 0) : 0;
       for (const instance of begin === 0 ? list : list.slice(begin)) {
         if (pace.isOver(cost(instance))) {
-          taken ??= takenFrom(unread, passesWhole ? page.wanted : Number.POSITIVE_INFINITY).values();
+          taken ??= takenFrom(unread, passesWhole ? page.wanted : Number.POSITIVE_INFINITY);
           yield;
         }
         if (isMet(instance)) page.take(instance);
@@ -470,17 +470,21 @@ function conditionOf(filter: InstanceFilter): Condition {
 /** A service as it was at one time. */
 type TakenService = Pick<ListedService, 'name' | 'size' | 'sorted'>;
 
-/** At most so many of what comes next. */
-function takenFrom(services: Iterator<TakenService>, most: number): TakenService[] {
-  const taken: TakenService[] = [];
-  while (taken.length < most) {
+/** At most so many of what comes next. Keeps two references for each: thousands of searches can be in progress. */
+function takenFrom(services: Iterator<TakenService>, most: number): Iterator<TakenService> {
+  const names: string[] = [];
+  const lists: (readonly Instance[])[] = [];
+  while (lists.length < most) {
     const next = services.next();
     if (next.done) break;
-    const { name } = next.value;
-    const list = next.value.sorted();
-    taken.push({ name, size: list.length, sorted: () => list });
+    names.push(next.value.name);
+    lists.push(next.value.sorted());
   }
-  return taken;
+  return servicesOf(names, lists);
+}
+
+function* servicesOf(names: readonly string[], lists: readonly (readonly Instance[])[]): Iterator<TakenService> {
+  for (const [at, list] of lists.entries()) yield { name: names[at] ?? '', size: list.length, sorted: () => list };
 }
 
 /** Whether every instance of a service matches when its name does. */

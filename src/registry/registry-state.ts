@@ -277,6 +277,10 @@ export class RegistryState {
     return this.#catalog.memoryBytes;
   }
 
+  get serviceCount(): number {
+    return this.#catalog.services;
+  }
+
   counts(): StatusCounts {
     return this.#catalog.counts();
   }

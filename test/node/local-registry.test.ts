@@ -14,6 +14,14 @@ beforeEach(() => {
   world = new RegistryWorld();
 });
 
+test('a search through all services begins only when there is memory for it', async () => {
+  world.machine.register('svc', 'one');
+  const querying = vi.spyOn(world.machine.state, 'querying');
+  const reserve = () => Promise.reject(new Error('no memory'));
+  await expect(world.registry.list({ version: '2' }, { reserve })).rejects.toThrow('no memory');
+  expect(querying).not.toHaveBeenCalled();
+});
+
 describe('a registration without an id', () => {
   test('gets one of the name and eight digits', async () => {
     world.draws = ['a1b2c3d4'];

@@ -160,7 +160,7 @@ export const registryMutations: readonly Mutation[] = [
     problem: null,
     title: 'A search goes on with the lists as they are after a pause',
     file: 'src/registry/catalog.ts',
-    search: '          taken ??= takenFrom(unread, passesWhole ? page.wanted : Number.POSITIVE_INFINITY).values();\n',
+    search: '          taken ??= takenFrom(unread, passesWhole ? page.wanted : Number.POSITIVE_INFINITY);\n',
     replacement: '',
     caughtBy: [{ test: 'test/registry/catalog.test.ts', named: 'answers with one state' }],
   },
