@@ -6,6 +6,7 @@ import { decodeEvents, encodeEvents } from '../registry/event-page.ts';
 import { memoryOf } from '../registry/logged-registration.ts';
 import type { RegistryEvent } from '../registry/machine.ts';
 import { freeBytesIn } from '../storage/free-space.ts';
+import { processBudget } from './memory-budget.ts';
 import { OneAtATime } from './one-at-a-time.ts';
 
 /** Most events stored under one key, and with one write. */
@@ -17,8 +18,6 @@ const storeEveryMs = 1_000;
 export const reservedDiskBytes = 32 * 1024 ** 2;
 /** Estimated heap of the events that wait for free disk space. */
 const maxWaitingBytes = 16 * 1024 ** 2;
-/** Kept in memory: after a restart, thousands of watches resume and read the same ones. */
-const recentPages = 100;
 /** How often events that are too old are looked for, in rounds of storing. */
 const deleteOldEvery = 60;
 
@@ -36,12 +35,15 @@ export interface ArchiveLimits {
   readonly maxAgeMs: number;
   /** On disk. The archive never takes more than what is free, because a full disk stops the member. */
   readonly maxBytes: number;
+  /** Estimated heap of the pages that were read last: after a restart, thousands of watches resume and read the same ones. */
+  readonly recentBytes: number;
   readonly freeBytes: (folder: string) => Promise<number>;
 }
 
 const defaultLimits: ArchiveLimits = {
   maxAgeMs: 30 * 24 * 3_600_000,
   maxBytes: 1024 ** 3,
+  recentBytes: processBudget.archive,
   freeBytes: freeBytesIn,
 };
 
@@ -73,6 +75,7 @@ export class EventArchive {
   #failure: string | null = null;
   #turn: Promise<void> = Promise.resolve();
   readonly #recentPages: Events[] = [];
+  #recentBytes = 0;
   /** Most of those who wait find their page in memory then. */
   readonly #reads = new OneAtATime();
 
@@ -179,8 +182,8 @@ export class EventArchive {
 
   /** Needs no message: the advice of the member says that its disk is almost full. */
   #limitWaiting(): void {
-    const bytes = this.#waiting.reduce((sum, event) => sum + memoryOfEvent(event), 0);
-    if (bytes > maxWaitingBytes) this.#beginAnew({ revision: this.lastRevision, wallMs: this.#lastMs });
+    if (memoryOfEvents(this.#waiting) > maxWaitingBytes)
+      this.#beginAnew({ revision: this.lastRevision, wallMs: this.#lastMs });
   }
 
   /** One after the other. A failure ends the archive, and not the member. */
@@ -260,7 +263,10 @@ export class EventArchive {
       // Otherwise it was deleted meanwhile.
       if (!page || !isWanted(page)) return null;
       this.#recentPages.push(page);
-      if (this.#recentPages.length > recentPages) this.#recentPages.shift();
+      // At least that of a full page, so that there are few to search.
+      const bytesOf = (events: Events = []) => Math.max(maxPageBytes, memoryOfEvents(events));
+      this.#recentBytes += bytesOf(page);
+      while (this.#recentBytes > this.#limits.recentBytes) this.#recentBytes -= bytesOf(this.#recentPages.shift());
       return page;
     } catch (error) {
       this.#logger.warn({ err: error }, 'a part of the stored history is damaged');
@@ -287,6 +293,10 @@ function pagesOf(events: Events): { readonly key: string; readonly value: Buffer
     pages.at(-1)?.push(event);
   }
   return pages.map((page) => ({ key: keyOf(page[0]?.revision ?? 0), value: sealed(encodeEvents(page)) }));
+}
+
+function memoryOfEvents(events: Events): number {
+  return events.reduce((sum, event) => sum + memoryOfEvent(event), 0);
 }
 
 function memoryOfEvent({ instance, previous }: RegistryEvent): number {

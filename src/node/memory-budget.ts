@@ -23,6 +23,8 @@ export interface MemoryBudget {
   readonly state: number;
   /** Registrations that only the history of events keeps. */
   readonly history: number;
+  /** Pages that were read from the history on disk. */
+  readonly archive: number;
   /** References to instances that watches have not delivered yet. */
   readonly undelivered: number;
   /** Entries of the log that are not covered by a snapshot. */
@@ -50,6 +52,7 @@ export function memoryBudget(heapBytes: number): MemoryBudget {
   return {
     state: Math.floor(Math.max(heapBytes - fixedBytes, heapBytes / 8) / 4),
     history: heapBytes / 16,
+    archive: Math.min(25 * mebibyte, heapBytes / 32),
     undelivered: heapBytes / 16,
     log: heapBytes / 8,
     uncommitted: Math.min(64 * mebibyte, heapBytes / 16),

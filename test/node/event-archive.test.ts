@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { Level } from 'level';
 import { pino } from 'pino';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { type ArchiveLimits, EventArchive, reservedDiskBytes } from '../../src/node/event-archive.ts';
+import { type ArchiveLimits, EventArchive, maxPageBytes, reservedDiskBytes } from '../../src/node/event-archive.ts';
 import type { RegistryEvent } from '../../src/registry/machine.ts';
 import { listed } from '../registry/instances.ts';
 import { registration } from '../registry/machine-driver.ts';
@@ -255,4 +255,14 @@ test('clients take turns to read', async () => {
   };
   await Promise.all([...Array.from({ length: 10 }, (_, page) => read(page * 100 + 1, 'many')), read(950, 'one')]);
   expect(finished.indexOf('one')).toBeLessThan(3);
+});
+
+test('keeps as many pages in memory as its limit allows', async () => {
+  await restart({ recentBytes: maxPageBytes });
+  for (let revision = 1; revision <= 200; revision++) archive.add(event(revision));
+  await archive.store();
+  const first = await archive.around(1);
+  expect(await archive.around(1)).toBe(first);
+  await archive.around(200);
+  expect(await archive.around(1)).not.toBe(first);
 });
