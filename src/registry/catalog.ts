@@ -16,6 +16,7 @@ import { TextSearch } from './search.ts';
 import type { CatalogConditions, CatalogQuery, InstanceFilter, InstanceKey, ServiceSummary } from './service.ts';
 import { inOneGo, Pace, type Sliced } from './slices.ts';
 import { lowerBound, SortedKeys } from './sorted-keys.ts';
+import { type TakenService, takenFrom } from './taken-services.ts';
 import { ValueIndexes } from './value-indexes.ts';
 
 /** Instances looked at in one go: what takes more of them is done in slices, so that nothing else waits for it. */
@@ -465,26 +466,6 @@ interface Condition {
 function conditionOf(filter: InstanceFilter): Condition {
   const isMet = (instance: Instance) => matches(instance, filter);
   return { cost: matchingCost(filter), isMet, isMetByAll: takesWholeServices(filter) };
-}
-
-/** A service as it was at one time. */
-type TakenService = Pick<ListedService, 'name' | 'size' | 'sorted'>;
-
-/** At most so many of what comes next. Keeps two references for each: thousands of searches can be in progress. */
-function takenFrom(services: Iterator<TakenService>, most: number): Iterator<TakenService> {
-  const names: string[] = [];
-  const lists: (readonly Instance[])[] = [];
-  while (lists.length < most) {
-    const next = services.next();
-    if (next.done) break;
-    names.push(next.value.name);
-    lists.push(next.value.sorted());
-  }
-  return servicesOf(names, lists);
-}
-
-function* servicesOf(names: readonly string[], lists: readonly (readonly Instance[])[]): Iterator<TakenService> {
-  for (const [at, list] of lists.entries()) yield { name: names[at] ?? '', size: list.length, sorted: () => list };
 }
 
 /** Whether every instance of a service matches when its name does. */
