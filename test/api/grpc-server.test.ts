@@ -432,6 +432,7 @@ describe('beside its own services', () => {
     reflection.write(Buffer.from([0x3a, 0x01, 0x2a]));
     const [answer] = await once(reflection, 'data');
     reflection.end();
+    await once(reflection, 'status');
     expect(answer).toContain(registry);
     expect(answer).toContain('manifest.v1.Cluster');
   });
