@@ -191,7 +191,8 @@ export class SnapshotKeeper {
 
   tick(): void {
     for (const [peer, { sender }] of this.#transfers) {
-      sender.tick();
+      // Chunks that still wait for a slow link are not lost. Further copies would delay the next ones even more.
+      if (this.#host.environment.transport.queuedBytes(peer, 'snapshots') === 0) sender.tick();
       this.#pump(peer);
     }
   }

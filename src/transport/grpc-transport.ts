@@ -114,9 +114,10 @@ export class GrpcTransport implements Transport {
     else this.#reportUnreachable(to);
   }
 
-  queuedBytes(to: NodeId): number {
+  queuedBytes(to: NodeId, lane?: Lane): number {
     const connections = this.#connections.get(to);
-    return connections ? connections.exchange.queuedBytes + connections.snapshots.queuedBytes : 0;
+    if (!connections) return 0;
+    return lane ? connections[lane].queuedBytes : connections.exchange.queuedBytes + connections.snapshots.queuedBytes;
   }
 
   problemWith(peer: NodeId): ConnectionProblem | null {

@@ -130,9 +130,9 @@ export class MemoryNetwork {
     }
   }
 
-  bytesUnderWay(from: NodeId, to: NodeId): number {
-    const { exchange, snapshots } = this.#links.get(from, to);
-    return exchange.bytes + snapshots.bytes;
+  bytesUnderWay(from: NodeId, to: NodeId, lane?: Lane): number {
+    const link = this.#links.get(from, to);
+    return lane ? link[lane].bytes : link.exchange.bytes + link.snapshots.bytes;
   }
 
   #arrive(sender: Station, receiver: Station, bytes: Uint8Array): void {
@@ -224,8 +224,8 @@ class MemoryTransport implements Transport {
     if (this.#station) this.#network.deliver(this.#station, to, message);
   }
 
-  queuedBytes(to: NodeId): number {
-    return this.#network.bytesUnderWay(this.#address, to);
+  queuedBytes(to: NodeId, lane?: Lane): number {
+    return this.#network.bytesUnderWay(this.#address, to, lane);
   }
 
   problemWith(peer: NodeId): ConnectionProblem | null {

@@ -1,4 +1,5 @@
 import type { Founder, JoinedMember, Membership, NodeId, RaftMessage, Role, SnapshotMeta } from '../raft/types.ts';
+import type { Lane } from './limits.ts';
 
 /** One client write on its way to the leader. The bytes are a registry command without its stamp. */
 export interface ForwardedCommand {
@@ -210,8 +211,8 @@ export interface Transport {
   connect(peer: NodeId, address: string): void;
   /** Queues a message; never blocks and never throws. Drops it, and reports `unreachable`, when the queue is full. */
   send(to: NodeId, message: PeerMessage): void;
-  /** Bytes queued for a peer on both lanes. */
-  queuedBytes(to: NodeId): number;
+  /** Bytes queued for a peer on one lane, or on both. */
+  queuedBytes(to: NodeId, lane?: Lane): number;
   /** `null` while this member is connected to `peer`, and while an interruption is short. */
   problemWith(peer: NodeId): ConnectionProblem | null;
   close(): Promise<void>;

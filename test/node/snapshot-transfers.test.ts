@@ -89,6 +89,22 @@ test('keeps a snapshot while it is being sent, however fast the log grows, and t
   await clock.until(() => logLength(leader) < snapshotEveryEntries, 'the next snapshot');
 });
 
+test('sends each chunk once over a link that needs seconds for one', async () => {
+  await disconnect(behind);
+  await write(200);
+  const sent: number[] = [];
+  let busyUntilMs = 0;
+  cluster.network.fate = (_from, _to, message) => {
+    if (message.type !== 'snapshot-chunk') return [0];
+    sent.push(message.chunkIndex);
+    busyUntilMs = Math.max(busyUntilMs, clock.monotonicMs()) + (message.chunkIndex < 2 ? 1_500 : 10);
+    return [busyUntilMs - clock.monotonicMs()];
+  };
+  cluster.network.heal();
+  await clock.until(() => cluster.member(behind).status().appliedIndex > 200, 'the snapshot');
+  expect(sent).toEqual([...new Set(sent)]);
+});
+
 test('postpones the next snapshot only for so long when a follower takes no chunk of the current one', async () => {
   await disconnect(behind);
   await write(200);

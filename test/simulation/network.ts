@@ -1,5 +1,6 @@
 import type { NodeId } from '../../src/raft/types.ts';
 import { Directions } from '../../src/transport/directions.ts';
+import type { Lane } from '../../src/transport/limits.ts';
 import { MemoryNetwork } from '../../src/transport/memory-transport.ts';
 import type {
   ConnectionProblem,
@@ -253,8 +254,8 @@ class ProcessTransport implements Transport {
     this.#inner.send(to, message);
   }
 
-  queuedBytes(to: NodeId): number {
-    return this.#inner.queuedBytes(to);
+  queuedBytes(to: NodeId, lane?: Lane): number {
+    return this.#inner.queuedBytes(to, lane);
   }
 
   problemWith(peer: NodeId): ConnectionProblem | null {
