@@ -59,6 +59,7 @@ export class SnapshotKeeper {
   #currentWallMs: number;
   /** Index of a snapshot that could not be read. */
   #unreadableIndex: number | null = null;
+  #waitingChunks = 0;
   #taking = false;
   #closed = false;
   #queue: Promise<void> = Promise.resolve();
@@ -259,7 +260,13 @@ export class SnapshotKeeper {
   }
 
   receiveChunk(from: NodeId, chunk: SnapshotChunk): void {
-    this.#inTurn(() => this.#receive(from, chunk));
+    // While the disk hangs, the leader sends the same chunks again and again.
+    if (this.#waitingChunks >= 2 * windowChunks) return;
+    this.#waitingChunks++;
+    this.#inTurn(() => {
+      this.#waitingChunks--;
+      return this.#receive(from, chunk);
+    });
   }
 
   async #receive(from: NodeId, chunk: SnapshotChunk): Promise<void> {

@@ -109,3 +109,14 @@ test('a late chunk from an old leader does not interrupt the transfer in progres
   expect(failures).toEqual([]);
   await keeper.close();
 });
+
+test('keeps only a few chunks in memory while they wait for the disk', async () => {
+  const { keeper, raft, acks } = await emptyMember();
+  raft.step(from.heartbeat({ from: 'c', term: 5 }));
+  for (let i = 0; i < 100; i++) keeper.receiveChunk('c', chunkOf(30, 5, 0, 2));
+  await vi.waitFor(() => expect(acks(30).length).toBeGreaterThanOrEqual(16), { timeout: 10_000 });
+  keeper.receiveChunk('c', chunkOf(30, 5, 1, 2));
+  await vi.waitFor(() => expect(raft.status().commitIndex).toBe(30), { timeout: 10_000 });
+  expect(acks(30)).toHaveLength(17);
+  await keeper.close();
+});
