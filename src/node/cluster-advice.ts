@@ -113,9 +113,15 @@ export class ClusterAdvice {
     if (storageFailure !== null) return `storage failed: ${storageFailure}`;
     if (raft.leaderId === null) return this.#noLeaderReason(raft);
     const levelAtMs = this.#host.levelAtMs();
-    if (levelAtMs === null) return 'starting: not yet up to date with the leader';
+    if (levelAtMs === null) return this.#startingReason(raft.leaderId);
     if (!isUpToDate(levelAtMs, this.#host.nowMs())) return `the leader ${raft.leaderId} does not confirm reads`;
     return null;
+  }
+
+  #startingReason(leaderId: NodeId): string {
+    const reason = 'starting: not yet up to date with the leader';
+    if (this.#host.nowMs() - this.#startedMs < settledSeconds * 1_000) return reason;
+    return `${reason}. Much data can take minutes. If it takes longer, check the disk of ${this.#settings.nodeId}, and the speed of its connection to ${leaderId}`;
   }
 
   #noLeaderReason({ membership: { voters }, appliedIndex, commitIndex }: RaftStatus): string {

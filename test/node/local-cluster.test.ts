@@ -782,3 +782,10 @@ test('the status names clients whose heartbeats have no valid token, without an 
   levelAtMs = nowMs;
   expect(await shown()).toBeNull();
 });
+
+test('a member that does not catch up after its start says what to check', () => {
+  levelAtMs = null;
+  expect(cluster.advice).toBe('starting: not yet up to date with the leader');
+  nowMs += 30_000;
+  expect(cluster.advice).toContain('check the disk of b, and the speed of its connection to');
+});

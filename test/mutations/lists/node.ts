@@ -141,7 +141,7 @@ export const memberMutations: readonly Mutation[] = [
     problem: 30,
     title: 'A member calls itself ready before it has caught up with a leader',
     file: 'src/node/cluster-advice.ts',
-    search: "if (levelAtMs === null) return 'starting: not yet up to date with the leader';",
+    search: 'if (levelAtMs === null) return this.#startingReason(raft.leaderId);',
     replacement: 'if (levelAtMs === null) return null;',
     caughtBy: [{ test: 'test/node/local-cluster.test.ts', named: 'reads before catch-up:' }],
   },
