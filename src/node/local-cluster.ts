@@ -60,8 +60,8 @@ export interface LocalClusterHost {
   snapshot(): { readonly index: number; readonly sizeBytes: number; readonly wallMs: number } | null;
   /** When this member became the leader, by its wall clock; `null` if it does not lead. */
   leadsSinceMs(): number | null;
-  /** Advice on clients without a valid token; `null` without any. */
-  rejectedHeartbeats(): string | null;
+  /** Advice on clients without a valid token or above a quota; `null` without any. */
+  rejectedClients(): string | null;
   /** Lets everything else of this turn happen. */
   pause(): Promise<void>;
 }
@@ -264,7 +264,7 @@ export class LocalCluster implements ClusterService {
       at: this.#byLeader(this.#host.wallMs()),
       cluster_id: this.#settings.clusterId,
       cluster_identity: founding.clusterIdentity,
-      advice: this.advice ?? this.#host.rejectedHeartbeats(),
+      advice: this.advice ?? this.#host.rejectedClients(),
       node: this.#settings.nodeId,
       leader: raft.leaderId,
       leader_since: timestampOf(leader?.term === raft.term ? leader.leadsSinceMs : 0),

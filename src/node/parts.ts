@@ -85,7 +85,11 @@ export class Parts {
     this.load = new LoadMeter(clock.monotonicMs());
     this.rejectedHeartbeats = new RejectedHeartbeats(() => clock.monotonicMs());
     this.quotas = new Quotas(
-      { state: () => this.state, smallestHeapBytes: () => this.localCluster.smallestHeapBytes },
+      {
+        nowMs: () => clock.monotonicMs(),
+        state: () => this.state,
+        smallestHeapBytes: () => this.localCluster.smallestHeapBytes,
+      },
       settings,
     );
     const budget = memoryBudget(settings.heapLimitBytes);
@@ -281,7 +285,7 @@ export class Parts {
         watchersOf: (service, options) => this.watches.watchersOf(service, options),
         snapshot: () => this.snapshots.current,
         leadsSinceMs: () => this.leadsSinceMs,
-        rejectedHeartbeats: () => this.rejectedHeartbeats.advice,
+        rejectedClients: () => this.rejectedHeartbeats.advice ?? this.quotas.advice,
         pause: () => new Promise<void>((resolve) => clock.after(0, resolve)),
       },
       settings,

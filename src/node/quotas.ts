@@ -17,6 +17,9 @@ export function roomForNewInstances(stateBytes: number): number {
 
 const retryAfterSeconds = 10;
 
+/** After this time without another rejection, the problem is solved. */
+const quietMs = 60_000;
+
 /** Without what it is about. */
 const bytesPerCommand = 500;
 
@@ -33,6 +36,7 @@ export interface QuotaSettings {
 }
 
 export interface QuotasHost {
+  nowMs(): number;
   state(): Pick<RegistryState, 'counts' | 'memoryBytes' | 'registrationOf'>;
   /** Of all members, as far as they reported it: all of them hold the whole state. */
   smallestHeapBytes(): number;
@@ -42,6 +46,7 @@ export interface QuotasHost {
 export class Quotas {
   readonly #host: QuotasHost;
   readonly #settings: QuotaSettings;
+  #lastRejection: { readonly unit: keyof Amount; readonly atMs: number } | null = null;
 
   constructor(host: QuotasHost, settings: QuotaSettings) {
     this.#host = host;
@@ -76,11 +81,23 @@ export class Quotas {
     for (const unit of ['instances', 'bytes'] as const) {
       if (added[unit] === 0) continue;
       const left = limit[unit] - used[unit] - reserved[unit];
-      if (added[unit] > left - (listed ? 0 : forUpdates[unit])) throw full(unit, limit);
+      if (added[unit] > left - (listed ? 0 : forUpdates[unit])) throw this.#rejecting(unit, full);
       if (!holder || left - added[unit] >= limit[unit] / (listed ? 4 : 2)) continue;
-      if (holder[unit] + added[unit] > left) throw tooMuchForOne(unit, limit);
+      if (holder[unit] + added[unit] > left) throw this.#rejecting(unit, tooMuchForOne);
     }
     return added;
+  }
+
+  #rejecting(unit: keyof Amount, error: typeof full): RegistryError {
+    this.#lastRejection = { unit, atMs: this.#host.nowMs() };
+    return error(unit, this.limit);
+  }
+
+  /** `null` if no registration was rejected in the last minute. */
+  get advice(): string | null {
+    if (!this.#lastRejection || this.#host.nowMs() - this.#lastRejection.atMs >= quietMs) return null;
+    const option = optionOf[this.#lastRejection.unit];
+    return `This member rejected registrations with 429 in the last minute, because of ${option}. ${advice} ${option} on all members.`;
   }
 }
 

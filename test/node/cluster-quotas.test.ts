@@ -1,5 +1,6 @@
 import { afterEach, expect, test } from 'vitest';
 import type { RegistryError } from '../../src/registry/errors.ts';
+import { HandClock } from './hand-clock.ts';
 import { ids, MemoryCluster } from './memory-cluster.ts';
 
 const maxStateBytes = 2_000_000;
@@ -70,4 +71,18 @@ test('a client whose records grow leaves room for others', async () => {
   }
   expect(cluster.member('a').quotas.used.bytes).toBeLessThan(0.8 * maxStateBytes);
   expect(await rejected([registryAt(0).register(record('other', 8_000), { client: '10.0.0.2' })])).toBe(0);
+});
+
+test('the status names the quota for a minute after a registration was rejected', async () => {
+  const clock = new HandClock();
+  cluster = new MemoryCluster({ maxStateBytes: 1 }, clock);
+  await clock.during(cluster.start(), 'the start');
+  await clock.until(() => cluster.leading !== undefined, 'a leader');
+  const member = cluster.member(cluster.leading ?? '');
+  await clock.during(member.registry.list({}), 'a read');
+  expect(await clock.during(rejected([member.registry.register(record('a', 10))]), 'the rejection')).toBe(1);
+  expect((await member.cluster.status()).advice).toContain('429 in the last minute, because of max-state-bytes');
+  await clock.during(cluster.stop(), 'the stop');
+  clock.pause(60_000);
+  expect(member.quotas.advice).toBeNull();
 });

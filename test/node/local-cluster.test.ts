@@ -119,7 +119,7 @@ beforeEach(() => {
       watchersOf: async () => [{ client: '10.0.0.9', sinceMs: 1_700_000_000_000 }],
       snapshot: () => snapshot,
       leadsSinceMs: () => leadsSinceMs,
-      rejectedHeartbeats: () => rejectedHeartbeats.advice,
+      rejectedClients: () => rejectedHeartbeats.advice,
       pause: async () => {
         pauses++;
       },

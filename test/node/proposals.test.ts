@@ -31,7 +31,7 @@ class Core {
   log: Entry[] = [];
   readonly state = new RegistryState();
   readonly quotas = new Quotas(
-    { state: () => this.state, smallestHeapBytes: () => 2 ** 32 },
+    { nowMs: () => 0, state: () => this.state, smallestHeapBytes: () => 2 ** 32 },
     { maxInstances: 4, maxStateBytes: null },
   );
   nowMs = 0;

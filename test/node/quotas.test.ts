@@ -12,7 +12,7 @@ beforeEach(() => {
 
 const quotas = (settings: Partial<QuotaSettings>, heapBytes = 2 ** 32) =>
   new Quotas(
-    { state: () => machine.state, smallestHeapBytes: () => heapBytes },
+    { nowMs: () => 0, state: () => machine.state, smallestHeapBytes: () => heapBytes },
     { maxInstances: 1_000, maxStateBytes: null, ...settings },
   );
 

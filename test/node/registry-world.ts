@@ -86,7 +86,7 @@ export class RegistryWorld {
       this.#reads,
       new WatchHub(this.machine.state, new Turns(systemClock)),
       new Quotas(
-        { state: () => this.machine.state, smallestHeapBytes: () => 2 ** 32 },
+        { nowMs, state: () => this.machine.state, smallestHeapBytes: () => 2 ** 32 },
         { maxInstances: 1_000, maxStateBytes: null },
       ),
       { ...systemClock, monotonicMs: nowMs },
