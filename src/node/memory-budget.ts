@@ -21,6 +21,8 @@ export interface MemoryBudget {
    * garbage collector needs room.
    */
   readonly state: number;
+  /** The results of recent writes, and as much again for removed instances. */
+  readonly remembered: number;
   /** Registrations that only the history of events keeps. */
   readonly history: number;
   /** Pages that were read from the history on disk. */
@@ -51,6 +53,7 @@ export interface MemoryBudget {
 export function memoryBudget(heapBytes: number): MemoryBudget {
   return {
     state: Math.floor(Math.max(heapBytes - fixedBytes, heapBytes / 8) / 4),
+    remembered: heapBytes / 10,
     history: heapBytes / 16,
     archive: Math.min(25 * mebibyte, heapBytes / 32),
     undelivered: heapBytes / 16,

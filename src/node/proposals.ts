@@ -44,7 +44,7 @@ export interface ProposalsHost {
   core(): Pick<RaftCore, 'standing' | 'propose' | 'unapplied'>;
   stamp(): Stamp;
   readonly levels: Pick<LevelKeeper, 'next' | 'check'>;
-  readonly quotas: Pick<Quotas, 'check'>;
+  readonly quotas: Pick<Quotas, 'check' | 'checkPace'>;
   /** Estimated memory of the decoded commands that are kept. Further ones are decoded again when they are applied. */
   readonly maxKeptBytes: number;
 }
@@ -158,7 +158,9 @@ export class Proposals {
     const command = decodeClientCommand(forwarded.requestId, forwarded.command);
     this.#host.levels.check(command);
     const isRegistration = command.type === 'register';
-    return [command, isRegistration ? this.#host.quotas.check(command.registration, this.#reserved) : nothing];
+    const size = isRegistration ? this.#host.quotas.check(command.registration, this.#reserved) : nothing;
+    this.#host.quotas.checkPace(command, size);
+    return [command, size];
   }
 
   /** Each command is proposed by itself: a heartbeat must not be refused because of the registrations around it. */

@@ -1,4 +1,4 @@
-import { RegistryError } from '../registry/errors.ts';
+import { type ErrorCode, RegistryError } from '../registry/errors.ts';
 import { memoryOf } from '../registry/logged-registration.ts';
 import type { Command } from '../registry/machine.ts';
 import { estimateIndexMemory, estimateNewIndexMemory } from '../registry/memory-estimate.ts';
@@ -37,7 +37,7 @@ export interface QuotaSettings {
 
 export interface QuotasHost {
   nowMs(): number;
-  state(): Pick<RegistryState, 'counts' | 'memoryBytes' | 'registrationOf'>;
+  state(): Pick<RegistryState, 'counts' | 'memoryBytes' | 'rememberedBytes' | 'registrationOf'>;
   /** Of all members, as far as they reported it: all of them hold the whole state. */
   smallestHeapBytes(): number;
 }
@@ -86,6 +86,22 @@ export class Quotas {
       if (holder[unit] + added[unit] > left) throw this.#rejecting(unit, tooMuchForOne);
     }
     return added;
+  }
+
+  /**
+   * All members remember the same writes and removals, whatever their heap. So a small heap limits how fast these may come.
+   * @param added by the command
+   * @throws RegistryError when the write has to wait until earlier ones are forgotten
+   */
+  checkPace(command: Command, added: Amount): void {
+    if (command.type === 'heartbeats') return;
+    const { requests, tombstones } = this.#host.state().rememberedBytes;
+    const limit = memoryBudget(this.#host.smallestHeapBytes()).remembered;
+    if (requests > limit) throw tooFast('service_unavailable', 'writes in the last minute');
+    const isMember = command.type === 'register' && command.registration.name === membersService;
+    if (added.instances > 0 && !isMember && tombstones > limit) {
+      throw tooFast('rate_limit_exceeded', 'removed instances in the last 10 min');
+    }
   }
 
   #rejecting(unit: keyof Amount, error: typeof full): RegistryError {
@@ -138,6 +154,11 @@ function tooMuchForOne(unit: keyof Amount, limit: Amount): RegistryError {
     `The registry is more than half full, and this client address already has as much of it as is left for all others: ` +
       `${optionOf[unit]} is ${limit[unit]}. ${advice} ${optionOf[unit]} on all members.`,
   );
+}
+
+function tooFast(code: ErrorCode, what: string): RegistryError {
+  const message = `There were too many ${what} for the memory of the members. Retry later, or give all members more memory (--max-old-space-size).`;
+  return new RegistryError(code, message, { retryAfterSeconds });
 }
 
 function refusal(message: string): RegistryError {

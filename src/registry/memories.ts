@@ -47,8 +47,11 @@ class AgingMap<T extends Aging> {
   #oldest = 0;
   readonly #maxAgeMs: number;
   readonly #maxCount: number;
+  readonly #bytesOf: (entry: T) => number;
+  #bytes = 0;
 
-  constructor(maxAgeMs: number, maxCount: number) {
+  constructor(maxAgeMs: number, maxCount: number, bytesOf: (entry: T) => number) {
+    this.#bytesOf = bytesOf;
     this.#maxAgeMs = maxAgeMs;
     this.#maxCount = maxCount;
   }
@@ -57,14 +60,23 @@ class AgingMap<T extends Aging> {
     return this.#entries.get(key);
   }
 
+  /** Estimated heap. */
+  get bytes(): number {
+    return this.#bytes;
+  }
+
   delete(key: string): void {
+    const entry = this.#entries.get(key);
+    if (!entry) return;
     this.#entries.delete(key);
+    this.#bytes -= this.#bytesOf(entry);
   }
 
   /** Puts the newest entry last. */
   add(key: string, entry: T): void {
-    this.#entries.delete(key);
+    this.delete(key);
     this.#entries.set(key, entry);
+    this.#bytes += this.#bytesOf(entry);
     this.#queue.push({ key, entry });
     if (this.#queue.length >= sweepFrom && this.#queue.length > 2 * this.#entries.size) this.#sweep();
   }
@@ -80,7 +92,7 @@ class AgingMap<T extends Aging> {
       if (!oldest) return;
       if (this.#isListed(oldest)) {
         if (this.#entries.size <= this.#maxCount && leaseMs - oldest.entry.atLeaseMs <= this.#maxAgeMs) return;
-        this.#entries.delete(oldest.key);
+        this.delete(oldest.key);
       }
       // What is forgotten is not to stay until the queue is swept.
       this.#queue[this.#oldest++] = null;
@@ -97,6 +109,20 @@ class AgingMap<T extends Aging> {
   }
 }
 
+/** Measured, without the names. */
+const bytesPerTombstone = 250;
+const bytesPerRequest = 400;
+
+/** The key has the names, too. */
+const memoryOfTombstone = ({ name, id }: Tombstone) => bytesPerTombstone + 2 * (name.length + id.length);
+
+function memoryOfRequest({ result }: RememberedRequest): number {
+  if (result.type === 'refused') return bytesPerRequest + 2 * result.message.length;
+  if (result.type !== 'registered') return bytesPerRequest;
+  const { name, id, version } = result.result;
+  return bytesPerRequest + name.length + id.length + version.length;
+}
+
 const keyOf = (name: string, id: string) => `${name}/${id}`;
 
 /** Instances that are no longer listed (late heartbeat). */
@@ -104,7 +130,11 @@ export class Tombstones {
   readonly #tombstones: AgingMap<Tombstone>;
 
   constructor(limits: RegistryLimits) {
-    this.#tombstones = new AgingMap(limits.tombstoneMs, limits.tombstoneMax);
+    this.#tombstones = new AgingMap(limits.tombstoneMs, limits.tombstoneMax, memoryOfTombstone);
+  }
+
+  get bytes(): number {
+    return this.#tombstones.bytes;
   }
 
   find(name: string, id: string): Tombstone | undefined {
@@ -133,7 +163,11 @@ export class RequestMemory {
   readonly #requests: AgingMap<RememberedRequest>;
 
   constructor(limits: RegistryLimits) {
-    this.#requests = new AgingMap(limits.requestMemoryMs, limits.requestMemoryMax);
+    this.#requests = new AgingMap(limits.requestMemoryMs, limits.requestMemoryMax, memoryOfRequest);
+  }
+
+  get bytes(): number {
+    return this.#requests.bytes;
   }
 
   find(requestId: string): CommandResult | undefined {

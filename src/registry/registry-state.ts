@@ -277,6 +277,11 @@ export class RegistryState {
     return this.#catalog.memoryBytes;
   }
 
+  /** Estimated heap of what is remembered for a while. */
+  get rememberedBytes(): { readonly requests: number; readonly tombstones: number } {
+    return { requests: this.#requests.bytes, tombstones: this.#tombstones.bytes };
+  }
+
   get serviceCount(): number {
     return this.#catalog.services;
   }

@@ -29,10 +29,11 @@ class Core {
   usedShare = 0;
   refuses: Extract<ProposeResult, { ok: false }>['reason'] | null = null;
   log: Entry[] = [];
+  heapBytes = 2 ** 32;
   readonly state = new RegistryState();
   readonly quotas = new Quotas(
-    { nowMs: () => 0, state: () => this.state, smallestHeapBytes: () => 2 ** 32 },
-    { maxInstances: 4, maxStateBytes: null },
+    { nowMs: () => 0, state: () => this.state, smallestHeapBytes: () => this.heapBytes },
+    { maxInstances: 4, maxStateBytes: 2 ** 30 },
   );
   nowMs = 0;
   readonly rejected: [to: string, requestIds: readonly string[]][] = [];
@@ -203,6 +204,38 @@ test('registrations in progress count against the quotas until they are applied'
   core.propose(write('bye', { type: 'deregister', name: 'svc', id: 'r1', leaseId: null }));
   core.state.apply(5, core.applyNext());
   expect(core.propose(write('r5'), write('r6')).map(({ requestIds }) => requestIds)).toEqual([['r6']]);
+});
+
+test('writes wait while earlier ones take too much of a small heap, and heartbeats do not', () => {
+  core.heapBytes = 100_000;
+  let count = 0;
+  const outcomeOf = (command: Command) => {
+    const [rejected] = core.propose(write(`r${count++}`, command));
+    if (!rejected) core.state.apply(core.appliedIndex + 1, core.applyNext());
+    return rejected?.error?.code ?? 'applied';
+  };
+  const register = (id: string) =>
+    outcomeOf({ type: 'register', registration: registration('svc', id), validateDependencies: false });
+  const pass = (leaseMs: number) => {
+    core.append(encodeCommand('', { type: 'advance-clock' }, { wallMs: 5, leaseMs: core.state.leaseMs + leaseMs }));
+    core.state.apply(core.appliedIndex + 1, core.applyNext());
+  };
+  expect(new Set(Array.from({ length: 100 }, () => register('one')))).toEqual(
+    new Set(['applied', 'service_unavailable']),
+  );
+  expect(outcomeOf({ type: 'heartbeats', leaseIds: [1] })).toBe('applied');
+  pass(61_000);
+  expect(core.state.rememberedBytes.requests).toBe(0);
+
+  for (let i = 0; i < 30; i++) {
+    const id = String(i).padStart(128, 'i');
+    register(id);
+    outcomeOf({ type: 'deregister', name: 'svc', id, leaseId: null });
+    if (i % 5 === 4) pass(61_000);
+  }
+  expect([register('two'), register('one')]).toEqual(['rate_limit_exceeded', 'applied']);
+  pass(600_000);
+  expect(register('two')).toBe('applied');
 });
 
 test('the room of an instance that is replaced stays reserved although it is removed before', () => {
