@@ -147,6 +147,26 @@ it('does not take what a member knew without a leader for the current state unti
   page.show();
 });
 
+it('reads a new view again if its first read began before the cluster had a leader again', async () => {
+  const cluster: Cluster = { leader: null, revision: 1 };
+  const feed = await startFeed(({ path }) => {
+    if (path.startsWith('/v1/catalog')) return 'hang';
+    if (!path.startsWith('/v1/search') || cluster.leader !== null) return { status: 200, body: overviewOf(1) };
+    cluster.leader = 'node-1';
+    // The feed reads the status meanwhile.
+    return { status: 200, body: overviewOf(1), afterMs: 3_000 };
+  }, cluster);
+  const page = openPage(feed);
+  page.show(overview);
+  await waitForConnection(page, ({ state, upToDateAtMs }) => state === 'live' && upToDateAtMs !== null);
+  page.show(overview, { method: 'search', args: [{ text: 'billing' }] });
+  const isLoaded = () => page.received.some((update) => update.type === 'loaded' && update.key.includes('search'));
+  await waitFor(() => isLoaded() || undefined, { timeoutMs: 30_000, what: 'the search' });
+  const loadedAtMs = Date.now();
+  await waitForConnection(page, ({ ledAtMs }) => ledAtMs > loadedAtMs);
+  page.show();
+});
+
 it('uses the clock of the leader, and keeps the time while there is none', async () => {
   const cluster: Cluster = { leader: 'node-1', revision: 1, aheadMs: -600_000 };
   const feed = await startFeed(() => 'hang', cluster);

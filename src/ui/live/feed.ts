@@ -312,8 +312,9 @@ export class Feed {
       try {
         const { update, revision } = await this.#read(key, shared);
         const { packed, added } = packedUpdate(update, shared.packer);
-        const isLatest = revision >= this.#revision && shared.readAtMs >= this.#ledAgainAtMs;
-        if (isLatest && everyMs === undefined) shared.outdated = new AbortController();
+        // Also after the first read of a view. Otherwise the page would show "No leader" until the registry changes.
+        if (shared.readAtMs < this.#ledAgainAtMs) shared.outdated.abort();
+        else if (revision >= this.#revision && everyMs === undefined) shared.outdated = new AbortController();
         const wasMissing = shared.last === null || shared.failure !== null;
         shared.last = packed;
         shared.lastAtMs = shared.readAtMs;
