@@ -82,6 +82,8 @@ describeInBrowser('a page that stays open', () => {
       await expect.poll(async () => responds(await copied()), { timeout: 30_000 }).toBe(true);
       await page.getByRole('link', { name: 'Services', exact: true }).first().click();
       expect(await responds((await page.locator('.request a').getAttribute('href')) ?? '')).toBe(true);
+      await page.getByRole('link', { name: 'API', exact: true }).click();
+      await expect.poll(() => page.title(), { timeout: 10_000 }).toContain('API');
     } finally {
       await cluster.stop();
     }

@@ -1,4 +1,4 @@
-import { connection, hasLeader, state } from '../live/freshness.ts';
+import { connection, hasLeader, respondingUrl, state } from '../live/freshness.ts';
 import { useView } from '../live/use-view.ts';
 import { linkTo } from '../route.ts';
 import { isRemoved } from './election.ts';
@@ -51,7 +51,7 @@ export function TopBar({ page }: { readonly page: string }) {
               {title}
             </a>
           ))}
-          <a href="../docs">API</a>
+          <a href={`${respondingUrl.value}/docs`}>API</a>
         </nav>
         <Search />
         <Connection />
