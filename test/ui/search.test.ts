@@ -246,6 +246,21 @@ describeInBrowser('the search', () => {
     }
   });
 
+  it('keeps the place of the keyboard after Escape, and after Tab with a list that scrolls', async () => {
+    await using registry = await startWith(instancesOf('mail', 20));
+    await using page = await openUi(registry.url, { path: '/services/mail' });
+    const focused = () => page.evaluate('document.activeElement.ariaLabel');
+    await page.getByRole('button', { name: 'mail-7' }).focus();
+    await page.keyboard.press('/');
+    await page.keyboard.press('Escape');
+    expect.soft(await focused()).toBe('mail-7');
+    await page.getByRole('combobox', { name: 'Search' }).fill('mail');
+    await page.getByRole('option').nth(20).waitFor();
+    await expectAccessible(page);
+    await page.keyboard.press('Tab');
+    expect(await focused()).toBe('Dark theme');
+  });
+
   it('opens with a slash outside of fields, until that is turned off', async () => {
     await using registry = await startWith(fleet);
     await using page = await openUi(registry.url, { path: '/services' });

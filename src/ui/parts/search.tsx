@@ -40,6 +40,8 @@ export function Search() {
   const [enteredAtMs, setEnteredAtMs] = useState(0);
   const [usesSlash, setUsesSlash] = useState(() => recall('localStorage', slashKey) !== 'off');
   const field = useRef<HTMLInputElement>(null);
+  /** What had the focus before the shortcut. Escape returns to it. */
+  const origin = useRef<Element | null>(null);
   const wanted = text.trim();
   const { hits: found, isComplete, error } = useHits(wanted);
   const [hits, events, removed] = useHeldOrder(found, ({ link }) => link, `${isComplete} ${wanted}`);
@@ -58,6 +60,7 @@ export function Search() {
     const focus = (event: KeyboardEvent) => {
       if (!isShortcut(event, usesSlash)) return;
       event.preventDefault();
+      if (document.activeElement !== field.current) origin.current = document.activeElement;
       field.current?.focus();
       // The next search replaces one that found nothing.
       field.current?.select();
@@ -82,8 +85,10 @@ export function Search() {
       if (selected === null) setEnteredAtMs(isComplete ? 0 : Date.now());
       else if (hits[position]) open(selected);
     } else if (event.key === 'Escape') {
+      const before = origin.current;
       change('');
       field.current?.blur();
+      if (before instanceof HTMLElement) before.focus({ preventScroll: true });
     } else return;
     event.preventDefault();
   };
@@ -106,7 +111,11 @@ export function Search() {
         onInput={({ currentTarget }) => change(currentTarget.value)}
         onKeyDown={press}
         // Another window can have the focus for a moment, for instance to read what to search for.
-        onBlur={({ currentTarget }) => document.activeElement !== currentTarget && change('')}
+        onBlur={({ currentTarget }) => {
+          if (document.activeElement === currentTarget) return;
+          origin.current = null;
+          change('');
+        }}
       />
       <kbd>{usesSlash ? '/' : isMac ? '⌘K' : 'Ctrl K'}</kbd>
       {wanted === '' && (
@@ -170,6 +179,8 @@ function HitList({ hits, removed, selected, onOpen, ...events }: HitListProps) {
       id="search-hits"
       role="listbox"
       aria-label="Results"
+      // Otherwise the Tab key moves to a list that scrolls, which closes at that moment.
+      tabIndex={-1}
       onMouseDown={(event) => event.preventDefault()}
       {...events}
     >
