@@ -17,6 +17,21 @@ describeInBrowser('the web UI with forced colours, on paper and with text from r
     }
   });
 
+  it('shows the search field, the scale of a lease and the line of the selected member in forced colours', async () => {
+    await using registry = await startWith(instancesOf('billing', 1));
+    await using page = await openUi(registry.url, { path: '/services/billing' });
+    await page.emulateMedia({ forcedColors: 'active' });
+    const styleOf = (selector: string, property: string) =>
+      page
+        .locator(selector)
+        .first()
+        .evaluate((element, name) => getComputedStyle(element).getPropertyValue(name), property);
+    expect.soft(await styleOf('.search > input', 'border-top-width')).toBe('1px');
+    expect.soft(await styleOf('.lease i', 'background-color')).not.toBe('rgb(255, 255, 255)');
+    await page.getByRole('link', { name: 'Cluster' }).click();
+    expect(await styleOf('.chart', 'color')).not.toBe(await styleOf('.chart', 'border-bottom-color'));
+  });
+
   it('prints dark text, and all rows of a long list', async () => {
     const names = Array.from({ length: 250 }, (_, i) => `service-${i}`);
     await using registry = await startWith(names.flatMap((name) => instancesOf(name, 1)));
@@ -67,6 +82,17 @@ describeInBrowser('the web UI with forced colours, on paper and with text from r
     await page.setViewportSize({ width: 320, height: 256 });
     await page.getByRole('button', { name: 'mail-12' }).scrollIntoViewIfNeeded();
     expect(await page.getByRole('banner').evaluate((bar) => bar.getBoundingClientRect().bottom)).toBeLessThan(0);
+  });
+
+  it('fits instances of several versions and environments into 320 pixels', async () => {
+    const version = '2.14.0-rc.1+sha.9f8b6c5d';
+    const instances = instancesOf('mail', 2, { version, metadata: { environment: 'production' } });
+    await using registry = await startWith(instances);
+    await registry.update({ name: 'mail', id: 'mail-1', version: '2.13.9', metadata: { environment: 'development' } });
+    await using page = await openUi(registry.url, { path: '/services/mail' });
+    await page.setViewportSize({ width: 320, height: 640 });
+    await page.getByRole('button', { name: 'mail-2' }).waitFor();
+    expect(await page.evaluate('document.documentElement.scrollWidth')).toBe(320);
   });
 
   it('leaves room for the text of a search at 200 % zoom, also without a leader, and tells screen readers of the connection', async () => {
