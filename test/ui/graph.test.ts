@@ -224,6 +224,12 @@ describeInBrowser('the graph', () => {
     expect(await page.locator('dt:text-is("Step 3") + dd .name').textContent()).toBe('orders');
   });
 
+  it('does not fade the icon of a problem while another service is selected', async () => {
+    await using page = await openUi(registry.url, { path: '/graph/shop' });
+    const icon = page.locator('.startup .shows-outage [data-name=mail] .icon');
+    expect(await icon.evaluate((element) => getComputedStyle(element).opacity)).toBe('1');
+  });
+
   it('is a list of steps on a phone', async () => {
     await using page = await openUi(registry.url, { path: '/graph/billing', size: 'phone' });
     await page.locator('dt:text-is("Step 4")').waitFor();
