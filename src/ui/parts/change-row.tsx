@@ -1,9 +1,10 @@
 import { useState } from 'preact/hooks';
-import { commonDifferences } from '../../registry/differences.ts';
+import { commonDifferences, differences } from '../../registry/differences.ts';
 import type { PastChange } from '../../registry/history.ts';
 import { linkTo } from '../route.ts';
 import { Icon, type IconName } from './icon.tsx';
 import { InstanceId } from './instance-id.tsx';
+import { compareNaturally } from './natural-order.ts';
 import { clockTime, count, counted, exactTime } from './time.tsx';
 import './change-row.css';
 
@@ -43,7 +44,7 @@ export function ChangeRow({ change, service, isNew = false, isSelected = false, 
         {clockTime(at)}
       </time>
       <Icon name={iconOf(change)} isNamed={false} />
-      <span class="what">
+      <span class="what" onPointerEnter={addTitleIfCut}>
         <Subject change={change} service={service} /> <What change={change} />
         {change.count > change.instances && <span class="soft">, {count(change.count)} times</span>}
         {Date.parse(at) - Date.parse(first_at) >= longMs && <span class="soft">, since {clockTime(first_at)}</span>}
@@ -107,10 +108,21 @@ function isNamed(field: string): boolean {
   return field.includes('.') || field === 'draining' || field === 'weight';
 }
 
-function iconOf({ type, record }: PastChange): IconName {
+function iconOf(change: PastChange): IconName {
+  const { type, record } = change;
   if (type === 'status' && record.status !== 'down') return record.status;
-  if (type === 'updated' && record.changed?.includes('version')) return 'version';
+  if (type === 'updated' && record.changed?.includes('version')) return isRollback(change) ? 'rollback' : 'version';
   return type === 'status' ? 'updated' : type;
+}
+
+/** Compares only major, minor and patch: what follows is often the hash of a commit, which has no order. */
+function isRollback(change: PastChange): boolean {
+  const { before, after } = differences(change).find(({ field }) => field === 'version') ?? {};
+  return !!before && !!after && compareNaturally(after.replace(/[-+].*/, ''), before.replace(/[-+].*/, '')) < 0;
+}
+
+function addTitleIfCut({ currentTarget: text }: { readonly currentTarget: HTMLElement }): void {
+  text.title = text.scrollWidth > text.clientWidth ? (text.textContent ?? '') : '';
 }
 
 /** Without its protocol, that of REST if possible. Commands are no addresses. */

@@ -17,6 +17,7 @@ const shapes = {
   deregistered: { path: 'M2 6h8', colour: 'soft' },
   expired: { path: cross, colour: 'bad' },
   version: { path: 'M6 10.5V2M2.5 5.5 6 2l3.5 3.5', colour: 'soft' },
+  rollback: { path: 'M6 1.5V10M2.5 6.5 6 10l3.5-3.5', colour: 'soft' },
   updated: { path: 'M1.5 7.5c1.5-3.5 3-3.5 4.5-1.5s3 2 4.5-1.5', colour: 'soft' },
   leader: { path: 'M6 1l5 5-5 5-5-5z', colour: 'live', isFilled: true },
   follower: { path: 'M6 2l4 4-4 4-4-4z', colour: 'soft' },
