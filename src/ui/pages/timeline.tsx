@@ -21,8 +21,12 @@ const newerRevisions = 8;
 const TimelinePage: Page = ({ subject, query }) =>
   subject === null ? (
     <Latest key={subjectOf(query)} query={query} />
-  ) : (
+  ) : /^\d+$/.test(subject) ? (
     <Revision revision={Number(subject)} query={query} />
+  ) : (
+    <h1>
+      A revision is a whole number. <a href={linkTo('timeline')}>Timeline</a>
+    </h1>
   );
 export default TimelinePage;
 
