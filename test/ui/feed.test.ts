@@ -281,6 +281,17 @@ it('is lost after two failed requests, not after one, and says if a login has ex
   page.show();
 });
 
+it('is no longer live after the first failed request: the second one can wait long for members that have stopped', async () => {
+  const feed = await startFeed(() => 'hang', { leader: 'node-1', revision: 1 });
+  const page = openPage(feed);
+  page.show(overview);
+  await waitForConnection(page, ({ state }) => state === 'live');
+  members?.close();
+  expect(await waitForConnection(page, ({ state }) => state !== 'live')).toMatchObject({ state: 'connecting' });
+  await waitForConnection(page, ({ state }) => state === 'lost');
+  page.show();
+});
+
 it('forgets pages that are gone, also in browsers that do not report closed ports', async () => {
   const feed = await startFeed(
     ({ path }) => (path.startsWith('/v1/catalog') ? 'hang' : { status: 200, body: overviewOf(1) }),

@@ -192,6 +192,7 @@ export class Feed {
         const isFirst: boolean = !isSlow && this.#connection.state !== 'lost';
         isSlow = isFirst || this.#readAtMs > beganAtMs;
         if (!isSlow) this.#connected({ state: 'lost', reason: messageOf(error), needsLogin: isFromLogin(error) });
+        else if (this.#readAtMs <= beganAtMs) this.#connected({ state: 'connecting' });
       }
       await sleep(systemEnvironment, monitorEveryMs, this.#retry.signal);
       this.#forgetSilent();

@@ -49,7 +49,7 @@ export interface Loaded<Value> {
 }
 
 export interface Connection {
-  /** `lost` if no member responds. */
+  /** `connecting` before the first response and after one failed request; `lost` if no member responds. */
   readonly state: 'connecting' | 'live' | 'lost';
   /** When everything that this page shows was up to date last; `null` if it shows nothing, or something has not loaded yet. */
   readonly upToDateAtMs: number | null;
