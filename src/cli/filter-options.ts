@@ -1,4 +1,4 @@
-import { type Command, InvalidArgumentError } from 'commander';
+import type { Command } from 'commander';
 import {
   type FilterParameter,
   filterParameters,
@@ -7,7 +7,7 @@ import {
 } from '../registry/query-parameters.ts';
 import type { InstanceFilter } from '../registry/service.ts';
 import { CommandError, exitCodes } from './exit-codes.ts';
-import { collect, pairOf } from './flag-values.ts';
+import { collect, once, pairOf } from './flag-values.ts';
 
 /** The values of the filter options, by flag. */
 export interface FilterFlags {
@@ -27,12 +27,6 @@ export function addFilterOptions(
     else command.option(flags, description, once);
   }
   return command;
-}
-
-/** The last value would win, so an instance that meets only that one would be shown. */
-function once(value: string, earlier?: string): string {
-  if (earlier === undefined) return value;
-  throw new InvalidArgumentError('It cannot be repeated.');
 }
 
 /**

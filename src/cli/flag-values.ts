@@ -1,8 +1,15 @@
+import { InvalidArgumentError } from 'commander';
 import { CommandError, exitCodes } from './exit-codes.ts';
 
 /** Collects the values of an option that can be repeated. */
 export function collect(value: string, earlier: readonly string[] = []): readonly string[] {
   return [...earlier, value];
+}
+
+/** Rejects a second value of an option. Otherwise, the first one would be ignored without a message. */
+export function once(value: string, earlier?: string): string {
+  if (earlier === undefined) return value;
+  throw new InvalidArgumentError('It cannot be repeated.');
 }
 
 const dayMs = 86_400_000;

@@ -3,7 +3,7 @@ import type { Command } from 'commander';
 import { mergePatch } from '../registry/merge-patch.ts';
 import type { CommandIo } from './command-io.ts';
 import { CommandError, exitCodes } from './exit-codes.ts';
-import { collect, pairOf } from './flag-values.ts';
+import { collect, once, pairOf } from './flag-values.ts';
 
 /** The options for properties that can change while an instance is registered. */
 export interface PropertyFlags {
@@ -35,7 +35,7 @@ export function addMetadataOptions(command: Command): Command {
     .option('--environment <NAME>', 'where it runs: development, staging or production')
     .option('--region <NAME>', 'region where it runs')
     .option('--owner <NAME>', 'team or person who is responsible')
-    .option('--metadata <JSON>', 'more metadata, as a JSON object');
+    .option('--metadata <JSON>', 'more metadata, as one JSON object', once);
 }
 
 /** The registration from the options, or from a file in which the options replace values. @throws CommandError */

@@ -182,6 +182,7 @@ describe('register', () => {
     ['an interface twice', ['a', '--interface', 'CLI=a', '--interface', 'CLI=b'], 'repeated for the same type'],
     ['metadata that is not JSON', ['a', '--metadata', '{'], '--metadata is not valid JSON'],
     ['metadata in the form of a filter', ['a', '--metadata', 'zone=b'], `such as '{"zone": "b"}', not "zone=b"`],
+    ['metadata twice', ['a', '--metadata', '{"a": 1}', '--metadata', '{"b": 2}'], 'cannot be repeated'],
     ['tags with commas', ['a', '--tag', 'b,c'], 'repeat it: --tag b --tag c'],
     ['dependencies with commas', ['a', '--dependency', 'b, c'], 'repeat it: --dependency b --dependency c'],
     ['metadata that is a list', ['a', '--metadata', '[]'], '--metadata must be a JSON object'],
