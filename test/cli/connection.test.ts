@@ -166,6 +166,7 @@ describe('the exit code', () => {
       'localhost:8500',
       '--url (or MANIFEST_URL): The address of a member must be like "http://localhost:8500"',
     ],
+    ['--url', 'localhost:8510', 'must be like "http://localhost:8500", not "localhost:8510".'],
     ['--url', 'ftp://host', 'not "ftp://host"'],
     ['--url', ' , ', 'Name at least one member'],
     ['--timeout', 'long', '--timeout must be a time such as 500ms'],

@@ -202,10 +202,10 @@ export const restTransport: Transport = {
     // A password in it would end up in error messages.
     const isUrl = /^https?:\/\/[^@?#\s]+$/i.test(address) && URL.canParse(address);
     if (isUrl) return new RestMember(address.replace(/\/+$/, '').replace(/\/v1$/, ''));
-    const shown = /[@?#]/.test(address) ? '' : `, not "${address}"`;
+    const mistake = /[@?#]/.test(address) ? 'without user name, password, query and fragment' : `not "${address}"`;
     throw new RegistryError(
       'invalid_parameter',
-      `The address of a member must be like "http://localhost:8500", without user name, password, query and fragment${shown}.`,
+      `The address of a member must be like "http://localhost:8500", ${mistake}.`,
       { field: 'members' },
     );
   },
