@@ -25,6 +25,13 @@ const late = {
 };
 
 describeInBrowser('the page of a service', () => {
+  it('names the service if the address of the page has an invalid name', async () => {
+    await using registry = await startWith([]);
+    await using page = await openUi(registry.url, { path: '/services/my_service' });
+    const heading = page.getByRole('heading', { name: 'can contain only' });
+    expect(await heading.textContent()).toMatch(/^Cannot show my_service: /);
+  });
+
   it('shows the lease times without rounding them', async () => {
     const ttl = { heartbeat_interval: 10, unhealthy_after: 150, remove_after: 6_000 };
     await using registry = await startWith(instancesOf('billing', 1).map((instance) => ({ ...instance, ttl })));

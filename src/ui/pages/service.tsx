@@ -49,7 +49,7 @@ export function Service({ name, query }: ServiceProps) {
   const { value: catalog } = useView('catalog', [{ services: [name] }]);
   const { value: overview } = useView('overview', []);
   const history = useView('history', [{ services: [name], grouped: true }]);
-  if (error) return <h1>{error.message}</h1>;
+  if (error) return <h1>{`Cannot show ${name}: ${error.message}`}</h1>;
   if (!instances || !catalog || !overview) return <Loading />;
   const [summary] = catalog.services;
   const { instance } = query;
