@@ -59,7 +59,7 @@ export function checkInstance(target: unknown): void {
 export function targetIn(instance: HeartbeatTarget): HeartbeatTarget {
   checkObject('instance', instance);
   checkInstance(instance);
-  const { name, id, lease_id } = instance;
+  const { name, id, leaseId, lease_id = leaseId }: HeartbeatTarget & { readonly leaseId?: number } = instance;
   return { name, id, lease_id };
 }
 

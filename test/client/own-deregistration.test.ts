@@ -23,3 +23,15 @@ test.each([
   expect(result).toBe(outcome);
   expect(await client.getInstances('billing')).toHaveLength(count);
 });
+
+test('a kept registration that has stopped names its own lease, so its successor stays', async () => {
+  const registry = await startTestRegistry();
+  onTestFinished(() => registry.close());
+  using client = new ManifestClient(registry.url);
+  const kept = await client.keepRegistered(body);
+  await kept.stop();
+  await client.register(body);
+  await expect(client.heartbeat(kept)).rejects.toMatchObject({ code: 'lease_mismatch' });
+  await expect(client.deregister(kept)).rejects.toMatchObject({ code: 'lease_mismatch' });
+  expect(await client.getInstances('billing')).toHaveLength(1);
+});

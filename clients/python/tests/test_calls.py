@@ -310,6 +310,15 @@ class Calls(unittest.TestCase):
         with self.assertRaises(ServiceNotFoundError):
             client.deregister("s", "s-1")
 
+    def test_after_its_deregistration_a_client_leaves_the_successor_alone(self) -> None:
+        taken = refuse(409, "lease_mismatch")
+        client = self.start(REGISTERED, Respond(204), taken, taken, discover=False)
+        client.register("s", "1.0.0", {"CLI": "s"}, instance_id="s-1")
+        client.deregister("s", "s-1")
+        client.deregister("s", "s-1")
+        self.assertRaises(LeaseMismatchError, client.update, "s", "s-1", version="1.0.1")
+        self.assertEqual(["lease_id=" in request.path for request in self.server.received[1:]], [True] * 3)
+
     def test_deregistering_what_was_never_listed_is_an_error(self) -> None:
         with self.assertRaises(ServiceNotFoundError):
             self.start(refuse(404, "service_not_found")).deregister("s", "s-1")

@@ -66,7 +66,8 @@ class Leases:
         self.calls = calls
         self._lock = threading.RLock()
         self._registered: "OrderedDict[_Key, Registration]" = OrderedDict()
-        self._deregistered: "OrderedDict[_Key, None]" = OrderedDict()
+        #: With the last lease of this client, if it had one.
+        self._deregistered: "OrderedDict[_Key, Optional[int]]" = OrderedDict()
         self._unconfirmed: "OrderedDict[_Key, Unconfirmed]" = OrderedDict()
         self._turns: "weakref.WeakValueDictionary[_Key, Any]" = weakref.WeakValueDictionary()
         #: The latest manager that was started for each instance. ``None`` if the program has tried to deregister it since.
@@ -192,14 +193,14 @@ class Leases:
                 if key in self._keepers and not is_rejected:
                     self._keepers[key] = None
                 # Programs deregister in a signal handler and again at exit.
-                if isinstance(error, ServiceNotFoundError) and self.was_deregistered(name, instance_id):
+                if not (is_rejected or isinstance(error, UnavailableError)) and self.was_deregistered(name, instance_id):
                     return
                 raise
             with self._lock:
+                _remember(self._deregistered, key, self._own_lease_id(key))
                 self._keepers.pop(key, None)
                 self._registered.pop(key, None)
                 self._unconfirmed.pop(key, None)
-                _remember(self._deregistered, key, None)
 
     def _delete(
         self, key: _Key, path: str, lease_id: Optional[int], unconfirmed: Optional[Unconfirmed], limit_seconds: float
@@ -223,7 +224,7 @@ class Leases:
     def _own_lease_id(self, key: _Key) -> Optional[int]:
         """Sent by default, so that an old process neither changes nor removes the instance of its successor."""
         registration = self.registration_of(*key)
-        return None if registration is None else registration.lease_id
+        return self._deregistered.get(key) if registration is None else registration.lease_id
 
     def turn(self, name: str, instance_id: str) -> ContextManager[Any]:
         """Registrations, updates and deregistrations of an instance are sent one after another.

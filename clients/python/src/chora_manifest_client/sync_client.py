@@ -253,7 +253,7 @@ class SyncManifestClient:
         return cast(Maintenance, self._calls.call(request).content)
 
     def deregister(self, name: str, instance_id: str, lease_id: Optional[int] = None) -> None:
-        """Removes an instance. It does nothing if this client has deregistered the instance before.
+        """Removes an instance. Repeating this is no error, and leaves a successor of this client's own instance listed.
 
         Args:
             lease_id: must be that of the latest registration. The default is the lease of this client, if it has one.
