@@ -182,6 +182,8 @@ export class Attempts {
       const isMembersFault = last.code === 'not_found' || last.code === 'unauthorized';
       if (!isWorthAnother(last) && !(isMembersFault && failures + 1 < this.members.count)) {
         this.members.worked(known);
+        // These rejections say nothing about an earlier attempt.
+        if (mayHaveHappened && (isMembersFault || last.code === 'rate_limit_exceeded')) break;
         throw last;
       }
       if (rules.isWrite && last.code === 'outcome_unknown') mayHaveHappened = true;

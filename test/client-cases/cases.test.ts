@@ -123,6 +123,17 @@ describe.each(clientNames)('the %s client', { timeout: 60_000 }, (name) => {
     expect(members.seen).toHaveLength(1);
   });
 
+  test.each([
+    [404, 'not_found'],
+    [401, 'unauthorized'],
+    [429, 'rate_limit_exceeded'],
+  ])('reports an unknown outcome if the repetition of an unconfirmed write gets %i', async (status, code) => {
+    const { driver } = await begin('register', 1, (_, earlier) =>
+      earlier.length === 0 ? { status: 502 } : refusal(status, code),
+    );
+    expect(await driver.prints('the error')).toMatchObject({ error: 'outcome_unknown' });
+  });
+
   test('asks another member if one is overloaded', async () => {
     const { members, driver } = await begin('list', 3, (_, earlier) =>
       earlier.length === 0 ? refusal(503, 'service_unavailable', { 'retry-after': '5' }) : empty,

@@ -128,6 +128,8 @@ class RegistryCalls:
             # An attempt that arrives late must not undo a newer write.
             request = replace(request, idempotency_key=uuid.uuid4().hex)
         may_have_happened = False
+        # Not after an idle connection that was closed: that is too common to hide the reason of a rejection.
+        is_unconfirmed_write = False
         last: Optional[ManifestError] = None
         failures = 0
         while (attempts_left := (self._retries + 1) * self.members.count - failures) > 0:
@@ -155,8 +157,12 @@ class RegistryCalls:
             is_members_fault = last.error_code in ("not_found", "unauthorized")
             if not isinstance(last, UnavailableError) and not (is_members_fault and failures + 1 < self.members.count):
                 self.members.worked(known)
+                # These rejections say nothing about an earlier attempt.
+                if is_unconfirmed_write and (is_members_fault or last.error_code == "rate_limit_exceeded"):
+                    break
                 raise self._explained(last, headers)
-            may_have_happened = may_have_happened or isinstance(last, OutcomeUnknownError)
+            if isinstance(last, OutcomeUnknownError):
+                may_have_happened, is_unconfirmed_write = True, request.method != "GET"
             self.members.failed(known, sent_at, last.retry_after_seconds)
             failures += 1
         raise _verdict(last, may_have_happened and request.method != "GET")
