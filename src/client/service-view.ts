@@ -15,6 +15,9 @@ const defaultKeepMs = 300_000;
 /** Between two watches that found no member, each of which has tried for the client's whole timeout. */
 const againMs = 500;
 
+/** Half of this is the time for the first response of a member, also in a shorter wait. */
+const leastWaitMs = 2_000;
+
 export interface FollowOptions {
   /**
    * Milliseconds for which the last known instances stay while no member can be reached, or after the registry lost its data;
@@ -23,6 +26,8 @@ export interface FollowOptions {
   readonly keepMs?: number | undefined;
   /** Closes the view. */
   readonly signal?: AbortSignal | undefined;
+  /** How long the caller waits for the view: a member that hangs must not take all of this time. @internal */
+  readonly waitMs?: number | undefined;
 }
 
 /**
@@ -48,6 +53,7 @@ export class ServiceView implements AsyncIterable<ViewChange>, Disposable {
   readonly #watched: InstanceFilter;
   /** Milliseconds for which the last known state is served without a member. */
   readonly keepMs: number;
+  readonly #timeoutMs: number;
   readonly #end = new AbortController();
   readonly #rotation: Rotation;
   readonly #feeds = new Set<ChangeFeed>();
@@ -77,7 +83,8 @@ export class ServiceView implements AsyncIterable<ViewChange>, Disposable {
   #staleSinceMs: number | null = null;
 
   /** @internal Made by `ManifestClient.follow`. */
-  constructor(calls: RegistryCalls, filter: InstanceFilter, { keepMs = defaultKeepMs, signal }: FollowOptions) {
+  constructor(calls: RegistryCalls, filter: InstanceFilter, options: FollowOptions) {
+    const { keepMs = defaultKeepMs, signal, waitMs = Number.POSITIVE_INFINITY } = options;
     if (!(keepMs >= 0)) {
       throw new RegistryError('invalid_parameter', 'keepMs must be a number of milliseconds, 0 or more.', {
         field: 'keepMs',
@@ -89,6 +96,7 @@ export class ServiceView implements AsyncIterable<ViewChange>, Disposable {
     this.#filter = filter;
     this.#watched = filter.status === 'up' ? { ...filter, status: undefined } : filter;
     this.keepMs = keepMs;
+    this.#timeoutMs = Math.min(calls.timeoutMs, Math.max(leastWaitMs, waitMs));
     this.#signals = signal ? [signal, calls.closing] : [calls.closing];
     for (const each of this.#signals) {
       allowManyListeners(each);
@@ -282,6 +290,7 @@ export class ServiceView implements AsyncIterable<ViewChange>, Disposable {
       try {
         for await (const event of this.#calls.watch(this.#query(), {
           signal,
+          timeoutMs: this.#timeoutMs,
           onInterrupted: (error) => this.#broken(error),
         })) {
           if (signal.aborted) return;

@@ -108,7 +108,10 @@ export async function waitForServices<Name extends string>(
   signal?.throwIfAborted();
   const services: readonly string[] = distinct(names);
   // Instances of a registry that lost its data do not count.
-  const view = new ServiceView(calls, services.length <= maxWatched ? { services } : {}, { keepMs: 0 });
+  const view = new ServiceView(calls, services.length <= maxWatched ? { services } : {}, {
+    keepMs: 0,
+    waitMs: timeoutMs,
+  });
   const ending = new Ending([signal], timeoutMs, calls.environment);
   const response = new Ending([signal], Math.max(leastResponseMs, timeoutMs), calls.environment);
   try {

@@ -60,6 +60,13 @@ describe.each(protocols)('over %s', (protocol) => {
     expect(await failureOf(waiting)).toMatchObject({ missing: ['web', 'api'], unchecked: [] });
   });
 
+  test('a member that hangs gets only half of a short wait', async () => {
+    const hanging = await member();
+    hanging.pause();
+    const client = clientOf([hanging, await member(watchOf(record('web', 'web-1')))], { timeoutMs: 60_000 });
+    expect(await client.waitFor(['web'], { timeoutMs: 3_000 })).toMatchObject({ web: { id: 'web-1' } });
+  });
+
   describe('resolving names', () => {
     test('gives an instance that is up for each, once', async () => {
       const client = clientOf([await member(await registryWith('web', 'api'))]);

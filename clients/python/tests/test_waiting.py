@@ -21,6 +21,7 @@ from chora_manifest_client import (
     ValidationError,
     WaitProgress,
 )
+from chora_manifest_client.environment import Environment
 
 UNAVAILABLE = refuse(503, "service_unavailable", retryable=True)
 
@@ -251,6 +252,16 @@ class Wait(Base):
         asyncio.run(main())
         self.registry.end_watches()
         self.registry.await_that(lambda: threading.active_count() <= threads)
+
+
+class HangingMember(Base):
+    def test_it_gets_only_half_of_a_short_wait(self) -> None:
+        hanging = ScriptedServer(StaySilent())
+        self.addCleanup(hanging.stop)
+        in_given_order = Environment(random=lambda: 0.999)
+        with ManifestClient([hanging.url, self.registry.url], timeout=60, environment=in_given_order) as client:
+            self.assertEqual(list(client.wait_for(["a"], timeout=3)), ["a"])
+        self.assertTrue(hanging.received)
 
 
 if __name__ == "__main__":

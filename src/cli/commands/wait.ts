@@ -56,13 +56,14 @@ async function wait(
   io: CommandIo,
 ): Promise<void> {
   const timeout = /\d$/.test(limit) ? `${limit}s` : limit;
-  const deadline = AbortSignal.timeout(Math.ceil(durationMsOf(timeout, '--timeout')));
+  const waitMs = Math.ceil(durationMsOf(timeout, '--timeout'));
+  const deadline = AbortSignal.timeout(waitMs);
   const count = wholeNumberOf(flags.count, '--count', 1);
   const filter = { ...filterFrom(flags), services: names };
   const client = await lastingClientFor(flags);
   io.writeError(`waiting for ${names.join(', ')} (at most ${timeout})\n`);
   // Instances of a registry that lost its data do not count.
-  const follow = () => client.follow(filter, { keepMs: 0 });
+  const follow = () => client.follow(filter, { keepMs: 0, waitMs });
   let view = follow();
   const isUp = (name: string) =>
     view.state === 'live' && view.get(name).filter(({ status }) => status === 'up').length >= count;

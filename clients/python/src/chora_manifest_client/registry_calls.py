@@ -201,11 +201,12 @@ class RegistryCalls:
         """Finds the other members in the background, for programs that need the registry for longer."""
         self.members.discover(self.members.choose())
 
-    def watch(self, known: KnownMember, request: Request, on_open: Callable[[EventStream], None]) -> None:
+    def watch(self, known: KnownMember, request: Request, on_open: Callable[[EventStream], None], max_seconds: float) -> None:
         """Begins a stream of events at one member. ``Watch`` continues it at others."""
         self.check_open()
-        headers = self._headers(request.method, self.timeout_seconds)
-        limit_seconds = self.members.prove(known, _share_of(self.timeout_seconds))
+        timeout_seconds = min(self.timeout_seconds, max_seconds)
+        headers = self._headers(request.method, timeout_seconds)
+        limit_seconds = self.members.prove(known, _share_of(timeout_seconds))
         try:
             known.member.watch(request, headers, limit_seconds, on_open)
         except UnauthorizedError as error:

@@ -94,6 +94,7 @@ class ServiceView:
         services: Optional[Iterable[str]] = None,
         keep_seconds: float = 300.0,
         on_change: Callable[[], None] = lambda: None,
+        max_seconds: float = float("inf"),
     ) -> None:
         """Prepares a view; ``start`` begins the watch.
 
@@ -101,7 +102,9 @@ class ServiceView:
             services: names; more can be added by ``load``. ``None`` for all services.
             keep_seconds: how long the last known instances of a service stay after the registry lost its data.
             on_change: called by the thread after each event and interruption.
+            max_seconds: limit for the client's timeout.
         """
+        self._max_seconds = max_seconds
         self._calls = calls
         self._filters = filters
         self._has_only_up = [value for name, value in filters if name == "status"] == ["up"]
@@ -271,7 +274,8 @@ class ServiceView:
         named = names if len(names) <= MAX_SERVICES else []
         query = (*self.query, *(("service", name) for name in named))
         initial, from_revision = (True, None) if begin < 0 else (False, begin)
-        return Watch(self._calls, query, initial, from_revision, on_interrupted=self._interrupted), frozenset(names)
+        watch = Watch(self._calls, query, initial, from_revision, None, self._interrupted, self._max_seconds)
+        return watch, frozenset(names)
 
     def _run(self) -> None:
         try:

@@ -107,8 +107,10 @@ class Wait:
         self._rotation = Rotation()
         self._waiting: Optional[Mapping[str, str]] = None
         self._on_change: Callable[[], None] = lambda: None
+        # A member that hangs gets half of this, so that it does not take the whole wait.
+        max_seconds = float("inf") if timeout_seconds is None else max(2 * _LEAST_SECONDS, timeout_seconds)
         # Instances of a registry that lost its data do not count.
-        self._view = ServiceView(calls, (), names, keep_seconds=0.0, on_change=lambda: self._on_change())
+        self._view = ServiceView(calls, (), names, 0.0, on_change=lambda: self._on_change(), max_seconds=max_seconds)
         self._exit_handlers = ExitHandlers(self._end, self._end, handle_signals) if handle_signals else None
         self._is_ending = False
 

@@ -45,7 +45,10 @@ class Watch:
         from_revision: Optional[int] = None,
         patience_seconds: Optional[float] = None,
         on_interrupted: Optional[Callable[[Exception], None]] = None,
+        max_seconds: float = float("inf"),
     ) -> None:
+        #: Limit for the client's timeout.
+        self._max_seconds = max_seconds
         self._calls = calls
         self._query = query
         self._initial = initial
@@ -184,7 +187,7 @@ class Watch:
         if self._is_closed:
             return
         self._sent_at = self._monotonic()
-        self._calls.watch(known, Request("GET", "/v1/watch", self._query + self._position()), self._opened)
+        self._calls.watch(known, Request("GET", "/v1/watch", self._query + self._position()), self._opened, self._max_seconds)
         self._has_begun = True
 
     def _opened(self, stream: EventStream) -> None:
