@@ -25,3 +25,12 @@ test('a Map is rejected as metadata, because it would count as empty', async () 
   await expect(client.list({ metadata })).rejects.toMatchObject({ field: 'metadata' });
   await expect(client.update({ name: 'web', id: 'web-1', metadata })).rejects.toMatchObject({ field: 'metadata' });
 });
+
+test('gRPC rejects half of an emoji as REST does, instead of sending other characters', async () => {
+  using client = new ManifestClient('127.0.0.1:1', { timeoutMs: 100 });
+  const half = '😀'.slice(0, 1);
+  for (const metadata of [{ description: half }, { nested: [{ [half]: 1 }] }]) {
+    const error = { code: 'validation_error', field: 'metadata' };
+    await expect(client.update({ name: 'web', id: 'web-1', metadata })).rejects.toMatchObject(error);
+  }
+});

@@ -102,3 +102,16 @@ class OtherParameters(unittest.TestCase):
         self.assertRaises(ValidationError, self.client.update, "s", "s-1", version="2.0.0", lease_id=0)
         self.assertRaises(ValidationError, self.client.deregister, "s", "s-1", 0)
         self.assertEqual(self.registry.requests, [])
+
+    def test_filters_that_would_be_ignored_or_cannot_be_sent_are_rejected(self) -> None:
+        wrong: Any = [
+            {"instance_id": []},
+            {"region": "eu", "metadata": {"region": "us"}},
+            {"owner": "\udc80"},
+            {"metadata": {"n": 10**400}},
+            {"metadata": {1: "a", "b": "c"}},
+        ]
+        for filters in wrong:
+            with self.subTest(filters):
+                self.assertRaises(ValidationError, self.client.list_services, **filters)
+        self.assertEqual(self.registry.requests, [])

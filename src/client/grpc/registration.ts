@@ -57,8 +57,15 @@ export function checkRegistration(registration: unknown): RegistrationBody {
 function checkType(field: Field, value: unknown): void {
   const type = typeOf[field];
   if (value === undefined || type === 'ignored') return;
+  if (hasLoneSurrogate(value)) throw wrong(field, `${field} must be valid Unicode, without unpaired surrogates.`);
   if (value !== null && typeof value === type && !Array.isArray(value)) return;
   throw wrong(field, `${field} must be ${type === 'string' ? 'a string' : 'an object'}.`);
+}
+
+/** Such as half of an emoji in a text that was shortened. Protobuf would send other characters. */
+function hasLoneSurrogate(value: unknown): boolean {
+  if (typeof value === 'string') return /\p{Surrogate}/u.test(value);
+  return typeof value === 'object' && value !== null && Object.entries(value).flat().some(hasLoneSurrogate);
 }
 
 const updateFields = ['name', 'id', 'lease_id', 'version', 'interfaces', 'metadata'] satisfies (keyof InstanceUpdate)[];

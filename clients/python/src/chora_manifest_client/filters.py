@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from typing import Any, Dict, Iterable, Mapping, Optional, TypedDict, Union
 
 from . import arguments
@@ -53,6 +54,7 @@ class Filters(InstanceFilters, total=False):
 
 _PLAIN = ("status", "tag", "dependency", "environment", "interface", "version", "instance_id", "name", "service")
 _METADATA = ("region", "owner")
+_SURROGATE = re.compile(r"[\ud800-\udfff]")
 
 #: Part of a query that no instance can meet. It is never sent.
 _NOTHING = ("nothing", "")
@@ -74,16 +76,27 @@ def filter_query(filters: Mapping[str, Any], known: type = Filters) -> Query:
     query = [(name, value) for name in _PLAIN for value in arguments.one_or_many(filters.get(name), name)]
     if filters.get("service") is not None and all(name != "service" for name, _ in query):
         query.append(_NOTHING)
+    for name in _PLAIN:
+        if name not in ("service", "tag") and filters.get(name) is not None and name not in dict(query):
+            raise _invalid(f"{name} must be a string; got an empty list.", name)
     metadata = filters.get("metadata") or {}
     if not isinstance(metadata, Mapping):
         raise _invalid(f"metadata must be a mapping from key to value; got {type(metadata).__name__}.", "metadata")
     conditions: Dict[str, MetadataValue] = dict(metadata)
-    conditions.update({name: filters[name] for name in _METADATA if filters.get(name) is not None})
+    if not all(isinstance(key, str) for key in conditions):
+        raise _invalid("The keys of metadata must be strings.", "metadata")
+    for name in _METADATA:
+        if filters.get(name) is not None and conditions.setdefault(name, filters[name]) != filters[name]:
+            raise _invalid(f"{name} differs from metadata[{name!r}]. Omit one of them.", name)
     for key, value in sorted(conditions.items()):
         text = text_of(value)
         if text is None:
-            raise _invalid(f"metadata[{key!r}] must be a string, a number, a boolean or None.", f"metadata.{key}")
+            message = f"metadata[{key!r}] must be a string, a boolean, None, or a number without an exponent."
+            raise _invalid(message, f"metadata.{key}")
         query.append((f"metadata.{arguments.plain(key)}", text))
+    for name, value in query:
+        if _SURROGATE.search(name + value):
+            raise _invalid(f"{name!r} must be valid Unicode, without unpaired surrogates.", name)
     return tuple(query)
 
 
@@ -100,7 +113,7 @@ def text_of(value: Any) -> Optional[str]:
         return "null"
     if isinstance(value, bool):
         return "true" if value else "false"
-    if not isinstance(value, (int, float)):
+    if not isinstance(value, (int, float)) or abs(value) >= 1e16:
         return None
     text = repr(float(value))
     # The two languages write numbers from 1e16 on and below 1e-4 in different ways.
