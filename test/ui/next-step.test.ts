@@ -36,6 +36,15 @@ it('names silent members also if there is other advice, except without a leader:
   expect(nextStep({ ...advised, leader: null, advice: 'no leader: start node-2' })).toBe('No leader: start node-2.');
 });
 
+it('does not promise that a restart is enough for a silent member that the advice is about', () => {
+  const { members, ...status } = statusOf(3, 0);
+  const one = members.map((member) => ({ ...member, reachable: member.id !== 'node-2' }));
+  expect(nextStep({ ...status, members: one, advice: 'Do not restart node-2.' })).toBe(
+    'Do not restart node-2. node-2 does not respond: follow this advice first.',
+  );
+  expect(nextStep({ ...status, members: one, advice: 'Do not restart node-20.' })).toContain('Restart node-2, or');
+});
+
 it('says that a new member does not vote yet', () => {
   const { members, ...status } = statusOf(4, 1);
   const joining = members.map((member) => ({ ...member, role: 'follower', voter: member.id !== 'node-4' }));

@@ -14,10 +14,18 @@ export function nextStep({ node, advice, leader, members, failures_tolerated: to
     steps.push(`${first}${advice.slice(1)}${advice.endsWith('.') ? '' : '.'}`);
   }
   // Without a leader, the advice is about them.
-  if (silent.length > 0 && (advice === null || leader !== null)) {
+  if (advice !== null && leader === null) return steps.join(' ');
+  // A restart is not enough for a member that has lost files or has a full disk.
+  const words = advice?.split(/[.,:]?(?: |$)/) ?? [];
+  const named = silent.filter((id) => words.includes(id));
+  const others = silent.filter((id) => !named.includes(id));
+  if (named.length > 0) {
+    steps.push(`${named.join(' and ')} ${named.length === 1 ? 'does' : 'do'} not respond: follow this advice first.`);
+  }
+  if (others.length > 0) {
     // Not "start": the process can exist and hang, and then a service manager starts nothing.
     steps.push(
-      `Restart ${silent.join(' and ')}, or restore the connection. ${silent.length === 1 ? 'It catches' : 'They catch'} up without further steps.`,
+      `Restart ${others.join(' and ')}, or restore the connection. ${others.length === 1 ? 'It catches' : 'They catch'} up without further steps.`,
     );
   }
   if (steps.length > 0) return steps.join(' ');
