@@ -92,8 +92,8 @@ export class ClusterAdvice {
     const slowness = raft.leaderId === null ? null : this.#slownessAdvice(raft);
     if (problem !== null) return advice ?? slowness ?? this.#withConnections(problem, raft);
     const independent = [
-      // The advice on the history is to restart.
-      this.#missingFilesAdvice() ?? this.#historyAdvice(),
+      // Also of members that stopped: they may not start again.
+      ...memberIds(raft.membership).map((id) => this.#reports.of(id)?.report.dataAdvice || null),
       advice ??
         slowness ??
         this.#copies.advice(this.#host.nowMs()) ??
@@ -106,6 +106,21 @@ export class ClusterAdvice {
       this.#clockAdvice(),
     ];
     return independent.filter((each) => each !== null).join(' ') || null;
+  }
+
+  /** Only this member can see its files. It tells the others, because an operator can ask any member. */
+  get onOwnData(): string | null {
+    // The advice on the history is to restart.
+    return this.#missingFilesAdvice() ?? this.#historyAdvice();
+  }
+
+  /** Names one member that rejects clients, this one first. A wrong token or a quota often affects all of them alike. */
+  get onClients(): string | null {
+    for (const id of [this.#settings.nodeId, ...memberIds(this.#host.raft().membership)]) {
+      const heard = this.#reports.of(id);
+      if (heard?.reachable && heard.report.clientAdvice) return `${id}: ${heard.report.clientAdvice}`;
+    }
+    return null;
   }
 
   /** Why this member cannot serve clients, or its data may be old. */

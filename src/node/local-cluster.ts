@@ -200,6 +200,8 @@ export class LocalCluster implements ClusterService {
       optionDigests: this.#settings.optionDigests ?? [],
       failovers: this.#advice.failovers,
       restarting: this.#advice.restarting,
+      dataAdvice: this.#advice.onOwnData ?? '',
+      clientAdvice: this.#host.rejectedClients() ?? '',
     };
   }
 
@@ -264,7 +266,7 @@ export class LocalCluster implements ClusterService {
       at: this.#byLeader(this.#host.wallMs()),
       cluster_id: this.#settings.clusterId,
       cluster_identity: founding.clusterIdentity,
-      advice: this.advice ?? this.#host.rejectedClients(),
+      advice: this.advice ?? this.#advice.onClients,
       node: this.#settings.nodeId,
       leader: raft.leaderId,
       leader_since: timestampOf(leader?.term === raft.term ? leader.leadsSinceMs : 0),

@@ -107,6 +107,10 @@ export interface MemberReport {
   readonly failovers: number;
   /** Members whose processes restart again and again, as the sender has counted. */
   readonly restarting: readonly NodeId[];
+  /** What is wrong with the files of the sender, which only it can see; empty if nothing is. */
+  readonly dataAdvice: string;
+  /** The same for clients that the sender rejects. */
+  readonly clientAdvice: string;
 }
 
 /** A leader's answer to the report of a member that applied other entries than the leader. That member must stop. */

@@ -56,6 +56,8 @@ const reportOf = (parts: Partial<MemberReport> = {}): MemberReport => ({
   optionDigests: [],
   failovers: 0,
   restarting: [],
+  dataAdvice: '',
+  clientAdvice: '',
   ...parts,
 });
 
@@ -670,6 +672,8 @@ test('what a member tells the others is where it stands and where it is reached'
     optionDigests: [1],
     failovers: 0,
     restarting: [],
+    dataAdvice: '',
+    clientAdvice: '',
   });
 });
 
@@ -721,6 +725,24 @@ test('a member that cannot store its history says so', () => {
   expect(cluster.advice).toMatch(/^The history of b cannot be stored \(IO error\)\. .* restart b/);
 });
 
+test('a problem with the data of a member is known at the others, also after it has stopped', () => {
+  historyFailure = 'IO error';
+  const { dataAdvice } = cluster.ownReport();
+  expect(dataAdvice).toBe(cluster.advice);
+  cluster.heard('a', reportOf({ dataAdvice: 'Do not restart a.' }));
+  cluster.exited('a');
+  expect(cluster.advice).toBe(`Do not restart a. ${dataAdvice}`);
+});
+
+test('the status names another member that rejects clients, without an alert, while it runs', async () => {
+  cluster.heard('a', reportOf({ clientAdvice: 'This member rejected a heartbeat.' }));
+  expect([(await cluster.status()).advice, cluster.advice]).toEqual(['a: This member rejected a heartbeat.', null]);
+  cluster.exited('a');
+  expect((await cluster.status()).advice).toBeNull();
+  rejectedHeartbeats.add('10.0.0.7');
+  expect(cluster.ownReport().clientAdvice).toContain('10.0.0.7');
+});
+
 test('a full disk does not hide that another member has too little memory', () => {
   machine.register('svc', 'one');
   cluster.heard('a', reportOf({ diskAlmostFull: true }));
@@ -761,7 +783,7 @@ test('a member with less memory than the others is named when clients get 429 be
 test('the status names clients whose heartbeats have no valid token, without an alert, until they end', async () => {
   const shown = async () => (await cluster.status()).advice;
   rejectedHeartbeats.add('10.0.0.7');
-  expect(await shown()).toMatch(/^This member rejected a heartbeat with 401, most recently from 10\.0\.0\.7\. /);
+  expect(await shown()).toMatch(/^b: This member rejected a heartbeat with 401, most recently from 10\.0\.0\.7\. /);
   nowMs += 30_000;
   levelAtMs = nowMs;
   rejectedHeartbeats.add('10.0.0.8');

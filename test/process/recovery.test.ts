@@ -114,6 +114,8 @@ test('a member reports files that were deleted while it runs, and continues unti
   for (const path of [snapshot, 'log/00000001.log']) rmSync(join(directory, path));
   const deleted = 'Files were deleted or changed in the data directory of node-1: log/00000001.log';
   await expect.poll(advice, patiently).toContain(`${deleted} and ${snapshot}. Do not restart node-1`);
+  const adviceOfOther = async () => (await call(running.url(1), 'GET', '/v1/cluster')).body.advice;
+  await expect.poll(adviceOfOther, patiently).toContain(deleted);
 
   await registerMany(running, 'second', 300);
   await expect.poll(advice, patiently).toContain(`${deleted}. Do not restart node-1`);

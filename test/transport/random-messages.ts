@@ -196,6 +196,8 @@ const generators: Generators = {
     optionDigests: random.list(() => random.uint32()),
     failovers: random.integer(100),
     restarting: random.list(() => random.text()),
+    dataAdvice: random.text(),
+    clientAdvice: random.text(),
   }),
   'different-history': (random) => ({ term: random.count(), appliedIndex: random.count() }),
   introduction: (random) => ({
