@@ -1,3 +1,4 @@
+import { noMemberResponded } from '../client/call-errors.ts';
 import type { RegistryError } from '../registry/errors.ts';
 import { isLoopback } from '../registry/loopback.ts';
 
@@ -84,7 +85,8 @@ export function commandErrorOf(error: RegistryError, url: string, isGiven: boole
   return new CommandError(
     `${message}${id} [${code}]`,
     exitCode,
-    code === 'service_unavailable' ? hint + orStart(url) : hint,
+    // A member that has no leader runs: a second registry does not help.
+    message.startsWith(noMemberResponded) ? hint + orStart(url) : hint,
   );
 }
 

@@ -40,6 +40,8 @@ export function busyError(): RegistryError {
   return new RegistryError('service_unavailable', message, { retryAfterSeconds: 1 });
 }
 
+export const noMemberResponded = 'No member of the registry responded.';
+
 /** The error of a call that no member could serve. @param reasons the latest error of each member */
 export function verdict(
   last: RegistryError | null,
@@ -57,7 +59,7 @@ export function verdict(
   const retryAfterSeconds = last?.retryAfterSeconds;
   const isCommon = new Set(reasons.values()).size === 1;
   if (last?.code === 'service_unavailable' && retryAfterSeconds !== undefined && isCommon) return last;
-  return new RegistryError('service_unavailable', `No member of the registry responded.${why}`, {
+  return new RegistryError('service_unavailable', `${noMemberResponded}${why}`, {
     retryAfterSeconds: retryAfterSeconds ?? 1,
   });
 }

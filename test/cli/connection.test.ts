@@ -115,6 +115,13 @@ describe('the exit code', () => {
     }
   });
 
+  it('is 4 if a member has no leader, without a hint to start another registry', async () => {
+    const { url } = await member(noLeader);
+    const { code, err } = await run(['list', '--timeout', '1', '--url', url]);
+    expect(code).toBe(4);
+    expect(err).toMatch(/to see the members\n$/);
+  });
+
   it('is 4 if there is no response in time', async () => {
     const { url } = await member({ hold: true });
     const { code, err } = await run(['list', '--timeout', '1', '--url', url]);
