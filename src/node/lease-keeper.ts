@@ -103,7 +103,7 @@ export class LeaseKeeper {
     leadership.nowMs += Math.min(Math.max(0, elapsedMs), maxTickCreditMs);
     for (const leaseId of leadership.wheel.takeDue(leadership.nowMs)) this.#overdue.push(leaseId);
     this.#expireOverdue(leadership, state);
-    if (state.counts().total > 0 && leadership.nowMs - leadership.stampedMs >= clockEntryMs) {
+    if (leadership.nowMs - leadership.stampedMs >= clockEntryMs && needsClock(state)) {
       this.#propose({ type: 'advance-clock' });
     }
   }
@@ -145,6 +145,12 @@ export class LeaseKeeper {
     this.#overdue.splice(0, looks);
     if (items.length > 0) this.#propose({ type: 'expire', term: leadership.term, items });
   }
+}
+
+/** Also while writes and removals are remembered: too many of them stop all writes that could carry the clock. */
+function needsClock(state: RegistryState): boolean {
+  const { requests, tombstones } = state.rememberedBytes;
+  return state.counts().total > 0 || requests > 0 || tombstones > 0;
 }
 
 /** Puts the next of the leases that this leader found into the wheel. */

@@ -339,6 +339,18 @@ describe('the lease clock in the log', () => {
     expect(clockEntries()).toBe(0);
   });
 
+  test('is written in an empty registry until writes and removals are forgotten: a small heap accepts no write before', () => {
+    world.register('one');
+    world.append({ type: 'deregister', name: 'svc', id: 'one', leaseId: null }, 'request');
+    world.pass(62_000);
+    expect(world.state.rememberedBytes.requests).toBe(0);
+    world.pass(540_000);
+    expect(world.state.tombstone('svc', 'one')).toBeUndefined();
+    const written = clockEntries();
+    world.pass(5_000);
+    expect(clockEntries()).toBe(written);
+  });
+
   test('goes on from the greatest stamp, and a member that does not lead stamps with that', () => {
     world.register('one');
     world.pass(10_000);

@@ -71,9 +71,9 @@ export class LeaseWorld {
   }
 
   /** Puts a command into the log, stamped by the leader. */
-  append(command: Command): void {
+  append(command: Command, requestId = ''): void {
     const stamp: Stamp = { wallMs: this.wallMs, leaseMs: this.keeper.stampMs(this.state) };
-    this.#log.push(encodeCommand('', command, stamp));
+    this.#log.push(encodeCommand(requestId, command, stamp));
     this.raft = { ...this.raft, lastIndex: this.state.appliedIndex + this.#log.length };
     this.commit();
   }
