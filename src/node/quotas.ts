@@ -37,7 +37,10 @@ export interface QuotaSettings {
 
 export interface QuotasHost {
   nowMs(): number;
-  state(): Pick<RegistryState, 'counts' | 'memoryBytes' | 'rememberedBytes' | 'registrationOf'>;
+  state(): Pick<
+    RegistryState,
+    'counts' | 'memoryBytes' | 'rememberedBytes' | 'registrationOf' | 'leaseIdOf' | 'tombstone'
+  >;
   /** Of all members, as far as they reported it: all of them hold the whole state. */
   smallestHeapBytes(): number;
 }
@@ -46,7 +49,7 @@ export interface QuotasHost {
 export class Quotas {
   readonly #host: QuotasHost;
   readonly #settings: QuotaSettings;
-  #lastRejection: { readonly unit: keyof Amount; readonly atMs: number } | null = null;
+  #lastRejection: { readonly advice: string; readonly atMs: number } | null = null;
 
   constructor(host: QuotasHost, settings: QuotaSettings) {
     this.#host = host;
@@ -95,25 +98,45 @@ export class Quotas {
    */
   checkPace(command: Command, added: Amount): void {
     if (command.type === 'heartbeats') return;
-    const { requests, tombstones } = this.#host.state().rememberedBytes;
-    const limit = memoryBudget(this.#host.smallestHeapBytes()).remembered;
-    if (requests > limit) throw tooFast('service_unavailable', 'writes in the last minute');
-    const isMember = command.type === 'register' && command.registration.name === membersService;
-    if (added.instances > 0 && !isMember && tombstones > limit) {
-      throw tooFast('rate_limit_exceeded', 'removed instances in the last 10 min');
+    const state = this.#host.state();
+    if (command.type === 'deregister') {
+      // It frees more memory than it takes, and a stopped service must not stay listed.
+      const listed = state.leaseIdOf(command.name, command.id);
+      if (listed !== null && (command.leaseId ?? listed) === listed) return;
     }
+    const { requests, tombstones } = state.rememberedBytes;
+    const limit = memoryBudget(this.#host.smallestHeapBytes()).remembered;
+    if (requests > limit) throw this.#tooFast('service_unavailable', 'writes in the last minute');
+    if (command.type !== 'register' || added.instances === 0 || tombstones <= limit) return;
+    const { name, id } = command.registration;
+    // An instance that returns replaces its own tombstone.
+    if (name === membersService || state.tombstone(name, id)) return;
+    throw this.#tooFast('rate_limit_exceeded', 'removed instances in the last 10 min');
+  }
+
+  #tooFast(code: ErrorCode, what: string): RegistryError {
+    const problem = `There were too many ${what} for the memory of the members.`;
+    const remedy = 'give all members more memory (--max-old-space-size).';
+    this.#rejected(`This member rejected writes in the last minute. ${problem} Send fewer writes, or ${remedy}`);
+    return new RegistryError(code, `${problem} Retry later, or ${remedy}`, { retryAfterSeconds });
   }
 
   #rejecting(unit: keyof Amount, error: typeof full): RegistryError {
-    this.#lastRejection = { unit, atMs: this.#host.nowMs() };
+    const option = optionOf[unit];
+    this.#rejected(
+      `This member rejected registrations with 429 in the last minute, because of ${option}. ${advice} ${option} on all members.`,
+    );
     return error(unit, this.limit);
   }
 
-  /** `null` if no registration was rejected in the last minute. */
+  #rejected(advice: string): void {
+    this.#lastRejection = { advice, atMs: this.#host.nowMs() };
+  }
+
+  /** `null` if no write was rejected in the last minute. */
   get advice(): string | null {
-    if (!this.#lastRejection || this.#host.nowMs() - this.#lastRejection.atMs >= quietMs) return null;
-    const option = optionOf[this.#lastRejection.unit];
-    return `This member rejected registrations with 429 in the last minute, because of ${option}. ${advice} ${option} on all members.`;
+    const last = this.#lastRejection;
+    return last && this.#host.nowMs() - last.atMs < quietMs ? last.advice : null;
   }
 }
 
@@ -154,11 +177,6 @@ function tooMuchForOne(unit: keyof Amount, limit: Amount): RegistryError {
     `The registry is more than half full, and this client address already has as much of it as is left for all others: ` +
       `${optionOf[unit]} is ${limit[unit]}. ${advice} ${optionOf[unit]} on all members.`,
   );
-}
-
-function tooFast(code: ErrorCode, what: string): RegistryError {
-  const message = `There were too many ${what} for the memory of the members. Retry later, or give all members more memory (--max-old-space-size).`;
-  return new RegistryError(code, message, { retryAfterSeconds });
 }
 
 function refusal(message: string): RegistryError {
