@@ -90,22 +90,25 @@ export class ClusterAdvice {
     const { advice } = this.#host.founding();
     // Without a leader, the missing members matter more. With one, a slow member can be the cause of the problem.
     const slowness = raft.leaderId === null ? null : this.#slownessAdvice(raft);
-    if (problem !== null) return advice ?? slowness ?? this.#withConnections(problem, raft);
+    const outage = problem === null ? null : (advice ?? slowness ?? this.#withConnections(problem, raft));
+    // Also during an outage: they can be its cause, or make a restart dangerous.
     const independent = [
       // Also of members that stopped: they may not start again.
       ...memberIds(raft.membership).map((id) => this.#reports.of(id)?.report.dataAdvice || null),
-      advice ??
-        slowness ??
-        this.#copies.advice(this.#host.nowMs()) ??
-        this.#adviceOnLearners(raft) ??
-        this.#adviceOnOthers(raft),
+      outage === null ? (advice ?? slowness ?? this.#adviceOnMembers(raft)) : null,
       this.#restartsAdvice() ?? this.#failoversAdvice(raft),
       this.#diskSpaceAdvice(raft),
       this.#optionsAdvice(),
       this.#memoryAdvice(),
       this.#clockAdvice(),
     ];
-    return independent.filter((each) => each !== null).join(' ') || null;
+    const others = independent.filter((each) => each !== null).join(' ');
+    if (outage === null || others === '') return outage ?? (others || null);
+    return `${outage.replace(/\.$/, '')}. ${others}`;
+  }
+
+  #adviceOnMembers(raft: RaftStatus): string | null {
+    return this.#copies.advice(this.#host.nowMs()) ?? this.#adviceOnLearners(raft) ?? this.#adviceOnOthers(raft);
   }
 
   /** Only this member can see its files. It tells the others, because an operator can ask any member. */

@@ -811,3 +811,13 @@ test('a member that does not catch up after its start says what to check', () =>
   nowMs += 30_000;
   expect(cluster.advice).toContain('check the disk of b, and the speed of its connection to');
 });
+
+test('a member without a leader still names the full disks that stopped the others', () => {
+  cluster.heard('a', reportOf({ diskAlmostFull: true }));
+  cluster.heard('c', reportOf({ diskAlmostFull: true }));
+  nowMs += 4_000;
+  raft = raftOf({ leaderId: null, appliedIndex: 90 });
+  expect(cluster.advice).toMatch(
+    /^no leader: fewer than a majority.*: c, a\. Almost no disk space is left on a and c\./,
+  );
+});
