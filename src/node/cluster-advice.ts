@@ -132,8 +132,24 @@ export class ClusterAdvice {
     if (raft.leaderId === null) return this.#noLeaderReason(raft);
     const levelAtMs = this.#host.levelAtMs();
     if (levelAtMs === null) return this.#startingReason(raft.leaderId);
-    if (!isUpToDate(levelAtMs, this.#host.nowMs())) return `the leader ${raft.leaderId} does not confirm reads`;
-    return null;
+    if (isUpToDate(levelAtMs, this.#host.nowMs())) return null;
+    const reason = `the leader ${raft.leaderId} does not confirm reads`;
+    const cutOff = this.#cutOffAdvice();
+    return cutOff === null ? reason : `${reason}, although ${cutOff}`;
+  }
+
+  /** Only reports count that arrived long after this member was up to date: earlier ones can name a leader that has failed. */
+  #cutOffAdvice(): string | null {
+    const sinceMs = (this.#host.levelAtMs() ?? this.#startedMs) + reachableMs;
+    const [, heard] =
+      this.#reports.others.find(
+        ([, { reachable, atMs, report }]) => reachable && atMs > sinceMs && report.leaderId !== null && !report.cutOff,
+      ) ?? [];
+    if (!heard) return null;
+    return (
+      `the cluster works with the leader ${heard.report.leaderId}. Check the network between ${this.#settings.nodeId} and ` +
+      `${heard.report.leaderId}, also for the loss of large packets (MTU)`
+    );
   }
 
   #startingReason(leaderId: NodeId): string {
@@ -152,7 +168,7 @@ export class ClusterAdvice {
       );
     }
     if (missing.length * 2 < voters.length) {
-      return 'no leader: the members are electing one. This takes longer when their disks are slow';
+      return `no leader: ${this.#cutOffAdvice() ?? 'the members are electing one. This takes longer when their disks are slow'}`;
     }
     // The voters are known when the log is applied.
     if (this.#isStarting || appliedIndex < commitIndex) return 'starting: no leader has been found yet';

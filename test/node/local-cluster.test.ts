@@ -573,7 +573,7 @@ describe('health', () => {
     raft = raftOf({ leaderId: null, appliedIndex: 90 });
     nowMs += 4_000;
     expect(await reason()).toMatch(/^unhealthy: no leader: fewer than a majority/);
-    cluster.heard('a', reportOf({ role: 'candidate' }));
+    cluster.heard('a', reportOf({ role: 'candidate', leaderId: null }));
     expect(await reason()).toMatch(/^unhealthy: no leader: the members are electing one/);
   });
 
@@ -820,4 +820,17 @@ test('a member without a leader still names the full disks that stopped the othe
   expect(cluster.advice).toMatch(
     /^no leader: fewer than a majority.*: c, a\. Almost no disk space is left on a and c\./,
   );
+});
+
+test('a member that is cut off from a working leader names the network, not an election', () => {
+  raft = raftOf({ leaderId: null });
+  cluster.heard('c', reportOf({ role: 'follower' }));
+  expect(cluster.advice).toMatch(/^no leader: the members are electing one/);
+  nowMs += 10_000;
+  cluster.heard('c', reportOf({ role: 'follower' }));
+  expect(cluster.advice).toMatch(/^no leader: the cluster works with the leader a\. Check the network between b and a/);
+  raft = raftOf({});
+  expect(cluster.advice).toMatch(/^the leader a does not confirm reads, although .* \(MTU\)$/);
+  cluster.heard('c', reportOf({ role: 'follower', cutOff: true }));
+  expect(cluster.advice).toBe('the leader a does not confirm reads');
 });
