@@ -283,7 +283,7 @@ export class ClusterAdvice {
     const full = memberIds(membership).filter((id) => this.#reports.of(id)?.report.diskAlmostFull);
     if (full.length === 0) return null;
     return (
-      `Almost no disk space is left on ${names(full)}. A member stops when its disk is full. Free some space there, but do not ` +
+      `Almost no disk space is left on ${names(full)}. A member stops when its disk is full or has no free inodes. Free some space there, but do not ` +
       'delete files in a data directory.'
     );
   }

@@ -47,7 +47,7 @@ function explained(error: unknown, place: string, what: string): string {
     .flatMap((each) => (each instanceof Error && each.message !== '' ? [each.message] : []))
     .join(': ');
   if (/ENOSPC|no space left/i.test(reasons)) {
-    return `The disk under ${place} is full. Free some space and start this member again; what it acknowledged is kept.`;
+    return `The disk under ${place} is full. Free some space and start this member again; what it acknowledged is kept. If the disk has space, check its inodes with "df -i".`;
   }
   if (/EROFS|read-only file system/i.test(reasons)) {
     return `The disk under ${place} is read-only (${reasons}). Mount it for writing, or copy the directory to another disk and use the copy.`;

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { BackgroundValue } from '../../src/storage/background-value.ts';
-import { freeBytesIn } from '../../src/storage/free-space.ts';
+import { freeBytesIn, usableBytes } from '../../src/storage/free-space.ts';
 
 test('the free space is unknown until a look at the disk is complete, and when the folder does not exist', async () => {
   const folder = await mkdtemp(join(tmpdir(), 'free-'));
@@ -15,4 +15,12 @@ test('the free space is unknown until a look at the disk is complete, and when t
   vi.spyOn(performance, 'now').mockReturnValue(performance.now() + 5_000);
   onTestFinished(() => void vi.restoreAllMocks());
   await expect.poll(() => space.value).toBeNull();
+});
+
+test.each([
+  [1_000_000, 5_000, 40_960],
+  [1_000_000, 3, 0],
+  [0, 0, 40_960],
+])('a disk with %i inodes, %i of them free, has %i usable bytes', (files, ffree, bytes) => {
+  expect(usableBytes({ bavail: 10, bsize: 4_096, files, ffree })).toBe(bytes);
 });
