@@ -10,6 +10,7 @@ import { memberOptionsFrom } from './commands/serve.ts';
 import { membersIn, urlOption } from './connection-options.ts';
 import { secretFileIn } from './dev-plan.ts';
 import { CommandError, exitCodes } from './exit-codes.ts';
+import { viewOf } from './member-views.ts';
 
 /** Until the response begins. */
 const responseMs = 30_000;
@@ -36,8 +37,8 @@ export async function callAsOperator(flags: OperatorFlags, request: RestRequest)
   const secret = secretOf(flags);
   const options = secret === undefined ? {} : { authToken: adminTokenOf(secret) };
   let failure: RegistryError | undefined;
-  const urls = [...membersIn(flags).keys()].map((address) => address.replace(/\/+$/, '').replace(/\/v1$/, ''));
-  for (const url of urls.length > 1 ? await aliveFirst(urls) : urls) {
+  for (const address of await workingFirst(flags)) {
+    const url = address.replace(/\/+$/, '').replace(/\/v1$/, '');
     const ending = new Ending([], responseMs);
     try {
       const response = await send(url, request, options, ending.signal);
@@ -57,21 +58,25 @@ export async function callAsOperator(flags: OperatorFlags, request: RestRequest)
   throw failure;
 }
 
-async function aliveFirst(urls: readonly string[]): Promise<string[]> {
-  const alive = await Promise.all(urls.map(isAlive));
-  return [...urls.filter((_, index) => alive[index]), ...urls.filter((_, index) => !alive[index])];
-}
-
-async function isAlive(url: string): Promise<boolean> {
-  const ending = new Ending([], aliveMs);
-  try {
-    await textOf(await send(url, { method: 'GET', path: '/livez' }, {}, ending.signal), ending.signal);
-    return true;
-  } catch {
-    return false;
-  } finally {
-    ending.release();
+/** Members with a leader come first, and addresses that do not respond last. @throws CommandError */
+async function workingFirst(flags: OperatorFlags): Promise<readonly string[]> {
+  const members = [...membersIn(flags)];
+  if (members.length === 1) return members.map(([address]) => address);
+  const views = await Promise.all(members.map(([address, member]) => viewOf(address, member, { timeoutMs: aliveMs })));
+  const working = views.filter(({ status }) => status?.leader);
+  // The order of the addresses must not decide which cluster is changed, or whose data replaces a backup.
+  if (new Set(working.map(({ status }) => status?.cluster_identity)).size > 1) {
+    const clusters = working.map(
+      ({ address, status }) => `  ${address}: ${status?.node} of ${status?.cluster_identity}`,
+    );
+    throw new CommandError(
+      `the addresses belong to different clusters\n${clusters.join('\n')}`,
+      exitCodes.failure,
+      'run "chora-manifest status", and give --url only the addresses of the cluster that you mean',
+    );
   }
+  const responding = views.filter(({ status }) => status !== null);
+  return [...new Set([...working, ...responding, ...views])].map(({ address }) => address);
 }
 
 /** In the folder of `chora-manifest dev`, its own. */

@@ -112,3 +112,24 @@ test.each(['-', 'pipe'])('a backup is not written to "%s", which it would replac
     `error: "${file}" is not a regular file. Save the backup to one, and copy it from there.\n`,
   ]);
 });
+
+test.each(['snapshot save', 'member remove'])('%s refuses addresses of different clusters', async (command) => {
+  const members = await Promise.all(
+    ['d00d', 'beef'].map((id) => ScriptedMember.start(() => ({ body: statusOf('node-1', { cluster_identity: id }) }))),
+  );
+  const url = members.map((each) => each.url).join(',');
+  const { code, err } = await run([...command.split(' '), join(folder, 'target'), '--url', url]);
+  await Promise.all(members.map((each) => each.stop()));
+  expect([code, err]).toEqual([1, expect.stringMatching(/different clusters\n.*d00d\n.*beef\n/)]);
+  expect(members.flatMap(({ requests }) => requests.map(({ url }) => url.pathname))).toEqual([
+    '/v1/cluster',
+    '/v1/cluster',
+  ]);
+});
+
+test('a member without a leader is asked after those that have one', async () => {
+  const waiting = await ScriptedMember.start(() => ({ body: statusOf(null, { cluster_identity: null }) }));
+  const { code } = await member(secret, 'remove', 'node-2', '--url', `${waiting.url},${face.url}`);
+  await waiting.stop();
+  expect([code, waiting.requests.map(({ method }) => method)]).toEqual([0, ['GET']]);
+});
