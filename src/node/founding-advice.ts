@@ -273,8 +273,13 @@ function missingMembers(situation: Situation): string | null {
   if (misled.length > 0) {
     return `${names(misled)} ${misled.length === 1 ? 'runs, but its' : 'run, but their'} messages for ${self.id} do not arrive here. ${join} Otherwise, check the address of ${self.id} in --peers, and that no other process uses the name ${self.id}.`;
   }
+  // A member with a backup cannot join. Its --peers can be from before members were replaced.
+  const start = 'A new cluster starts when all its members run with the same --peers.';
+  const outdated = 'If --peers names a member that no longer exists, or lacks one, correct it on all members.';
   return [
-    `Waiting for ${names(missing)}. ${join} A new cluster starts when all its members run with the same --peers.`,
+    `Waiting for ${names(missing)}.`,
+    ...(restored.length > 0 ? [start] : [join, start]),
+    ...(founders.length === 0 ? [outdated] : []),
     ...problemsOf(missing, unconnected),
   ].join(' ');
 }

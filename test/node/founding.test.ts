@@ -181,6 +181,11 @@ describe('a new data directory', () => {
       /^Waiting for c\. To add this member to a running cluster, start it with --join true\. A new cluster starts when/,
     ],
     [
+      'a restore waits for a member that may have been replaced',
+      { b1: { restored: true } },
+      /^Waiting for c\. A new cluster starts when .* If --peers names a member that no longer exists/,
+    ],
+    [
       'a member waits for a cluster to join',
       { b1: {}, c1: { joins: true } },
       /c waits for a running cluster to join. To found a new cluster, start all members without --join/,
