@@ -1,12 +1,16 @@
 import { processBudget } from '../node/memory-budget.ts';
 import { SharedLimit } from '../node/shared-limit.ts';
 import { RegistryError } from '../registry/errors.ts';
+import { memoryOfBody } from './body-memory.ts';
 
 /** A fifth of the places is kept for heartbeats: when there is not enough for all, nobody shall lose its lease. */
 const keptForHeartbeats = 0.2;
 
 /** Memory of URL and headers. Those of most requests take less. */
 const usualHeadBytes = 4 * 1024;
+
+/** Memory of a parsed body. Single heartbeats take less. */
+const usualBodyBytes = 4 * 1024;
 
 /** Of one client and kind. Each takes up to 30 KB. */
 const mostAbandoned = Math.ceil(processBudget.watches / 10);
@@ -19,16 +23,19 @@ export class AdmissionGate {
   readonly #places: SharedLimit;
   readonly #limits: Readonly<Record<Exclude<RequestKind, 'watch'>, number>>;
   readonly #longHeads: SharedLimit;
+  /** Other writes must not take the memory for batches of heartbeats. */
+  readonly #longBodies: Readonly<Record<Exclude<RequestKind, 'watch'>, SharedLimit>>;
   /** By kind and client. */
   readonly #abandoned = new SharedLimit(Number.POSITIVE_INFINITY);
 
   /**
    * @param limit requests in progress at once; those that are not heartbeats have four fifths of it
-   * @param longHeadBytes memory for long URLs and headers, which are kept as long as the request
+   * @param longHeadBytes memory for long URLs and headers, which are kept as long as the request. Long bodies have as much
    */
   constructor(limit: number, longHeadBytes = processBudget.clients) {
     this.#places = new SharedLimit(limit);
     this.#longHeads = new SharedLimit(longHeadBytes);
+    this.#longBodies = { heartbeat: new SharedLimit(longHeadBytes), other: new SharedLimit(longHeadBytes) };
     this.#limits = { heartbeat: limit, other: Math.max(1, Math.floor(limit * (1 - keptForHeartbeats))) };
   }
 
@@ -56,6 +63,23 @@ export class AdmissionGate {
       leave();
       forgetHead();
     };
+  }
+
+  /**
+   * Counts the parsed body or message of a write, which is kept while the write waits and until its response is read.
+   * @returns gives the memory back
+   * @throws RegistryError `payload_too_large`, or `service_unavailable` when there is no memory for this client
+   */
+  keepBody(kind: RequestKind | null, client: string, body: unknown): () => void {
+    const bytes = memoryOfBody(body) - usualBodyBytes;
+    if (bytes <= 0) return () => {};
+    const bodies = this.#longBodies[kind === 'heartbeat' ? kind : 'other'];
+    if (bodies.taken === 0 || bodies.hasRoom(client, bytes)) return bodies.take(client, bytes);
+    throw new RegistryError(
+      'service_unavailable',
+      'The writes in progress take too much memory. Retry in a moment, or use another member.',
+      { retryAfterSeconds: 1 },
+    );
   }
 
   /**

@@ -39,6 +39,7 @@ export interface CallRules<Request = unknown> {
   readonly name: string;
   /** As that of a `Route` of REST. */
   readonly admission: RequestKind | null | ((request: Request) => RequestKind | null);
+  readonly isWrite?: true;
 }
 
 /** What a handler may ask of its call beside the message. */
@@ -149,17 +150,23 @@ export function unary<Request, Response>(
   return (call, callback) => {
     const options = callOptionsOf(call, call.getDeadline(), context.passTokenOn);
     let leave = () => {};
+    let forgetMessage = () => {};
+    const end = () => {
+      leave();
+      forgetMessage();
+    };
     const work = async () => {
-      const request = decoded(call.request);
+      const request = decoded(call.takeRequest());
       const admission = typeof rules.admission === 'function' ? rules.admission(request) : rules.admission;
       leave = context.gate.enter(admission, call.client.name, call.requestBytes);
+      if (rules.isWrite) forgetMessage = context.gate.keepBody(admission, call.client.name, request);
       call.once('cancelled', () => context.gate.abandon(admission, call.client.name, working));
       await turnToBegin(admission, call.client.name);
-      const end = new EndOfCall(call, context.closing);
+      const endOfCall = new EndOfCall(call, context.closing);
       try {
-        return await respond(request, options, end);
+        return await respond(request, options, endOfCall);
       } finally {
-        end.forget();
+        endOfCall.forget();
       }
     };
     const working: Promise<Response> = work();
@@ -169,11 +176,11 @@ export function unary<Request, Response>(
         const trailer = new MetadataClass();
         trailer.set(requestIdHeader, options.requestId ?? '');
         callback(null, response, trailer);
-        whenRead(context, call, call.responseBytes, leave);
+        whenRead(context, call, call.responseBytes, end);
       },
       (thrown: unknown) => {
         callback(failure(context, rules.name, thrown, options.requestId ?? ''));
-        whenRead(context, call, 0, leave);
+        whenRead(context, call, 0, end);
       },
     );
   };

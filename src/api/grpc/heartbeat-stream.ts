@@ -2,6 +2,7 @@ import { setImmediate } from 'node:timers';
 import { status as grpcStatus } from '@grpc/grpc-js';
 import type { HeartbeatsResult, HeartbeatTarget } from '../../registry/records.ts';
 import { type ErrorDetail, toErrorDetail } from '../../wire/error-detail.ts';
+import { memoryOfBody } from '../body-memory.ts';
 import { asRegistryError } from '../error-table.ts';
 import { parseHeartbeatBatch } from '../heartbeat-batch.ts';
 import type { HeartbeatService } from '../heartbeat-counting.ts';
@@ -58,7 +59,7 @@ export function heartbeatStream(context: CallContext, leases: HeartbeatService):
       const response = await responseTo(context, leases, stream, next.value);
       // A stream that is over takes nothing, and never says that it took it.
       if (stream.cancelled) return false;
-      await send(context, stream, response);
+      await send(context, stream, response, memoryOfBody(next.value));
       if (context.closing.aborted) throw stopping();
       isIdle = true;
       return true;
@@ -74,8 +75,16 @@ export function heartbeatStream(context: CallContext, leases: HeartbeatService):
   };
 }
 
-/** Resolves when the client has taken the response, or is gone. With thousands of failures, one can have 1 MB. */
-function send({ heldMemory }: CallContext, stream: Stream, response: HeartbeatStreamResponse): Promise<void> {
+/**
+ * Resolves when the client has taken the response, or is gone. With thousands of failures, one can have 1 MB.
+ * @param requestBytes memory of the request, which the stream keeps until then
+ */
+function send(
+  { heldMemory }: CallContext,
+  stream: Stream,
+  response: HeartbeatStreamResponse,
+  requestBytes: number,
+): Promise<void> {
   return new Promise((resolve) => {
     const unread = heldMemory.hold(0, () => stream.client.socket);
     const done = () => {
@@ -84,7 +93,7 @@ function send({ heldMemory }: CallContext, stream: Stream, response: HeartbeatSt
       resolve();
     };
     stream.on('cancelled', done).write(response, done);
-    unread.grow(stream.responseBytes);
+    unread.grow(stream.responseBytes + requestBytes);
   });
 }
 
@@ -115,11 +124,14 @@ async function responseTo(
   const options = { ...callOptionsOf(stream, Number.POSITIVE_INFINITY, context.passTokenOn), client };
   try {
     const leave = context.gate.enter('heartbeat', client);
+    let forgetMessage = () => {};
     try {
       const { instances } = decoded(request);
+      forgetMessage = context.gate.keepBody('heartbeat', client, instances);
       return await leases.heartbeats(parseHeartbeatBatch({ instances }, context.limits.heartbeatsPerRequest), options);
     } finally {
       leave();
+      forgetMessage();
     }
   } catch (thrown) {
     const error = asRegistryError(thrown);

@@ -54,8 +54,8 @@ const mostServiceBytes = 4 * 1024 * 1024;
 export function registryImplementation(context: CallContext): Implementation {
   const { registry, limits } = context;
   const leases = countHeartbeats(registry, context.metrics);
-  const write = (name: string): CallRules => ({ name, admission: 'other' });
-  const renewal = (name: string): CallRules => ({ name, admission: 'heartbeat' });
+  const write = (name: string): CallRules => ({ name, admission: 'other', isWrite: true });
+  const renewal = (name: string): CallRules => ({ name, admission: 'heartbeat', isWrite: true });
   const read = (name: string): CallRules => ({ name, admission: 'other' });
   const heldRead = (name: string): CallRules<Pick<ReadRequest, 'after_revision'>> => ({
     name,

@@ -71,7 +71,8 @@ export function createRestGateway(options: ApiOptions): FastifyInstance {
     ...discoveryRoutes(options),
     ...descriptionRoutes(() => describeApi(routes)),
   ];
-  const app = createServer(options, limits);
+  const gate = new AdmissionGate(limits.requestsInFlight);
+  const app = createServer(options, limits, gate);
   app.addHook('preClose', async () => {
     // Open watches and long polls would keep the server from closing.
     closing.abort();
@@ -80,7 +81,6 @@ export function createRestGateway(options: ApiOptions): FastifyInstance {
   });
   const connections = new Connections(limits.connections, 'REST', options.logger);
   connections.watch(app.server);
-  const gate = new AdmissionGate(limits.requestsInFlight);
   observeRequests(app, options, connections, gate);
   // Before the memory is counted: what is held until the client has read it is the compressed response.
   compressResponses(app);
@@ -115,7 +115,11 @@ function noCompiler(): never {
   throw new Error('A route has a schema, but this server has no schema compiler.');
 }
 
-function createServer({ logger, heldMemory: memory = heldMemory }: ApiOptions, limits: ApiLimits): FastifyInstance {
+function createServer(
+  { logger, heldMemory: memory = heldMemory }: ApiOptions,
+  limits: ApiLimits,
+  gate: AdmissionGate,
+): FastifyInstance {
   const answers = new OpenResponses(memory);
   const app = fastify({
     loggerInstance: logger as FastifyBaseLogger,
@@ -170,7 +174,10 @@ function createServer({ logger, heldMemory: memory = heldMemory }: ApiOptions, l
       await turnToBegin(request.exchange.kind, clientOf(request.ip), body.length);
       waiting.release();
       if (socket.destroyed) throw new RegistryError('service_unavailable', 'The connection is closed.');
-      return parseJsonBody(body as Buffer);
+      const parsed = parseJsonBody(body as Buffer);
+      const { exchange } = request;
+      exchange.forgetBody = gate.keepBody(exchange.kind, exchange.client, parsed);
+      return parsed;
     },
   );
   return app;
@@ -201,6 +208,7 @@ function observeRequests(
       kind: null,
       client: '',
       leave: null,
+      forgetBody: null,
       work: null,
       body: null,
       response: null,
@@ -209,13 +217,17 @@ function observeRequests(
     request.exchange = exchange;
     const connectionUsed = connections.begin(request.raw.socket);
     reply.raw.on('close', () => {
-      const { kind, client, leave, work, body, response, room } = exchange;
+      const { kind, client, leave, forgetBody, work, body, response, room } = exchange;
       connectionUsed();
       room?.release();
       body?.release();
       response?.release();
-      if (leave && work) work.then(leave, leave);
-      else leave?.();
+      const end = () => {
+        leave?.();
+        forgetBody?.();
+      };
+      if (work) work.then(end, end);
+      else end();
       if (work && !reply.raw.writableFinished) gate.abandon(kind, client, work);
       const durationMs = performance.now() - arrivedMs;
       const status = reply.raw.writableFinished ? reply.statusCode : clientWentAway;
@@ -298,6 +310,8 @@ interface Exchange {
   client: string;
   /** Frees the place of the request. */
   leave: (() => void) | null;
+  /** Frees the memory that is counted for its parsed body. */
+  forgetBody: (() => void) | null;
   /** Continues if the client disconnects. */
   work: Promise<unknown> | null;
   /** While it arrives. */

@@ -105,6 +105,13 @@ export class ServerCall<Request = unknown> extends EventEmitter implements Strea
     return this.#requestBytes;
   }
 
+  /** The call no longer keeps it: a client that does not read keeps its rejected calls open. */
+  takeRequest(): Request {
+    const { request } = this;
+    this.request = undefined as Request;
+    return request;
+  }
+
   /** A field of the request's header section. */
   header(name: string): string | undefined {
     return fieldValue(this.head.fields, name);
@@ -219,7 +226,8 @@ export class ServerCall<Request = unknown> extends EventEmitter implements Strea
     this.#hasTakenMessage = false;
     const requestBytes = this.#streaming || this.#isComplete ? 0 : this.#requestBytes + headBytes(this.head);
     const statusBytes = this.isBlocked ? bytesOf(this.#trailers) : 0;
-    this.#observer.hold(this.#reader.waitingBytes + requestBytes + statusBytes);
+    const waitingBytes = this.#reader.waitingBytes + (this.#streaming?.waitingBytes ?? 0);
+    this.#observer.hold(waitingBytes + requestBytes + statusBytes);
   }
 
   onEnd(): void {

@@ -1,5 +1,6 @@
 import { Duplex } from 'node:stream';
 import { status as grpcStatus, type Metadata } from '@grpc/grpc-js';
+import { memoryOfBody } from '../../body-memory.ts';
 import { receiveTurns } from '../../receive-turns.ts';
 import type { CallClient, ServerCall } from './server-call.ts';
 import { type CallStatus, statusOf } from './status.ts';
@@ -16,10 +17,12 @@ export class StreamingCall<Request, Response> extends Duplex {
   #status: CallStatus = { code: grpcStatus.OK, details: '' };
   /** The handler waits for the next message. */
   isReading = false;
+  /** Estimated memory of the last message that was received. */
+  #lastBytes = 0;
   #written: (() => void) | null = null;
 
   constructor(call: ServerCall<Request>) {
-    // Messages that wait here are not counted, and each can be long.
+    // Each message that waits here can be long.
     super({ objectMode: true, readableHighWaterMark: 1, writableHighWaterMark: 2 });
     this.#call = call;
     this.request = call.request;
@@ -35,6 +38,11 @@ export class StreamingCall<Request, Response> extends Duplex {
 
   get requestBytes(): number {
     return this.#call.requestBytes;
+  }
+
+  /** Estimated memory of the message that the handler has not taken yet. */
+  get waitingBytes(): number {
+    return this.readableLength > 0 ? this.#lastBytes : 0;
   }
 
   get responseBytes(): number {
@@ -78,6 +86,7 @@ export class StreamingCall<Request, Response> extends Duplex {
   /** @param message `null` when there are no more. To be called while `isReading` */
   receive(message: Request | null): void {
     this.isReading = false;
+    if (message !== null) this.#lastBytes = memoryOfBody(message);
     this.push(message);
   }
 
