@@ -1,5 +1,6 @@
 import { RegistryError } from '../registry/errors.ts';
 import { EventHistory, type HistoryStart } from '../registry/event-history.ts';
+import { memoryOf } from '../registry/logged-registration.ts';
 import type { RegistryEvent } from '../registry/machine.ts';
 import type { InstanceFilter, ServedOptions } from '../registry/service.ts';
 import { expiredMs } from '../registry/service-past.ts';
@@ -74,6 +75,10 @@ export class WatchHub {
   #offeredRevision: number;
   #isOffering = false;
   readonly #undelivered: SharedLimit;
+  /** Estimated memory of all registrations that were replaced or removed during deliveries of the state. */
+  #replacedBytes = 0;
+  /** Oldest first. */
+  readonly #deliveries = new Set<{ readonly replacedBytes: number; readonly outdated: () => void }>();
   #closed: RegistryError | null = null;
 
   /**
@@ -150,7 +155,30 @@ export class WatchHub {
   applied(event: RegistryEvent): void {
     this.#history.add(event);
     this.archive?.add(event);
+    this.#countReplaced(event);
     if (!this.#isOffering) void this.#turns.inSlices(this.#offering());
+  }
+
+  #countReplaced({ type, instance, previous }: RegistryEvent): void {
+    if (this.#deliveries.size === 0) return;
+    const replaced = type === 'deregistered' || type === 'expired' ? instance : type === 'updated' ? previous : null;
+    if (replaced) this.#replacedBytes += memoryOf(replaced.registration);
+    for (const delivery of this.#deliveries) {
+      if (this.#replacedBytes - delivery.replacedBytes <= this.#limits.historyBytes) return;
+      this.#deliveries.delete(delivery);
+      delivery.outdated();
+    }
+  }
+
+  /**
+   * A watch that delivers the current state keeps registrations that are replaced meanwhile. Each could keep another whole state.
+   * @param outdated called once they take more memory than the history may
+   * @returns ends this
+   */
+  whenOutdated(outdated: () => void): () => void {
+    const delivery = { replacedBytes: this.#replacedBytes, outdated };
+    this.#deliveries.add(delivery);
+    return () => void this.#deliveries.delete(delivery);
   }
 
   /** Offers the new events to whoever waits, in order. With thousands of watchers this takes several turns. */

@@ -1,4 +1,5 @@
-import type { RegistryEvent } from '../registry/machine.ts';
+import { RegistryError } from '../registry/errors.ts';
+import type { Instance, RegistryEvent } from '../registry/machine.ts';
 import type { ChangeType, WatchEvent } from '../registry/records.ts';
 import type { RegistryState } from '../registry/registry-state.ts';
 import type { Hold, InstanceFilter, ServedOptions, WatchQuery } from '../registry/service.ts';
@@ -37,6 +38,14 @@ function weaklyIn(page: readonly RegistryEvent[]): DueEvents['eventOf'] {
   const kept = new WeakRef(page);
   const first = page[0]?.revision ?? 0;
   return (revision) => kept.deref()?.[revision - first];
+}
+
+function outdated(): RegistryError {
+  return new RegistryError(
+    'service_unavailable',
+    'Too much has changed while this watch received the current state. Watch again, and read faster.',
+    { retryAfterSeconds: 1 },
+  );
 }
 
 /** Watches and held queries, served from this member's own state. */
@@ -160,15 +169,24 @@ export class Watching {
     const { revision } = state;
     const { services, name } = filter;
     const free = this.#hub.reserve(state.query({ services, name }, 0, 0).total, client);
+    const kept: { instances: readonly Instance[] | null } = { instances: [] };
+    const forget = this.#hub.whenOutdated(() => {
+      kept.instances = null;
+    });
     try {
-      const { instances } = await this.#turns.inSlices(state.querying(filter, Number.MAX_SAFE_INTEGER, 0), { client });
+      // No variable of this function may keep the instances.
+      await this.#turns.inSlices(state.querying(filter, Number.MAX_SAFE_INTEGER, 0), { client }).then((found) => {
+        kept.instances &&= found.instances;
+      });
       if (opening) yield opening;
-      let delivered = 0;
-      for (const instance of instances) {
+      for (let delivered = 0; delivered !== kept.instances?.length; ) {
+        const instance = kept.instances?.[delivered];
+        if (!instance) throw outdated();
         yield { type: 'current', record: toRecord(instance) };
         if (++delivered % eventsPerTurn === 0) await this.#turns.next({ client });
       }
     } finally {
+      forget();
       free();
     }
     yield { type: 'synced', revision };

@@ -403,3 +403,17 @@ describe('a held query', () => {
     expect(hub.watchers).toBe(0);
   });
 });
+
+test('a watch that does not read the current state loses it when many registrations are replaced', async () => {
+  begin({ historyBytes: 2_000 });
+  for (const id of ['a', 'b', 'c']) register('billing', id);
+  const last = new WeakRef(state.find('billing', 'c')?.registration ?? {});
+  const events = watching.watch({ initial: true }, {});
+  await events.next();
+  for (let round = 0; round < 5; round++) {
+    for (const id of ['a', 'b', 'c']) apply({ type: 'deregister', name: 'billing', id, leaseId: null });
+    for (const id of ['a', 'b', 'c']) register('billing', id);
+  }
+  await expect.poll(() => isKept(last)).toBe(false);
+  await expect(events.next()).rejects.toMatchObject({ code: 'service_unavailable' });
+});
