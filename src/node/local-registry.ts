@@ -8,7 +8,6 @@ import { defaultSearchLimit } from '../registry/history-queries.ts';
 import type { TtlPolicy } from '../registry/lease-times.ts';
 import type { ApplyOutcome, CommandResult, Instance, RegisterCommand, RegistryEvent } from '../registry/machine.ts';
 import type { Overview, SearchQuery } from '../registry/overview.ts';
-import { maxDetailedProblems } from '../registry/overview-maker.ts';
 import { defaultLimit, maxLimit } from '../registry/queries.ts';
 import type {
   ChangeType,
@@ -46,6 +45,13 @@ import { checkWriter, type WriteOptions } from './members-service.ts';
 import { memoryOfCommand, type Quotas } from './quotas.ts';
 import type { ReadGate } from './read-gate.ts';
 import { type FoundingState, Readiness, type ReadinessSettings } from './readiness.ts';
+import {
+  bytesPerSearchedService,
+  bytesPerSummary,
+  memoryOfGraph,
+  memoryOfOverview,
+  memoryOfRecords,
+} from './response-memory.ts';
 import { SharedRead } from './shared-read.ts';
 import { type Requester, Turns } from './turns.ts';
 import { Updates } from './updates.ts';
@@ -59,18 +65,8 @@ const maxIdDraws = 8;
 /** Records made before sockets and timers get their turn. */
 const recordsPerTurn = 500;
 
-/** A search that pauses keeps two references for each service. */
-const bytesPerSearchedService = 16;
-
-/** Estimated memory of a service in a page of the catalog. */
-const bytesPerSummary = 512;
-
-/** Estimated memory of a service or a dependency in a response. */
-const bytesPerDependency = 256;
-
-/** Estimated memory of a problem in an overview, and of one with details. */
-const bytesPerProblem = 512;
-const bytesPerDetailedProblem = 4_096;
+/** In larger services, what a search has found takes too much memory to wait with it. */
+const mostInstancesToWait = 500;
 
 /** Long polls get a new overview at most this often, however much changes. */
 const overviewAgeMs = 1_000;
@@ -300,10 +296,17 @@ export class LocalRegistry implements RegistryService {
     filter: InstanceFilter,
     options: ServedOptions = {},
   ): Promise<ReadResponse<readonly InstanceRecord[]>> {
-    const { staleness, requester } = await this.#readyToAnswer(() => ({ ...filter, services: [name] }), options, true);
+    let isReserved = false;
+    const reserveIfLarge = () => {
+      const size = filter.instance_id === undefined ? this.#host.state().sizeOf(name) : 1;
+      isReserved = size > mostInstancesToWait;
+      return isReserved ? options.reserve?.(memoryOfRecords(size, this.#quotas.used)) : undefined;
+    };
+    const inService = () => ({ ...filter, services: [name] });
+    const { staleness, requester } = await this.#readyToAnswer(inService, options, reserveIfLarge);
     const answer = this.#answer(null, staleness);
     const instances = await this.#turns.inSlices(this.#host.state().queryingOf(name, filter), requester);
-    return { ...answer, value: await this.#recordsOf(instances, options, requester) };
+    return { ...answer, value: await this.#recordsOf(instances, isReserved ? {} : options, requester) };
   }
 
   async list(query: ListQuery, options: ServedOptions = {}): Promise<ReadResponse<InstancePage>> {
@@ -324,9 +327,7 @@ export class LocalRegistry implements RegistryService {
     { reserve }: ServedOptions,
     requester: Requester,
   ): Promise<readonly InstanceRecord[]> {
-    const { used } = this.#quotas;
-    // The records, and about as much again for their JSON.
-    await reserve?.((2 * instances.length * used.bytes) / Math.max(1, used.instances));
+    await reserve?.(memoryOfRecords(instances.length, this.#quotas.used));
     const records: InstanceRecord[] = [];
     for (const instance of instances) {
       if (records.length > 0 && records.length % recordsPerTurn === 0) await this.#turns.next(requester);
@@ -376,9 +377,8 @@ export class LocalRegistry implements RegistryService {
     await this.#hold(() => filter, options, types);
     const staleness = await this.#readiness.ready(options);
     const { page, revision, isArchived } = await this.#history.read({ types, ...query }, options);
-    const { used } = this.#quotas;
-    // Each with its earlier values, and about as much again for the JSON.
-    if (!isArchived) await options.reserve?.((4 * page.changes.length * used.bytes) / Math.max(1, used.instances));
+    // Each with its earlier values.
+    if (!isArchived) await options.reserve?.(memoryOfRecords(2 * page.changes.length, this.#quotas.used));
     return { ...this.#answer(page, staleness), revision };
   }
 
@@ -389,8 +389,7 @@ export class LocalRegistry implements RegistryService {
   }
 
   async dependencies(options: ServedOptions = {}): Promise<ReadResponse<DependencyGraph>> {
-    const bytesOf = ({ services, edges }: DependencyGraph) => bytesPerDependency * (services.length + edges.length);
-    return this.#share(this.#graphs, bytesOf, options);
+    return this.#share(this.#graphs, memoryOfGraph, options);
   }
 
   async overview(options: ServedOptions = {}): Promise<ReadResponse<Overview>> {
@@ -399,9 +398,7 @@ export class LocalRegistry implements RegistryService {
       await this.#watching.hold({}, options.hold, options);
       await this.#overviews.untilOld();
     }
-    const bytesOf = ({ problems: { length } }: Overview) =>
-      bytesPerProblem * length + bytesPerDetailedProblem * Math.min(length, maxDetailedProblems);
-    return this.#share(this.#overviews, bytesOf, options);
+    return this.#share(this.#overviews, memoryOfOverview, options);
   }
 
   async #share<T>(
@@ -422,11 +419,15 @@ export class LocalRegistry implements RegistryService {
     return this.#watching.watch(query, options);
   }
 
-  /** As `#ready`, after the hold if there is one. @param filter what a hold waits for */
+  /**
+   * As `#ready`, after the hold if there is one.
+   * @param filter what a hold waits for
+   * @param reserveInOneService waits for memory, if the search is in one service
+   */
   async #readyToAnswer(
     filter: () => InstanceFilter,
     options: ServedOptions,
-    isInOneService = false,
+    reserveInOneService?: () => Promise<void> | undefined,
   ): Promise<{ readonly staleness: number | null; readonly requester: Requester }> {
     await this.#hold(filter, options);
     this.#complete();
@@ -434,8 +435,9 @@ export class LocalRegistry implements RegistryService {
     await this.#turns.inSlices(this.#host.state().tidying(), requester);
     const staleness = await this.#readiness.ready(options);
     const readyMs = this.#host.nowMs();
-    if (!isInOneService) await options.reserve?.(bytesPerSearchedService * this.#host.state().serviceCount);
-    await options.turn?.(isInOneService);
+    if (reserveInOneService) await reserveInOneService();
+    else await options.reserve?.(bytesPerSearchedService * this.#host.state().serviceCount);
+    await options.turn?.(reserveInOneService !== undefined);
     requester.check?.();
     const waitedMs = this.#host.nowMs() - readyMs;
     return { staleness: staleness === null ? null : Math.ceil(staleness + waitedMs), requester };

@@ -282,6 +282,11 @@ export class RegistryState {
     return { requests: this.#requests.bytes, tombstones: this.#tombstones.bytes };
   }
 
+  /** Number of instances of a service. */
+  sizeOf(name: string): number {
+    return this.#catalog.service(name)?.size ?? 0;
+  }
+
   get serviceCount(): number {
     return this.#catalog.services;
   }

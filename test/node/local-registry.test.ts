@@ -22,6 +22,14 @@ test('a search through all services begins only when there is memory for it', as
   expect(querying).not.toHaveBeenCalled();
 });
 
+test('a search in a large service begins only when there is memory for its result', async () => {
+  for (let i = 0; i < 501; i++) world.machine.register('svc', `id-${i}`);
+  const querying = vi.spyOn(world.machine.state, 'queryingOf');
+  const reserve = vi.fn(async () => expect(querying).not.toHaveBeenCalled());
+  expect((await world.registry.getInstances('svc', {}, { reserve })).value).toHaveLength(501);
+  expect(reserve).toHaveBeenCalledOnce();
+});
+
 describe('a registration without an id', () => {
   test('gets one of the name and eight digits', async () => {
     world.draws = ['a1b2c3d4'];
