@@ -1,4 +1,5 @@
 import { RegistryError } from '../registry/errors.ts';
+import { rejectFilters } from '../registry/query-parameters.ts';
 import type { InstanceRecord, WatchEvent, WatchedRecord } from '../registry/records.ts';
 import type { InstanceFilter, WatchQuery } from '../registry/service.ts';
 import { closedError } from './call-errors.ts';
@@ -160,7 +161,8 @@ export class ServiceView implements AsyncIterable<ViewChange>, Disposable {
    * The instances of one service: those that are up first, then by id. Empty when there is none. A list is never changed.
    * @throws RegistryError `service_unavailable` before the first state, and once the last one is older than `keepMs`
    */
-  get(name: string): readonly InstanceRecord[] {
+  get(name: string, noFilter?: never): readonly InstanceRecord[] {
+    if (noFilter) rejectFilters(noFilter);
     return this.#current().get(name);
   }
 
@@ -175,8 +177,8 @@ export class ServiceView implements AsyncIterable<ViewChange>, Disposable {
    * @returns `null` if no instance is in the view
    * @throws as `get`
    */
-  pick(name: string): InstanceRecord | null {
-    return this.#rotation.choose(this.get(name));
+  pick(name: string, noFilter?: never): InstanceRecord | null {
+    return this.#rotation.choose(this.get(name, noFilter));
   }
 
   /**

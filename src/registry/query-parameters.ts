@@ -133,16 +133,22 @@ export function checkFilters(query: Query): void {
       throw new RegistryError('invalid_parameter', 'A filter must be an object such as { services: ["billing"] }.');
     }
     const [meant] = [...parameterOf].find(([, parameter]) => parameter === field) ?? [];
-    const hint = meant ? `Use "${meant}".` : `Filters are ${[...parameterOf.keys()].join(', ')}.`;
+    const other = meant ? `Use "${meant}".` : `Filters are ${[...parameterOf.keys()].join(', ')}.`;
+    const hint = isParameter(field) ? `Use { metadata: { ${field}: … } }.` : other;
     throw new RegistryError('invalid_parameter', `"${field}" is not a filter. ${hint}`, { field });
   }
 }
 
 /** For calls without a filter, which would ignore one among their options. @throws RegistryError `invalid_parameter` */
 export function rejectFilters(options: object): void {
-  const field = Object.keys(options).find((key) => parameterOf.has(key));
+  if (typeof options === 'string') {
+    const message = 'This call has no filters. Pass a filter object to getInstances, list or follow.';
+    throw new RegistryError('invalid_parameter', message, { value: options });
+  }
+  // Also the names that filters have in REST, in Python and on the command line.
+  const field = Object.keys(options).find((key) => parameterOf.has(key) || Object.hasOwn(filterParameters, key));
   if (field === undefined) return;
-  const message = `This call has no filters. Pass "${field}" to getInstances, list or follow.`;
+  const message = `This call has no filters. To filter by "${field}", use getInstances, list or follow.`;
   throw new RegistryError('invalid_parameter', message, { field });
 }
 

@@ -34,3 +34,23 @@ test('gRPC rejects half of an emoji as REST does, instead of sending other chara
     await expect(client.update({ name: 'web', id: 'web-1', metadata })).rejects.toMatchObject(error);
   }
 });
+
+test.each([{ tag: 'canary' }, { region: 'eu-1' }, { owner: 'payments' }, '^2'])(
+  'calls that choose one instance reject %j instead of returning any instance',
+  async (given) => {
+    using client = new ManifestClient('127.0.0.1:1', { timeoutMs: 100 });
+    const filter = given as never;
+    const error = { code: 'invalid_parameter' };
+    await expect(client.getService('web', filter)).rejects.toMatchObject(error);
+    await expect(client.resolve(['web'], filter)).rejects.toMatchObject(error);
+    await expect(client.waitFor(['web'], filter)).rejects.toMatchObject(error);
+    const view = client.follow();
+    expect(() => view.pick('web', filter)).toThrow('has no filters');
+    expect(() => view.get('web', filter)).toThrow('has no filters');
+  },
+);
+
+test('the error for the filter "owner" shows how to filter by owner', async () => {
+  using client = new ManifestClient('127.0.0.1:1', { timeoutMs: 100 });
+  await expect(client.list({ owner: 'payments' } as object)).rejects.toThrow('Use { metadata: { owner: … } }.');
+});
