@@ -24,6 +24,21 @@ export function checkAddresses(addresses: readonly unknown[]): void {
   throw new RegistryError('invalid_parameter', message, { field: 'members' });
 }
 
+/** Names that these options have in Python and on the command line. */
+const optionMeant = [
+  ['timeout', 'timeoutMs'],
+  ['token', 'authToken'],
+  ['auth_token', 'authToken'],
+] as const;
+
+/** JavaScript would ignore such an option, and use the default. @throws RegistryError `invalid_parameter` */
+export function checkOptionNames(options: object): void {
+  for (const [field, meant] of optionMeant) {
+    if (!Object.hasOwn(options, field)) continue;
+    throw new RegistryError('invalid_parameter', `"${field}" is not an option. Use "${meant}".`, { field });
+  }
+}
+
 /** @throws RegistryError `invalid_parameter` for anything but a number from `least` on */
 export function atLeast(least: number, field: string, value: number): number {
   if (typeof value === 'number' && value >= least) return value;

@@ -1,6 +1,6 @@
 import { RegistryError } from '../registry/errors.ts';
 import type { CallOptions } from '../registry/service.ts';
-import { atLeast } from './arguments.ts';
+import { atLeast, checkOptionNames } from './arguments.ts';
 import { asRegistryError, busyError, closedError, isWorthAnother, verdict } from './call-errors.ts';
 import { allowManyListeners, Ending, onAbort } from './ending.ts';
 import { type Environment, sleep, systemEnvironment } from './environment.ts';
@@ -75,6 +75,7 @@ export class Attempts {
 
   /** Connects with the first call. @throws RegistryError `invalid_parameter` */
   constructor(transport: Transport, addresses: readonly string[], settings: CallSettings = {}) {
+    checkOptionNames(settings);
     this.environment = settings.environment ?? systemEnvironment;
     this.timeoutMs = atLeast(1, 'timeoutMs', settings.timeoutMs ?? defaultTimeoutMs);
     this.#retries = atLeast(0, 'retries', settings.retries ?? defaultRetries);
@@ -108,6 +109,7 @@ export class Attempts {
     rules: Rules<Result>,
     attempt: (member: Member, options: CallOptions) => Promise<Result>,
   ): Promise<Result> {
+    checkOptionNames(options);
     const { signal } = options;
     signal?.throwIfAborted();
     const { stop, end } = this.begin(signal);

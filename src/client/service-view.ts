@@ -2,6 +2,7 @@ import { RegistryError } from '../registry/errors.ts';
 import { rejectFilters } from '../registry/query-parameters.ts';
 import type { InstanceRecord, WatchEvent, WatchedRecord } from '../registry/records.ts';
 import type { InstanceFilter, WatchQuery } from '../registry/service.ts';
+import { checkOptionNames } from './arguments.ts';
 import { closedError } from './call-errors.ts';
 import { ChangeFeed, type ViewChange } from './change-feed.ts';
 import { allowManyListeners, Ending } from './ending.ts';
@@ -185,13 +186,9 @@ export class ServiceView implements AsyncIterable<ViewChange>, Disposable {
    * Waits for the first state.
    * @throws the registry's refusal of the watch, the signal's reason, or RegistryError `service_unavailable` after `timeoutMs`
    */
-  async ready({
-    timeoutMs,
-    signal,
-  }: {
-    readonly timeoutMs?: number;
-    readonly signal?: AbortSignal;
-  } = {}): Promise<this> {
+  async ready(options: { readonly timeoutMs?: number; readonly signal?: AbortSignal } = {}): Promise<this> {
+    checkOptionNames(options);
+    const { timeoutMs, signal } = options;
     const ending = new Ending([signal], timeoutMs);
     try {
       while (this.#revision === null) {

@@ -2,6 +2,7 @@ import { RegistryError } from '../registry/errors.ts';
 import { rejectFilters } from '../registry/query-parameters.ts';
 import type { InstanceRecord, Status } from '../registry/records.ts';
 import type { ReadOptions } from '../registry/service.ts';
+import { checkOptionNames } from './arguments.ts';
 import { Ending } from './ending.ts';
 import type { RegistryCalls } from './registry-calls.ts';
 import type { Rotation } from './rotation.ts';
@@ -104,6 +105,7 @@ export async function waitForServices<Name extends string>(
   options: WaitOptions,
 ): Promise<Resolved<Name>> {
   rejectFilters(options);
+  checkOptionNames(options);
   const { timeoutMs = defaultWaitMs, signal } = options;
   signal?.throwIfAborted();
   const services: readonly string[] = distinct(names);

@@ -41,3 +41,12 @@ test('generated ids differ although the program replaces Math.random', () => {
   const newId = () => withId({ name: 'web' }, systemEnvironment).id;
   expect(newId()).not.toBe(newId());
 });
+
+test('the options "timeout" and "token" are rejected with their correct names', async () => {
+  const timeout = { timeout: 100 } as object;
+  expect(() => new RestClient('http://127.0.0.1:1', { token: 'secret' } as object)).toThrow('Use "authToken".');
+  using client = new RestClient('http://127.0.0.1:1');
+  await expect(client.list({}, timeout)).rejects.toThrow('Use "timeoutMs".');
+  await expect(client.waitFor(['web'], timeout)).rejects.toThrow('Use "timeoutMs".');
+  await expect(client.follow().ready(timeout)).rejects.toThrow('Use "timeoutMs".');
+});
