@@ -296,9 +296,10 @@ export function parseWith<T>(schema: z.ZodType<T>, input: unknown, code: ErrorCo
   const field = path.join('.');
   const special = issue.code === 'custom' ? (issue.params?.code as ErrorCode | undefined) : undefined;
   const missing = issue.input === undefined && unknownKey === undefined && issue.code === 'invalid_type';
+  const acceptsMetadata = issue.path.length === 0 && 'shape' in schema && 'metadata' in Object(schema.shape);
   const problem =
     unknownKey !== undefined
-      ? 'is not a known field; omit it, or put it under metadata'
+      ? `is not a known field; omit it, or ${acceptsMetadata ? 'put it under metadata' : 'check its spelling'}`
       : missing
         ? `is required: it ${issue.message}`
         : issue.message;

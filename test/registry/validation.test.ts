@@ -147,7 +147,7 @@ describe('a registration is refused, with field, value and fix:', () => {
     ['a time above the greatest', { ttl: { remove_after: 86_401 } }, 'ttl.remove_after', 86_401, 'and 86400 seconds'],
     ['a text for a time', { ttl: { remove_after: '60' } }, 'ttl.remove_after', '60', 'a number of seconds'],
     ['a number for the times', { ttl: 60 }, 'ttl', 60, 'must be an object such as'],
-    ['a time of another name', { ttl: { timeout: 5 } }, 'ttl.timeout', undefined, 'is not a known field'],
+    ['a time of another name', { ttl: { timeout: 5 } }, 'ttl.timeout', undefined, 'or check its spelling'],
     [
       'an interval as long as the patience',
       { ttl: { heartbeat_interval: 30 } },
