@@ -7,11 +7,13 @@ import {
 } from '../registry/query-parameters.ts';
 import type { InstanceFilter } from '../registry/service.ts';
 import { CommandError, exitCodes } from './exit-codes.ts';
-import { collect, once, pairOf } from './flag-values.ts';
+import { collect, once, pairOf, withoutCommas } from './flag-values.ts';
 
 /** The values of the filter options, by flag. */
 export interface FilterFlags {
   readonly service?: readonly string[];
+  readonly tag?: readonly string[];
+  readonly interface?: string;
   readonly metadata?: readonly string[];
 }
 
@@ -35,6 +37,11 @@ export function addFilterOptions(
  * @throws CommandError
  */
 export function filterFrom(flags: FilterFlags, names: readonly string[] = []): InstanceFilter {
+  withoutCommas(flags.tag, '--tag');
+  // `register` takes TYPE=ADDRESS, so users try it here, too.
+  if (flags.interface?.includes('=')) {
+    throw new CommandError('--interface takes only the type here, such as REST', exitCodes.usage);
+  }
   const values = new Map<string, unknown>(Object.entries(flags));
   const metadata: [string, unknown][] = (flags.metadata ?? []).map((pair) =>
     pairOf(pair, '--metadata', 'KEY=VALUE, such as zone=b'),

@@ -57,3 +57,11 @@ export function instanceOf(first: string, second: string | undefined): [name: st
   const hint = `run "chora-manifest get ${name}" to see the ids`;
   throw new CommandError("missing required argument 'ID'", exitCodes.usage, hint);
 }
+
+/** `--url` takes a list with commas, so users try it here, too. */
+export function withoutCommas(values: readonly string[] | undefined, flag: string): readonly string[] | undefined {
+  const list = values?.find((value) => value.includes(','));
+  if (list === undefined) return values;
+  const repeated = list.split(/ *, */).map((value) => `${flag} ${value}`);
+  throw new CommandError(`${flag} takes one value; repeat it: ${repeated.join(' ')}`, exitCodes.usage);
+}

@@ -3,7 +3,7 @@ import type { Command } from 'commander';
 import { mergePatch } from '../registry/merge-patch.ts';
 import type { CommandIo } from './command-io.ts';
 import { CommandError, exitCodes } from './exit-codes.ts';
-import { collect, once, pairOf } from './flag-values.ts';
+import { collect, once, pairOf, withoutCommas } from './flag-values.ts';
 
 /** The options for properties that can change while an instance is registered. */
 export interface PropertyFlags {
@@ -88,14 +88,6 @@ function metadataFrom(text: string): Record<string, unknown> {
     throw new CommandError(`--metadata must be a JSON object, such as '{"zone": "b"}', not "${text}"`, exitCodes.usage);
   }
   return parseObject(text, '--metadata');
-}
-
-/** `--url` takes a list with commas, so users try it here, too. */
-function withoutCommas(values: readonly string[] | undefined, flag: string): readonly string[] | undefined {
-  const list = values?.find((value) => value.includes(','));
-  if (list === undefined) return values;
-  const repeated = list.split(/ *, */).map((value) => `${flag} ${value}`);
-  throw new CommandError(`${flag} takes one value; repeat it: ${repeated.join(' ')}`, exitCodes.usage);
 }
 
 function unlessEmpty(object: Readonly<Record<string, unknown>>): Readonly<Record<string, unknown>> | undefined {

@@ -222,3 +222,13 @@ describe('the output', () => {
     expect(err).toContain('Allowed choices are table, wide, json, yaml, name');
   });
 });
+
+it.each([
+  ['--tag', 'core,canary', '--tag takes one value; repeat it: --tag core --tag canary'],
+  ['--interface', 'REST=http://web', '--interface takes only the type here, such as REST'],
+])('list rejects %s %s, which matches no instance', async (flag, value, message) => {
+  const { url } = await registry({ body: [] });
+  const { code, err } = await run(['list', flag, value, '--url', url]);
+  expect(code).toBe(2);
+  expect(err).toContain(message);
+});
