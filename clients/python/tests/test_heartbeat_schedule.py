@@ -79,6 +79,7 @@ class Schedule(unittest.TestCase):
             schedule.note(GOOD)
         self.assertEqual([each.levelname for each in logged.records], ["WARNING", "WARNING", "ERROR", "WARNING"])
         self.assertIn("s/s-1 failed (3 in a row)", logged.output[2])
+        self.assertIn("s/s-1 succeeded again (3 failed in a row)", logged.output[3])
 
 
 if __name__ == "__main__":

@@ -110,7 +110,7 @@ class HeartbeatSchedule:
         if self.consecutive_failures > 0:
             failed, self.consecutive_failures = self.consecutive_failures, 0
             # As visible as the failures.
-            _log(logging.WARNING, "heartbeat of %s succeeded again after %d failures", self._label, failed)
+            _log(logging.WARNING, "heartbeat of %s succeeded again (%d failed in a row)", self._label, failed)
             if on_recovered is not None:
                 calls.append(_ready(on_recovered, failed))
         return calls
