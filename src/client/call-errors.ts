@@ -10,6 +10,11 @@ export function isFull({ code }: RegistryError): boolean {
   return code === 'rate_limit_exceeded';
 }
 
+/** Whether the registry rejects the query of a watch. Everything else that ends a stream can pass. */
+export function isWrongQuery({ code }: RegistryError): boolean {
+  return code === 'validation_error' || code === 'invalid_parameter';
+}
+
 /** Whether the request may have been carried out. */
 export function isUnknown(error: unknown): boolean {
   return !(error instanceof RegistryError) || error.code === 'outcome_unknown';

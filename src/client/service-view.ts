@@ -3,7 +3,7 @@ import { rejectFilters } from '../registry/query-parameters.ts';
 import type { InstanceRecord, WatchEvent, WatchedRecord } from '../registry/records.ts';
 import type { InstanceFilter, WatchQuery } from '../registry/service.ts';
 import { checkOptionNames } from './arguments.ts';
-import { closedError } from './call-errors.ts';
+import { closedError, isWrongQuery } from './call-errors.ts';
 import { ChangeFeed, type ViewChange } from './change-feed.ts';
 import { allowManyListeners, Ending } from './ending.ts';
 import { sleep } from './environment.ts';
@@ -36,7 +36,7 @@ export interface FollowOptions {
  * - `starting`: no response yet
  * - `live`: the watch is open, and the view changes with the registry
  * - `stale`: the watch broke, or the registry lost its data: some instances are the last known ones
- * - `failed`: the registry refused the watch
+ * - `failed`: the registry rejected the filter
  * - `closed`
  */
 export type ViewState = 'starting' | 'live' | 'stale' | 'failed' | 'closed';
@@ -65,6 +65,7 @@ export class ServiceView implements AsyncIterable<ViewChange>, Disposable {
   #state: ViewState = 'starting';
   #failure: unknown = null;
   #lastError: unknown = null;
+  #rejection: RegistryError | null = null;
   /** What reads return. */
   #served = new InstanceTable();
   /** Its revision; `null` before the first state. */
@@ -116,6 +117,11 @@ export class ServiceView implements AsyncIterable<ViewChange>, Disposable {
   /** Why the watch was interrupted most recently; `null` if it never was. */
   get lastError(): unknown {
     return this.#lastError;
+  }
+
+  /** Why a server most recently did not accept the watch, such as a proxy without a member. The view tries again. @internal */
+  get rejection(): RegistryError | null {
+    return this.#rejection;
   }
 
   /** The message of `lastError` with a space before it; empty if there was none. @internal */
@@ -190,11 +196,13 @@ export class ServiceView implements AsyncIterable<ViewChange>, Disposable {
     checkOptionNames(options);
     const { timeoutMs, signal } = options;
     const ending = new Ending([signal], timeoutMs);
+    const earlier = this.#rejection;
     try {
       while (this.#revision === null) {
         signal?.throwIfAborted();
         if (this.#state === 'failed') throw this.#failure;
         if (this.#state === 'closed') throw this.#unavailable();
+        if (this.#rejection !== earlier) throw this.#rejection;
         if (ending.timedOut) {
           const message = `No member responded to the watch within ${timeoutMs} ms.${this.lastReason}`;
           throw new RegistryError('service_unavailable', message, { retryAfterSeconds: 1 });
@@ -298,7 +306,11 @@ export class ServiceView implements AsyncIterable<ViewChange>, Disposable {
       } catch (error) {
         if (signal.aborted) return;
         this.#broken(error);
-        if (!(error instanceof RegistryError) || !error.retryable) return this.#finish('failed', error);
+        if (!(error instanceof RegistryError) || isWrongQuery(error)) return this.#finish('failed', error);
+        if (!error.retryable) {
+          this.#rejection = error;
+          this.#notify();
+        }
       }
       await sleep(this.#calls.environment, againMs, signal);
     }

@@ -119,6 +119,7 @@ export async function waitForServices<Name extends string>(
   try {
     for (;;) {
       if (view.state === 'failed') throw view.lastError;
+      if (view.rejection) throw view.rejection;
       // Throws, because the client was closed.
       if (view.state === 'closed') view.all();
       const isLive = view.state === 'live';

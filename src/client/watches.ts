@@ -3,7 +3,7 @@ import type { WatchEvent } from '../registry/records.ts';
 import type { WatchOptions, WatchQuery } from '../registry/service.ts';
 import { atLeast, selectsNothing } from './arguments.ts';
 import { type Attempts, read, sendable } from './attempts.ts';
-import { asRegistryError, closedError, isFull, isWorthAnother, verdict } from './call-errors.ts';
+import { asRegistryError, closedError, isFull, isWorthAnother, isWrongQuery, verdict } from './call-errors.ts';
 import { onAbort } from './ending.ts';
 import { type Environment, sleep } from './environment.ts';
 import type { KnownMember, Members } from './members.ts';
@@ -14,9 +14,6 @@ export const progressMs = 15_000;
 
 /** A watch that receives nothing for this long goes on at another member. */
 export const silenceMs = 20_000;
-
-/** Errors with which the registry rejects the query of a watch. Everything else that ends a stream can pass. */
-const queryRejections: ReadonlySet<string> = new Set(['validation_error', 'invalid_parameter']);
 
 export interface WatchCallOptions extends WatchOptions {
   /** Called when the watch breaks, before it goes on elsewhere, and again for each member that cannot serve it. */
@@ -101,7 +98,7 @@ export class Watches {
         // A member behind a proxy that does not know it: another one may be reachable.
         const isForeign = last.code === 'not_found' && foreign.size < this.#members.count;
         const mayBegin = isWorthAnother(last) || isFull(last) || isForeign;
-        if (hasBegun ? queryRejections.has(last.code) : !mayBegin) throw last;
+        if (hasBegun ? isWrongQuery(last) : !mayBegin) throw last;
       }
       if (stop.aborted) return;
       reasons.set(known.address, last.message);

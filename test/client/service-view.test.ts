@@ -195,6 +195,18 @@ describe.each(protocols)('over %s', (protocol) => {
       },
     );
 
+    test.each(['not_found', 'unauthorized'] as const)('reports %s at its beginning, and tries again', async (code) => {
+      const registry = new ScriptedWatch();
+      registry.greeting = stateOf(1, one);
+      registry.failure = new RegistryError(code, 'No.');
+      const client = clientOf([await member(registry)]);
+      expect(await failureOf(client.waitFor(['web']))).toMatchObject({ code });
+      const view = client.follow();
+      expect(await failureOf(view.ready())).toMatchObject({ code });
+      registry.failure = null;
+      expect(ids(await view.ready())).toEqual(['one']);
+    });
+
     test('is stale after 20 s without an event, and its age counts from the last one', async () => {
       const registry = new ScriptedWatch();
       registry.greeting = stateOf(1, one);

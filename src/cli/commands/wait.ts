@@ -1,16 +1,11 @@
-import { setTimeout as delay } from 'node:timers/promises';
 import type { Command } from 'commander';
 import type { ServiceView } from '../../client/service-view.ts';
-import { RegistryError } from '../../registry/errors.ts';
 import { instanceFilters } from '../../registry/query-parameters.ts';
 import type { CommandIo } from '../command-io.ts';
 import { type AddressFlags, addAddressOptions, lastingClientFor } from '../connection-options.ts';
 import { CommandError, exitCodes, exitCodesHelp } from '../exit-codes.ts';
 import { addFilterOptions, type FilterFlags, filterFrom } from '../filter-options.ts';
 import { durationMsOf, wholeNumberOf } from '../flag-values.ts';
-
-/** Between two attempts at a server that is not a registry. */
-const againMs = 1_000;
 
 /** The services and their status are given. */
 const propertyFilters = instanceFilters.filter((filter) => filter !== 'status' && filter !== 'instance_id');
@@ -63,17 +58,14 @@ async function wait(
   const client = await lastingClientFor(flags);
   io.writeError(`waiting for ${names.join(', ')} (at most ${timeout})\n`);
   // Instances of a registry that lost its data do not count.
-  const follow = () => client.follow(filter, { keepMs: 0, waitMs });
-  let view = follow();
+  const view = client.follow(filter, { keepMs: 0, waitMs });
   const isUp = (name: string) =>
     view.state === 'live' && view.get(name).filter(({ status }) => status === 'up').length >= count;
   try {
     for (let missing = names; ; await view.next(deadline)) {
-      if (view.state === 'failed') {
-        if (!isForeign(view.lastError)) throw view.lastError;
-        await delay(againMs, undefined, { signal: deadline }).catch(() => {});
-        if (!deadline.aborted) view = follow();
-      }
+      if (view.state === 'failed') throw view.lastError;
+      // A proxy responds itself while it has no registry behind it.
+      if (view.rejection && view.rejection.code !== 'not_found') throw view.rejection;
       for (const name of missing) if (isUp(name)) io.writeError(`${name} is up\n`);
       missing = names.filter((name) => !isUp(name));
       if (missing.length === 0) return;
@@ -82,11 +74,6 @@ async function wait(
   } finally {
     client.close();
   }
-}
-
-/** A proxy responds itself while it has no registry behind it. Otherwise, the registry rejected the request. */
-function isForeign(error: unknown): boolean {
-  return error instanceof RegistryError && error.code === 'not_found';
 }
 
 /** Instances of a service that are not up, named if the time is over. */
