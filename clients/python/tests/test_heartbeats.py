@@ -79,6 +79,14 @@ class Threaded(Base):
     def test_an_instance_of_another_client_is_renewed_every_ten_seconds(self) -> None:
         self.assertEqual(HeartbeatManager(self.client, "s", "s-1").interval_seconds, 10.0)
 
+    def test_an_instance_of_another_client_is_renewed_after_it_was_deregistered_and_returned(self) -> None:
+        with ManifestClient(self.registry.url) as other:
+            other.register("s", "1.0.0", {"CLI": "s"}, instance_id="s-1")
+            self.client.deregister("s", "s-1")
+            other.register("s", "1.0.0", {"CLI": "s"}, instance_id="s-1")
+        with HeartbeatManager(self.client, "s", "s-1", 0.02):
+            self.registry.await_count("PUT", 2)
+
     def test_stops_at_once_however_long_the_interval_and_however_silent_the_registry(self) -> None:
         self.registry.heartbeat_interval = 10.0
         manager = self.start(self.register())

@@ -249,7 +249,12 @@ class Leases:
 
     def set_keeper(self, name: str, instance_id: str, keeper: Keeper) -> None:
         """Replaces an earlier keeper of this instance."""
-        self._keepers[(name, instance_id)] = keeper
+        key = (name, instance_id)
+        with self._lock:
+            self._keepers[key] = keeper
+            # It was an instance of another client, which may have registered it again since.
+            if self._deregistered.get(key) is None:
+                self._deregistered.pop(key, None)
 
     def is_replaced(self, name: str, instance_id: str, keeper: Keeper) -> bool:
         """Whether something else in this process keeps the instance registered."""
