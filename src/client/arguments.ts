@@ -78,6 +78,16 @@ export function targetIn(instance: HeartbeatTarget): HeartbeatTarget {
   return { name, id, lease_id };
 }
 
+/** Queries are read later, and again for each page or member. The caller may have changed its object by then. */
+export function queryCopy<Query extends object>(query: Query): Query {
+  const copyOf = (value: unknown) => {
+    if (Array.isArray(value)) return [...value];
+    // Values of a wrong type stay as they are, for the error.
+    return typeof value !== 'object' || value === null || Symbol.iterator in value ? value : { ...value };
+  };
+  return Object.fromEntries(Object.entries(query ?? {}).map(([field, value]) => [field, copyOf(value)])) as Query;
+}
+
 /** An empty list of services matches nothing. The protocols cannot express it: without a name, they select all services. */
 export function selectsNothing({ services }: InstanceFilter): boolean {
   return services?.length === 0;

@@ -167,12 +167,13 @@ export class KeptRegistration implements AsyncDisposable {
    * @throws RegistryError if the registry rejects the changes, or has just lost the instance
    */
   async update(changes: Omit<InstanceUpdate, 'name' | 'id'>, options?: CallOptions): Promise<InstanceRecord> {
+    const given = jsonCopy(changes);
     return this.#inTurn(async () => {
       if (this.#isStopped) {
         throw new RegistryError('service_gone', `${labelOf(this)} is no longer kept registered: register it again.`);
       }
-      const { lease_id = this.leaseId } = changes;
-      const update = { ...changes, lease_id, name: this.name, id: this.id };
+      const { lease_id = this.leaseId } = given;
+      const update = { ...given, lease_id, name: this.name, id: this.id };
       const record = await this.#keeping.calls.update(update, options);
       const { version, interfaces, metadata } = jsonCopy(record);
       // With the lease of another process, the record has the addresses of that process.

@@ -16,7 +16,7 @@ import type {
   WatchEvent,
 } from '../registry/records.ts';
 import type { CatalogQuery, InstanceFilter, ReadResponse, ServiceSummary, WatchQuery } from '../registry/service.ts';
-import { checkAddresses, checkObject, targetIn } from './arguments.ts';
+import { checkAddresses, checkObject, queryCopy, targetIn } from './arguments.ts';
 import type { CallSettings } from './attempts.ts';
 import { keepRegistered } from './first-registration.ts';
 import { HeartbeatBatches } from './heartbeat-batches.ts';
@@ -157,7 +157,7 @@ export class ManifestClient {
     options?: ReadRequestOptions,
   ): Promise<readonly InstanceRecord[]> {
     checkOnlyFilters(filter);
-    return (await this.calls.getInstances(name, filter, options)).value;
+    return (await this.calls.getInstances(name, queryCopy(filter), options)).value;
   }
 
   /** All instances that match, by name and id. */
@@ -170,7 +170,8 @@ export class ManifestClient {
   /** As `list`, page by page: for long lists. */
   async *instances(filter: InstanceFilter = {}, options?: ReadRequestOptions): AsyncGenerator<InstanceRecord, void> {
     checkOnlyFilters(filter);
-    const pages = pagesOf((cursor) => this.calls.list({ ...filter, cursor, limit: pageSize }, options));
+    const query = queryCopy(filter);
+    const pages = pagesOf((cursor) => this.calls.list({ ...query, cursor, limit: pageSize }, options));
     for await (const { instances } of pages) yield* instances;
   }
 
@@ -180,8 +181,9 @@ export class ManifestClient {
     options?: ReadRequestOptions,
   ): Promise<readonly ServiceSummary[]> {
     checkOnlyFilters(filter);
+    const query = queryCopy(filter);
     const all: ServiceSummary[] = [];
-    for await (const { services } of pagesOf((cursor) => this.calls.catalog({ ...filter, cursor }, options))) {
+    for await (const { services } of pagesOf((cursor) => this.calls.catalog({ ...query, cursor }, options))) {
       all.push(...services);
     }
     return all;
@@ -189,7 +191,7 @@ export class ManifestClient {
 
   /** Past changes, latest first. For the next page, pass its `next` as `before`. */
   async history(query: HistoryQuery = {}, options?: ReadRequestOptions): Promise<HistoryPage> {
-    return (await this.calls.history(query, options)).value;
+    return (await this.calls.history(queryCopy(query), options)).value;
   }
 
   /** Services, instances, tags, owners and regions that contain a text, best matches first. @param limit 10 by default, at most 100 */
@@ -213,13 +215,13 @@ export class ManifestClient {
    * @throws RegistryError if the registry rejects the query, or if no member responds at the beginning
    */
   watch(query: WatchQuery = {}, options?: WatchCallOptions): AsyncGenerator<WatchEvent, void> {
-    return this.calls.watch(query, options);
+    return this.calls.watch(queryCopy(query), options);
   }
 
   /** The matching instances in memory, kept up to date by a watch: reading them costs no request. */
   follow(filter: InstanceFilter = {}, options: FollowOptions = {}): ServiceView {
     checkOnlyFilters(filter);
-    return new ServiceView(this.calls, filter, options);
+    return new ServiceView(this.calls, queryCopy(filter), options);
   }
 
   /** An instance that is up for each of the services. @throws DependenciesNotReadyError that names those without one */

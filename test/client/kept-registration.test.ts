@@ -143,6 +143,20 @@ describe.each(protocols)('over %s', (protocol) => {
       expect(await kept.stop()).toEqual({ outcome: 'deregistered', error: null });
     });
 
+    test('is updated and found with the arguments as they were at the call', async () => {
+      const client = clientOf([await member()]);
+      const kept = await client.keepRegistered(registration);
+      const tags = ['first'];
+      const updated = kept.update({ metadata: { tags } });
+      tags[0] = 'second';
+      expect((await updated).metadata.tags).toEqual(['first']);
+      tags[0] = 'first';
+      const lists = [client.list({ tags }), client.getInstances('billing', { tags })];
+      tags[0] = 'second';
+      expect(await Promise.all(lists)).toMatchObject([[target], [target]]);
+      await kept.stop();
+    });
+
     test('keeps its own addresses if it updates the instance of another process', async () => {
       const there = await member();
       const kept = await clientOf([there]).keepRegistered(registration, { ...soon, onSuperseded: () => {} });

@@ -207,6 +207,15 @@ describe.each(protocols)('over %s', (protocol) => {
       expect(ids(await view.ready())).toEqual(['one']);
     });
 
+    test('keeps its filter if the program changes the object', async () => {
+      const services = ['web'];
+      const { registry } = await follow(stateOf(1, one), { services });
+      services[0] = 'other';
+      registry.breakWith(noLeader);
+      await registry.isWatched(2);
+      expect(registry.watches.at(-1)?.services).toEqual(['web']);
+    });
+
     test('is stale after 20 s without an event, and its age counts from the last one', async () => {
       const registry = new ScriptedWatch();
       registry.greeting = stateOf(1, one);
