@@ -88,6 +88,8 @@ export class Watches {
         for await (const event of this.#stream(known, position, options, stop)) {
           // A program that only watches needs the new addresses of members, too.
           void this.#members.discover(known);
+          // One part of a response can have many events.
+          if (stop.aborted) return;
           hasBegun = true;
           yield event;
         }

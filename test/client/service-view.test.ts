@@ -216,6 +216,16 @@ describe.each(protocols)('over %s', (protocol) => {
       expect(registry.watches.at(-1)?.services).toEqual(['web']);
     });
 
+    test('has a watch that delivers no event after its signal is aborted', async () => {
+      const registry = new ScriptedWatch();
+      registry.greeting = stateOf(2, one, two);
+      const end = new AbortController();
+      const events = clientOf([await member(registry)]).watch({ initial: true }, { signal: end.signal });
+      await events.next();
+      end.abort();
+      expect((await events.next()).done).toBe(true);
+    });
+
     test('is stale after 20 s without an event, and its age counts from the last one', async () => {
       const registry = new ScriptedWatch();
       registry.greeting = stateOf(1, one);
