@@ -11,7 +11,7 @@ import { ServiceView } from './service-view.ts';
 const defaultWaitMs = 30_000;
 
 /** Time for the first response, also if the wait is shorter. */
-const leastResponseMs = 1_000;
+export const leastResponseMs = 1_000;
 
 /** Services that one watch names. Their names must fit into a URL. */
 const maxWatched = 100;

@@ -36,6 +36,11 @@ describe('wait', () => {
     });
   });
 
+  it('gives the registry time to respond, also if the wait is shorter', async () => {
+    const { url } = await member(() => stream(state(5, recordOf('a', 'a-1'))));
+    expect((await run(['wait', 'a', '--timeout', '1ms', '--url', url])).code).toBe(0);
+  });
+
   it('waits for the registry behind a proxy that responds itself', async () => {
     const { url } = await member(() => {
       const isFirst = members[0]?.requests.length === 1;

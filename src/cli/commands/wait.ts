@@ -1,5 +1,6 @@
 import type { Command } from 'commander';
 import type { ServiceView } from '../../client/service-view.ts';
+import { leastResponseMs } from '../../client/waiting.ts';
 import { instanceFilters } from '../../registry/query-parameters.ts';
 import type { CommandIo } from '../command-io.ts';
 import { type AddressFlags, addAddressOptions, lastingClientFor } from '../connection-options.ts';
@@ -52,7 +53,8 @@ async function wait(
 ): Promise<void> {
   const timeout = /\d$/.test(limit) ? `${limit}s` : limit;
   const waitMs = Math.ceil(durationMsOf(timeout, '--timeout'));
-  const deadline = AbortSignal.timeout(waitMs);
+  const ending = AbortSignal.timeout(waitMs);
+  const response = AbortSignal.timeout(Math.max(leastResponseMs, waitMs));
   const count = wholeNumberOf(flags.count, '--count', 1);
   const filter = { ...filterFrom(flags), services: names };
   const client = await lastingClientFor(flags);
@@ -61,15 +63,16 @@ async function wait(
   const view = client.follow(filter, { keepMs: 0, waitMs });
   const isUp = (name: string) =>
     view.state === 'live' && view.get(name).filter(({ status }) => status === 'up').length >= count;
+  const deadline = () => (view.state === 'live' ? ending : response);
   try {
-    for (let missing = names; ; await view.next(deadline)) {
+    for (let missing = names; ; await view.next(deadline())) {
       if (view.state === 'failed') throw view.lastError;
       // A proxy responds itself while it has no registry behind it.
       if (view.rejection && view.rejection.code !== 'not_found') throw view.rejection;
       for (const name of missing) if (isUp(name)) io.writeError(`${name} is up\n`);
       missing = names.filter((name) => !isUp(name));
       if (missing.length === 0) return;
-      if (deadline.aborted) throw timedOut(timeout, missing, count, view);
+      if (deadline().aborted) throw timedOut(timeout, missing, count, view);
     }
   } finally {
     client.close();
