@@ -232,8 +232,8 @@ export class KeptRegistration implements AsyncDisposable {
   }
 
   /**
-   * Ends the heartbeats and deregisters. It does not throw, may be called more than once, and takes at most 3 s, or
-   * as long as a registration that is in progress. An instance that belongs to somebody else by now is left alone.
+   * Ends the heartbeats and deregisters. It does not throw, may be called more than once, and takes at most 3 s after
+   * the registrations and updates that are in progress. An instance that belongs to somebody else by now is left alone.
    * @param options.deregister false to leave the instance listed until its lease runs out
    */
   stop({ deregister = true }: { readonly deregister?: boolean } = {}): Promise<StopReport> {
