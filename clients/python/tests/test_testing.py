@@ -46,6 +46,19 @@ class Registry(unittest.TestCase):
         with self.assertRaises(UnavailableError):
             client.list_services()
 
+    def test_changes_and_removes_an_instance_whose_id_is_also_a_path(self) -> None:
+        self.client.register("billing", "1.0.0", {"CLI": "billing"}, instance_id="instances")
+        self.assertEqual(self.client.update("billing", "instances", version="2.0.0")["version"], "2.0.0")
+        self.client.deregister("billing", "instances")
+        self.assertEqual(self.client.list_services(), [])
+
+    def test_an_asterisk_matches_each_entity_tag(self) -> None:
+        request = urllib.request.Request(f"{self.registry.url}/v1/services", headers={"If-None-Match": "*"})
+        with self.assertRaises(urllib.error.HTTPError) as caught:
+            urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request)
+        with caught.exception as response:
+            self.assertEqual(response.code, 304)
+
     def test_an_operator_can_drain_an_instance(self) -> None:
         for number in (1, 2):
             self.client.register("billing", "1.0.0", {"CLI": "billing"}, instance_id=f"billing-{number}")

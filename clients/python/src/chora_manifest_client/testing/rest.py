@@ -170,17 +170,19 @@ class RestApi:
         if len(path) < 2 or path[0] != "services":
             return {}
         name, rest = path[1], list(path[2:])
-        if not rest or rest == ["instances"]:
-            return {"GET": lambda call: self._instances(call, name, is_list=bool(rest))}
-        if rest == ["watchers"]:
-            # A registry for tests does not know its clients.
-            return {"GET": lambda call: Reply(200, [], {"Cache-Control": "no-store"})}
-        if rest in (["dependencies"], ["dependents"]):
-            return {"GET": lambda call: self._related(call, name, rest[0])}
+        if not rest:
+            return {"GET": lambda call: self._instances(call, name, is_list=False)}
         key = {"name": name, "id": rest[0]}
         if len(rest) == 1:
+            reads: Dict[str, Callable[[Call], Reply]] = {
+                "instances": lambda call: self._instances(call, name, is_list=True),
+                # A registry for tests does not know its clients.
+                "watchers": lambda call: Reply(200, [], {"Cache-Control": "no-store"}),
+                "dependencies": lambda call: self._related(call, name, "dependencies"),
+                "dependents": lambda call: self._related(call, name, "dependents"),
+            }
             return {
-                "GET": lambda call: self._instance(call, name, rest[0]),
+                "GET": reads.get(rest[0], lambda call: self._instance(call, name, rest[0])),
                 "PATCH": lambda call: self._update(call, key),
                 "DELETE": lambda call: self._remove(call, key),
             }
@@ -356,7 +358,8 @@ class RestApi:
         question = json.dumps([call.path, matters]).encode()
         tag = f'W/"{revision}-{zlib.crc32(question)}"'
         headers = {**self._freshness(call.query), "ETag": tag, "Cache-Control": "no-cache", **(headers or {})}
-        if tag in call.headers.get("if-none-match", ""):
+        known = call.headers.get("if-none-match", "")
+        if known == "*" or tag in known:
             return Reply(304, None, headers)
         fields = _one(call.query, "fields")
         if fields is not None:
