@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import { ManifestClient } from '../../src/client/grpc/index.ts';
+import { ManifestClient as RestClient } from '../../src/client/index.ts';
 
 test.each([{ limit: 1 }, { offset: 1 }, { types: ['expired'] }, { from: 3 }])(
   'lists reject %j instead of ignoring it',
@@ -53,4 +54,9 @@ test.each([{ tag: 'canary' }, { region: 'eu-1' }, { owner: 'payments' }, '^2'])(
 test('the error for the filter "owner" shows how to filter by owner', async () => {
   using client = new ManifestClient('127.0.0.1:1', { timeoutMs: 100 });
   await expect(client.list({ owner: 'payments' } as object)).rejects.toThrow('Use { metadata: { owner: … } }.');
+});
+
+test('half of an emoji as a name is a mistake of the caller, not an internal error', async () => {
+  using client = new RestClient('http://127.0.0.1:1', { timeoutMs: 100 });
+  await expect(client.getInstances('😀'.slice(0, 1))).rejects.toMatchObject({ code: 'validation_error' });
 });

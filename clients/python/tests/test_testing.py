@@ -59,6 +59,10 @@ class Registry(unittest.TestCase):
         with caught.exception as response:
             self.assertEqual(response.code, 304)
 
+    def test_a_search_for_half_of_a_character_is_a_validation_error(self) -> None:
+        with self.assertRaises(ValidationError):
+            self.client.search("\ud800")
+
     def test_an_operator_can_drain_an_instance(self) -> None:
         for number in (1, 2):
             self.client.register("billing", "1.0.0", {"CLI": "billing"}, instance_id=f"billing-{number}")

@@ -219,10 +219,10 @@ function isHttps(url: string): boolean {
   return /^https:/i.test(url);
 }
 
-/** @throws RegistryError `validation_error` for a name or id that would lead to another path */
+/** @throws RegistryError `validation_error` for a name or id that would lead to another path, or cannot be encoded */
 function pathOf(...parts: readonly string[]): string {
   for (const [index, part] of parts.entries()) {
-    if (typeof part === 'string' && !/^\.{0,2}$/.test(part)) continue;
+    if (typeof part === 'string' && !/^\.{0,2}$|\p{Surrogate}/u.test(part)) continue;
     const field = index === 0 ? 'name' : 'id';
     throw new RegistryError('validation_error', `${field} is required: it must be a string such as "my-service".`, {
       field,

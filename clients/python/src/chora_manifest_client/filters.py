@@ -94,10 +94,15 @@ def filter_query(filters: Mapping[str, Any], known: type = Filters) -> Query:
             message = f"metadata[{key!r}] must be a string, a boolean, None, or a number without an exponent."
             raise _invalid(message, f"metadata.{key}")
         query.append((f"metadata.{arguments.plain(key)}", text))
+    return encodable(tuple(query))
+
+
+def encodable(query: Query) -> Query:
+    """The same parameters. Raises ``ValidationError`` for text that a URL cannot contain."""
     for name, value in query:
-        if _SURROGATE.search(name + value):
+        if _SURROGATE.search(f"{name}{value}"):
             raise _invalid(f"{name!r} must be valid Unicode, without unpaired surrogates.", name)
-    return tuple(query)
+    return query
 
 
 def matches_nothing(query: Query) -> bool:

@@ -12,7 +12,7 @@ from . import arguments, fork_safety, waiting
 from .address import DEFAULT_URL, parse_addresses
 from .environment import Environment
 from .errors import ServiceNotFoundError, ValidationError
-from .filters import Filters, InstanceFilters, filter_query, matches_nothing
+from .filters import Filters, InstanceFilters, encodable, filter_query, matches_nothing
 from .heartbeat_schedule import HookResult
 from .heartbeats import HeartbeatManager
 from .leases import Leases
@@ -651,7 +651,7 @@ def _given(version: Optional[str], **objects: Optional[Mapping[str, Any]]) -> Di
 
 
 def _query(**parameters: Optional[str]) -> Query:
-    return tuple((key, value) for key, value in parameters.items() if value is not None)
+    return encodable(tuple((key, value) for key, value in parameters.items() if value is not None))
 
 
 def _records_in(response: Response) -> Tuple[List[ServiceRecord], int]:
