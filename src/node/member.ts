@@ -430,7 +430,8 @@ export class Member {
       this.#parts.state.skip(entry.index);
       return;
     }
-    const applying = this.#parts.state.applying(entry.index, this.#parts.proposals.decode(entry));
+    const decoded = this.#parts.proposals.decode(entry);
+    const applying = this.#parts.state.applying(entry.index, decoded);
     let step = applying.next();
     for (; !step.done; step = applying.next()) {
       for (const event of step.value) this.#notice(event);
@@ -439,7 +440,7 @@ export class Member {
     for (const event of step.value.events) this.#notice(event);
     // The first entry sets the revision at which the cluster was founded.
     if (entry.index === 1) this.#parts.watches.reset(this.#parts.state);
-    this.#parts.writes.applied(step.value);
+    this.#parts.writes.applied(step.value, decoded.command);
     this.#parts.reads.applied();
   }
 

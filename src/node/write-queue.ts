@@ -1,8 +1,8 @@
 import { createHash } from 'node:crypto';
 import type { NodeId } from '../raft/types.ts';
-import type { ClientCommand } from '../registry/commands.ts';
+import { type ClientCommand, decodeClientCommand } from '../registry/commands.ts';
 import { isErrorCode, RegistryError } from '../registry/errors.ts';
-import type { ApplyOutcome, CommandResult } from '../registry/machine.ts';
+import type { ApplyOutcome, Command, CommandResult } from '../registry/machine.ts';
 import type { ForwardCommands, ForwardedError, ForwardRejected } from '../transport/transport.ts';
 import { maxEntriesMissed, overloaded, shareOf } from './proposals.ts';
 
@@ -206,10 +206,15 @@ export class WriteQueue {
   }
 
   /** An entry was applied here. */
-  applied(outcome: ApplyOutcome): void {
+  applied(outcome: ApplyOutcome, command?: Command): void {
     if (outcome.requestId === null) return;
     const write = this.#pending.get(outcome.requestId);
     if (!write) return;
+    if (outcome.result.type === 'done' && command && isOtherAttempt(command, write)) {
+      // This attempt can still succeed. It is sent again, because the leader may have skipped it as a copy.
+      write.handedTo = null;
+      return;
+    }
     this.#forget(write);
     this.#host.written(outcome.result, this.#host.nowMs() - write.submittedMs);
     write.settle(outcome);
@@ -254,6 +259,12 @@ export function requestIdOf(write: unknown, idempotencyKey: string): string {
     .update(JSON.stringify([idempotencyKey, write]))
     .digest('base64url')
     .slice(0, 22);
+}
+
+/** All attempts of an update with an idempotency key have the same request id. Each is based on another revision. */
+function isOtherAttempt(applied: Command, { requestId, command }: PendingWrite): boolean {
+  const own = decodeClientCommand(requestId, command);
+  return applied.type === 'register' && own.type === 'register' && applied.updatesRevision !== own.updatesRevision;
 }
 
 function* batchesOf(writes: readonly PendingWrite[]): Iterable<readonly PendingWrite[]> {
