@@ -39,8 +39,8 @@ interface Leadership {
  * The clock counts serving time only (contract, "Only serving time counts"). It goes on from the greatest stamp in
  * the log, so no two machines' clocks are ever compared, and it advances by a tick only when in that tick this leader
  * could have taken a heartbeat: its term is open, a quorum answered lately, entries come out of the log, there is room
- * for more, and the process was not stopped. Time that cannot be shown to have been served is not counted, so an error
- * prolongs a lease and never shortens one (leases across leader change).
+ * for more, and the process was not stopped. Other time is not counted (leases across leader change). An outage counts
+ * until it is noticed, for `maxContactAgeTicks`.
  */
 export class LeaseKeeper {
   readonly #propose: (command: Command) => void;
