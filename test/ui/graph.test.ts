@@ -55,6 +55,30 @@ describeInBrowser('the graph', () => {
     expect(page.errors).toEqual([]);
   });
 
+  it('names the services of each cycle if there are several', async () => {
+    await using own = await startTestRegistry();
+    await register(own.url, { ...services, cache: ['cache'] });
+    await using page = await openUi(own.url, { path: '/graph', size: 'phone' });
+    await page.getByRole('heading', { name: 'Start-up order' }).waitFor();
+    expect(await page.locator('.cycles li').allTextContents()).toEqual([
+      'cache depends on itself.',
+      'planner and reviewer depend on each other.',
+    ]);
+    await expectAccessible(page);
+  });
+
+  it('still shows only related services after another one is selected', async () => {
+    await using page = await openUi(registry.url, { path: '/graph/billing?show=related' });
+    await page.locator('.outage').getByRole('link', { name: 'accounts' }).click();
+    expect(page.url()).toContain('#/graph/accounts?show=related');
+    await page.getByText('Without accounts: ').waitFor();
+    const field = page.getByLabel('Service', { exact: true });
+    await expect.poll(() => field.inputValue(), patience).toBe('accounts');
+    await field.fill('shop');
+    await field.press('Enter');
+    await expect.poll(() => page.url(), patience).toContain('#/graph/shop?show=related');
+  });
+
   it('draws services in their final places at once', async () => {
     await using page = await openUi(registry.url, { path: '/graph' });
     await page.locator('.sheet [data-name]').first().waitFor();

@@ -26,7 +26,7 @@ import { usePointer } from '../parts/pointer.ts';
 import { classOfName } from '../parts/short-name.tsx';
 import { count, counted } from '../parts/time.tsx';
 import { useWholeList } from '../parts/whole-list.ts';
-import { linkTo } from '../route.ts';
+import { linkTo, route } from '../route.ts';
 import './graph.css';
 
 /**
@@ -40,6 +40,8 @@ const maxMostNeeded = 3;
 
 /** Services of a start-up step, with all that are not up. Drawing thousands blocks input for seconds. */
 const shownInStep = 100;
+
+const shownCycles = 5;
 
 /** Names in a sentence. */
 const maxNames = 8;
@@ -144,6 +146,7 @@ function Graph({ graph, problems, subject, query }: GraphProps) {
       {hasDiagram && !drawing && (
         <p class="soft">These are too many services for a diagram. The list has all of them.</p>
       )}
+      {graph.cycles.length > 1 && <Cycles cycles={graph.cycles} />}
       <Steps graph={graph} services={services} outage={selectedOutage} isShown={isShown} query={query} />
     </>
   );
@@ -192,11 +195,46 @@ function Headline({ graph: { services, startup_order, cycles } }: { readonly gra
       {cycles.length > 0 && (
         <span class="warn">
           {' '}
-          {cycles.length > 1 ? `${cycles.length} groups of services` : <Names names={cycle} />}
-          {cycles.length === 1 && cycle.length === 1 ? ' depends on itself.' : ' depend on each other.'}
+          {cycles.length > 1 ? `${cycles.length} groups of services form cycles.` : <Cycle names={cycle} />}
         </span>
       )}
     </h1>
+  );
+}
+
+function Cycle({ names }: { readonly names: readonly string[] }) {
+  return (
+    <>
+      <Names names={names} />
+      {names.length === 1 ? ' depends on itself.' : ' depend on each other.'}
+    </>
+  );
+}
+
+/** The headline has room for only one, and phones and large registries have no diagram. */
+function Cycles({ cycles }: Pick<DependencyGraph, 'cycles'>) {
+  const list = useRef<HTMLUListElement>(null);
+  const first = cycles.slice(0, shownCycles);
+  const [isWhole, showWhole] = useWholeList(list, first.flatMap((names) => shownNames(names)).length);
+  const shown = isWhole ? cycles : first;
+  return (
+    <section class="cycles">
+      <div class="heading">
+        <h2>Cycles</h2>
+      </div>
+      <ul class="links" ref={list}>
+        {shown.map((names) => (
+          <li key={names[0]}>
+            <Cycle names={names} />
+          </li>
+        ))}
+      </ul>
+      {shown.length < cycles.length && (
+        <button type="button" class="action" onClick={showWhole}>
+          Show {count(cycles.length - shown.length)} more
+        </button>
+      )}
+    </section>
   );
 }
 
@@ -206,22 +244,31 @@ function Failed({ names }: { readonly names: readonly string[] }) {
   return <a href={linkTo('services', null, { status: 'attention' })}>{names.length} services</a>;
 }
 
+/** Keeps the choice between all services and related ones, which exists only with a selected service. */
+function linkToSelect(name: string): string {
+  return name ? linkTo('graph', name, route.value.query) : linkTo('graph');
+}
+
 interface NamesProps {
   readonly names: readonly string[];
   /** Greater if some names are not known. */
   readonly total?: number;
 }
 
+function shownNames(names: readonly string[], total = names.length): readonly string[] {
+  return total > maxNames + 1 ? names.slice(0, maxNames) : names;
+}
+
 /** Names with links, as a part of a sentence. */
 function Names({ names, total = names.length }: NamesProps) {
-  const shown = total > maxNames + 1 ? names.slice(0, maxNames) : names;
+  const shown = shownNames(names, total);
   const rest = total - shown.length;
   return (
     <>
       {shown.map((name, i) => (
         <Fragment key={name}>
           {i > 0 && (i === shown.length - 1 && rest === 0 ? ' and ' : ', ')}
-          <a class={classOfName(name)} href={linkTo('graph', name)}>
+          <a class={classOfName(name)} href={linkToSelect(name)}>
             {name}
           </a>
         </Fragment>
@@ -320,7 +367,7 @@ function Tools({ names, subject, selected, shows }: ToolsProps) {
   }, [subject]);
   // The page says so if there is no such service.
   const select = (name: string) => {
-    location.hash = linkTo('graph', name.trim().toLowerCase() || null);
+    location.hash = linkToSelect(name.trim().toLowerCase());
   };
   return (
     <div class="graph-tools">
