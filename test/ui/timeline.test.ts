@@ -27,6 +27,15 @@ describeInBrowser('the timeline', () => {
     await page.getByRole('heading', { name: 'Revision 999999999999999 does not exist' }).waitFor();
   });
 
+  it('still marks the row of the details when an equal change joins it', async () => {
+    await using registry = await startWith([instanceOf('billing', 1)]);
+    await using page = await openUi(registry.url, { path: '/timeline?service=billing' });
+    await page.locator('.change.selected').waitFor();
+    await registry.register(instanceOf('billing', 2));
+    await page.getByText('2 instances').waitFor();
+    expect(await page.locator('.change.selected').count()).toBe(1);
+  });
+
   let registry: TestRegistry;
   let client: ManifestClient;
   const history = async (query = '') => {

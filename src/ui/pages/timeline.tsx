@@ -63,7 +63,7 @@ function Latest({ query }: { readonly query: Query }) {
           <ChangeList
             view={view}
             isLive={before === undefined}
-            selected={shown?.revision}
+            selected={shown?.first_revision}
             query={filtersOf(query)}
             onPoint={(change) => change !== shown && setPointed({ key: view.key, change })}
             footer={(held) => <Older page={held} isHeld={held !== page} query={query} />}

@@ -20,7 +20,7 @@ interface ChangeListProps extends Pick<ChangeRowProps, 'service' | 'query' | 'on
   readonly limit?: number;
   /** False for a list that gets no new changes. */
   readonly isLive?: boolean;
-  /** Revision of a change that stands out. */
+  /** First revision of a row that stands out. Its last one changes when equal changes join it. */
   readonly selected?: number | undefined;
   /** At the right end of the heading. */
   readonly children?: ComponentChildren;
@@ -81,7 +81,7 @@ export function ChangeList({ view, limit, isLive = true, selected, children, foo
                 key={change.first_revision}
                 change={change}
                 isNew={change.revision > newestBefore}
-                isSelected={change.revision === selected}
+                isSelected={change.first_revision === selected}
                 {...row}
               />
             ))}
