@@ -287,6 +287,13 @@ describeInBrowser('the services page', () => {
     await expectNames(page, 'pdf');
   });
 
+  it('does not say that services may match a filter that is rejected', async () => {
+    await using registry = await startWith(fleet);
+    await using page = await openUi(registry.url, { path: '/services?environment=prod' });
+    await page.getByRole('alert').getByText('environment must be').waitFor();
+    expect(await page.getByText('may match').count()).toBe(0);
+  });
+
   it('tells services apart whose long names differ at the end', async () => {
     const names = ['reader', 'writer'].map((end) => `customer-notification-preferences-${end}`);
     await using registry = await startWith(names.flatMap((name) => instancesOf(name, 1)));

@@ -121,7 +121,7 @@ function AllServices({ query }: { readonly query: Query }) {
       {query.environment && !error && (
         <p class="soft">The status and the numbers of a service include its instances in all environments.</p>
       )}
-      {mayMatch > 0 && (
+      {mayMatch > 0 && !error && (
         <p class="soft links">
           {counted(mayMatch, 'service')} without instances{query.environment && ` in ${query.environment}`} may match as
           well. <a href={linkTo('services', null, { name: query.name, status: needsAttention })}>Show them</a>
