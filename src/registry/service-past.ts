@@ -158,7 +158,7 @@ interface PastEvents {
 }
 
 /**
- * Each instance that was added to a region after one failed there replaces it: the new instance often registers before the old
+ * Each instance that was added to a place after one failed there replaces it: the new instance often registers before the old
  * one expires. If the old one failed before its first heartbeat, the new one can do so, too: it only counts after its own first
  * heartbeat. Otherwise a service that crashes at each start would have no problem after each restart.
  */
@@ -173,14 +173,10 @@ function* findingNotReplaced(
   const latest = failures[0]?.event;
   const failsAtStart = latest !== undefined && !hasSentHeartbeat(latest.instance);
   const added = yield* findingAdded(past, pace);
-  const regions = new Map<
-    string | undefined,
-    { readonly replacing: RegistryEvent[]; candidates: number; replaced: number }
-  >();
-  const inRegionOf = ({ instance }: RegistryEvent) => {
-    const { region } = instance.registration.metadata;
-    const found = regions.get(region) ?? { replacing: [], candidates: 0, replaced: 0 };
-    regions.set(region, found);
+  const places = new Map<string, { readonly replacing: RegistryEvent[]; candidates: number; replaced: number }>();
+  const inPlaceOf = (event: RegistryEvent) => {
+    const found = places.get(placeOf(event)) ?? { replacing: [], candidates: 0, replaced: 0 };
+    places.set(placeOf(event), found);
     return found;
   };
   for (const event of added) {
@@ -188,32 +184,39 @@ function* findingNotReplaced(
     const { instance } = event;
     const current = listed?.find(instance.registration.id)?.instance;
     const isRunning = !failsAtStart || current?.leaseId !== instance.leaseId || hasSentHeartbeat(current);
-    if (isRunning) inRegionOf(event).replacing.push(event);
+    if (isRunning) inPlaceOf(event).replacing.push(event);
   }
   const notReplaced: RegistryEvent[] = [];
   for (const { event, failedMs } of failures) {
     if (pace.isOver()) yield;
-    const region = inRegionOf(event);
-    while ((region.replacing[region.candidates]?.atMs ?? 0) > failedMs) region.candidates++;
-    if (region.replaced === region.candidates) notReplaced.push(event);
-    else region.replaced++;
+    const place = inPlaceOf(event);
+    while ((place.replacing[place.candidates]?.atMs ?? 0) > failedMs) place.candidates++;
+    if (place.replaced === place.candidates) notReplaced.push(event);
+    else place.replaced++;
   }
   return notReplaced;
 }
 
+/** Only instances of the same environment and region can do each other's work. */
+function placeOf({ instance }: RegistryEvent): string {
+  const { environment = '', region = '' } = instance.registration.metadata;
+  return `${environment} ${region}`;
+}
+
 /**
- * Registrations, without short jobs, and without one for each instance of the same region that was deregistered shortly before
+ * Registrations, without short jobs, and without one for each instance of the same place that was deregistered shortly before
  * or afterwards. Latest first.
  */
 function* findingAdded({ startsAndStops }: PastEvents, pace: Pace): Sliced<readonly RegistryEvent[]> {
   const unpaired = new Set<RegistryEvent>();
   const startOf = new Map<string, RegistryEvent>();
-  const regions = new Map<string | undefined, Record<'started' | 'stopped', RegistryEvent[]>>();
+  const places = new Map<string, Record<'started' | 'stopped', RegistryEvent[]>>();
   for (const event of startsAndStops) {
     if (pace.isOver()) yield;
-    const { id, metadata } = event.instance.registration;
-    const { started, stopped } = regions.get(metadata.region) ?? { started: [], stopped: [] };
-    regions.set(metadata.region, { started, stopped });
+    const { id } = event.instance.registration;
+    const place = placeOf(event);
+    const { started, stopped } = places.get(place) ?? { started: [], stopped: [] };
+    places.set(place, { started, stopped });
     if (event.type === 'registered') {
       const stop = stopped.pop();
       if (stop && isExchange(event, stop)) continue;

@@ -287,6 +287,20 @@ test('an instance in another region replaces no failed one', () => {
   expect(overview().problems).toMatchObject([{ kind: 'expired', affected: ['eu-2'] }]);
 });
 
+test('an instance in another environment replaces no failed one', () => {
+  const { lease_id } = machine.register('web', 'failed', { environment: 'production' });
+  machine.pass(1_000);
+  machine.heartbeat(lease_id);
+  machine.pass(60_000);
+  machine.expire(lease_id, 'removed');
+  machine.register('web', 'test', { environment: 'staging' });
+  expect(overview().problems).toMatchObject([{ kind: 'expired', affected: ['failed'] }]);
+  machine.register('web', 'new', { environment: 'production' });
+  // This is no deployment, which would replace nothing.
+  machine.deregister('web', 'test');
+  expect(overview().problems).toEqual([]);
+});
+
 test('an instance that stops in another region does not hide a replacement', () => {
   const { 'eu-1': others, 'eu-2': leases } = registerIn(['eu-1', 'eu-2'], ['web']);
   machine.pass(600_000);

@@ -22,7 +22,7 @@ export function actionFor(problem: Problem, failing = problem.affected): Action 
   }
   if (kind === 'expired') {
     const advice =
-      'Start new instances. If they are in another region, this problem stays listed for an hour. This command shows when they register.';
+      'Start new instances. If they are in another region or environment, this problem stays listed for an hour. This command shows when they register.';
     return { title: `Replace ${them}`, advice, commands: [`watch ${service}`] };
   }
   // Draining helps only if clients have another instance to call. They skip an unhealthy one anyway, and its removal ends the drain.
