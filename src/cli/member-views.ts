@@ -1,4 +1,5 @@
 import type { Member } from '../client/member.ts';
+import { restTransport } from '../client/rest/rest-member.ts';
 import { bearerToken } from '../client/token.ts';
 import type { RegistryError } from '../registry/errors.ts';
 import type { ClusterStatus, StatusOptions } from '../registry/service.ts';
@@ -21,6 +22,20 @@ export async function viewsOf(flags: AddressFlags, givenMs: number): Promise<rea
   // The registry needs no token for this request, but a proxy can.
   const options = { timeoutMs, authToken: await bearerToken(await tokenOf(flags)) };
   return Promise.all(members.map(([address, member]) => viewOf(address, member, options)));
+}
+
+/** Asks the members that --url does not name. By member. These addresses get no token: in containers, they can be those of other programs. */
+export async function otherViews(
+  { members }: ClusterStatus,
+  given: readonly View[],
+  givenMs: number,
+): Promise<ReadonlyMap<string, View>> {
+  const timeoutMs = Math.min(givenMs, longestWaitMs);
+  const others = members.filter(({ id, rest_address: url }) => url && !given.some(({ status }) => status?.node === id));
+  const asking = others.map(async ({ id, rest_address: url }) => {
+    return [id, await viewOf(url, restTransport.connect(url), { timeoutMs })] as const;
+  });
+  return new Map(await Promise.all(asking));
 }
 
 export async function viewOf(address: string, member: Member, options: StatusOptions): Promise<View> {

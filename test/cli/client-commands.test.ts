@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, describe, expect, it } from 'vitest';
+import { afterEach, describe, expect, it, onTestFinished } from 'vitest';
 import { run } from './command-line.ts';
 import { type PreparedAnswer, recordOf, ScriptedMember, type SeenRequest, statusOf } from './scripted-member.ts';
 
@@ -324,6 +324,23 @@ describe('status', () => {
     expect({ code, err }).toEqual({ code: 4, err: 'error: node-1 has no leader\n' });
     expect(out).toContain('2 of 3 members, no leader\n');
     expect(out).toContain('node-2');
+  });
+
+  it.each([
+    ['d00d', true],
+    ['other', false],
+  ])('names a member with a leader if the given one is cut off: cluster %s', async (cluster_identity, isNamed) => {
+    const working = await ScriptedMember.start(() => ({
+      body: statusOf('node-2', { node: 'node-3', cluster_identity }),
+    }));
+    onTestFinished(() => working.stop());
+    const status = statusOf(null);
+    const members = status.members.map((member) => ({ ...member, rest_address: working.url }));
+    const { url } = await registry({ body: { ...status, members } });
+    const { code, err } = await run(['status', '--url', url]);
+    const more = `, but the cluster works without it: its leader is node-2
+hint: to reach the cluster, use --url ${working.url}`;
+    expect({ code, err }).toEqual({ code: 4, err: `error: node-1 has no leader${isNamed ? more : ''}\n` });
   });
 
   it('says that the member waits, not that the cluster has no leader', async () => {

@@ -1,13 +1,11 @@
 import { writeFile } from 'node:fs/promises';
 import type { Command } from 'commander';
-import { restTransport } from '../../client/rest/rest-member.ts';
-import type { ClusterStatus } from '../../registry/service.ts';
 import { type Finding, findingsOf } from '../checks.ts';
 import type { CommandIo } from '../command-io.ts';
 import { addConnectionOptions, type ConnectionFlags } from '../connection-options.ts';
 import { CommandError, exitCodes, exitCodesHelp } from '../exit-codes.ts';
 import { durationMsOf } from '../flag-values.ts';
-import { bestOf, longestWaitMs, type View, viewOf, viewsOf } from '../member-views.ts';
+import { bestOf, otherViews, type View, viewsOf } from '../member-views.ts';
 import { type Column, renderData, renderTable, toJson } from '../output.ts';
 import { version } from '../version.ts';
 
@@ -48,25 +46,12 @@ ${exitCodesHelp}`,
 async function examine(flags: DoctorFlags, io: CommandIo): Promise<void> {
   const timeoutMs = durationMsOf(flags.timeout, '--timeout');
   const given = await viewsOf(flags, timeoutMs);
-  const discovered = await otherViews(bestOf(given, flags.url), given, Math.min(timeoutMs, longestWaitMs));
+  const discovered = await otherViews(bestOf(given, flags.url), given, timeoutMs);
   const findings = findingsOf(given, discovered, flags.url);
   io.write((await renderData(findings, flags.output)) ?? `${renderTable(columns, findings, io.colour)}\n`);
   if (flags.bundle !== undefined) await writeBundle(flags.bundle, findings, [...given, ...discovered.values()]);
   const { length } = findings.filter(({ result }) => result === 'problem');
   if (length > 0) throw new CommandError(`found ${length} ${length === 1 ? 'problem' : 'problems'}`);
-}
-
-/** By member. These addresses get no token: in containers, they can be those of other programs. */
-async function otherViews(
-  { members }: ClusterStatus,
-  given: readonly View[],
-  timeoutMs: number,
-): Promise<ReadonlyMap<string, View>> {
-  const others = members.filter(({ id, rest_address: url }) => url && !given.some(({ status }) => status?.node === id));
-  const asking = others.map(async ({ id, rest_address: url }) => {
-    return [id, await viewOf(url, restTransport.connect(url), { timeoutMs })] as const;
-  });
-  return new Map(await Promise.all(asking));
 }
 
 async function writeBundle(file: string, findings: readonly Finding[], views: readonly View[]): Promise<void> {

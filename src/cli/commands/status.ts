@@ -6,7 +6,7 @@ import type { CommandIo } from '../command-io.ts';
 import { addConnectionOptions, type ConnectionFlags } from '../connection-options.ts';
 import { CommandError, exitCodes, exitCodesHelp } from '../exit-codes.ts';
 import { durationMsOf } from '../flag-values.ts';
-import { bestOf, differenceOf, renderTolerance, type View, viewsOf } from '../member-views.ts';
+import { bestOf, differenceOf, otherViews, renderTolerance, type View, viewsOf } from '../member-views.ts';
 import { type Colour, type Column, paint, printable, renderData, renderDuration, renderTable } from '../output.ts';
 
 function colourOf({ role, reachable }: MemberStatus): Colour | null {
@@ -107,14 +107,15 @@ Examples:
   $ chora-manifest status --url http://10.0.0.2:8500
   $ chora-manifest status -o json | jq -r .leader
 
-The exit code is 4 if no member that responds has a leader.
+The exit code is 4 if no member in --url has a leader.
 ${exitCodesHelp}`,
     )
     .action((flags: ConnectionFlags) => showStatus(flags, io));
 }
 
 async function showStatus(flags: ConnectionFlags, io: CommandIo): Promise<void> {
-  const views = await viewsOf(flags, durationMsOf(flags.timeout, '--timeout'));
+  const timeoutMs = durationMsOf(flags.timeout, '--timeout');
+  const views = await viewsOf(flags, timeoutMs);
   const status = bestOf(views, flags.url);
   const data = await renderData(status, flags.output);
   const shown = views.find((view) => view.status === status);
@@ -124,7 +125,24 @@ async function showStatus(flags: ConnectionFlags, io: CommandIo): Promise<void> 
     const difference = differenceOf(view, status);
     if (difference !== null) io.writeError(`warning: ${printable(difference)}\n`);
   }
-  if (status.leader === null) throw new CommandError(`${printable(status.node)} has no leader`, exitCodes.unavailable);
+  if (status.leader === null) throw noLeader(status, await otherViews(status, views, timeoutMs));
+}
+
+/** A member that is cut off blames the others, and somebody could restart or restore a cluster that works. */
+function noLeader(
+  { node, cluster_identity: identity }: ClusterStatus,
+  others: ReadonlyMap<string, View>,
+): CommandError {
+  const message = `${printable(node)} has no leader`;
+  for (const { address, status } of others.values()) {
+    if (!status?.leader || status.cluster_identity !== identity) continue;
+    return new CommandError(
+      `${message}, but the cluster works without it: its leader is ${printable(status.leader)}`,
+      exitCodes.unavailable,
+      `to reach the cluster, use --url ${printable(address)}`,
+    );
+  }
+  return new CommandError(message, exitCodes.unavailable);
 }
 
 /** `null` if the member does not respond, or has a version without overviews: its status is shown all the same. */
