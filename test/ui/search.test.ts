@@ -289,6 +289,19 @@ describeInBrowser('the search', () => {
     expect(await hasFocus()).toBe(true);
   });
 
+  it('finds the removed instance that had an address before another one got it', async () => {
+    await using registry = await startWith([...instancesOf('mail', 1), ...instancesOf('web', 1)]);
+    for (const name of ['mail', 'web']) await registry.deregister({ name, id: `${name}-1` });
+    for (const instance of instancesOf('web', 1)) await registry.register(instance);
+    await using page = await openUi(registry.url);
+    await page.getByRole('combobox', { name: 'Search' }).fill('10.0.0.1');
+    await page.getByRole('option', { name: /^mail-1 deregistered/ }).waitFor();
+    expect(await page.getByRole('listbox').getByRole('option').allTextContents()).toEqual([
+      expect.stringMatching(/^web-1/),
+      expect.stringMatching(/^mail-1/),
+    ]);
+  });
+
   it('finds regions, and the address and the region of a removed instance', async () => {
     const mail = instancesOf('mail', 2).map((each, i) => ({ ...each, metadata: { region: `eu-${i + 1}` } }));
     await using registry = await startWith(mail);

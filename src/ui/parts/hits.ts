@@ -41,14 +41,21 @@ export function useHits(text: string): Hits {
   const instance = useLastChange(isGone ? { instance_id: text } : null);
   const name = text.toLowerCase();
   const service = useLastChange(isGone ? (found.length > 0 ? { services: [name] } : { name }) : null);
-  const removed = useRemoved(isCurrent && found.every(({ fit }) => fit === 0) ? text : null);
-  const named = [...instance.hits, ...service.hits];
-  const past = (named.length > 0 ? named : removed.hits).map((hit) => hitOf(hit, text));
+  // Addresses are reused, so an alert can be about an instance that had this one before.
+  const removed = useRemoved(isCurrent && found.every((hit) => hit.fit === 0 || isAddress(hit)) ? text : null);
+  const named = [...instance.hits, ...service.hits].map((hit) => hitOf(hit, text));
+  const earlier = (named.length > 0 ? [] : removed.hits)
+    .map((hit) => hitOf(hit, text))
+    .filter(({ link }) => !found.some((hit) => hit.link === link && hit.fit > 0));
   return {
-    hits: [...past, ...found].sort((one, other) => other.fit - one.fit),
+    hits: [...named, ...found, ...earlier].sort((one, other) => other.fit - one.fit),
     isComplete: isCurrent && removed.isCurrent && (!isGone || (instance.isCurrent && service.isCurrent)),
     error,
   };
+}
+
+function isAddress({ kind, match }: SearchHit): boolean {
+  return kind === 'instance' && match.includes(':');
 }
 
 /** The instance or the service that a query finds, if it is gone. */
