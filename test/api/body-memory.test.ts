@@ -92,3 +92,9 @@ test('a stream of heartbeats counts the batch whose response is not read, and th
   stream.write(batch);
   await expect.poll(() => heldMemory.bytes).toBeGreaterThan(3_000_000);
 });
+
+test('gRPC counts the decoded message of a request that its client does not end', async () => {
+  const { session, heldMemory } = await deafSession();
+  requestBeside(session, 'manifest.v1.Registry/Heartbeats', {}).write(batch);
+  await expect.poll(() => heldMemory.bytes).toBeGreaterThan(1_500_000);
+});

@@ -5,6 +5,7 @@ import { errorCode } from '../../../http2/errors.ts';
 import type { Field } from '../../../http2/hpack/tables.ts';
 import type { RequestHead } from '../../../http2/request-head.ts';
 import type { Stream, StreamListener } from '../../../http2/stream.ts';
+import { memoryOfBody } from '../../body-memory.ts';
 import { receiveTurns } from '../../receive-turns.ts';
 import { MessageReader, withPrefix } from './message-reader.ts';
 import {
@@ -71,6 +72,8 @@ export class ServerCall<Request = unknown> extends EventEmitter implements Strea
   responseBytes = 0;
   #metadata: Metadata | null = null;
   #requestBytes = 0;
+  /** Estimated memory of the only message, while it waits for the end of the request. */
+  #decodedBytes = 0;
   #isComplete = false;
   #hasBegun = false;
   /** Content that the client may not replace yet with more. */
@@ -223,11 +226,22 @@ export class ServerCall<Request = unknown> extends EventEmitter implements Strea
     if (this.cancelled) return;
     // Each message has its own time to arrive.
     if (this.#hasTakenMessage) this.#observer.hold(0);
+    const isArriving = !this.#streaming && !this.#isComplete;
+    const isNew = this.#hasTakenMessage;
     this.#hasTakenMessage = false;
-    const requestBytes = this.#streaming || this.#isComplete ? 0 : this.#requestBytes + headBytes(this.head);
+    if (isNew && isArriving) this.#measureRequest();
+    if (this.cancelled) return;
+    const requestBytes = isArriving ? Math.max(this.#requestBytes, this.#decodedBytes) + headBytes(this.head) : 0;
     const statusBytes = this.isBlocked ? bytesOf(this.#trailers) : 0;
     const waitingBytes = this.#reader.waitingBytes + (this.#streaming?.waitingBytes ?? 0);
     this.#observer.hold(waitingBytes + requestBytes + statusBytes);
+  }
+
+  /** A decoded message can take 30 times its length. */
+  #measureRequest(): void {
+    this.#orStatus(() => {
+      this.#decodedBytes = memoryOfBody(this.request);
+    });
   }
 
   onEnd(): void {
