@@ -9,3 +9,9 @@ export function isKept(reference: WeakRef<object>): boolean {
   collect();
   return reference.deref() !== undefined;
 }
+
+/** Bytes of the heap, without garbage. */
+export function heapUsed(): number {
+  collect();
+  return process.memoryUsage().heapUsed;
+}

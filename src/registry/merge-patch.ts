@@ -1,3 +1,5 @@
+import { objectOf } from './sparse-objects.ts';
+
 /** Applies a JSON merge patch (RFC 7396): `null` removes a key, objects are merged, and other values replace the old ones. */
 export function mergePatch(target: unknown, patch: unknown): unknown {
   if (!isObject(patch)) return patch;
@@ -6,7 +8,7 @@ export function mergePatch(target: unknown, patch: unknown): unknown {
     if (value === null) merged.delete(key);
     else merged.set(key, mergePatch(merged.get(key), value));
   }
-  return Object.fromEntries(merged);
+  return objectOf([...merged]);
 }
 
 function isObject(value: unknown): value is object {

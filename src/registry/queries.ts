@@ -6,6 +6,7 @@ import { shortened } from './json-values.ts';
 import { catalogFilters, type FilterParameter, instanceFilters, serviceFilters } from './query-parameters.ts';
 import { instanceId, serviceName } from './registration-schemas.ts';
 import type { CatalogQuery, Consistency, InstanceFilter, ListQuery } from './service.ts';
+import { objectOf } from './sparse-objects.ts';
 import { parseWith } from './validation.ts';
 
 export const defaultLimit = 100;
@@ -208,8 +209,7 @@ function metadataOf(raw: Raw): Readonly<Record<string, string>> | undefined {
       },
     );
   }
-  // `fromEntries` defines a key called __proto__ like any other.
-  return conditions.size === 0 ? undefined : Object.fromEntries([...conditions].sort(([a], [b]) => (a < b ? -1 : 1)));
+  return conditions.size === 0 ? undefined : objectOf([...conditions].sort(([a], [b]) => (a < b ? -1 : 1)));
 }
 
 export function optional<T>(raw: Raw, name: string, schema: z.ZodType<T>): T | undefined {

@@ -28,6 +28,7 @@ import {
   targetBody,
   updateBody,
 } from './registration-schemas.ts';
+import { objectOf } from './sparse-objects.ts';
 
 /** A whole record as JSON, in UTF-8. */
 export const maxRecordBytes = 10 * 1024;
@@ -74,7 +75,8 @@ export function parseUpdate(input: unknown): InstanceUpdate {
     if (!(field in update)) continue;
     throw new RegistryError('validation_error', `${field} cannot be updated. ${advice}`, { field });
   }
-  const { name, id, lease_id, version, interfaces, metadata } = update;
+  // Not the copies of the schema, which are no sparse objects.
+  const { name, id, lease_id, version, interfaces, metadata } = input as InstanceUpdate;
   return { name, id, lease_id, version, interfaces, metadata };
 }
 
@@ -97,7 +99,7 @@ function completed(body: RegistrationBody, id: string, ttl: Ttl): Registration {
     id,
     version: body.version,
     // Sorted, so that equal registrations are equal bytes.
-    interfaces: Object.fromEntries(Object.entries(body.interfaces).sort(([a], [b]) => (a < b ? -1 : 1))),
+    interfaces: objectOf(Object.entries(body.interfaces).sort(([a], [b]) => (a < b ? -1 : 1))),
     metadata: withoutRepeats(body.metadata ?? {}),
     ttl,
   };
@@ -311,9 +313,8 @@ export function parseWith<T>(schema: z.ZodType<T>, input: unknown, code: ErrorCo
 
 /** A tag or dependency said twice is said once. */
 function withoutRepeats(given: Metadata): Metadata {
-  return {
-    ...given,
-    ...(given.tags ? { tags: [...new Set(given.tags)] } : {}),
-    ...(given.dependencies ? { dependencies: [...new Set(given.dependencies)] } : {}),
-  };
+  const metadata = objectOf(Object.entries(given));
+  if (given.tags) metadata.tags = [...new Set(given.tags)];
+  if (given.dependencies) metadata.dependencies = [...new Set(given.dependencies)];
+  return metadata as Metadata;
 }

@@ -2,6 +2,7 @@ import type { ServiceDefinition } from '@grpc/grpc-js';
 import protobuf from 'protobufjs';
 import { SharedLimit } from '../../node/shared-limit.ts';
 import { clusterServiceName, registryServiceName, serviceOf } from '../../wire/protocol.ts';
+import { schema } from '../../wire/schema.ts';
 import { AdmissionGate } from '../admission.ts';
 import { type ApiOptions, completeLimits } from '../api-options.ts';
 import { writeGuard } from '../auth.ts';
@@ -16,7 +17,10 @@ import { HealthService } from './health-service.ts';
 import { GrpcServer } from './protocol/grpc-server.ts';
 import { addReflection } from './reflection.ts';
 import { clusterImplementation, registryImplementation } from './services.ts';
+import { decodeMapsSparsely } from './sparse-maps.ts';
 import { encodedOnce } from './watch-stream.ts';
+
+decodeMapsSparsely(schema);
 
 const batchMethods = new Set(['Heartbeats', 'HeartbeatStream']);
 
