@@ -24,3 +24,9 @@ export function objectOf<T>(entries: readonly (readonly [string, T])[]): Record<
   }
   return object;
 }
+
+/** For an object that a library has made: a sparse copy if it has numbered members, which are listed first. */
+export function asSparse<T extends object>(object: T): T {
+  const [first = ''] = Object.keys(object);
+  return /^\d/.test(first) ? (objectOf(Object.entries(object)) as T) : object;
+}

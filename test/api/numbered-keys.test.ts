@@ -1,10 +1,12 @@
-import { expect, test } from 'vitest';
-import '../../src/api/grpc/server.ts';
+import { once } from 'node:events';
+import net from 'node:net';
+import { expect, onTestFinished, test } from 'vitest';
 import { defaultTtlPolicy } from '../../src/registry/lease-times.ts';
 import { parseInstanceFilter } from '../../src/registry/queries.ts';
 import { parseRegistration, parseUpdate, updated } from '../../src/registry/validation.ts';
 import { messageOf } from '../../src/wire/protocol.ts';
 import { heapUsed } from '../garbage.ts';
+import { startInside } from './faces.ts';
 
 /** Added one by one, they make an object of 40 KB. */
 const numbered = JSON.parse('{"1023": "a", "2200": "a", "3317": "a"}') as Record<string, string>;
@@ -30,4 +32,20 @@ test.each<[string, () => unknown]>([
   const before = heapUsed();
   const kept = Array.from({ length: 300 }, make);
   expect((heapUsed() - before) / kept.length).toBeLessThan(10_000);
+});
+
+test('numbers as names of headers and parameters take little memory in requests that wait behind a watch', async () => {
+  const face = await startInside();
+  onTestFinished(() => face.close());
+  const get = (path: string) => `GET ${path} HTTP/1.1\r\nHost: localhost\r\n1023: a\r\n2200: a\r\n3317: a\r\n\r\n`;
+  const pipeline = async () => {
+    const socket = net.connect(Number(new URL(face.url).port), '127.0.0.1').on('error', () => {});
+    onTestFinished(() => void socket.destroy());
+    socket.write(get('/v1/watch') + get('/v1/services?1023&2200&3317').repeat(8));
+    await once(socket, 'data');
+  };
+  await pipeline();
+  const before = heapUsed();
+  for (let i = 0; i < 30; i++) await pipeline();
+  expect((heapUsed() - before) / (30 * 9)).toBeLessThan(30_000);
 });

@@ -8,6 +8,7 @@ import fastify, {
   LogController,
 } from 'fastify';
 import { RegistryError } from '../../registry/errors.ts';
+import { asSparse } from '../../registry/sparse-objects.ts';
 import { AdmissionGate, type RequestKind } from '../admission.ts';
 import { type ApiLimits, type ApiOptions, completeLimits } from '../api-options.ts';
 import { adminGuard, type WriteGuard, writeGuard } from '../auth.ts';
@@ -198,6 +199,8 @@ function observeRequests(
   // Declared, so that all requests have the same hidden class.
   app.decorateRequest('exchange');
   app.addHook('onRequest', (request, reply, done) => {
+    // In the first hook: also a rejected request is kept until its response is sent.
+    request.query = asSparse(request.query ?? {});
     reply.header(requestIdHeader, request.id);
     const position = registry.position?.();
     reply.header('x-manifest-index', position?.revision ?? 0);

@@ -1,6 +1,7 @@
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { madeOnce } from '../../registry/made-once.ts';
+import { asSparse } from '../../registry/sparse-objects.ts';
 import type { HeldMemory } from '../held-memory.ts';
 import { receiveTurns } from '../receive-turns.ts';
 import { memoryOfHead } from './requests.ts';
@@ -47,6 +48,7 @@ export class OpenResponses {
   watch(server: Server): void {
     // Before the request is handled: the headers of the response may say that it is the last one.
     server.prependListener('request', (request, response) => {
+      request.headers = asSparse(request.headers);
       const connection = this.#connectionOf(request.socket);
       connection.open.add(response);
       const { size } = connection.open;
