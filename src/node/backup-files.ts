@@ -7,6 +7,7 @@ import { headerOf, type SnapshotHeader, withHeader } from '../registry/snapshot.
 import { DurableStorage } from '../storage/durable-storage.ts';
 import { type DataFile, DiskFiles, type Files } from '../storage/files.ts';
 import { memberPath } from '../storage/member-file.ts';
+import { ReadOnlyFiles } from '../storage/read-only-files.ts';
 import {
   type Description,
   listSnapshots,
@@ -118,11 +119,10 @@ export async function restoreInto(files: Files, file: BackupFile, wallMs: number
 
 /** A backup of all that a stopped member has in its data directory. @throws BackupError, or what is wrong with the directory */
 export async function backUpDirectory(directory: string): Promise<AsyncIterable<Uint8Array>> {
-  // Opening would create files in a directory that was named by mistake.
   if (!statSync(join(directory, memberPath), { throwIfNoEntry: false })) {
     throw new BackupError(`There is no data of a cluster in ${directory}: it has no file ${memberPath}.`);
   }
-  const storage = new DurableStorage(new DiskFiles(directory));
+  const storage = new DurableStorage(new ReadOnlyFiles(directory));
   try {
     const opened = await storage.open();
     const state = await readSnapshot(storage, systemClock);

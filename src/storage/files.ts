@@ -58,7 +58,7 @@ const zeros = Buffer.alloc(256 * 1024);
 const noteAfterMs = 50;
 const checkDirectoryEveryMs = 1_000;
 const databaseFolder = 'history';
-const lockPath = `${databaseFolder}/LOCK`;
+export const lockPath = `${databaseFolder}/LOCK`;
 
 interface FileFacts {
   readonly ino: number;

@@ -268,6 +268,24 @@ describe('a backup file', () => {
     await expect(backUpDirectory(data)).rejects.toThrow(`There is no data of a cluster in ${data}`);
   });
 
+  test('is read from a data directory without changing it', async () => {
+    const data = join(directory, 'data');
+    await restoreBackup(file, data, Date.now());
+    const storage = new DurableStorage(new DiskFiles(data));
+    await storage.open();
+    await storage.initialise(identity, membership);
+    await expect(backUpDirectory(data)).rejects.toThrow('Another process uses the data directory');
+    await storage.close();
+    // LevelDB begins a new LOG, which nobody reads, when its lock is checked.
+    const names = () => readdirSync(data, { recursive: true, encoding: 'utf8' }).filter((name) => !/LOG/.test(name));
+    const before = names();
+    await backUpDirectory(data);
+    expect(names()).toEqual(before);
+    rmSync(join(data, 'history'), { recursive: true });
+    await backUpDirectory(data);
+    expect(names()).not.toContain('history');
+  });
+
   test('is not taken from another directory, which stays as it is', async () => {
     await expect(backUpDirectory(directory)).rejects.toThrow('it has no file member.json');
     expect(readdirSync(directory)).toEqual(['backup.snapshot']);
