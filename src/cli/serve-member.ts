@@ -144,6 +144,8 @@ export function settingsOf(options: MemberOptions): MemberSettings {
       'validate-dependencies': options.validateDependencies,
       'max-instances': options.maxInstances,
       'max-state-bytes': options.maxStateBytes,
+      // Not sorted: a member that still uses the old secret for its certificate is cut off when the others remove it.
+      'cluster-secret': options.clusterSecrets,
     }),
   };
 }

@@ -14,6 +14,7 @@ export const sharedOptions = [
   'validate-dependencies',
   'max-instances',
   'max-state-bytes',
+  'cluster-secret',
 ] as const;
 
 /** What members tell each other instead of the values, which can be secret. */

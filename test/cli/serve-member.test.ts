@@ -84,6 +84,14 @@ test('a new member waits for others that know it, but not on loopback or without
   expect(listenMs({ 'peer-host': '0.0.0.0' }, false)).toBe(0);
 });
 
+test('members find out that one of them missed a step in replacing the cluster secret', () => {
+  const options = readOptions({ flags: {}, environment: {} });
+  const digests = (...clusterSecrets: string[]) => settingsOf({ ...options, clusterSecrets }).optionDigests ?? [];
+  expect(differingOptions(digests('new'), digests('new', 'old'))).toEqual(['cluster-secret']);
+  expect(differingOptions(digests('new', 'old'), digests('old', 'new'))).toEqual(['cluster-secret']);
+  expect(differingOptions(digests('new', 'old'), digests('new', 'old'))).toEqual([]);
+});
+
 test('members find out which of their options differ', () => {
   const digests = (flags: Record<string, string>) => settingsOf(readOptions({ flags, environment: {} })).optionDigests;
   const differing = (flags: Record<string, string>) => differingOptions(digests({}) ?? [], digests(flags) ?? []);
