@@ -31,9 +31,15 @@ export class Heartbeats {
   readonly #host: HeartbeatsHost;
   readonly #gatherer: HeartbeatGatherer;
   readonly #turns: Turns;
-  readonly #inBatches = new SharedLimit(processBudget.heartbeats);
+  readonly #inBatches: SharedLimit;
 
-  constructor(host: HeartbeatsHost, gatherer: HeartbeatGatherer, turns: Turns) {
+  constructor(
+    host: HeartbeatsHost,
+    gatherer: HeartbeatGatherer,
+    turns: Turns,
+    mostInBatches = processBudget.heartbeats,
+  ) {
+    this.#inBatches = new SharedLimit(mostInBatches);
     this.#host = host;
     this.#gatherer = gatherer;
     this.#turns = turns;

@@ -109,19 +109,14 @@ class AgingMap<T extends Aging> {
   }
 }
 
-/** Measured, without the names. */
+/** Without the names, and without the result. */
 const bytesPerTombstone = 250;
-const bytesPerRequest = 400;
+const bytesPerRequest = 250;
 
 /** The key has the names, too. */
 const memoryOfTombstone = ({ name, id }: Tombstone) => bytesPerTombstone + 2 * (name.length + id.length);
 
-function memoryOfRequest({ result }: RememberedRequest): number {
-  if (result.type === 'refused') return bytesPerRequest + 2 * result.message.length;
-  if (result.type !== 'registered') return bytesPerRequest;
-  const { name, id, version } = result.result;
-  return bytesPerRequest + name.length + id.length + version.length;
-}
+const memoryOfRequest = ({ result }: RememberedRequest) => bytesPerRequest + JSON.stringify(result).length;
 
 const keyOf = (name: string, id: string) => `${name}/${id}`;
 

@@ -5,12 +5,15 @@ import { systemClock } from '../../src/node/system-environment.ts';
 import { Turns } from '../../src/node/turns.ts';
 import { RegistryState } from '../../src/registry/registry-state.ts';
 
-vi.mock('../../src/node/memory-budget.ts', () => ({ processBudget: { heartbeats: 100 } }));
-
 test('clients share a limit of heartbeats in batches that are in progress', async () => {
   const state = new RegistryState();
   const gatherer = new HeartbeatGatherer(vi.fn(), vi.fn());
-  const heartbeats = new Heartbeats({ state: () => state, level: async () => {} }, gatherer, new Turns(systemClock));
+  const heartbeats = new Heartbeats(
+    { state: () => state, level: async () => {} },
+    gatherer,
+    new Turns(systemClock),
+    100,
+  );
   const send = (client: string, length: number) =>
     heartbeats.renewAll(Array(length).fill({ name: 'billing', id: 'unknown' }), { client }).then(
       ({ failed }) => failed.length,

@@ -307,7 +307,7 @@ describeInBrowser('the page of a service', () => {
     const [{ revision } = { revision: 0 }] = await registry.getInstances('billing');
     for (const path of ['/services/billing', `/timeline/${revision}`]) {
       await using page = await openUi(registry.url, { path, size: 'phone' });
-      await page.getByText(name).waitFor();
+      await page.getByText(name).last().waitFor();
       expect(await page.evaluate('document.documentElement.scrollWidth - innerWidth')).toBe(0);
     }
   });
