@@ -3,7 +3,8 @@
  * and collects garbage less often and without helper threads. That saves a sixth of a member's CPU time.
  */
 export const v8Flags = [
-  '--interrupt-budget=2000000',
+  // Later versions of Node.js do not start with this flag.
+  ...(process.versions.node.startsWith('20.') ? ['--interrupt-budget=2000000'] : []),
   '--min-semi-space-size=16',
   '--initial-old-space-size=128',
   '--single-threaded-gc',
