@@ -4,9 +4,12 @@ import { join } from 'node:path';
 import { afterEach, describe, expect, it } from 'vitest';
 import { lastingClientFor } from '../../src/cli/connection-options.ts';
 import { startGrpc } from '../api/faces.ts';
+import { useIdleClock } from '../client/idle-clock.ts';
 import { freePorts } from '../process/cluster.ts';
 import { run } from './command-line.ts';
 import { type PreparedAnswer, recordOf, ScriptedMember } from './scripted-member.ts';
+
+useIdleClock();
 
 const members: ScriptedMember[] = [];
 

@@ -1,4 +1,5 @@
 import { afterEach, describe, expect, it } from 'vitest';
+import { useIdleClock } from '../client/idle-clock.ts';
 import { freePorts } from '../process/cluster.ts';
 import { run } from './command-line.ts';
 import {
@@ -10,6 +11,8 @@ import {
   type SeenRequest,
   stream,
 } from './scripted-member.ts';
+
+useIdleClock();
 
 const members: ScriptedMember[] = [];
 

@@ -4,7 +4,10 @@ import { afterEach, describe, expect, test, vi } from 'vitest';
 import { ManifestClient } from '../../src/client/grpc/index.ts';
 import { warn } from '../../src/client/warnings.ts';
 import { event, record, registered, type Script, ScriptedMembers } from '../client-cases/scripted-members.ts';
+import { useIdleClock } from './idle-clock.ts';
 import { clientOf, failureOf, speak } from './members.ts';
+
+useIdleClock();
 
 /** What proxies send in place of a member. The cases for REST are in `test/client-cases/`. */
 describe('a gRPC client behind a proxy', () => {

@@ -5,6 +5,7 @@ import type { DeregistrationResult, InstanceRecord, RegistrationResult } from '.
 import type { CallOptions } from '../../src/registry/service.ts';
 import { FakeRegistry } from '../api/fake-registry.ts';
 import { waitFor } from '../process/wait-for.ts';
+import { idleMs, useIdleClock } from './idle-clock.ts';
 import { clientOf, failureOf, member, protocols, speak } from './members.ts';
 
 const registration = { name: 'billing', id: 'billing-1', version: '1.0.0', interfaces: { REST: 'http://10.0.0.1:80' } };
@@ -19,6 +20,8 @@ const beats = (kept: KeptRegistration, more: number) => {
   return until(`${more} more heartbeats`, () => kept.heartbeats >= goal);
 };
 const listed = async (fake: FakeRegistry) => (await fake.list({})).value.instances.map(({ id }) => id);
+
+useIdleClock();
 
 describe.each(protocols)('over %s', (protocol) => {
   beforeAll(() => speak(protocol));
@@ -566,9 +569,9 @@ describe.each(protocols)('over %s', (protocol) => {
       const there = await member();
       const kept = await clientOf([there]).keepRegistered(registration);
       there.pause();
-      const before = performance.now();
+      const before = idleMs();
       expect(await kept.stop()).toMatchObject({ outcome: 'failed' });
-      expect(performance.now() - before).toBeLessThan(6_000);
+      expect(idleMs() - before).toBeLessThan(6_000);
       there.resume();
     });
 
