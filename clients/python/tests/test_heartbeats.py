@@ -24,6 +24,7 @@ from chora_manifest_client import (
     ServiceNotFoundError,
     UnavailableError,
     ValidationError,
+    token_function,
 )
 
 
@@ -156,6 +157,24 @@ class Threaded(Base):
                 may_return.set()
                 beats = manager.heartbeats
                 self.registry.await_that(lambda: manager.heartbeats > beats)
+
+    def test_heartbeats_continue_although_one_call_of_the_token_function_never_returns(self) -> None:
+        may_return = threading.Event()
+        self.addCleanup(may_return.set)
+        hangs: List[bool] = []
+
+        def token() -> str:
+            if hangs and hangs.pop():
+                may_return.wait()
+            return "t"
+
+        with mock.patch.object(token_function, "_FIRST_PATIENCE_SECONDS", 0.1, create=True):
+            with ManifestClient(self.registry.url, auth_token=token, timeout=0.2) as client:
+                instance_id = self.register()
+                hangs.append(True)
+                with HeartbeatManager(client, "s", instance_id, 0.02) as manager:
+                    self.registry.await_that(lambda: manager.heartbeats >= 1)
+                    self.assertGreater(manager.failures, 0)
 
     def test_a_hook_that_raises_does_not_end_the_heartbeats(self) -> None:
         def explode(*_: Any) -> None:

@@ -14,6 +14,10 @@ from .errors import error_of
 #: A token that arrived too late for its call is used by the next one within this.
 _USABLE_SECONDS = 60.0
 
+#: A function that has not returned is called again after this time. Each call can cost a thread for good, so the time doubles.
+_FIRST_PATIENCE_SECONDS = 5.0
+_LONGEST_PATIENCE_SECONDS = 300.0
+
 
 @dataclass(frozen=True)
 class _Outcome:
@@ -25,18 +29,24 @@ class _Outcome:
 class TokenFunction:
     """Calls the function in a thread of its own, because a function that hangs cannot be ended.
 
-    While it runs, other calls wait for the same result. A function that hangs is not called a second time.
+    While it runs, other calls wait for the same result. If it hangs, it is called again, and the first result counts.
     """
 
     def __init__(self, function: Callable[[], str]) -> None:
         self._function = function
         # A queue and not an event, because a signal handler may interrupt any line.
         self._running: "Optional[queue.SimpleQueue[_Outcome]]" = None
+        self._started_at = 0.0
+        self._patience_seconds = _FIRST_PATIENCE_SECONDS
 
     def token(self, limit_seconds: float) -> str:
         """Raises what the function raises, and ``UnavailableError`` if it does not return in time."""
         began_at = clock.monotonic()
-        running = self._running or self._start()
+        running = self._running
+        if running is None:
+            running = self._start(queue.SimpleQueue(), _FIRST_PATIENCE_SECONDS)
+        elif running.empty() and began_at - self._started_at >= self._patience_seconds:
+            self._start(running, min(_LONGEST_PATIENCE_SECONDS, 2 * self._patience_seconds))
         try:
             outcome = running.get(timeout=max(0.0, limit_seconds))
         except queue.Empty:
@@ -55,8 +65,8 @@ class TokenFunction:
         """Called in a forked child, which has none of the parent's threads."""
         self._running = None
 
-    def _start(self) -> "queue.SimpleQueue[_Outcome]":
-        running: "queue.SimpleQueue[_Outcome]" = queue.SimpleQueue()
+    def _start(self, running: "queue.SimpleQueue[_Outcome]", patience_seconds: float) -> "queue.SimpleQueue[_Outcome]":
+        self._started_at, self._patience_seconds = clock.monotonic(), patience_seconds
         self._running = running
         context = contextvars.copy_context()
 
