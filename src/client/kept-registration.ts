@@ -80,6 +80,8 @@ export class KeptRegistration implements AsyncDisposable {
   #stopping: Promise<StopReport> | null = null;
   /** The latest registration, if its response was lost. */
   #unconfirmed: Unconfirmed | null = null;
+  /** `clusterChanges` at the first update with this lease; `null` if there was none. */
+  #updatedIn: number | null = null;
   #heartbeats = 0;
   #failures = 0;
   #failuresInARow = 0;
@@ -174,10 +176,13 @@ export class KeptRegistration implements AsyncDisposable {
       }
       const { lease_id = this.leaseId } = given;
       const update = { ...given, lease_id, name: this.name, id: this.id };
+      const { clusterChanges } = this.#keeping.calls;
       const record = await this.#keeping.calls.update(update, options);
       const { version, interfaces, metadata } = jsonCopy(record);
       // With the lease of another process, the record has the addresses of that process.
-      if (record.lease_id === this.leaseId) this.#body = { ...this.#body, version, interfaces, metadata };
+      if (record.lease_id !== this.leaseId) return record;
+      this.#body = { ...this.#body, version, interfaces, metadata };
+      this.#updatedIn ??= clusterChanges;
       return record;
     });
   }
@@ -217,6 +222,7 @@ export class KeptRegistration implements AsyncDisposable {
     }
     this.#body = body;
     this.#unconfirmed = null;
+    this.#updatedIn = null;
     this.#isSuperseded = false;
     return this.#result;
   }
@@ -320,13 +326,15 @@ export class KeptRegistration implements AsyncDisposable {
     try {
       const limitMs = Math.min(this.#keeping.calls.timeoutMs, Math.max(leastBeatMs, this.intervalMs));
       await this.#keeping.renew({ name: this.name, id: this.id, lease_id: leaseId }, limitMs);
+      // A restored backup can have this lease, but not its updates.
+      if (this.#updatedIn === null || this.#updatedIn === this.#keeping.calls.clusterChanges) return;
     } catch (error) {
       if (!isLost(error) && !isMismatch(error)) throw error;
-      await this.#inTurn(async () => {
-        // The program may have registered it anew in the meantime.
-        if (this.leaseId === leaseId) await this.#registerAgain();
-      });
     }
+    await this.#inTurn(async () => {
+      // The program may have registered it anew in the meantime.
+      if (this.leaseId === leaseId) await this.#registerAgain();
+    });
   }
 
   /** Unless the instance belongs to another process, which has a newer lease. */

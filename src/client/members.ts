@@ -49,6 +49,8 @@ export class Members {
   #discoverAtMs = 0;
   /** Of the cluster that the given addresses belong to. */
   #identity: string | null = null;
+  /** How often the given addresses led to another cluster, as after a restore. */
+  clusterChanges = 0;
   #isClosed = false;
   /** A deregistration found no member that works, and none has responded since. */
   isOutage = false;
@@ -192,6 +194,7 @@ export class Members {
     if (this.#isForeign(through, status)) return this.failed(through, this.#environment.monotonicMs());
     const { cluster_identity: identity, node, members } = status;
     if (identity === null || this.#isClosed) return;
+    if (this.#identity !== null && this.#identity !== identity) this.clusterChanges++;
     this.#identity = identity;
     through.node = node;
     await Promise.all(this.#members.map((known) => this.#name(known)));

@@ -87,6 +87,11 @@ export class RegistryCalls implements RegistryService, ClusterService {
     return this.#attempts.members.working;
   }
 
+  /** See `Members.clusterChanges`. @internal */
+  get clusterChanges(): number {
+    return this.#attempts.members.clusterChanges;
+  }
+
   /** Ends the connections. Calls in progress fail. */
   close(): void {
     this.#attempts.close();

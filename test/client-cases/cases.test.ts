@@ -217,6 +217,30 @@ describe.each(clientNames)('the %s client', { timeout: 60_000 }, (name) => {
     expect(others).toEqual(['web-2', 'web-3'].map((id) => `/v1/services/web/${id}?lease_id=1`));
   });
 
+  test('registers an updated instance again in another cluster, whose backup may lack the update', async () => {
+    let hasLooked = false;
+    let isRestored = false;
+    const script: Script = (request) => {
+      if (request.method === 'PATCH') return { status: 200, body: record('web-1', { version: '2.0.0' }) };
+      if (!request.path.includes('heartbeat')) return registered(isRestored ? 2 : 1);
+      if (isRestored || !hasLooked || !members.seen.some(({ method }) => method === 'PATCH')) return renewed(request);
+      isRestored = true;
+      return refusal(503, 'service_unavailable');
+    };
+    const { members, driver } = await begin('update', 1, script, {
+      clusterOf(member, urls) {
+        hasLooked = true;
+        return { ...clusterOf(member, urls), cluster_identity: isRestored ? 'restored' : 'first' };
+      },
+    });
+    const registrations = () => members.seen.filter(({ path }) => path === '/v1/services');
+    const again = await until('the second registration', () => registrations()[1]);
+    expect(again.body).toMatchObject({ version: '2.0.0', lease_id: 1 });
+    await until('more heartbeats', () => members.seen.length > members.seen.indexOf(again) + 3);
+    await driver.stop();
+    expect(registrations()).toHaveLength(2);
+  });
+
   test('leaves an instance alone that another process registered', async () => {
     const { members, driver } = await begin('keep', 1, (request, earlier) =>
       request.path.includes('heartbeat') || earlier.length > 0 ? mismatch(request) : registered(),

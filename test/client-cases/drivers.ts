@@ -10,13 +10,24 @@ import { waitFor } from '../process/wait-for.ts';
  * - `closed`: the error of a call after the client was closed
  * - `register`: the id, or the error
  * - `keep`: keeps web/web-1 registered with a heartbeat every 0.1 s, and keeps trying; prints "registered" and later "superseded"
+ * - `update`: the same, and updates its version once
  * - `several`: keeps web/web-1 to web/web-3 registered and stops them one after another; prints "registered"
  * - `follow`: the ids of the service `web` in a cache, after each change
  * - `many`: 30 clients that each send one request
  * - `burst`: the errors of 30 lists that one client asks for at once
  * - `choose`: the ids of 200 instances of the service `web`, asked for one after another
  */
-export type Task = 'list' | 'closed' | 'register' | 'keep' | 'several' | 'follow' | 'many' | 'burst' | 'choose';
+export type Task =
+  | 'list'
+  | 'closed'
+  | 'register'
+  | 'keep'
+  | 'update'
+  | 'several'
+  | 'follow'
+  | 'many'
+  | 'burst'
+  | 'choose';
 
 export const clientNames = ['TypeScript', 'Python'] as const;
 export type ClientName = (typeof clientNames)[number];

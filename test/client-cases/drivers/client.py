@@ -47,12 +47,14 @@ elif task == "burst":
         show(list(threads.map(result_of, [client.list_services] * 30)))
 elif task == "choose":
     show([client.get_service("web")["id"] for _ in range(200)])
-elif task == "keep":
+elif task in ("keep", "update"):
     web = client.registered(
         "web", "1.0.0", {"REST": "http://web"}, instance_id="web-1", interval=0.1, keep_trying=True
     )
     with web as kept:
         show(f"registered {kept.id}")
+        if task == "update":
+            client.update("web", kept.id, version="2.0.0")
         was_superseded = False
         while not signals:
             time.sleep(0.02)

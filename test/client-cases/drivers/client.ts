@@ -35,13 +35,15 @@ switch (task) {
     print(ids);
     break;
   }
-  case 'keep': {
+  case 'keep':
+  case 'update': {
     const terminated = once(process, 'SIGTERM');
     const kept = await client.keepRegistered(
       { ...web, id: 'web-1' },
       { intervalMs: 100, keepTrying: true, onSuperseded: () => print('superseded') },
     );
     print(`registered ${kept.id}`);
+    if (task === 'update') await kept.update({ version: '2.0.0' });
     await terminated;
     await kept.stop();
     break;

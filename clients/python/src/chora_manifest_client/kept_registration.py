@@ -74,7 +74,9 @@ class KeptRegistration:
         if not self.is_superseded:
             try:
                 self._leases.renew(self.name, self.instance_id, lease_id, limit_seconds)
-                return Beat()
+                # A restored backup can have this lease, but not its updates.
+                if registration is None or registration.updated_in in (None, self._leases.calls.members.cluster_changes):
+                    return Beat()
             except (ServiceNotFoundError, LeaseMismatchError):
                 if self._latest() is None:
                     raise  # another client registered it, and only that one knows its record

@@ -40,6 +40,8 @@ class Registration:
     lease_id: int
     #: Seconds between heartbeats, as the registry asked for.
     heartbeat_interval_seconds: float
+    #: ``Members.cluster_changes`` at the first update with this lease.
+    updated_in: Optional[int] = None
 
 
 @dataclass(frozen=True)
@@ -158,13 +160,15 @@ class Leases:
         key = (name, instance_id)
         with self.turn(name, instance_id):
             request = Request("PATCH", path, _fence(self._lease_id_for(key, lease_id)), body, returns=returns)
+            cluster_changes = self.calls.members.cluster_changes
             record = cast(ServiceRecord, self.calls.call(request).content)
             with self._lock:
                 registration = self.registration_of(*key)
                 if registration is not None and registration.lease_id == record["lease_id"]:
                     own = {"version": record["version"], "interfaces": record["interfaces"]}
                     latest = arguments.json_body({**json.loads(registration.body), **own, "metadata": record["metadata"]})
-                    self._set_registration(key, replace(registration, body=latest))
+                    updated_in = cluster_changes if registration.updated_in is None else registration.updated_in
+                    self._set_registration(key, replace(registration, body=latest, updated_in=updated_in))
         return record
 
     def remove(

@@ -81,6 +81,8 @@ class Members:
         self._discover_at = float("-inf")
         self._is_discovering = False
         self._identity: Optional[str] = None  #: of the cluster that the given addresses belong to
+        #: How often the given addresses led to another cluster, as after a restore.
+        self.cluster_changes = 0
         self._is_closed = False
         #: A write found no member that works, and none has responded since.
         self.is_outage = False
@@ -220,6 +222,8 @@ class Members:
         identity = status.get("cluster_identity")
         if identity is None or self._is_closed:
             return
+        if self._identity not in (None, identity):
+            self.cluster_changes += 1
         self._identity = identity
         through.node = status.get("node")
         for known in self._members:
