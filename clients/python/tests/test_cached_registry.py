@@ -531,6 +531,22 @@ class Interrupted(Base):
         self.time.now += 31
         self.assertEqual(self.ids(), ["s-2", "s-3"])
 
+    def test_all_services_follow_an_earlier_cluster_that_a_request_finds_before_the_watch(self) -> None:
+        state = self.registry.state
+        earlier_revision = state.revision
+        self.registry.lose_everything()
+        self.registry.list_instance("s", "s-2")
+        self.assertEqual(self.watched_ids(), ["s-2"])
+        # The stream stays open and silent, like that of a machine that was switched off.
+        with state.changed:
+            state.revision = state.first_revision = state._founding_revision = earlier_revision
+            state.history, state.instances = [], {}
+        self.registry.list_instance("s", "s-3")
+        self.assertEqual(self.ids("other"), [])
+        self.registry.await_that(lambda: self.ids() == ["s-3"])
+        self.registry.list_instance("s", "s-4")
+        self.registry.await_that(lambda: self.ids() == ["s-3", "s-4"])
+
     def test_reads_never_go_back_while_watches_and_requests_take_turns(self) -> None:
         with ManifestClient(self.registry.url) as client, CachedRegistry(client, cache_ttl=0.005) as cache:
             end = threading.Event()

@@ -118,8 +118,12 @@ class ServiceView:
         self._services: Dict[str, _Service] = {name: _Service() for name in services or ()}
         self._lock = threading.RLock()
         self._watch: Optional[Watch] = None
-        #: There are services that the watch does not cover.
-        self._has_grown = False
+        #: The watch does not cover all services, or is that of another cluster.
+        self._needs_new_watch = False
+        #: Of the latest response or event; -1 before the first one.
+        self._latest_revision = -1
+        #: The services may be from different clusters, so no revision is a position for all of them.
+        self._is_mixed = False
         #: The services that the watch has covered since its latest event.
         self._watched: FrozenSet[str] = frozenset()
         self._event_at = float("-inf")
@@ -207,6 +211,10 @@ class ServiceView:
             if name is not None and name not in self._services:
                 self._services[name] = _Service(requested_at)
                 self._grow(requested_at)
+            if self._latest_revision >= 0 and abs(revision - self._latest_revision) > _MAX_CHANGES:
+                self._is_mixed = True
+                self._renew_watch()
+            self._latest_revision = revision
             found = _by_service(map(read_only, records))
             for each in {*self._services, *found} if name is None else (name,):
                 is_new_cluster = abs(revision - self._revision_of(each)) > _MAX_CHANGES
@@ -259,7 +267,10 @@ class ServiceView:
         for name, service in list(self._services.items()):
             if now - service.read_at >= self._keep_seconds:
                 del self._services[name]
-        self._has_grown = True
+        self._renew_watch()
+
+    def _renew_watch(self) -> None:
+        self._needs_new_watch = True
         # The thread begins another watch. One that has not begun goes on until its first event: if services are added all the
         # time, none would ever begin.
         if self._watch is not None and self._watch.is_connected:
@@ -267,13 +278,13 @@ class ServiceView:
 
     def _next_watch(self) -> Tuple[Watch, FrozenSet[str]]:
         """A watch of all services that are known now, from where the least known one needs it."""
-        self._arriving, self._is_new_cluster, self._has_grown = [], False, False
+        self._arriving, self._is_new_cluster, self._needs_new_watch = [], self._is_mixed, False
         names = [] if self._has_all else sorted(self._services)
         begin = self._position if self._has_all else min(map(self._revision_of, names), default=-1)
         # A watch that cannot name all services is one of the whole registry. The view ignores the others.
         named = names if len(names) <= MAX_SERVICES else []
         query = (*self.query, *(("service", name) for name in named))
-        initial, from_revision = (True, None) if begin < 0 else (False, begin)
+        initial, from_revision = (True, None) if begin < 0 or self._is_mixed else (False, begin)
         watch = Watch(self._calls, query, initial, from_revision, None, self._interrupted, self._max_seconds)
         return watch, frozenset(names)
 
@@ -288,7 +299,7 @@ class ServiceView:
                 with watch:
                     for event in iter(watch.next_of_any_type, None):
                         self._take(event, names)
-                        if self._has_grown and not watch.has_ready:
+                        if self._needs_new_watch and not watch.has_ready:
                             break
                 time.sleep(_GROWTH_SECONDS)
         except Exception as problem:
@@ -316,12 +327,13 @@ class ServiceView:
             if event.type == "synced":
                 found = _by_service(self._arriving)
                 self._arriving = []
+                self._is_mixed = self._is_mixed and self._needs_new_watch
                 # The state says nothing about services that the watch does not cover.
                 for name in {*self._services, *found} if self._has_all else names.intersection(self._services):
                     self._replace(name, found.get(name, ()), revision, self._is_new_cluster)
             elif event.record is not None and is_covered:
                 self._change(event, revision)
-            self._position = revision
+            self._position = self._latest_revision = revision
             self._version += 1
             self._watched = names
             self._event_at = self._monotonic()
