@@ -19,6 +19,9 @@ const discoveryRetryMs = 1_000;
 /** Time after which others are asked for a member that failed: it may restart at another address. */
 const searchAfterMs = 3_000;
 
+/** Most programs that are asked to end are killed after this time. */
+const outageMs = 30_000;
+
 /** A member as one client sees it. */
 export interface KnownMember {
   readonly address: string;
@@ -52,8 +55,7 @@ export class Members {
   /** How often the given addresses led to another cluster, as after a restore. */
   clusterChanges = 0;
   #isClosed = false;
-  /** A deregistration found no member that works, and none has responded since. */
-  isOutage = false;
+  #outageEndsAtMs = Number.NEGATIVE_INFINITY;
 
   /**
    * @param discoverEveryMs time between two looks at the cluster's list of members; `null` for no look
@@ -103,7 +105,17 @@ export class Members {
 
   worked(known: KnownMember): void {
     known.failures = 0;
-    this.isOutage = false;
+    this.#outageEndsAtMs = Number.NEGATIVE_INFINITY;
+  }
+
+  /** A deregistration found no member that works a short time ago, and none has responded since. */
+  get isOutage(): boolean {
+    return this.#environment.monotonicMs() < this.#outageEndsAtMs;
+  }
+
+  /** The short attempts of an outage do not extend it: a distant member may never respond to them in time. */
+  noteOutage(): void {
+    if (!this.isOutage) this.#outageEndsAtMs = this.#environment.monotonicMs() + outageMs;
   }
 
   /**

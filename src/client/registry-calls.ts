@@ -152,7 +152,7 @@ export class RegistryCalls implements RegistryService, ClusterService {
         member.deregister(target, attempt),
       );
     } catch (error) {
-      members.isOutage ||= error instanceof RegistryError && isWorthAnother(error);
+      if (error instanceof RegistryError && isWorthAnother(error)) members.noteOutage();
       throw error;
     }
   }

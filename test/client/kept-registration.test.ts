@@ -587,6 +587,21 @@ describe.each(protocols)('over %s', (protocol) => {
       expect(await stopped).toEqual({ outcome: 'deregistered', error: null });
     });
 
+    test('in the usual time again, long after a deregistration that found no member', async () => {
+      const there = await member();
+      let laterMs = 0;
+      const environment = { ...systemEnvironment, monotonicMs: () => performance.now() + laterMs };
+      const client = clientOf([there], { environment, retries: 0 });
+      await client.register(registration);
+      there.fake.failure = noLeader;
+      await failureOf(client.deregister(target));
+      there.fake.failure = null;
+      laterMs = 30_000;
+      setTimeout(there.hold(), 400);
+      await client.deregister(target);
+      expect(await listed(there.fake)).toEqual([]);
+    });
+
     test('and says so where no member can be told', async () => {
       const there = await member();
       const kept = await clientOf([there], { timeoutMs: 500 }).keepRegistered(registration);

@@ -10,6 +10,7 @@ from typing import Any, Awaitable, Callable, List, Optional, Tuple
 from unittest import mock
 
 import support  # noqa: F401
+from support.fake_clock import FakeClock
 from support.fake_registry import FakeRegistry
 from support.forking import in_forked_child
 from support.scripted_server import Behaviour, HangUp, Received, Respond, StaySilent, refuse
@@ -175,6 +176,17 @@ class Threaded(Base):
                 with HeartbeatManager(client, "s", instance_id, 0.02) as manager:
                     self.registry.await_that(lambda: manager.heartbeats >= 1)
                     self.assertGreater(manager.failures, 0)
+
+    def test_a_deregistration_has_the_usual_time_long_after_one_that_found_no_member(self) -> None:
+        fake_time = FakeClock()
+        with ManifestClient(self.registry.url, retries=0, environment=fake_time.environment) as client:
+            instance_id = self.register()
+            self.registry.instead = lambda _: refuse(503, "service_unavailable", retryable=True)
+            self.assertRaises(UnavailableError, client.deregister, "s", instance_id)
+            fake_time.now += 30
+            self.registry.instead = lambda _: time.sleep(0.4)
+            client.deregister("s", instance_id)
+        self.assertEqual(self.registry.listed, {})
 
     def test_a_hook_that_raises_does_not_end_the_heartbeats(self) -> None:
         def explode(*_: Any) -> None:

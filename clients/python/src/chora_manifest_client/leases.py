@@ -191,7 +191,8 @@ class Leases:
             try:
                 self._delete(key, path, self._lease_id_for(key, lease_id), unconfirmed, limit_seconds)
             except (ServiceNotFoundError, UnavailableError, LeaseMismatchError) as error:
-                members.is_outage = members.is_outage or isinstance(error, UnavailableError)
+                if isinstance(error, UnavailableError):
+                    members.note_outage()
                 # It may be gone. Its heartbeats must not register it again.
                 is_rejected = isinstance(error, LeaseMismatchError) and not is_own
                 if key in self._keepers and not is_rejected:

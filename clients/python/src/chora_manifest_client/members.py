@@ -33,6 +33,9 @@ _DISCOVERY_RETRY_SECONDS = 1.0
 #: Time after which others are asked for a member that failed: it may restart at another address.
 _SEARCH_AFTER_SECONDS = 3.0
 
+#: Most programs that are asked to end are killed after this time.
+_OUTAGE_SECONDS = 30.0
+
 
 @dataclass(eq=False)
 class KnownMember:
@@ -84,8 +87,7 @@ class Members:
         #: How often the given addresses led to another cluster, as after a restore.
         self.cluster_changes = 0
         self._is_closed = False
-        #: A write found no member that works, and none has responded since.
-        self.is_outage = False
+        self._outage_ends_at = float("-inf")
         for address in addresses:
             self._add(KnownMember(connect(address), is_given=True))
 
@@ -114,7 +116,17 @@ class Members:
 
     def worked(self, known: KnownMember) -> None:
         known.failures = 0
-        self.is_outage = False
+        self._outage_ends_at = float("-inf")
+
+    @property
+    def is_outage(self) -> bool:
+        """Whether a deregistration found no member that works a short time ago, and none has responded since."""
+        return self._environment.monotonic() < self._outage_ends_at
+
+    def note_outage(self) -> None:
+        """The short attempts of an outage do not extend it: a distant member may never respond to them in time."""
+        if not self.is_outage:
+            self._outage_ends_at = self._environment.monotonic() + _OUTAGE_SECONDS
 
     def failed(self, known: KnownMember, sent_at: float, retry_after_seconds: Optional[float] = None) -> None:
         """The member could not serve a request.
