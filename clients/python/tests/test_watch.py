@@ -236,6 +236,13 @@ class Resuming(Base):
         with self.client(server.url, timeout=0.2).watch(from_revision=5) as watch:
             self.assertEqual(take(watch, 1), [("registered", "s-1", 6)])
 
+    def test_a_member_that_sends_only_headers_is_left_as_soon_as_one_that_does_not_respond(self) -> None:
+        server = self.serve(Stream(), Stream(change(6)))
+        began_at = time.monotonic()
+        with self.client(server.url, timeout=0.2).watch(from_revision=5) as watch:
+            self.assertEqual(take(watch, 1), [("registered", "s-1", 6)])
+        self.assertLess(time.monotonic() - began_at, event_stream.SILENCE_SECONDS)
+
     def test_patience_ends_only_when_every_node_was_tried(self) -> None:
         urls = [unused_url(), unused_url()]
         with self.assertRaises(UnavailableError) as caught:

@@ -101,6 +101,8 @@ class EventStream:
             response = self._response = self._connection.http.getresponse()
             named = lower_case(response)
             if response.status == 200 and named.get("content-type", "").startswith("text/event-stream"):
+                # Members send the first event with the headers. A proxy may pass on only the headers.
+                self._waited_seconds = max(0.0, SILENCE_SECONDS - timeout_seconds)
                 return None
             return HttpResponse(response.status, named, response.read(MAX_RESPONSE_BYTES))
         except (OSError, ValueError, http.client.HTTPException) as problem:
