@@ -182,11 +182,11 @@ export class Catalog {
     const pace = new Pace(this.#sliceLooks);
     // Services keep their summaries until they change, so the last step has to make only a few.
     for (const service of this.#pageOfServices(query, limit, after).services) {
-      service.summary();
-      if (pace.isOver(summaryCost)) yield;
+      service.summaryIn(query.environment);
+      if (pace.isOver(summaryCost + (query.environment === undefined ? 0 : service.size))) yield;
     }
     const { services, total, hasMore } = this.#pageOfServices(query, limit, after);
-    return { services: services.map((service) => service.summary()), total, hasMore };
+    return { services: services.map((service) => service.summaryIn(query.environment)), total, hasMore };
   }
 
   #pageOfServices({ services, name: prefix = '', ...conditions }: CatalogQuery, limit: number, after: string) {

@@ -85,6 +85,8 @@ export class ListedService {
   #changedMs: number | null = null;
   #node: ServiceNode | null = null;
   #summary: ServiceSummary | null = null;
+  /** The result of `summaryIn` that was needed last. */
+  #part: { readonly of: ServiceSummary; readonly environment: string; readonly summary: ServiceSummary } | null = null;
 
   constructor(name: string, dependents: Dependents) {
     this.name = name;
@@ -276,18 +278,10 @@ export class ListedService {
   summary(): ServiceSummary {
     const dependents = this.#dependents.countOf(this.name);
     if (this.#summary?.dependents !== dependents) {
-      const { up, unhealthy, unknown } = this.#counts;
       const versions = this.#versions.values(newestFirst);
       this.#summary = {
         name: this.name,
-        status: this.status,
-        versions,
-        version_counts: Object.fromEntries(versions.map((version) => [version, this.#versions.countOf(version)])),
-        instances: up + unhealthy + unknown,
-        instances_up: up,
-        instances_unhealthy: unhealthy,
-        instances_unknown: unknown,
-        instances_draining: this.#draining,
+        ...numbersOf(this.#counts, this.#draining, versions, (version) => this.#versions.countOf(version)),
         interfaces: this.#interfaces.some(maxValues),
         owners: this.#owners.some(maxValues),
         tags: this.#tags.some(maxValues),
@@ -299,6 +293,26 @@ export class ListedService {
     return this.#summary;
   }
 
+  /** As `summary`, with the status, the versions and the numbers of its instances in one environment. */
+  summaryIn(environment: string | undefined): ServiceSummary {
+    const whole = this.summary();
+    if (environment === undefined || this.#environments.countOf(environment) === this.size) return whole;
+    if (this.#part?.of === whole && this.#part.environment === environment) return this.#part.summary;
+    const counts = { up: 0, unknown: 0, unhealthy: 0 };
+    const versions = new Map<string, number>();
+    let draining = 0;
+    for (const { instance } of this.#entries.values()) {
+      const { version, metadata } = instance.registration;
+      if (metadata.environment !== environment) continue;
+      counts[instance.status]++;
+      versions.set(version, (versions.get(version) ?? 0) + 1);
+      draining += drained(instance);
+    }
+    const numbers = numbersOf(counts, draining, newestFirst([...versions.keys()]), (each) => versions.get(each) ?? 0);
+    this.#part = { of: whole, environment, summary: { ...whole, ...numbers } };
+    return this.#part.summary;
+  }
+
   /** Each tag, owner or region of its instances once. */
   valuesOf(kind: 'tag' | 'owner' | 'region'): Iterable<string> {
     return (kind === 'tag' ? this.#tags : kind === 'owner' ? this.#owners : this.#regions).all();
@@ -307,13 +321,32 @@ export class ListedService {
   /** Whether it has the status, and for each other condition an instance that meets it. */
   meets({ status, tags = [], interface: type, environment, metadata }: CatalogConditions): boolean {
     return (
-      (status === undefined || status === this.status) &&
       tags.every((tag) => this.#tags.countOf(tag) > 0) &&
       (type === undefined || this.#interfaces.countOf(type) > 0) &&
       (environment === undefined || this.#environments.countOf(environment) > 0) &&
-      (metadata?.owner === undefined || this.#owners.countOf(metadata.owner) > 0)
+      (metadata?.owner === undefined || this.#owners.countOf(metadata.owner) > 0) &&
+      (status === undefined || status === (environment === undefined ? this : this.summaryIn(environment)).status)
     );
   }
+}
+
+function numbersOf(
+  counts: Readonly<Record<Status, number>>,
+  draining: number,
+  versions: readonly string[],
+  countOf: (version: string) => number,
+) {
+  const { up, unhealthy, unknown } = counts;
+  return {
+    status: healthOf(counts),
+    versions,
+    version_counts: Object.fromEntries(versions.map((version) => [version, countOf(version)])),
+    instances: up + unhealthy + unknown,
+    instances_up: up,
+    instances_unhealthy: unhealthy,
+    instances_unknown: unknown,
+    instances_draining: draining,
+  };
 }
 
 function idOf({ id }: Entry): string {

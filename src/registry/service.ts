@@ -99,7 +99,7 @@ export interface CatalogConditions {
   readonly tags?: readonly string[] | undefined;
   /** An instance has this interface type. */
   readonly interface?: string | undefined;
-  /** An instance has this environment. */
+  /** An instance has this environment. The status, the versions and the numbers are then those of this environment. */
   readonly environment?: string | undefined;
   /** An instance has this owner. */
   readonly metadata?: { readonly owner?: string } | undefined;

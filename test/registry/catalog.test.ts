@@ -609,9 +609,14 @@ describe('a catalog', () => {
         metadata: 'owner' in metadata ? metadata : undefined,
       };
       const { services, total } = inOneGo(world.catalog.summaries(conditions, 1_000, ''));
-      expect(services).toEqual(
-        summaries.filter((service) => meetsConditions(service, conditions, [...world.catalog.all()])),
-      );
+      const all = [...world.catalog.all()];
+      const parts = summariesOf(all.filter((each) => matches(each, { environment })));
+      const counted = summaries.map((whole) => {
+        const part = parts.find(({ name }) => name === whole.name) ?? whole;
+        const { interfaces, owners, tags, dependencies, dependents } = whole;
+        return { ...part, interfaces, owners, tags, dependencies, dependents };
+      });
+      expect(services).toEqual(counted.filter((service) => meetsConditions(service, conditions, all)));
       expect(total).toBe(services.length);
     }
   });

@@ -107,7 +107,7 @@ describeInBrowser('an incident on all pages', () => {
     ]);
     await registry.advance(60_000);
     await using page = await openUi(registry.url, { path: '/services?environment=production' });
-    await page.getByText('include its instances in all environments').waitFor();
+    await page.getByRole('row', { name: /^unhealthy pay 0 of 1 / }).waitFor();
     await page.getByRole('link', { name: 'pay' }).click();
     await page.getByRole('row', { name: /^unhealthy pay-1 .*production/ }).waitFor();
     await page.goBack();

@@ -118,8 +118,8 @@ function AllServices({ query }: { readonly query: Query }) {
           {error.message}
         </p>
       )}
-      {query.environment && !error && (
-        <p class="soft">The status and the numbers of a service include its instances in all environments.</p>
+      {query.environment && !error && problems.some(({ instances_expired }) => instances_expired > 0) && (
+        <p class="soft">Removed instances are counted in all environments.</p>
       )}
       {mayMatch > 0 && !error && (
         <p class="soft links">
