@@ -259,6 +259,8 @@ describeInBrowser('the timeline', () => {
       .poll(() => page.locator('.change .what').allTextContents(), patience)
       .toEqual([expect.stringContaining('service-1-1 registered')]);
     expect(await page.evaluate('document.documentElement.scrollWidth')).toBe(390);
+    // The pointer leaves this list just before the click on "Pause" of another one.
+    await page.locator('.change').hover();
     await expectAccessible(page);
     await page.getByRole('link', { name: 'Back to the latest' }).click();
     await expect.poll(() => page.locator('.change').count(), patience).toBe(100);

@@ -61,6 +61,8 @@ function Latest({ query }: { readonly query: Query }) {
       <div class="columns">
         <div>
           <ChangeList
+            // What paused another page of the list must not pause this one, or make it ignore a click on "Pause".
+            key={before}
             view={view}
             isLive={before === undefined}
             selected={shown?.first_revision}
