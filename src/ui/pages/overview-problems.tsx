@@ -14,8 +14,8 @@ import {
   clockTime,
   count,
   counted,
-  duration,
   exactTime,
+  inSeconds,
   Since,
   secondsSince,
   secondsUntil,
@@ -278,12 +278,11 @@ function Outlook({ problem }: { readonly problem: Problem }) {
   // Nobody knows whether it was.
   if (isLost.value) return <>{one} was about to be removed.</>;
   if (!hasLeader.value) return <>Not removed without a leader.</>;
-  const seconds = secondsUntil(removalAt);
   return (
     <span class="warn">
       {one} is removed{' '}
       <time dateTime={removalAt} title={exactTime(removalAt)}>
-        {seconds > 0 ? `in ${duration(seconds)}` : 'now'}
+        {inSeconds(secondsUntil(removalAt))}
       </time>
       .
     </span>

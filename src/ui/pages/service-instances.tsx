@@ -12,7 +12,7 @@ import { useHeldOrder } from '../parts/held-order.ts';
 import { Icon } from '../parts/icon.tsx';
 import { InstanceId, isLongId } from '../parts/instance-id.tsx';
 import { compareNaturally } from '../parts/natural-order.ts';
-import { clockOffsetMs, count, duration, exactDuration, exactTime, Since } from '../parts/time.tsx';
+import { clockOffsetMs, count, duration, exactDuration, exactTime, inSeconds, Since } from '../parts/time.tsx';
 import { linkTo, replaceRoute } from '../route.ts';
 import { usedSeconds } from './lease.ts';
 
@@ -200,14 +200,10 @@ function Heartbeat({ instance, nextRemovalAt }: LeaseProps) {
   const atMs = isLost.value ? shownAtMs.value : nowMs.value;
   const age = Math.max(0, (atMs + clockOffsetMs.value - Date.parse(last_heartbeat)) / 1_000);
   const isRemovedNext = status === 'unhealthy' && hasLeader.value;
-  const leftSeconds = Math.ceil(ttl.remove_after - used({ instance, nextRemovalAt }));
+  const leftSeconds = ttl.remove_after - used({ instance, nextRemovalAt });
   return (
     <time dateTime={last_heartbeat} title={exactTime(last_heartbeat)}>
-      {isRemovedNext ? (
-        <span class="warn">removed in {duration(Math.max(0, leftSeconds))}</span>
-      ) : (
-        `${duration(age)} ago`
-      )}
+      {isRemovedNext ? <span class="warn">removed {inSeconds(leftSeconds)}</span> : `${duration(age)} ago`}
     </time>
   );
 }

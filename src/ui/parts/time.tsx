@@ -22,6 +22,11 @@ export function duration(seconds: number): string {
   return `${Math.round(seconds / 86_400)} d`;
 }
 
+/** For countdowns: `in 14 s`, and then `now`, but never `in 0 s`. */
+export function inSeconds(seconds: number): string {
+  return seconds > 0 ? `in ${duration(Math.ceil(seconds))}` : 'now';
+}
+
 const exactUnits = [
   [86_400, 'd'],
   [3_600, 'h'],
