@@ -1,6 +1,7 @@
 import type { FunctionComponent } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { isLost, isStatusOnly } from './live/freshness.ts';
+import { replacedClusters } from './live/use-view.ts';
 import './kept-focus.ts';
 import { Loading } from './parts/loading.tsx';
 import { LostBar } from './parts/lost-bar.tsx';
@@ -91,7 +92,7 @@ export function App() {
       <TopBar page={page} />
       <LostBar />
       <main tabIndex={-1} ref={main}>
-        {Page ? <Page subject={subject} query={query} /> : <Loading />}
+        {Page ? <Page key={replacedClusters.value} subject={subject} query={query} /> : <Loading />}
       </main>
     </div>
   );

@@ -167,6 +167,34 @@ it('reads a new view again if its first read began before the cluster had a lead
   page.show();
 });
 
+it('has one source of the status, so a page never names a leader while the connection has none', async () => {
+  const cluster: Cluster = { leader: null, revision: 1 };
+  const feed = await startFeed(() => 'hang', cluster);
+  const page = openPage(feed);
+  page.show({ method: 'status', args: [] });
+  await waitForConnection(page, ({ state, upToDateAtMs }) => state === 'live' && upToDateAtMs !== null);
+  for (const leader of ['node-1', null]) {
+    cluster.leader = leader;
+    await waitForConnection(page, ({ ledAtMs, heardAtMs }) => ledAtMs >= heardAtMs === (leader !== null));
+    expect(page.received.findLast(({ type }) => type === 'loaded')).toMatchObject({ loaded: { value: { leader } } });
+  }
+  page.show();
+});
+
+it('ends a read that waits for a leader as soon as it knows that there is none', async () => {
+  const feed = await startFeed(
+    ({ path }) => (path.includes('consistency=stale') ? { status: 200, body: overviewOf(1) } : 'hang'),
+    { leader: null, revision: 1 },
+  );
+  const page = openPage(feed);
+  page.show(overview);
+  const first = await waitForConnection(page, ({ state }) => state === 'live');
+  // Before the next status, and so before the first read would time out.
+  const { heardAtMs } = await waitForConnection(page, ({ upToDateAtMs }) => upToDateAtMs !== null);
+  expect(heardAtMs).toBe(first.heardAtMs);
+  page.show();
+});
+
 it('uses the clock of the leader, and keeps the time while there is none', async () => {
   const cluster: Cluster = { leader: 'node-1', revision: 1, aheadMs: -600_000 };
   const feed = await startFeed(() => 'hang', cluster);

@@ -1,3 +1,4 @@
+import { rm } from 'node:fs/promises';
 import { expect, it } from 'vitest';
 import { startCluster } from '../process/cluster.ts';
 import { call, registration } from '../process/rest.ts';
@@ -185,6 +186,25 @@ describeInBrowser('a page that stays open', () => {
       await expect.poll(() => heartbeat.textContent(), { timeout: 120_000 }).not.toBe(shown);
       await using late = await openUi(cluster.url(0));
       await late.getByRole('heading', { name: /no leader\. \d+ s ago: 4 instances of 2 services/ }).waitFor();
+    } finally {
+      await cluster.stop();
+    }
+  });
+
+  it('shows nothing of a cluster that has lost all its data once a new one replaces it', async () => {
+    const cluster = await startCluster({ nodes: 1 });
+    try {
+      await call(cluster.url(0), 'POST', '/v1/services', registration('billing', 'billing-1'));
+      await using page = await openUi(cluster.url(0), { path: '/timeline' });
+      await page.locator('.change-details').getByRole('link', { name: 'billing-1' }).waitFor();
+      await page.getByRole('button', { name: 'Pause' }).click();
+      await cluster.kill(0);
+      await rm(cluster.members[0]?.dataDirectory ?? '', { recursive: true });
+      cluster.startMember(0);
+      await cluster.ready();
+      await call(cluster.url(0), 'POST', '/v1/services', registration('mail', 'mail-1'));
+      await page.locator('.change').getByText('mail-1').waitFor();
+      expect(await page.locator('main').textContent()).not.toContain('billing');
     } finally {
       await cluster.stop();
     }

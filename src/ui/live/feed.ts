@@ -44,7 +44,7 @@ const refreshEveryMs = 300;
 interface SharedView {
   readonly view: View;
   readonly ports: Set<MessagePort>;
-  readonly packer: Packer;
+  packer: Packer;
   last: ViewUpdate | null;
   /** When the last read began, by the monotonic clock. */
   readAtMs: number;
@@ -85,6 +85,8 @@ export class Feed {
   /** When a member last responded to a read, by the monotonic clock. */
   #readAtMs = Number.NEGATIVE_INFINITY;
   #retry = new AbortController();
+  /** Aborted when the leader changes: requests that wait for the one before would wait until they time out. */
+  #sameLeader = new AbortController();
   #isMonitoring = false;
   #isPolling = false;
 
@@ -176,7 +178,7 @@ export class Feed {
     }
   }
 
-  /** Asks any member for its status, again and again: this shows whether the registry can be reached. */
+  /** Asks any member for its status, again and again. It is the only source of the status, so all parts of a page agree. */
   async #monitor(): Promise<void> {
     if (this.#isMonitoring) return;
     this.#isMonitoring = true;
@@ -204,17 +206,33 @@ export class Feed {
     const heardAtMs = Date.now();
     const { state, heardAtMs: lastHeardAtMs, ledAtMs, isStatusOnly } = this.#connection;
     const wasAway = state !== 'live' || Math.abs(heardAtMs - lastHeardAtMs) > longestGapMs;
-    const hasOtherLeader = status.leader !== this.#status?.leader;
+    const { clusterIdentity: before } = this.#connection;
+    const clusterIdentity = status.cluster_identity ?? before;
+    const isOtherCluster = before !== null && clusterIdentity !== before;
+    // The first reads begin before the first status, and expect a leader.
+    const isExpected = this.#status ? status.leader === this.#status.leader : status.leader !== null;
+    const hasOtherLeader = isOtherCluster || !isExpected;
     if (this.#hasNoLeader && status.leader !== null) this.#ledAgainAtMs = performance.now();
     this.#status = status;
     // Reads that have failed continue now.
-    if (wasAway) this.#retryNow();
+    if (wasAway || hasOtherLeader) this.#retryNow();
+    if (hasOtherLeader) {
+      this.#sameLeader.abort();
+      this.#sameLeader = new AbortController();
+    }
     if (wasAway || hasOtherLeader) {
-      // Leases stood still, and after the loss of all data, the revisions can be lower. The long poll may hang.
+      // Leases stood still, and after the loss of all data, the revisions can be lower.
       this.#revision = status.state.revision;
-      this.#readAgain(({ view, last }) => last !== null && (status.leader !== null || view.method === 'status'));
+      this.#readAgain(({ last }) => isOtherCluster || (last !== null && status.leader !== null));
     } else if (status.state.revision > this.#revision) this.#changed(status.state.revision);
-    for (const shared of this.#views.values()) {
+    for (const [key, shared] of this.#views) {
+      if (shared.view.method === 'status') {
+        shared.readAtMs = performance.now();
+        this.#publish(shared, { type: 'loaded', key, loaded: { value: status, revision: null } }, Infinity, heardAtMs);
+      } else if (isOtherCluster) {
+        shared.last = null;
+        shared.packer = new Packer();
+      }
       // Without a leader, the page says that it shows the last known state.
       const isLatest = !shared.isBusy && shared.view.everyMs === undefined && shared.revision >= this.#revision;
       if (shared.last && (isLatest || status.leader === null)) shared.upToDateAtMs = heardAtMs;
@@ -222,6 +240,7 @@ export class Feed {
     this.#connected({
       state: 'live',
       member: status.node,
+      clusterIdentity,
       url: this.#respondingUrl(status),
       heardAtMs,
       clockAheadMs: this.#clockAheadMs(status),
@@ -255,16 +274,17 @@ export class Feed {
     if (this.#isPolling) return;
     this.#isPolling = true;
     while (this.#views.size > 0) {
+      const { signal } = this.#sameLeader;
       try {
         const hold = { after: this.#revision, waitMs: pollMs };
-        const { revision } = await this.#calls.catalog({ limit: 1 }, { hold });
+        const { revision } = await this.#calls.catalog({ limit: 1 }, { hold, signal });
         if (revision !== this.#revision) this.#changed(revision);
         // Time alone ends some problems: an hour after an instance was removed, for example.
         else if (revision === hold.after) this.#readAgain(({ view }) => view.method === 'overview');
         await sleep(systemEnvironment, refreshEveryMs);
       } catch {
         // The monitor shows why, and notices changes meanwhile.
-        await sleep(systemEnvironment, monitorEveryMs);
+        await sleep(systemEnvironment, monitorEveryMs, signal);
       }
     }
     this.#isPolling = false;
@@ -300,7 +320,7 @@ export class Feed {
   }
 
   async #refresh(key: string, shared: SharedView): Promise<void> {
-    if (shared.isBusy) return;
+    if (shared.isBusy || shared.view.method === 'status') return;
     shared.isBusy = true;
     const { everyMs } = shared.view;
     while (shared.ports.size > 0 && (isOutdated(shared) || everyMs !== undefined)) {
@@ -310,38 +330,44 @@ export class Feed {
       shared.outdated = new AbortController();
       const beganAtMs = Date.now();
       const hadNoLeader = this.#hasNoLeader;
+      const { signal } = this.#sameLeader;
       try {
-        const { update, revision } = await this.#read(key, shared);
-        const { packed, added } = packedUpdate(update, shared.packer);
+        const { update, revision } = await this.#read(key, shared, signal);
+        // Not all calls can be aborted.
+        signal.throwIfAborted();
         // Also after the first read of a view. Otherwise the page would show "No leader" until the registry changes.
         if (shared.readAtMs < this.#ledAgainAtMs) shared.outdated.abort();
         else if (revision >= this.#revision && everyMs === undefined) shared.outdated = new AbortController();
-        const wasMissing = shared.last === null || shared.failure !== null;
-        shared.last = packed;
-        shared.lastAtMs = shared.readAtMs;
-        shared.revision = revision;
-        shared.upToDateAtMs = beganAtMs;
-        shared.failure = null;
         shared.isSlow = performance.now() - shared.readAtMs > slowFromMs;
-        for (const port of shared.ports) {
-          sendView(port, added, packed);
-          if (wasMissing) this.#report(port);
-        }
+        this.#publish(shared, update, revision, beganAtMs);
         const { ledAtMs, heardAtMs } = this.#connection;
         if (ledAtMs < heardAtMs && this.#isLed) this.#connected({ ledAtMs: heardAtMs });
       } catch (error) {
         // The page keeps what it shows. Without a leader, no change would lead to another attempt.
         shared.outdated.abort();
+        if (signal.aborted) continue;
         shared.failure = messageOf(error);
         shared.isSlow = true;
-        // The members may still have old data to show.
-        if (this.#hasNoLeader && !hadNoLeader) continue;
         const hasNothing = shared.last === null && hadNoLeader && !this.#hasServices;
         if (hasNothing && (await this.#respondsWithoutLeader())) this.#connected({ isStatusOnly: true });
         await sleep(systemEnvironment, monitorEveryMs, this.#retry.signal);
       }
     }
     shared.isBusy = false;
+  }
+
+  #publish(shared: SharedView, update: ViewUpdate, revision: number, upToDateAtMs: number): void {
+    const { packed, added } = packedUpdate(update, shared.packer);
+    const wasMissing = shared.last === null || shared.failure !== null;
+    shared.last = packed;
+    shared.lastAtMs = shared.readAtMs;
+    shared.revision = revision;
+    shared.upToDateAtMs = upToDateAtMs;
+    shared.failure = null;
+    for (const port of shared.ports) {
+      sendView(port, added, packed);
+      if (wasMissing) this.#report(port);
+    }
   }
 
   /** A read also fails if the last member has just stopped, which the monitor notices only seconds later. */
@@ -354,15 +380,16 @@ export class Feed {
   async #read(
     key: string,
     { view: { method, args }, isSlow }: SharedView,
+    signal: AbortSignal,
   ): Promise<{ readonly update: ViewUpdate; readonly revision: number }> {
     // Without a leader, the members still show what they know.
     const consistency = this.#hasNoLeader ? 'stale' : undefined;
-    const read = this.#calls[method] as (...args: unknown[]) => Promise<ReadResponse<unknown> | ClusterStatus>;
+    const read = this.#calls[method] as (...args: unknown[]) => Promise<ReadResponse<unknown> | object>;
     // Some queries need no request, and their response has no revision.
     const leastRevision = this.#revision;
     try {
       const timeoutMs = isSlow ? slowResponseTimeoutMs : responseTimeoutMs;
-      const result = await read.call(this.#calls, ...args, { consistency, timeoutMs });
+      const result = await read.call(this.#calls, ...args, { consistency, timeoutMs, signal });
       if (!('value' in result)) {
         return { update: { type: 'loaded', key, loaded: { value: result, revision: null } }, revision: Infinity };
       }
@@ -371,7 +398,7 @@ export class Feed {
       // The member may have lost its leader long before this page was opened.
       if (staleMs !== null && this.#hasNoLeader)
         this.#connected({ ledAtMs: Math.min(this.#connection.ledAtMs, Date.now() - staleMs) });
-      const update: ViewUpdate = { type: 'loaded', key, loaded: { value, revision } };
+      const update: ViewUpdate = { type: 'loaded', key, loaded: { value, revision }, dueRevision: leastRevision };
       return { update, revision: Math.max(revision, leastRevision) };
     } catch (error) {
       // A proxy can reject a request that the next moment works, or that works after a login.

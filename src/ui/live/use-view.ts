@@ -4,6 +4,7 @@ import { awakeSinceMs } from './clock.ts';
 import { FeedPort } from './feed-port.ts';
 import { connection, isLost, shownAtMs } from './freshness.ts';
 import { Unpacker } from './packing.ts';
+import { Together } from './together.ts';
 import type { Update, View, ViewMethod, Views, ViewUpdate } from './view.ts';
 
 type Rejected = Extract<ViewUpdate, { type: 'rejected' }>['error'];
@@ -33,8 +34,33 @@ let upToDateAtMs = Date.now();
 
 const feed = new FeedPort(receive, () => new Map([...openViews].map(([key, { view }]) => [key, view])));
 
+const together = new Together((updates) => {
+  for (const update of updates) {
+    const open = openViews.get(update.key);
+    if (open) open.update.value = update;
+  }
+});
+
+/** How often another cluster has replaced the one that this page showed. Revisions and changes of the two are not related. */
+export const replacedClusters = signal(0);
+let clusterIdentity: string | null = null;
+
+function noteCluster(identity: string | null): void {
+  const isOther = identity !== null && clusterIdentity !== null && identity !== clusterIdentity;
+  clusterIdentity = identity ?? clusterIdentity;
+  if (!isOther) return;
+  kept.clear();
+  for (const [key, open] of openViews) {
+    together.remove(key);
+    // The status that names the new cluster has just arrived.
+    if (open.view.method !== 'status') open.update.value = null;
+  }
+  replacedClusters.value++;
+}
+
 function receive(data: Update): void {
   if (data.type === 'connection') {
+    noteCluster(data.connection.clusterIdentity);
     upToDateAtMs = data.connection.upToDateAtMs ?? upToDateAtMs;
     connection.value = data.connection;
     showKept();
@@ -44,10 +70,10 @@ function receive(data: Update): void {
   if (!open) return;
   if (data.type === 'objects') open.unpacker.add(data.portion);
   if (data.type !== 'objects') open.keptAtMs = null;
-  if (data.type === 'rejected') open.update.value = data;
+  if (data.type === 'rejected') together.add(data);
   if (data.type === 'loaded') {
     const unpacked = open.unpacker.unpack(data.loaded.value);
-    if (unpacked) open.update.value = { ...data, loaded: { ...data.loaded, ...unpacked } };
+    if (unpacked) together.add({ ...data, loaded: { ...data.loaded, ...unpacked } });
   }
 }
 
@@ -103,6 +129,7 @@ function subscribe(key: string, view: View, show: (update: ViewUpdate) => void):
     if (--open.users > 0) return;
     keep(key, open);
     openViews.delete(key);
+    together.remove(key);
     updateAge();
     feed.update();
   };

@@ -55,6 +55,8 @@ export interface Connection {
   readonly upToDateAtMs: number | null;
   /** The member that responded last. */
   readonly member: string | null;
+  /** It changes when a new cluster replaces one that has lost all its data. */
+  readonly clusterIdentity: string | null;
   /** When it responded, by the clock of the browser. */
   readonly heardAtMs: number;
   /** The address of a member that responds; `null` if none is known. */
@@ -78,6 +80,7 @@ export function firstConnection(): Connection {
     state: 'connecting',
     upToDateAtMs: null,
     member: null,
+    clusterIdentity: null,
     heardAtMs: nowMs,
     url: null,
     ledAtMs: nowMs,
@@ -99,7 +102,13 @@ export const repeatEveryMs = 4_000;
 
 /** The result of a call. Its value is packed while it travels. */
 export type ViewUpdate =
-  | { readonly type: 'loaded'; readonly key: string; readonly loaded: Loaded<unknown> }
+  | {
+      readonly type: 'loaded';
+      readonly key: string;
+      readonly loaded: Loaded<unknown>;
+      /** The revision that the feed knew when this read began. It reads all older views again as well. */
+      readonly dueRevision?: number;
+    }
   | { readonly type: 'rejected'; readonly key: string; readonly error: Pick<RegistryError, 'code' | 'message'> };
 
 /** From the feed to a page. */

@@ -21,7 +21,7 @@ import './cluster.css';
 const recentSeconds = 600;
 
 const Cluster: Page = ({ query }) => {
-  const { value: status } = useView('status', [], 1_000);
+  const { value: status } = useView('status', []);
   const { value: figures } = useView('figures', [], 1_000);
   if (!status || !figures) return <Loading />;
   const ids = status.members.map(({ id }) => id);

@@ -23,7 +23,7 @@ import './overview.css';
 const changesShown = 24;
 
 const Overview: Page = () => {
-  const { value: status } = useView('status', [], 5_000);
+  const { value: status } = useView('status', []);
   const { value: overview } = useView('overview', []);
   const isLarge = (overview?.services ?? 0) > maxServicesInStrip;
   const { value: catalog } = useView('catalog', [{ limit: isLarge ? 2 : maxServicesInStrip }]);

@@ -312,7 +312,7 @@ function Related({ title, services, children }: RelatedProps) {
 /** Clients that the registry tells of changes. Each member knows its own. */
 function Watchers({ name }: { readonly name: string }) {
   const { value: found } = useView('watchersAtMembers', [name], watchersEveryMs);
-  const { value: status } = useView('status', [], watchersEveryMs);
+  const { value: status } = useView('status', []);
   if (!found || !status) return null;
   const watchers = found.watchers.toSorted((one, other) => Date.parse(one.since) - Date.parse(other.since));
   const members = status.members.length;

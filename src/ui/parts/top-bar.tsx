@@ -21,13 +21,15 @@ const connectionTexts = { connecting: 'Connecting', lost: 'Not connected' } as c
 /** Without a leader, a member still responds, but what the page shows does not change any more. */
 function Connection() {
   // Also on pages that show nothing of the registry.
-  const { value: status } = useView('status', [], 5_000);
+  const { value: status } = useView('status', []);
   const isStale = state.value === 'live' && !hasLeader.value;
   const text = state.value === 'live' ? `Live from ${connection.value.member}` : connectionTexts[state.value];
+  // A new leader has to confirm the data first.
+  const reason = status?.leader !== null ? 'Updating' : isRemoved(status) ? 'Removed member' : 'No leader';
   return (
     <p class={`connection ${isStale ? 'lost' : state.value}`} role="status">
       <i />
-      <span>{isStale ? `${status && isRemoved(status) ? 'Removed member' : 'No leader'}: old data` : text}</span>
+      <span>{isStale ? `${reason}: old data` : text}</span>
     </p>
   );
 }
