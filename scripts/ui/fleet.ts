@@ -20,7 +20,7 @@ export class DemoFleet {
 
   constructor(urls: readonly string[]) {
     // Hundreds of registrations at once take a while on a busy machine.
-    this.#client = new ManifestClient(urls, { timeoutMs: 30_000 });
+    this.#client = new ManifestClient(urls, { timeoutMs: 120_000 });
   }
 
   async start(): Promise<void> {

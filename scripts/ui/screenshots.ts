@@ -2,7 +2,7 @@ import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
-import type { Browser } from 'playwright-core';
+import type { Browser, Page } from 'playwright-core';
 import { startCluster } from '../../test/process/cluster.ts';
 import { launchChromium, screens } from './chromium.ts';
 import { DemoFleet } from './fleet.ts';
@@ -25,21 +25,40 @@ const looks = {
   phone: { viewport: screens.phone, colorScheme: 'light', deviceScaleFactor: 2 },
 } as const;
 
+async function show(page: Page, url: string): Promise<void> {
+  await page.goto(url);
+  await page.locator('h1').waitFor();
+  await page.evaluate('document.fonts.ready');
+  // Some parts appear after the headline.
+  await delay(1_500);
+}
+
 async function capture(browser: Browser, url: string, directory: string, names: readonly string[]): Promise<void> {
   for (const [look, options] of Object.entries(looks)) {
     const context = await browser.newContext(options);
     for (const name of names) {
       const page = await context.newPage();
-      await page.goto(url + pages[name]);
-      await page.locator('h1').waitFor();
-      await page.evaluate('document.fonts.ready');
-      // Some parts appear after the headline.
-      await delay(1_500);
+      await show(page, url + pages[name]);
       // The API reference is as long as a book.
       await page.screenshot({ path: join(directory, `${name}-${look}.png`), fullPage: name !== 'docs' });
       await page.close();
     }
     await context.close();
+  }
+}
+
+/** The pictures in `docs/images`. The whole graph fits into them. */
+const readmePictures = { overview: pages.overview, graph: pages['graph-service'] };
+const readmeLook = { viewport: { ...screens.desktop, height: 750 }, deviceScaleFactor: 2 };
+
+async function captureForReadme(browser: Browser, url: string, directory: string): Promise<void> {
+  for (const [name, path] of Object.entries(readmePictures)) {
+    for (const colorScheme of ['light', 'dark'] as const) {
+      const page = await browser.newPage({ ...readmeLook, colorScheme });
+      await show(page, url + path);
+      await page.screenshot({ path: join(directory, `${name}-${colorScheme}.png`) });
+      await page.close();
+    }
   }
 }
 
@@ -58,6 +77,7 @@ try {
   await mkdir(directory, { recursive: true });
   await fleet.start();
   await fleet.cause();
+  await captureForReadme(browser, cluster.url(0), join(directory, 'readme'));
   await capture(browser, cluster.url(0), directory, chosen.length > 0 ? chosen : Object.keys(pages));
 } finally {
   await fleet.stop();
