@@ -49,7 +49,7 @@ async function capture(browser: Browser, url: string, directory: string, names: 
 
 /** The pictures in `docs/images`. The whole graph fits into them. */
 const readmePictures = { overview: pages.overview, graph: pages['graph-service'] };
-const readmeLook = { viewport: { ...screens.desktop, height: 750 }, deviceScaleFactor: 2 };
+const readmeLook = { viewport: { ...screens.desktop, height: 716 }, deviceScaleFactor: 2 };
 
 async function captureForReadme(browser: Browser, url: string, directory: string): Promise<void> {
   for (const [name, path] of Object.entries(readmePictures)) {
