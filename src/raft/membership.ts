@@ -47,9 +47,16 @@ export function isMember(membership: Membership, id: NodeId): boolean {
 
 /** Everyone who receives the log, sorted, each once. */
 export function memberIds(membership: Membership): readonly NodeId[] {
-  const { voters, votersOutgoing, learners } = membership;
-  return [...new Set([...voters, ...votersOutgoing, ...learners])].sort();
+  let ids = knownIds.get(membership);
+  if (!ids) {
+    ids = [...new Set([...membership.voters, ...membership.votersOutgoing, ...membership.learners])].sort();
+    knownIds.set(membership, ids);
+  }
+  return ids;
 }
+
+/** Memberships never change, and their members are needed for most messages. */
+const knownIds = new WeakMap<Membership, readonly NodeId[]>();
 
 /** The payload of a `membership` entry: JSON in UTF-8, with the same bytes for the same value. */
 export function encodeMembership(membership: Membership): Uint8Array {

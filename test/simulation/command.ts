@@ -1,6 +1,6 @@
-import { Command, InvalidArgumentError } from 'commander';
+import { Command, InvalidArgumentError, Option } from 'commander';
 import { replay } from './replay.ts';
-import { type FaultKind, faultKinds, type Overrides } from './scenario.ts';
+import { type FaultKind, faultKinds, type Overrides, type WorldKind, worldKinds } from './scenario.ts';
 import { search } from './search.ts';
 
 interface Flags {
@@ -8,6 +8,7 @@ interface Flags {
   readonly seeds?: number;
   readonly from: number;
   readonly jobs: number;
+  readonly world?: WorldKind;
   readonly without?: readonly FaultKind[];
   readonly clients?: number;
   readonly duration?: number;
@@ -39,6 +40,7 @@ export async function runSimulator(args: readonly string[]): Promise<number> {
     .option('--from <number>', 'the first seed of a search', wholeNumber, 1)
     .option('--jobs <number>', 'processes that search side by side', wholeNumber, 1)
     .option('--keep-going', 'go on after a failing seed')
+    .addOption(new Option('--world <kind>', 'run only this kind of world').choices(worldKinds))
     .option('--without <kinds>', 'leave out these kinds of fault, separated by commas', kinds)
     .option('--clients <number>', 'at most this many clients of each kind', wholeNumber)
     .option('--duration <milliseconds>', 'length of the phase with faults, in virtual time', wholeNumber)
@@ -55,6 +57,7 @@ Examples:
   program.parse([...args], { from: 'user' });
   const flags = program.opts<Flags>();
   const overrides: Overrides = {
+    ...(flags.world ? { world: flags.world } : {}),
     ...(flags.without ? { without: flags.without } : {}),
     ...(flags.clients === undefined ? {} : { clients: flags.clients }),
     ...(flags.duration === undefined ? {} : { durationMs: flags.duration }),

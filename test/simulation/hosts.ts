@@ -59,6 +59,8 @@ export class Hosts {
   readonly #hosts: Host[] = [];
   readonly #acknowledged: Acknowledged[] = [];
   readonly #clusters = new Set<string>();
+  /** A process never changes its cluster, and a status is expensive. */
+  readonly #identities = new WeakMap<Member, string>();
   /** What the latest restored backup has. */
   #restored: readonly Listed[] = [];
   #writes = 0;
@@ -259,12 +261,13 @@ export class Hosts {
     process.run(() => {
       operation(member).then(
         async (value) => {
-          const { cluster_identity } = await member.cluster.status();
+          const cluster_identity = this.#identities.get(member) ?? (await member.cluster.status()).cluster_identity;
           if (!process.isAlive) return;
           if (cluster_identity === null) {
             this.#world.violate('unfounded-serves', `${host.id} serves a client and belongs to no cluster`);
             return;
           }
+          this.#identities.set(member, cluster_identity);
           this.#meet(cluster_identity, host);
           succeeded(cluster_identity, value);
         },

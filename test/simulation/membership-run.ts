@@ -148,10 +148,18 @@ export class MembershipRun {
     };
     for (const host of this.#hosts) insist(host);
     const missing = () => this.#hosts.filter((host) => !serving.has(host));
-    await this.#operated.pass(150, () => missing().length === 0);
-    const silent = missing().filter((host) => !isRemoved(host) || serving.size === 0);
-    if (silent.length > 0) {
-      this.#world.violate('membership', `${silent.map(({ id }) => id).join(' ')} does not serve ${when}`);
+    const silent = () => missing().filter((host) => serving.size === 0 || !isRemoved(host));
+    // Removed members get a few timeouts to do harm. They never serve, so a longer wait shows nothing.
+    for (let waited = 0; waited < 150 && missing().length > 0 && (waited < 10 || silent().length > 0); waited++) {
+      await this.#operated.pass(1, () => missing().length === 0);
+    }
+    if (silent().length > 0) {
+      this.#world.violate(
+        'membership',
+        `${silent()
+          .map(({ id }) => id)
+          .join(' ')} does not serve ${when}`,
+      );
     }
   }
 }

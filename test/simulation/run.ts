@@ -13,16 +13,7 @@ import { LevelsRun } from './levels-run.ts';
 import { MembershipRun } from './membership-run.ts';
 import { SimulatedRandom } from './random.ts';
 import { RestoringRun } from './restoring-run.ts';
-import {
-  type FaultKind,
-  hasSteadyLeaders,
-  levelsFrom,
-  membershipFrom,
-  type Overrides,
-  restoresBackups,
-  type Scenario,
-  scenarioOf,
-} from './scenario.ts';
+import { type FaultKind, hasSteadyLeaders, type Overrides, type Scenario, scenarioOf } from './scenario.ts';
 import { Watchers } from './watchers.ts';
 import { SimulatedWorld, type TraceSink, type Violation } from './world.ts';
 
@@ -42,6 +33,13 @@ export interface Observation {
   /** Whether the result has the history of what clients did. */
   readonly records?: boolean;
 }
+
+const operatorRuns = {
+  founding: FoundingRun,
+  membership: MembershipRun,
+  levels: LevelsRun,
+  restoring: RestoringRun,
+} as const;
 
 /** Below these a run has shown nothing, and fails. */
 const leastTraffic = { acknowledgedWrites: 5, reads: 3, faults: 1 } as const;
@@ -74,10 +72,9 @@ class Run {
   readonly #watchers: Watchers;
   readonly #holders: Holders;
   readonly #faults: Faults;
-  readonly #founding: FoundingRun;
-  readonly #membership: MembershipRun | null;
-  readonly #levels: LevelsRun | null;
-  readonly #restoring: RestoringRun | null;
+  readonly #operatorCounts = new Map<string, number>();
+  /** Events that do not count for `mostEvents`. */
+  #uncountedEvents = 0;
 
   constructor(seed: number, scenario: Scenario, sink: TraceSink | null, records: boolean) {
     this.#seed = seed;
@@ -109,29 +106,26 @@ class Run {
       random.fork('holders'),
       scenario,
     );
-    this.#founding = new FoundingRun(this.#world, new SimulatedRandom(`founding ${seed}`), scenario);
-    this.#membership =
-      seed < membershipFrom
-        ? null
-        : new MembershipRun(this.#world, new SimulatedRandom(`membership ${seed}`), scenario);
-    this.#levels =
-      seed < levelsFrom || restoresBackups(seed)
-        ? null
-        : new LevelsRun(this.#world, new SimulatedRandom(`levels ${seed}`), scenario);
-    this.#restoring = restoresBackups(seed)
-      ? new RestoringRun(this.#world, new SimulatedRandom(`restoring ${seed}`), scenario)
-      : null;
     this.#faults = new Faults(this.#world, this.#cluster, random.fork('faults'), scenario);
   }
 
   async result(): Promise<RunResult> {
-    await this.#founding.run();
-    const foundingEvents = this.#world.events;
-    await this.#membership?.run();
-    await this.#levels?.run();
-    await this.#restoring?.run();
-    const membershipEvents = this.#world.events - foundingEvents;
-    if (this.#world.violation) return this.#verdict();
+    for (const kind of this.#scenario.worlds) {
+      if (this.#world.violation) break;
+      if (kind === 'faults' || kind === 'catch-up') {
+        await this.#runFaults();
+        continue;
+      }
+      const before = this.#world.events;
+      const run = new operatorRuns[kind](this.#world, new SimulatedRandom(`${kind} ${this.#seed}`), this.#scenario);
+      await run.run();
+      for (const [name, count] of Object.entries(run.counts)) this.#operatorCounts.set(name, count);
+      if (kind !== 'founding') this.#uncountedEvents += this.#world.events - before;
+    }
+    return this.#verdict();
+  }
+
+  async #runFaults(): Promise<void> {
     const { ids, faults, settings } = this.#scenario;
     this.#world.trace(`seed ${this.#seed}: ${ids.length} members, faults: ${faults.join(', ')}`);
     this.#world.remark(JSON.stringify({ ...this.#scenario, settings }));
@@ -142,14 +136,13 @@ class Run {
     await this.#pass(4 * settings.electionTimeoutMs);
     this.#faults.begin();
     await this.#pass(this.#scenario.durationMs, () => {
-      return this.#world.events - membershipEvents >= mostEvents && this.#faults.total >= leastTraffic.faults;
+      return this.#world.events - this.#uncountedEvents >= mostEvents && this.#faults.total >= leastTraffic.faults;
     });
     this.#faults.end();
     const majority = this.#random.shuffled(this.#cluster.machines).slice(0, this.#cluster.quorum);
     await this.#healMajority(majority);
     await this.#healAll(majority);
     this.#checkTraffic();
-    return this.#verdict();
   }
 
   #verdict(): RunResult {
@@ -384,10 +377,7 @@ class Run {
       coldStarts: registry.coldStarts,
       expiries: registry.expiries,
       messages: network.counts.sent,
-      ...this.#founding.counts,
-      ...this.#membership?.counts,
-      ...this.#levels?.counts,
-      ...this.#restoring?.counts,
+      ...Object.fromEntries(this.#operatorCounts),
       ...this.#ledger.counts,
       ...this.#watchers.counts,
       ...this.#holders.counts,

@@ -42,6 +42,7 @@ const usual: readonly FaultKind[] = ['crash', 'partition', 'pause'];
 
 /** What a run leaves out of what its seed says: for shrinking, and for experiments. */
 export interface Overrides {
+  readonly world?: WorldKind;
   readonly without?: readonly FaultKind[];
   readonly clients?: number;
   /** Of the phase with faults. */
@@ -51,6 +52,7 @@ export interface Overrides {
 
 /** One seed's world: how many, how fast, how much goes wrong. */
 export interface Scenario {
+  readonly worlds: readonly WorldKind[];
   readonly ids: readonly string[];
   readonly settings: Omit<MemberSettings, 'nodeId' | 'initialVoters'>;
   readonly network: NetworkSettings;
@@ -104,10 +106,28 @@ export const levelsFrom = 400_000;
 /** From this seed on, backups are restored first in worlds with even seeds, instead of members of different releases. */
 export const restoringFrom = 500_000;
 
-export const restoresBackups = (seed: number) => seed >= restoringFrom && seed % 2 === 0;
-
 /** In worlds with these seeds, followers have to catch up by a snapshot that takes long to send. */
 export const slowSnapshots = { from: 200_000, before: 300_000 } as const;
+
+/** From this seed on, each seed has one kind of world, and the kinds take turns. */
+export const oneWorldFrom = 10_000_000;
+
+/** `catch-up` is `faults` with slow snapshots. Each other kind has a file `KIND-run.ts`. */
+export const worldKinds = ['founding', 'membership', 'levels', 'restoring', 'faults', 'catch-up'] as const;
+
+export type WorldKind = (typeof worldKinds)[number];
+
+/** Worlds with faults have the most checks, so they get more turns. */
+export const turns: readonly WorldKind[] = [...worldKinds, 'faults', 'faults'];
+
+/** They run one after another, with different clusters. */
+function worldsOf(seed: number): readonly WorldKind[] {
+  if (seed >= oneWorldFrom) return turns.filter((_, turn) => turn === (seed - oneWorldFrom) % turns.length);
+  const worlds: WorldKind[] = ['founding'];
+  if (seed >= membershipFrom) worlds.push('membership');
+  if (seed >= levelsFrom) worlds.push(seed >= restoringFrom && seed % 2 === 0 ? 'restoring' : 'levels');
+  return [...worlds, seed >= slowSnapshots.from && seed < slowSnapshots.before ? 'catch-up' : 'faults'];
+}
 
 /** Where clocks differ too much for the timings, followers start elections although their leader is well. */
 export function hasSteadyLeaders({ settings, minRate, maxRate }: Scenario): boolean {
@@ -134,7 +154,8 @@ export function scenarioOf(seed: number, overrides: Overrides = {}): Scenario {
     chosen.length > 2 ? chosen : firstFaultKinds.filter((kind) => chosen.includes(kind) || usual.includes(kind));
   const laterFaults = new SimulatedRandom(`later faults ${seed}`);
   const addedFaults = seed < laterClientsFrom ? [] : laterFaultKinds.filter(() => laterFaults.chance(0.5));
-  const hasSlowSnapshots = seed >= slowSnapshots.from && seed < slowSnapshots.before;
+  const worlds = overrides.world ? [overrides.world] : worldsOf(seed);
+  const hasSlowSnapshots = worlds.includes('catch-up');
   const watchLimits = {
     historyEvents: random.pick([3, 30, 50_000]),
     historyBytes: 1e9,
@@ -145,6 +166,7 @@ export function scenarioOf(seed: number, overrides: Overrides = {}): Scenario {
   // In proportion to everything else, but longer than what one late tick may count for.
   const unhealthyAfterSeconds = Math.max(300, electionTimeoutMs * random.pick([2, 4, 8])) / 1_000;
   return {
+    worlds,
     ids,
     settings: {
       clusterId: 'simulated',

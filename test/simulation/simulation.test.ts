@@ -3,7 +3,7 @@ import { checkHistory } from '../linearizability/checker.ts';
 import { registryModel } from '../linearizability/models/registry.ts';
 import { describeViolation, replayCommand } from './replay.ts';
 import { simulate } from './run.ts';
-import { faultKinds, laterClientsFrom, levelsFrom, membershipFrom, restoringFrom } from './scenario.ts';
+import { faultKinds, laterClientsFrom, levelsFrom, membershipFrom, restoringFrom, turns } from './scenario.ts';
 
 /** The same for everybody: what they find can be compared. */
 const fixedSeeds = [
@@ -19,7 +19,7 @@ const onceFalseAlarms = [59_989, 74_003, 100_154];
 
 /** Seeds that nobody has tried: the clock picks them, and each is printed when it fails. */
 const firstFreshSeed = (Date.now() % 1_000_000_000) * 100;
-const freshSeeds = Array.from({ length: 5 }, (_, offset) => firstFreshSeed + offset);
+const freshSeeds = Array.from({ length: turns.length }, (_, offset) => firstFreshSeed + offset);
 
 /** What clients did under these goes to the history checker. */
 const checkedSeeds = [102, 103, 110, laterClientsFrom];
