@@ -101,10 +101,11 @@ export class MembershipKeeper {
     return this.#working(others, status).length * 2 > others.length;
   }
 
-  /** Those that respond and store entries. A member whose disk hangs still responds to heartbeats. */
-  #working(ids: readonly NodeId[], { id: self, progress }: RaftStatus): readonly NodeId[] {
+  /** Those that respond and store entries. A member whose disk hangs still responds to heartbeats, and leads for some seconds. */
+  #working(ids: readonly NodeId[], { id: self, stableIndex, progress }: RaftStatus): readonly NodeId[] {
     const working = progress.filter((peer) => peer.recentlyActive && peer.matchIndex >= this.#committed.earlier);
-    return ids.filter((id) => id === self || working.some((peer) => peer.id === id));
+    const isStoring = stableIndex >= this.#committed.earlier;
+    return ids.filter((id) => (id === self ? isStoring : working.some((peer) => peer.id === id)));
   }
 
   #remove(id: NodeId, membership: Membership): void {

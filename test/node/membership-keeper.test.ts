@@ -33,7 +33,7 @@ test('a leader that is to be removed first hands over the leadership, so that wr
     { ...follower, id: 'b' },
     { ...follower, id: 'c', matchIndex: 9 },
   ];
-  const status = { id: 'a', role: 'leader', membership, progress } as unknown as RaftStatus;
+  const status = { id: 'a', role: 'leader', stableIndex: 9, membership, progress } as unknown as RaftStatus;
   const core = { status: () => status, changeMembership: vi.fn(), transferLeadership: vi.fn() };
   const keeper = new MembershipKeeper(
     { core, isFounder: () => true, canApplyLog: () => true, writeEntry: vi.fn() },
@@ -54,7 +54,15 @@ test('a member that responds and stores nothing does not count for a removal, a 
     { ...follower, id: 'c' },
     { ...follower, id: 'd', learner: true },
   ];
-  let status = { id: 'a', role: 'leader', commitIndex: 9, lastIndex: 9, membership, progress } as unknown as RaftStatus;
+  let status = {
+    id: 'a',
+    role: 'leader',
+    commitIndex: 9,
+    lastIndex: 9,
+    stableIndex: 9,
+    membership,
+    progress,
+  } as unknown as RaftStatus;
   const core = { status: () => status, changeMembership: vi.fn(), transferLeadership: vi.fn() };
   const keeper = new MembershipKeeper(
     { core, isFounder: () => true, canApplyLog: () => true, writeEntry: vi.fn() },
@@ -69,4 +77,34 @@ test('a member that responds and stores nothing does not count for a removal, a 
   expect(core.transferLeadership).not.toHaveBeenCalled();
   keeper.request({ type: 'operator-request', remove: 'b', lead: '', join: null });
   expect(core.changeMembership).toHaveBeenCalledWith(expect.objectContaining({ voters: ['a', 'c'] }));
+});
+
+test('a leader whose own disk hangs does not remove a member that the cluster needs', () => {
+  const membership = { voters: ['a', 'b', 'c'], votersOutgoing: [], learners: [], learnersNext: [], joined: [] };
+  const progress = ['b', 'c'].map((id) => ({
+    id,
+    mode: 'replicate',
+    recentlyActive: true,
+    learner: false,
+    matchIndex: 9,
+  }));
+  const status = {
+    id: 'a',
+    role: 'leader',
+    commitIndex: 9,
+    stableIndex: 8,
+    membership,
+    progress,
+  } as unknown as RaftStatus;
+  const core = { status: () => status, changeMembership: vi.fn(), transferLeadership: vi.fn() };
+  const keeper = new MembershipKeeper(
+    { core, isFounder: () => true, canApplyLog: () => true, writeEntry: vi.fn() },
+    pino({ level: 'silent' }),
+  );
+  keeper.tick();
+  keeper.tick();
+  keeper.request({ type: 'operator-request', remove: 'b', lead: '', join: null });
+  expect(core.changeMembership).not.toHaveBeenCalled();
+  keeper.request({ type: 'operator-request', remove: 'a', lead: '', join: null });
+  expect(core.transferLeadership).toHaveBeenCalled();
 });
