@@ -551,6 +551,8 @@ export class RegistryState {
       this.#nextLeaseId = this.#revision + 1;
     }
     if (coldStart) {
+      // Another cluster may have run meanwhile. Leases from now on are newer than all of that one.
+      this.#nextLeaseId = Math.max(this.#nextLeaseId, revisionAtFounding(this.#wallMs) + 1);
       const pace = new Pace(sliceInstances);
       for (const before of this.#catalog.all()) {
         const renewal = this.#renewal(before.lastHeartbeatMs);

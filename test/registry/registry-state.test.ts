@@ -17,11 +17,8 @@ describe('a new cluster', () => {
     openTerm(state, 1, wallMs);
     return state;
   };
-  const openTerm = (state: RegistryState, term: number, wallMs: number) =>
-    state.apply(
-      state.appliedIndex + 1,
-      entry('', { type: 'open-term', term, coldStart: false }, { wallMs, leaseMs: 0 }),
-    );
+  const openTerm = (state: RegistryState, term: number, wallMs: number, coldStart = false) =>
+    state.apply(state.appliedIndex + 1, entry('', { type: 'open-term', term, coldStart }, { wallMs, leaseMs: 0 }));
   const register = (state: RegistryState, id: string) => {
     const command: Command = { type: 'register', registration: registration('web', id), validateDependencies: false };
     const { result } = state.apply(state.appliedIndex + 1, entry(id, command, { wallMs: 5, leaseMs: 0 }));
@@ -49,6 +46,17 @@ describe('a new cluster', () => {
     ).toEqual([false, true, true, false]);
     openTerm(restored, 3, nowMs + 120_000);
     expect(register(restored, 'two')).toMatchObject({ revision: nowMs * 100 + 2, lease_id: nowMs * 100 + 2 });
+  });
+
+  test('gives greater lease ids than a later cluster when it continues after that one', () => {
+    const [earlier, later] = [foundedAt(nowMs), foundedAt(nowMs + 60_000)];
+    const leaseId = register(later, 'one')?.lease_id ?? Number.NaN;
+    openTerm(earlier, 2, nowMs + 120_000, true);
+    const newer = register(earlier, 'one')?.lease_id ?? Number.NaN;
+    expect(newer).toBeGreaterThan(leaseId);
+    // A clock that is behind does not take the numbers back.
+    openTerm(earlier, 3, 0, true);
+    expect(register(earlier, 'two')?.lease_id).toBe(newer + 1);
   });
 
   test.each([
