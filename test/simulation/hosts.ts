@@ -17,6 +17,8 @@ import type { SimulatedWorld } from './world.ts';
 /** A machine that an operator handles. */
 export interface Host {
   readonly id: string;
+  /** Where the network finds it: its id, unless it runs a copy of another machine's data directory. */
+  readonly address: string;
   readonly disk: SimulatedDisk;
   readonly clock: MachineClock;
   /** Data directories that were moved away. */
@@ -25,6 +27,8 @@ export interface Host {
   featureLevel: number | undefined;
   /** Whether it may meet a feature level that its release does not support. It stops then. */
   mayBeTooOld: boolean;
+  /** Whether its data directory is an old copy. It may stop then. */
+  hasOldCopy: boolean;
   process: SimulatedProcess | null;
   member: Member | null;
 }
@@ -105,14 +109,16 @@ export class Hosts {
     }
   }
 
-  add(id: string): Host {
+  add(id: string, address = id): Host {
     const host: Host = {
       id,
-      disk: new SimulatedDisk(this.#world, this.#random.fork(`disk ${id}`)),
+      address,
+      disk: new SimulatedDisk(this.#world, this.#random.fork(`disk ${address}`)),
       clock: { rate: 1, wallOffsetMs: 0, turnMs: this.#scenario.turnMs },
       shelf: [],
       featureLevel: undefined,
       mayBeTooOld: false,
+      hasOldCopy: false,
       process: null,
       member: null,
     };
@@ -143,7 +149,7 @@ export class Hosts {
           // Two members that start at the same time must not draw the same identity for their data directories.
           random: this.#random.fork(`life ${this.#lives++} of ${id}`),
           storage: new DurableStorage(host.disk.files(process), segmentBytes),
-          transport: this.network.transport(id, process, () => {}, initialVoters),
+          transport: this.network.transport(host.address, process, () => {}, initialVoters),
           logger: silent,
           metrics: silentMetrics,
         },
@@ -153,7 +159,8 @@ export class Hosts {
           host.member = member;
           member.failed.then((error) => {
             if (host.process !== process) return;
-            if (this.#isTooOld(host, error)) this.kill(host);
+            const isOutOfDate = host.hasOldCopy && /different histories|out of date/.test(error.message);
+            if (isOutOfDate || this.#isTooOld(host, error)) this.kill(host);
             else this.#world.violate('member-failed', `${id} failed: ${error.stack}`);
           });
         },
@@ -190,7 +197,7 @@ export class Hosts {
     host.process = null;
     host.member = null;
     host.disk.crash();
-    this.network.leave(host.id);
+    this.network.leave(host.address);
   }
 
   write(host: Host, acknowledged: (cluster: string) => void = () => {}): void {
@@ -212,6 +219,22 @@ export class Hosts {
     if (serving.has(host)) return;
     this.write(host, () => serving.add(host));
     this.#world.after(this.#scenario.settings.electionTimeoutMs, () => this.insist(host, serving));
+  }
+
+  /** Each of them has to acknowledge a write. */
+  async expectToServe(hosts: readonly Host[], when: string): Promise<void> {
+    const serving = new Set<Host>();
+    for (const host of hosts) this.insist(host, serving);
+    await this.pass(150, () => serving.size === hosts.length);
+    const silent = hosts.filter((host) => !serving.has(host)).map(({ id }) => id);
+    if (silent.length > 0) this.#world.violate('progress', `${silent.join(' ')} does not serve ${when}`);
+  }
+
+  /** Waits for a read at each of them, which has to list all acknowledged writes. */
+  async expectToRead(hosts: readonly Host[]): Promise<void> {
+    let reads = 0;
+    for (const host of hosts) this.read(host, () => reads++);
+    await this.pass(20, () => reads === hosts.length);
   }
 
   read(host: Host, done: () => void = () => {}): void {
@@ -285,6 +308,10 @@ export class Hosts {
     if (!disk.member?.founders.some(({ restored }) => restored)) return;
     for (const { id } of this.#restored) this.#acknowledged.push({ cluster, id });
   }
+}
+
+export function expectRefusal(error: unknown): void {
+  if (!(error instanceof RegistryError)) throw error;
 }
 
 function fileOf(backup: Buffer): BackupFile {

@@ -1,5 +1,4 @@
-import { RegistryError } from '../../src/registry/errors.ts';
-import { type Host, Hosts } from './hosts.ts';
+import { expectRefusal, type Host, Hosts } from './hosts.ts';
 import type { SimulatedRandom } from './random.ts';
 import type { Scenario } from './scenario.ts';
 import type { SimulatedWorld } from './world.ts';
@@ -162,8 +161,4 @@ export class MembershipRun {
       );
     }
   }
-}
-
-function expectRefusal(error: unknown): void {
-  if (!(error instanceof RegistryError)) throw error;
 }

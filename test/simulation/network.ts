@@ -1,6 +1,6 @@
 import type { NodeId } from '../../src/raft/types.ts';
 import { Directions } from '../../src/transport/directions.ts';
-import type { Lane } from '../../src/transport/limits.ts';
+import { type Lane, laneOf } from '../../src/transport/limits.ts';
 import { MemoryNetwork } from '../../src/transport/memory-transport.ts';
 import type {
   ConnectionProblem,
@@ -23,11 +23,15 @@ export interface LinkCondition {
   late: number;
   /** Of messages that arrive twice; never those whose sender counts on a connection that does not repeat. */
   duplicates: number;
+  /** Of log entries and snapshots, on each lane. Other messages wait behind them. */
+  bytesPerSecond: number;
 }
 
 interface Link extends LinkCondition {
   /** Of the message that arrives last. */
   lastArrivalMs: number;
+  /** When all that was sent has left the queue of each lane. */
+  readonly busyUntilMs: Record<Lane, number>;
   /** Refused appends in the current second. */
   readonly refusals: { second: number; count: number };
 }
@@ -38,7 +42,14 @@ export interface NetworkSettings {
   readonly duplicatesEverything: boolean;
 }
 
-export const calmLink: Readonly<LinkCondition> = { minDelayMs: 0.2, maxDelayMs: 1.5, loss: 0, late: 0, duplicates: 0 };
+export const calmLink: Readonly<LinkCondition> = {
+  minDelayMs: 0.2,
+  maxDelayMs: 1.5,
+  loss: 0,
+  late: 0,
+  duplicates: 0,
+  bytesPerSecond: Number.POSITIVE_INFINITY,
+};
 
 type Listener = Pick<TransportHandler, 'exited' | 'unreachable'>;
 
@@ -57,6 +68,7 @@ export class SimulatedNetwork {
   readonly #links = new Directions<Link>(() => ({
     ...calmLink,
     lastArrivalMs: 0,
+    busyUntilMs: { exchange: 0, snapshots: 0 },
     refusals: { second: 0, count: 0 },
   }));
   /** Called to report that connections broke or that a peer's process has ended. */
@@ -150,11 +162,18 @@ export class SimulatedNetwork {
     }
     if (message.type === 'snapshot-ack') this.acknowledgedChunks = message.nextChunkIndex;
     const chunkMs = message.type === 'snapshot-chunk' ? this.snapshotMs / Math.ceil(message.chunkCount / 8) : 0;
-    const first = this.#arrivalDelayMs(link) + chunkMs;
+    const first = this.#arrivalDelayMs(link) + chunkMs + this.#queueMs(link, message);
     const repeats = link.duplicates > 0 && this.#random.chance(link.duplicates);
     if (!repeats || (atMostOnce.has(message.type) && !this.#settings.duplicatesEverything)) return [first];
     this.counts.repeated++;
     return [first, this.#arrivalDelayMs(link) + this.#random.around(100)];
+  }
+
+  #queueMs({ busyUntilMs, bytesPerSecond }: Link, message: PeerMessage): number {
+    const lane = laneOf(message);
+    const { nowMs } = this.#world;
+    busyUntilMs[lane] = Math.max(busyUntilMs[lane], nowMs) + (1_000 * payloadBytesOf(message)) / bytesPerSecond;
+    return busyUntilMs[lane] - nowMs;
   }
 
   /** A refusal must not lead to the next one without a pause. */
@@ -265,6 +284,11 @@ class ProcessTransport implements Transport {
   close(): Promise<void> {
     return this.#inner.close();
   }
+}
+
+function payloadBytesOf(message: PeerMessage): number {
+  if (message.type === 'snapshot-chunk') return message.data.length;
+  return message.type === 'append-request' ? message.entries.reduce((sum, { data }) => sum + data.length, 0) : 0;
 }
 
 /** A number that tells most messages apart. */

@@ -1,5 +1,4 @@
-import { RegistryError } from '../../src/registry/errors.ts';
-import { type Host, Hosts } from './hosts.ts';
+import { expectRefusal, type Host, Hosts } from './hosts.ts';
 import type { SimulatedRandom } from './random.ts';
 import type { Scenario } from './scenario.ts';
 import type { SimulatedWorld } from './world.ts';
@@ -107,9 +106,7 @@ export class RestoringRun {
 
   #remove({ id }: Host, { process, member }: Host): void {
     process?.run(() => {
-      member?.carryOut({ remove: id }).catch((error) => {
-        if (!(error instanceof RegistryError)) throw error;
-      });
+      member?.carryOut({ remove: id }).catch(expectRefusal);
     });
   }
 
@@ -131,14 +128,8 @@ export class RestoringRun {
       await this.#use();
       this.#restart(this.#random.pick(this.#hosts));
     }
-    const serving = new Set<Host>();
-    for (const host of this.#hosts) this.#operated.insist(host, serving);
-    await this.#operated.pass(150, () => serving.size === ids.length);
-    const silent = this.#hosts.filter((host) => !serving.has(host));
-    if (silent.length > 0) this.#world.violate('restore', `${silent.map(({ id }) => id).join(' ')} does not serve`);
-    let reads = 0;
-    for (const host of this.#hosts) this.#operated.read(host, () => reads++);
-    await this.#operated.pass(20, () => reads === ids.length);
+    await this.#operated.expectToServe(this.#hosts, 'in the new cluster');
+    await this.#operated.expectToRead(this.#hosts);
   }
 
   /** The first attempt may be killed. */

@@ -6,14 +6,17 @@ import { Clients, probeName } from './clients.ts';
 import { type Machine, SimulatedCluster } from './cluster.ts';
 import { Faults } from './faults.ts';
 import { FoundingRun } from './founding-run.ts';
+import { HangingDiskRun } from './hanging-disk-run.ts';
 import { SimulatedHistory } from './history.ts';
 import { Holders } from './holders.ts';
 import { Ledger } from './ledger.ts';
 import { LevelsRun } from './levels-run.ts';
 import { MembershipRun } from './membership-run.ts';
+import { OldCopyRun } from './old-copy-run.ts';
 import { SimulatedRandom } from './random.ts';
 import { RestoringRun } from './restoring-run.ts';
 import { type FaultKind, hasSteadyLeaders, type Overrides, type Scenario, scenarioOf } from './scenario.ts';
+import { SlowLinkRun } from './slow-link-run.ts';
 import { Watchers } from './watchers.ts';
 import { SimulatedWorld, type TraceSink, type Violation } from './world.ts';
 
@@ -39,6 +42,9 @@ const operatorRuns = {
   membership: MembershipRun,
   levels: LevelsRun,
   restoring: RestoringRun,
+  'old-copy': OldCopyRun,
+  'hanging-disk': HangingDiskRun,
+  'slow-link': SlowLinkRun,
 } as const;
 
 /** Below these a run has shown nothing, and fails. */

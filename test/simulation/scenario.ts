@@ -113,12 +113,22 @@ export const slowSnapshots = { from: 200_000, before: 300_000 } as const;
 export const oneWorldFrom = 10_000_000;
 
 /** `catch-up` is `faults` with slow snapshots. Each other kind has a file `KIND-run.ts`. */
-export const worldKinds = ['founding', 'membership', 'levels', 'restoring', 'faults', 'catch-up'] as const;
+export const worldKinds = [
+  'founding',
+  'membership',
+  'levels',
+  'restoring',
+  'old-copy',
+  'hanging-disk',
+  'slow-link',
+  'faults',
+  'catch-up',
+] as const;
 
 export type WorldKind = (typeof worldKinds)[number];
 
 /** Worlds with faults have the most checks, so they get more turns. */
-export const turns: readonly WorldKind[] = [...worldKinds, 'faults', 'faults'];
+export const turns: readonly WorldKind[] = [...worldKinds, 'faults', 'faults', 'faults'];
 
 /** They run one after another, with different clusters. */
 function worldsOf(seed: number): readonly WorldKind[] {
@@ -127,6 +137,14 @@ function worldsOf(seed: number): readonly WorldKind[] {
   if (seed >= membershipFrom) worlds.push('membership');
   if (seed >= levelsFrom) worlds.push(seed >= restoringFrom && seed % 2 === 0 ? 'restoring' : 'levels');
   return [...worlds, seed >= slowSnapshots.from && seed < slowSnapshots.before ? 'catch-up' : 'faults'];
+}
+
+/** For worlds that wait for seconds, which costs little then. An election timeout is one second. */
+export function withLongTicks(scenario: Scenario): Scenario {
+  return {
+    ...scenario,
+    settings: { ...scenario.settings, tickMs: 100, raftHeartbeatMs: 200, electionTimeoutMs: 1_000 },
+  };
 }
 
 /** Where clocks differ too much for the timings, followers start elections although their leader is well. */
