@@ -42,7 +42,7 @@ export async function tryCatcher(
 
 export function describeCatcher(catcher: Catcher): string {
   if ('simulatorSeeds' in catcher)
-    return `simulator, up to ${catcher.simulatorSeeds} seeds from ${catcher.from ?? 1} on`;
+    return `simulator${catcher.world ? ` (${catcher.world})` : ''}, up to ${catcher.simulatorSeeds} seeds from ${catcher.from ?? 1} on`;
   return catcher.named === undefined ? catcher.test : `${catcher.test} "${catcher.named}"`;
 }
 
@@ -57,13 +57,20 @@ function broken(why: string, { stdout, stderr, timedOut }: ChildResult): Finding
 }
 
 async function simulator(
-  { simulatorSeeds: seeds, from = 1 }: SimulatorCatcher,
+  { simulatorSeeds: seeds, from = 1, world }: SimulatorCatcher,
   cwd: string,
   signal: AbortSignal,
 ): Promise<Finding> {
   const child = await runChild(
     process.execPath,
-    ['--import', './scripts/run-typescript.mjs', 'test/mutations/first-failing-seed.ts', String(seeds), String(from)],
+    [
+      '--import',
+      './scripts/run-typescript.mjs',
+      'test/mutations/first-failing-seed.ts',
+      String(seeds),
+      String(from),
+      world ?? '',
+    ],
     { cwd, timeoutMs, signal },
   );
   if (child.exitCode !== 0) return broken('the simulator ended', child);

@@ -1,3 +1,5 @@
+import type { WorldKind } from '../simulation/scenario.ts';
+
 /** Ways in which other systems have failed. Comments and tests refer to them by name. */
 export const knownProblems = [
   'current-term commit',
@@ -68,6 +70,8 @@ export interface SimulatorCatcher {
   readonly simulatorSeeds: number;
   /** The first of them (default: 1). */
   readonly from?: number;
+  /** Default: the kinds that each seed has. */
+  readonly world?: WorldKind;
 }
 
 /** @throws Error unless `search` is in `text` exactly once: else nobody could say what was tried */

@@ -1,6 +1,7 @@
 import type { Mutation } from '../mutation.ts';
 import { limitMutations } from './limits.ts';
 import { memberMutations } from './node.ts';
+import { operationMutations } from './operation.ts';
 import { pythonClientMutations } from './python-client.ts';
 import { raftMutations } from './raft.ts';
 import { registryMutations } from './registry.ts';
@@ -10,6 +11,7 @@ import { typescriptClientMutations } from './typescript-client.ts';
 const layers = [
   raftMutations,
   memberMutations,
+  operationMutations,
   limitMutations,
   registryMutations,
   storageMutations,

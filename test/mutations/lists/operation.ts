@@ -1,0 +1,98 @@
+import type { Mutation } from '../mutation.ts';
+
+/** Defects that need an unusual situation: a slow link, a disk that hangs, an old copy, a late message. */
+export const operationMutations: readonly Mutation[] = [
+  {
+    problem: null,
+    title: 'A learner with the longest log blocks all elections',
+    file: 'src/raft/roles.ts',
+    search: 'else this.#waitWithoutCampaign();',
+    replacement: 'else this.#becomeFollower(this.#term);',
+    caughtBy: [{ test: 'test/raft/paper/membership-change.test.ts', named: 'a learner with the longest log' }],
+  },
+  {
+    problem: null,
+    title: 'A pre-vote from a later term commits an entry that may still be replaced',
+    file: 'src/raft/roles.ts',
+    search: ', ...known, ...hidden }',
+    replacement: ', ...known }',
+    caughtBy: [{ test: 'test/raft/problems/votes.test.ts', named: 'a pre-vote of a later term commits nothing' }],
+  },
+  {
+    problem: null,
+    title: 'An old copy with a longer log serves beside its cluster',
+    file: 'src/node/known-members.ts',
+    search: ' || membership.joined.some(isUnknown);',
+    replacement: ';',
+    caughtBy: [
+      { test: 'test/node/founding.test.ts', named: 'also if it has applied more entries than they have' },
+      { simulatorSeeds: 30, world: 'old-copy' },
+    ],
+  },
+  {
+    problem: null,
+    title: 'An old copy adds a member again that has joined before',
+    file: 'src/node/founding.ts',
+    search: 'joined.some((member) => isSameDirectory(member, sender)));',
+    replacement: 'areSameFounders(founders, this.#members.founders));',
+    caughtBy: [{ test: 'test/node/founding.test.ts', named: 'does not add a member again' }],
+  },
+  {
+    problem: null,
+    title: 'A follower whose disk hangs counts when another member is removed',
+    file: 'src/node/membership-keeper.ts',
+    search: ' && peer.matchIndex >= this.#committed.earlier',
+    replacement: '',
+    caughtBy: [
+      { test: 'test/node/membership-keeper.test.ts', named: 'responds and stores nothing' },
+      { simulatorSeeds: 30, world: 'hanging-disk' },
+    ],
+  },
+  {
+    problem: null,
+    title: 'A leader whose disk hangs counts when another member is removed',
+    file: 'src/node/membership-keeper.ts',
+    search: 'stableIndex >= this.#committed.earlier;',
+    replacement: 'true;',
+    caughtBy: [
+      { test: 'test/node/membership-keeper.test.ts', named: 'whose own disk hangs' },
+      { simulatorSeeds: 30, world: 'hanging-disk' },
+    ],
+  },
+  {
+    problem: null,
+    title: 'An update that changes nothing is not remembered, so its late copy undoes a newer one',
+    file: 'src/node/updates.ts',
+    search: '      const result = await this.#host.submit(',
+    replacement:
+      '      if (JSON.stringify(command.registration) === JSON.stringify(instance.registration)) return toRecord(instance);\n      const result = await this.#host.submit(',
+    caughtBy: [{ test: 'test/node/local-registry.test.ts', named: 'undoes no newer one when it arrives again' }],
+  },
+  {
+    problem: null,
+    title: 'An update ends with the result of an earlier attempt',
+    file: 'src/node/write-queue.ts',
+    search: 'command && isOtherAttempt(command, write)',
+    replacement: 'false',
+    caughtBy: [{ test: 'test/node/repeated-update.test.ts', named: 'a late copy of an earlier attempt' }],
+  },
+  {
+    problem: null,
+    title: 'Chunks that wait for a slow link are sent again',
+    file: 'src/node/snapshot-keeper.ts',
+    search: "if (this.#host.environment.transport.queuedBytes(peer, 'snapshots') === 0) ",
+    replacement: '',
+    caughtBy: [
+      { test: 'test/node/snapshot-transfers.test.ts', named: 'sends each chunk once' },
+      { simulatorSeeds: 30, world: 'slow-link' },
+    ],
+  },
+  {
+    problem: null,
+    title: 'A cluster that continues after a later one gives smaller lease ids',
+    file: 'src/registry/registry-state.ts',
+    search: 'revisionAtFounding(this.#wallMs) + 1);',
+    replacement: '0);',
+    caughtBy: [{ test: 'test/registry/registry-state.test.ts', named: 'when it continues after that one' }],
+  },
+];
