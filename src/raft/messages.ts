@@ -76,3 +76,20 @@ function hasWellFormedEntries(request: Extract<RaftMessage, { readonly type: 'ap
   }
   return true;
 }
+
+/**
+ * How far one message may raise the term. Without a limit, one faulty message could use up all terms, and no leader could
+ * be elected again. An election raises the term by one and follows an election timeout: even with ten elections a second,
+ * a member could be away for 13 years before it missed this many.
+ */
+const maxTermStep = 2 ** 32;
+
+/**
+ * Why no correct member sends this message; `null` when one may. Who sends it does not matter here: a member that was away may
+ * hear from a leader that joined meanwhile (section 4.1).
+ */
+export function problemWith(message: RaftMessage | SnapshotReceived, ownTerm: number): string | null {
+  if (!isWellFormed(message)) return `a malformed ${message.type}`;
+  if (message.term - ownTerm > maxTermStep) return `a term (${message.term}) far ahead of this member's`;
+  return null;
+}

@@ -87,7 +87,7 @@ export class Raft implements RaftCore {
   }
 
   readIndex(context: number): void {
-    this.#roles.readIndex(context);
+    this.#roles.reads.readIndex(context, this.#roles.nowTick);
   }
 
   transferLeadership(to: NodeId): void {
@@ -99,7 +99,7 @@ export class Raft implements RaftCore {
     return (
       this.#persistence.hasMessages ||
       this.#persistence.canBeginWrite ||
-      this.#roles.hasReadStates ||
+      this.#roles.reads.hasReadStates ||
       this.#cursor.hasRestore ||
       this.#cursor.hasCommitted(this.#log) ||
       (leader !== null && (leader.hasSendDue || leader.hasSnapshotsWanted))
@@ -114,7 +114,7 @@ export class Raft implements RaftCore {
       write: this.#persistence.beginWrite(this.#roles.nowTick),
       restoreSnapshot: this.#cursor.takeRestore(),
       committedEntries: this.#cursor.takeCommitted(this.#log, this.#config.maxBytesPerApply),
-      readStates: this.#roles.takeReadStates(),
+      readStates: this.#roles.reads.takeReadStates(),
       snapshotsWanted: leader?.takeSnapshotsWanted() ?? [],
     };
   }

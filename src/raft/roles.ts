@@ -1,28 +1,24 @@
-import type { ApplyCursor } from './applying.ts';
 import { invariant } from './assert.ts';
-import { DataLossError, DifferentHistoryError, lossShownBy, missingEntry, PeerRecords } from './data-loss.ts';
+import { lossShownBy, PeerRecords } from './data-loss.ts';
 import { Campaign, grantsVote } from './election.ts';
 import { ElectionTimer } from './election-timer.ts';
-import { acceptance, classifySnapshot, differsAt, takeAppend } from './follower.ts';
 import { Leader } from './leader.ts';
 import { LeaderContact } from './leader-contact.ts';
+import { LeaderMessages } from './leader-messages.ts';
 import type { RaftLog } from './log.ts';
-import { isVoter, type MembershipHistory, memberIds } from './membership.ts';
-import { isWellFormed, type MessageBody } from './messages.ts';
+import type { MemberParts } from './member-parts.ts';
+import { isVoter, memberIds } from './membership.ts';
+import { type MessageBody, problemWith } from './messages.ts';
 import type { Persistence } from './persistence.ts';
-import { FollowerReads, type ReadRequest } from './reads.ts';
+import { ReadRouter } from './read-router.ts';
+import type { ReadRequest } from './reads.ts';
 import type {
-  AppendRequest,
-  HeartbeatRequest,
   Membership,
   NodeId,
   RaftConfig,
   RaftMessage,
   RaftStatus,
-  ReadIndexRequest,
-  ReadState,
   Role,
-  SnapshotMeta,
   SnapshotReceived,
   VoteRequest,
   VoteResponse,
@@ -38,30 +34,13 @@ type RoleState =
 type Step = RaftMessage | SnapshotReceived;
 
 /**
- * How far one message may raise the term. Without a limit, one faulty message could use up all terms, and no leader could
- * be elected again. An election raises the term by one and follows an election timeout: even with ten elections a second,
- * a member could be away for 13 years before it missed this many.
- */
-const maxTermStep = 2 ** 32;
-
-/** What a member keeps whatever its role. */
-export interface MemberParts {
-  readonly config: RaftConfig;
-  readonly log: RaftLog;
-  readonly persistence: Persistence;
-  readonly cursor: ApplyCursor;
-  readonly memberships: MembershipHistory;
-  /** Replaces log, membership and, once durable, the state by a snapshot. */
-  readonly installSnapshot: (snapshot: SnapshotMeta) => void;
-}
-
-/**
  * Follower, pre-candidate, candidate or leader: what a member does with time and with messages, by its role.
  *
  * Invariants: it leads only in a term in which its own vote is durable; it follows at most one leader in a term; a
  * member that is no voter never campaigns.
  */
 export class Roles {
+  readonly reads: ReadRouter;
   readonly #parts: MemberParts;
   readonly #config: RaftConfig;
   readonly #id: NodeId;
@@ -69,14 +48,11 @@ export class Roles {
   readonly #persistence: Persistence;
   readonly #contact: LeaderContact;
   readonly #electionTimer: ElectionTimer;
-  readonly #followerReads: FollowerReads;
+  readonly #fromLeader: LeaderMessages;
   readonly #records = new PeerRecords();
   #state: RoleState = { role: 'follower' };
   #leaderId: NodeId | null = null;
   #nowTick = 0;
-  #readStates: ReadState[] = [];
-  /** Since it started, this process has had all committed entries once. It keeps them in memory, so it cannot lose any. */
-  #hasCaughtUp = false;
 
   constructor(parts: MemberParts) {
     this.#parts = parts;
@@ -85,8 +61,18 @@ export class Roles {
     this.#log = parts.log;
     this.#persistence = parts.persistence;
     this.#contact = new LeaderContact(parts.config);
-    this.#followerReads = new FollowerReads(parts.config.randomInteger);
     this.#electionTimer = new ElectionTimer(parts.config);
+    const host = {
+      term: () => this.#term,
+      leader: () => this.leader,
+      leaderId: () => this.#leaderId,
+      isOnlyVoter: () => this.#isOnlyVoter,
+      hearLeader: (leaderId: NodeId) => this.#hearLeader(leaderId),
+      witnessServingLeader: () => this.#witnessServingLeader(),
+      send: (to: NodeId, body: MessageBody, logIndex?: number) => this.#send(to, body, logIndex),
+    };
+    this.reads = new ReadRouter(host, parts.config);
+    this.#fromLeader = new LeaderMessages(host, parts, this.#contact);
   }
 
   get nowTick(): number {
@@ -96,16 +82,6 @@ export class Roles {
   /** What only a leader has; `null` in any other role. */
   get leader(): Leader | null {
     return this.#state.role === 'leader' ? this.#state.leader : null;
-  }
-
-  get hasReadStates(): boolean {
-    return this.#readStates.length > 0;
-  }
-
-  takeReadStates(): readonly ReadState[] {
-    const readStates = this.#readStates;
-    this.#readStates = [];
-    return readStates;
   }
 
   // Time
@@ -130,8 +106,7 @@ export class Roles {
   }
 
   #tickFollower(): void {
-    const unanswered = this.#followerReads.repeat(this.#nowTick, this.#config.electionTicks);
-    if (unanswered !== null) this.#askLeader(unanswered);
+    this.reads.repeat(this.#nowTick);
     if (!this.#electionTimer.isDue(this.#nowTick) && !this.#isFreeToLeadAlone) return;
     if (this.#mayCampaign) this.#startPreVote();
     else this.#waitWithoutCampaign();
@@ -184,8 +159,7 @@ export class Roles {
     if (leaderId !== null) this.#electionTimer.leaderFound();
     if (this.#leaderId === leaderId) return;
     this.#leaderId = leaderId;
-    // What the old leader may still answer must not be taken for the new one's word.
-    this.#readStates.push(...this.#followerReads.fail());
+    this.reads.leaderChanged();
   }
 
   #enterTerm(term: number): void {
@@ -276,11 +250,11 @@ export class Roles {
       hasUnappliedMembership: () => this.#hasMembershipUpTo(this.#log.lastIndex),
       acknowledged: (peer: NodeId) => this.#records.of(peer),
       send: (to: NodeId, body: MessageBody) => this.#send(to, body),
-      answerRead: (request: ReadRequest, index: number | null) => this.#answerRead(request, index),
+      answerRead: (request: ReadRequest, index: number | null) => this.reads.answer(request, index),
     };
     const leader = new Leader(host, this.#term, this.#nowTick);
     this.#state = { role: 'leader', leader };
-    this.#hasCaughtUp = true;
+    this.#fromLeader.elected();
     this.#setLeader(this.#id);
     const vouched = campaign.vouched || this.#contact.vouches(this.#nowTick);
     leader.openTerm(this.#config.openTerm({ term: this.#term, vouched }));
@@ -296,14 +270,14 @@ export class Roles {
   step(message: Step): void {
     const { from } = message;
     if (message.to !== this.#id || from === this.#id) return;
-    const problem = this.#problemWith(message);
+    const problem = problemWith(message, this.#term);
     if (problem !== null) {
       this.#config.dropped(from, problem);
       return;
     }
     const loss = 'acknowledgedTerm' in message ? lossShownBy(message, this.#term, this.#log) : null;
     if (loss !== null) {
-      this.#lost(from, loss);
+      this.#fromLeader.lost(from, loss);
       return;
     }
     // A pre-vote names the term of a possible campaign, which nobody has stored.
@@ -317,26 +291,6 @@ export class Roles {
     if (message.term > this.#term && !this.#admitsNewerTerm(message)) return;
     if (message.term < this.#term) this.#answerOlderTerm(message);
     else this.#dispatch(message);
-  }
-
-  /**
-   * Why no correct member sends this message; `null` when one may. Who sends it does not matter here: a member that was away may
-   * hear from a leader that joined meanwhile (section 4.1).
-   */
-  #problemWith(message: Step): string | null {
-    if (!isWellFormed(message)) return `a malformed ${message.type}`;
-    if (message.term - this.#term > maxTermStep) return `a term (${message.term}) far ahead of this member's`;
-    return null;
-  }
-
-  /**
-   * Data can be lost only between two processes. A later claim is false: one faulty member must not stop the others. But the
-   * only voter elected itself: if its data is from before others joined, nobody else can tell it.
-   * @throws DataLossError until this member has caught up
-   */
-  #lost(from: NodeId, loss: string): void {
-    if (!this.#hasCaughtUp || this.#isOnlyVoter) throw new DataLossError(loss);
-    this.#config.dropped(from, `it claims a loss of data that is impossible while this process runs: ${loss}`);
   }
 
   /** A peer reported how far it has applied the log. */
@@ -401,28 +355,28 @@ export class Roles {
         this.#voteAnswered(message);
         return;
       case 'append-request':
-        this.#appendRequested(message);
+        this.#fromLeader.appendRequested(message);
         return;
       case 'append-response':
         if (this.#state.role === 'leader') this.#state.leader.appendAnswered(message, this.#nowTick);
         return;
       case 'heartbeat-request':
-        this.#heartbeatRequested(message);
+        this.#fromLeader.heartbeatRequested(message);
         return;
       case 'heartbeat-response':
         if (this.#state.role === 'leader') this.#state.leader.heartbeatAnswered(message, this.#nowTick);
         return;
       case 'timeout-now':
-        if (this.#isFromLeader(message.from) && this.#mayCampaign) this.#startElection(true);
+        if (this.#fromLeader.isFromLeader(message.from) && this.#mayCampaign) this.#startElection(true);
         return;
       case 'read-index-request':
-        this.#readRequested(message);
+        this.reads.requested(message);
         return;
       case 'read-index-response':
-        this.#readStates.push(...this.#followerReads.answered(message.context, message.index));
+        this.reads.answered(message);
         return;
       case 'snapshot-received':
-        this.#snapshotReceived(message);
+        this.#fromLeader.snapshotReceived(message);
         return;
     }
   }
@@ -468,15 +422,6 @@ export class Roles {
     this.#countVotes(role, campaign);
   }
 
-  /** A term has one leader. A message of a second one is dropped: one faulty member must not stop the others. */
-  #isFromLeader(from: NodeId): boolean {
-    if (this.#contact.claimTerm(from)) return true;
-    if (this.#isOnlyVoter)
-      this.#lost(from, `${from} leads term ${this.#term}, and this member does not know its voters`);
-    this.#config.dropped(from, `it acts as the leader of term ${this.#term}, which has another leader`);
-    return false;
-  }
-
   /** To be called with the sender of a message that only the leader of this term sends. */
   #hearLeader(leaderId: NodeId): void {
     const isFound = this.#leaderId !== leaderId;
@@ -486,76 +431,6 @@ export class Roles {
     if (isFound || this.#contact.isDoubtful) this.#electionTimer.restart(this.#nowTick);
     else this.#electionTimer.postpone(this.#nowTick);
     this.#contact.heard(this.#nowTick);
-  }
-
-  #appendRequested(request: AppendRequest): void {
-    if (!this.#isFromLeader(request.from)) return;
-    this.#hearLeader(request.from);
-    const answer = takeAppend(this.#log, request);
-    // The first commit of a leader's own term covers everything that was committed before.
-    const isTermOpened = this.#log.commitTerm === this.#term;
-    if (answer.accepted && answer.index >= request.commitIndex && isTermOpened) this.#hasCaughtUp = true;
-    this.#send(request.from, answer, answer.accepted ? answer.index : 0);
-    this.#witnessServingLeader();
-  }
-
-  #heartbeatRequested(request: HeartbeatRequest): void {
-    const { from, commitIndex, commitTerm, readRound } = request;
-    if (!this.#isFromLeader(from)) return;
-    if (commitTerm !== 0 && differsAt(this.#log, { index: commitIndex, term: commitTerm })) {
-      throw new DifferentHistoryError(from, this.#log.commitIndex, commitIndex);
-    }
-    // In this term, this member acknowledged that its log equals the leader's up to `commitIndex`.
-    const ownTerm = this.#log.termAt(commitIndex);
-    const differs = ownTerm !== null && commitTerm !== 0 && ownTerm !== commitTerm;
-    if (commitIndex > this.#log.lastIndex || differs) {
-      this.#lost(from, missingEntry(from, commitIndex, this.#log));
-      return;
-    }
-    this.#hearLeader(from);
-    this.#log.commitTo(commitIndex);
-    this.#witnessServingLeader();
-    this.#send(from, { type: 'heartbeat-response', readRound });
-  }
-
-  #snapshotReceived(message: SnapshotReceived): void {
-    const { from, snapshot } = message;
-    if (!this.#isFromLeader(from)) return;
-    this.#hearLeader(from);
-    const verdict = classifySnapshot(this.#log, snapshot);
-    // One snapshot at a time: the leader finds out by probing, and sends what is still needed then.
-    if (verdict === 'install' && this.#parts.cursor.isRestoring) return;
-    if (verdict === 'known') this.#log.commitTo(snapshot.index);
-    if (verdict === 'install') this.#parts.installSnapshot(snapshot);
-    this.#witnessServingLeader();
-    this.#send(from, acceptance(this.#log.commitIndex), this.#log.commitIndex);
-  }
-
-  // Reads
-
-  readIndex(context: number): void {
-    if (this.#state.role === 'leader') {
-      this.#state.leader.requestRead({ from: null, context });
-    } else if (this.#leaderId === null) {
-      this.#readStates.push({ context, index: null });
-    } else {
-      this.#askLeader(this.#followerReads.add(context, this.#nowTick));
-    }
-  }
-
-  #askLeader(context: number): void {
-    if (this.#leaderId !== null) this.#send(this.#leaderId, { type: 'read-index-request', context });
-  }
-
-  #readRequested(request: ReadIndexRequest): void {
-    const { from, context } = request;
-    if (this.#state.role === 'leader') this.#state.leader.requestRead({ from, context });
-    else this.#send(from, { type: 'read-index-response', context, index: null });
-  }
-
-  #answerRead(request: ReadRequest, index: number | null): void {
-    if (request.from === null) this.#readStates.push({ context: request.context, index });
-    else this.#send(request.from, { type: 'read-index-response', context: request.context, index });
   }
 
   // What the driver did
