@@ -2,7 +2,7 @@ import { statSync } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { join } from 'node:path';
 import { decodeMembership } from '../raft/membership.ts';
-import { revisionAtFounding } from '../registry/registry-state.ts';
+import { revisionAtFounding } from '../registry/command-executor.ts';
 import { headerOf, type SnapshotHeader, withHeader } from '../registry/snapshot.ts';
 import { DurableStorage } from '../storage/durable-storage.ts';
 import { type DataFile, DiskFiles, type Files } from '../storage/files.ts';

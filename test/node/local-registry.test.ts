@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, test, vi } from 'vitest';
+import { revisionAtFounding } from '../../src/registry/command-executor.ts';
 import { GraphMaker } from '../../src/registry/dependency-graph.ts';
 import { RegistryError } from '../../src/registry/errors.ts';
-import { revisionAtFounding } from '../../src/registry/registry-state.ts';
 import { toRecord } from '../../src/registry/views.ts';
 import { RegistryWorld } from './registry-world.ts';
 

@@ -609,7 +609,7 @@ export const memberMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A member skips what its release does not know',
-    file: 'src/registry/registry-state.ts',
+    file: 'src/registry/command-executor.ts',
     search: '    checkLevel(featureLevel, this.#supportedLevel);\n',
     replacement: '',
     caughtBy: [

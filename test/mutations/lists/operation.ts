@@ -90,8 +90,8 @@ export const operationMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A cluster that continues after a later one gives smaller lease ids',
-    file: 'src/registry/registry-state.ts',
-    search: 'revisionAtFounding(this.#wallMs) + 1);',
+    file: 'src/registry/command-executor.ts',
+    search: 'revisionAtFounding(this.wallMs) + 1);',
     replacement: '0);',
     caughtBy: [{ test: 'test/registry/registry-state.test.ts', named: 'when it continues after that one' }],
   },

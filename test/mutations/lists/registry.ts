@@ -4,7 +4,7 @@ export const registryMutations: readonly Mutation[] = [
   {
     problem: 37,
     title: 'Every cluster counts its revisions from 1',
-    file: 'src/registry/registry-state.ts',
+    file: 'src/registry/command-executor.ts',
     search: 'return (wallMs * 100) % 2 ** 52;',
     replacement: 'return 0;',
     caughtBy: [
@@ -16,8 +16,8 @@ export const registryMutations: readonly Mutation[] = [
     problem: 27,
     title: 'The lease clock follows the wall clock',
     file: 'src/registry/registry-state.ts',
-    search: 'this.#leaseMs = Math.max(this.#leaseMs, stamp.leaseMs);',
-    replacement: 'this.#leaseMs = Math.max(this.#leaseMs, stamp.wallMs);',
+    search: 'this.#executor.leaseMs = Math.max(this.#executor.leaseMs, stamp.leaseMs);',
+    replacement: 'this.#executor.leaseMs = Math.max(this.#executor.leaseMs, stamp.wallMs);',
     caughtBy: [
       { test: 'test/registry/registry-state.test.ts', named: 'wall-clock lease:' },
       { test: 'test/node/lease-keeper.test.ts', named: 'wall-clock lease:' },
@@ -27,8 +27,8 @@ export const registryMutations: readonly Mutation[] = [
     problem: null,
     title: 'One write by a leader with a wrong clock freezes all displayed times',
     file: 'src/registry/registry-state.ts',
-    search: 'this.#wallMs = stamp.wallMs;',
-    replacement: 'this.#wallMs = Math.max(this.#wallMs, stamp.wallMs);',
+    search: 'this.#executor.wallMs = stamp.wallMs;',
+    replacement: 'this.#executor.wallMs = Math.max(this.#executor.wallMs, stamp.wallMs);',
     caughtBy: [
       { test: 'test/registry/registry-state.test.ts', named: 'recover after a leader with a wrong clock' },
       { simulatorSeeds: 30 },
@@ -37,7 +37,7 @@ export const registryMutations: readonly Mutation[] = [
   {
     problem: 28,
     title: 'An expiry counts although a heartbeat stood before it in the log',
-    file: 'src/registry/registry-state.ts',
+    file: 'src/registry/command-executor.ts',
     search: 'if (instance?.lastHeartbeatIndex !== heartbeatIndex) return;',
     replacement: 'if (!instance) return;',
     caughtBy: [
@@ -49,15 +49,15 @@ export const registryMutations: readonly Mutation[] = [
   {
     problem: 28,
     title: 'An expiry that a former leader decided is carried out',
-    file: 'src/registry/registry-state.ts',
-    search: "if (term !== this.#term) return { type: 'done' };",
+    file: 'src/registry/command-executor.ts',
+    search: "if (term !== this.term) return { type: 'done' };",
     replacement: '',
     caughtBy: [{ test: 'test/registry/registry-state.test.ts', named: 'lease expiry after pause:' }],
   },
   {
     problem: 29,
     title: 'Every new leader takes itself for a cold start, and prolongs everybody',
-    file: 'src/registry/registry-state.ts',
+    file: 'src/registry/command-executor.ts',
     search: 'if (coldStart) {',
     replacement: 'if (term > 0) {',
     caughtBy: [
@@ -92,7 +92,7 @@ export const registryMutations: readonly Mutation[] = [
   {
     problem: 35,
     title: 'Nobody remembers that an instance is gone',
-    file: 'src/registry/registry-state.ts',
+    file: 'src/registry/command-executor.ts',
     search: '    this.#tombstones.add({',
     replacement: '    void ({',
     caughtBy: [{ test: 'test/registry/registry-state.test.ts', named: 'late heartbeat:' }, { simulatorSeeds: 30 }],
@@ -108,7 +108,7 @@ export const registryMutations: readonly Mutation[] = [
   {
     problem: 36,
     title: 'After a cold start everybody is shown as before',
-    file: 'src/registry/registry-state.ts',
+    file: 'src/registry/command-executor.ts',
     search: 'if (coldStart) {',
     replacement: 'if (coldStart && term === 0) {',
     caughtBy: [
@@ -271,7 +271,7 @@ export const registryMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'All heartbeats of an entry hear the lease times of the first',
-    file: 'src/registry/registry-state.ts',
+    file: 'src/registry/command-executor.ts',
     search: 'if (lease?.ttl !== ttl) lease = {',
     replacement: 'lease ??= {',
     caughtBy: [{ test: 'test/registry/registry-state.test.ts', named: 'answer each lease with its own times' }],
@@ -279,7 +279,7 @@ export const registryMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'An old process registers again and takes the instance from a newer one',
-    file: 'src/registry/registry-state.ts',
+    file: 'src/registry/command-executor.ts',
     search: 'leaseId !== undefined && leaseId < before.leaseId)',
     replacement: 'leaseId !== undefined && leaseId < 0)',
     caughtBy: [{ test: 'test/registry/registry-state.test.ts', named: 'does not take the instance back' }],

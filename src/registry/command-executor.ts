@@ -1,0 +1,291 @@
+import type { Catalog } from './catalog.ts';
+import { leaseMismatch, missingDependencies, notListed, registered } from './command-results.ts';
+import { checkLevel, firstLevel } from './levels.ts';
+import { handOut } from './listed-service.ts';
+import { registrationToJson } from './logged-registration.ts';
+import type {
+  Command,
+  CommandResult,
+  DeregisterCommand,
+  ExpireCommand,
+  ExpiryItem,
+  HeartbeatsCommand,
+  Instance,
+  OpenTermCommand,
+  RegisterCommand,
+  RegistryEvent,
+  RenewedLease,
+  SetMaintenanceCommand,
+  Tombstone,
+} from './machine.ts';
+import { inService, orDefault } from './maintenance.ts';
+import type { Tombstones } from './memories.ts';
+import { estimateIndexMemory } from './memory-estimate.ts';
+import type { ChangeType, Registration, Status } from './records.ts';
+import { type Renewal, renewed } from './renewal.ts';
+import { Pace, type Sliced } from './slices.ts';
+
+/** Index entries of a common instance. One with a thousand tags counts as many parts. */
+const indexBytesPerPart = 3_000;
+
+/** Instances that an entry changes in one slice. */
+const sliceInstances = 200;
+
+/**
+ * Revisions and lease ids of a new cluster start at its founding time: 100 for each millisecond since 1970. No cluster makes
+ * 100,000 changes a second on average, so none reaches the numbers of one that was founded later. That is how a position,
+ * a tag or a lease of an earlier cluster is recognised. The remainder keeps the numbers far below 2^53 if the clock is wrong.
+ * Clusters that are founded at time 0, as in many tests, count from 1.
+ */
+export function revisionAtFounding(wallMs: number): number {
+  return (wallMs * 100) % 2 ** 52;
+}
+
+/** Between the clocks of members that give the same lease another age. */
+const maxClockDifferenceMs = 1_000;
+
+/** What each command does to the instances, and the counters that it needs. Only `RegistryState` uses it, and describes the counters. */
+export class CommandExecutor {
+  /** Of the entry that is being applied, or was applied last. */
+  entryIndex = 0;
+  term = 0;
+  featureLevel = firstLevel;
+  revision = 0;
+  foundingRevision = 0;
+  nextLeaseId = 1;
+  wallMs = 0;
+  leaseMs = 0;
+  /** Of the current slice of the entry that is being applied. */
+  events: RegistryEvent[] = [];
+  readonly #catalog: Catalog;
+  readonly #tombstones: Tombstones;
+  readonly #supportedLevel: number;
+
+  constructor(catalog: Catalog, tombstones: Tombstones, supportedLevel: number) {
+    this.#catalog = catalog;
+    this.#tombstones = tombstones;
+    this.#supportedLevel = supportedLevel;
+  }
+
+  /**
+   * Whether an instance was registered again where this cluster has no data of it: after its backup, or in another cluster
+   * that began after the first registration, such as one that ran while the disks of this one were not mounted. Its client has
+   * to register once more. After `lease_mismatch`, clients of others may stop for good.
+   *
+   * The other cluster can have begun earlier and give smaller numbers. Then the listed lease counts while somebody renews it.
+   */
+  isLeaseOfLostData(leaseId: number, { leaseId: current, registeredAtMs, status }: Instance): boolean {
+    if (leaseId <= current) return leaseId < this.foundingRevision && status !== 'up';
+    return leaseId < this.foundingRevision || leaseId > revisionAtFounding(registeredAtMs + maxClockDifferenceMs);
+  }
+
+  *execute(command: Command): Sliced<CommandResult> {
+    switch (command.type) {
+      case 'register':
+        return this.#register(command);
+      case 'heartbeats':
+        return yield* this.#heartbeats(command);
+      case 'deregister':
+        return this.#deregister(command);
+      case 'set-maintenance':
+        return this.#setMaintenance(command);
+      case 'expire':
+        return yield* this.#expire(command);
+      case 'open-term':
+        return yield* this.#openTerm(command);
+      case 'advance-clock':
+        return { type: 'done' };
+      case 'raise-level':
+        return this.#raiseLevel(command.featureLevel);
+    }
+  }
+
+  #register({ registration, validateDependencies, updatesRevision, leaseId }: RegisterCommand): CommandResult {
+    const { name, id, metadata } = registration;
+    const before = this.#catalog.find(name, id);
+    if (updatesRevision !== undefined && before?.revision !== updatesRevision) return { type: 'done' };
+    if (before && leaseId !== undefined && leaseId < before.leaseId) return leaseMismatch(before);
+    if (validateDependencies) {
+      const missing = (metadata.dependencies ?? []).filter(
+        (dependency) => dependency !== name && !this.#catalog.has(dependency),
+      );
+      if (missing.length > 0) return missingDependencies(missing);
+    }
+    if (before && updatesRevision !== undefined) return this.#update(before, registration);
+    if (before) this.#catalog.remove(before);
+    if (leaseId !== undefined) this.#continueAfter(leaseId);
+    const instance: Instance = {
+      registration,
+      leaseId: this.nextLeaseId++,
+      status: 'up',
+      // An instance cannot have registered in the future: a wrong clock said so.
+      registeredAtMs: Math.min(before?.registeredAtMs ?? this.wallMs, this.wallMs),
+      lastHeartbeatMs: this.wallMs,
+      leaseRenewedAtMs: this.leaseMs,
+      lastHeartbeatIndex: this.entryIndex,
+      revision: ++this.revision,
+      // An instance that restarts under the same id is still the one that an operator drains.
+      maintenance: before?.maintenance,
+    };
+    this.#catalog.add(instance);
+    this.#tombstones.clear(name, id);
+    this.#announce(before ? 'updated' : 'registered', instance, before ?? null);
+    return registered(instance, before === undefined);
+  }
+
+  /**
+   * The lease can come from a later cluster, if this one continues from older data. The new one has to be greater, or an old
+   * process with a lease of that cluster could take the instance back. No cluster gives leases that are ahead of the time.
+   */
+  #continueAfter(leaseId: number): void {
+    if (leaseId <= revisionAtFounding(this.wallMs + maxClockDifferenceMs)) {
+      this.nextLeaseId = Math.max(this.nextLeaseId, leaseId + 1);
+    }
+  }
+
+  #update(previous: Instance, registration: Registration): CommandResult {
+    // Watches and long polls have nothing to receive.
+    if (registrationToJson(registration) === registrationToJson(previous.registration))
+      return registered(previous, false);
+    const instance = { ...previous, registration, revision: ++this.revision };
+    this.#catalog.replace(previous, instance);
+    this.#announce('updated', instance, previous);
+    return registered(instance, false);
+  }
+
+  *#heartbeats({ leaseIds }: HeartbeatsCommand): Sliced<CommandResult> {
+    const renewal = this.#renewal(this.wallMs);
+    let lease: RenewedLease | null = null;
+    const renew = (leaseId: number) => {
+      const entry = this.#catalog.entryOfLease(leaseId);
+      if (!entry) return null;
+      const { status, registration } = entry.instance;
+      if (status === 'up') this.#catalog.renew(entry, renewal);
+      else this.#renewAs('up', handOut(entry), renewal);
+      const { ttl } = registration;
+      // Most have the same times, as one object: so one answer does for many.
+      if (lease?.ttl !== ttl) lease = { status: 'up', lastHeartbeatMs: this.wallMs, ttl };
+      return lease;
+    };
+    const leases: (RenewedLease | null)[] = [];
+    for (const leaseId of leaseIds) {
+      if (leases.length > 0 && leases.length % sliceInstances === 0) yield;
+      leases.push(renew(leaseId));
+    }
+    return { type: 'heartbeats', leases };
+  }
+
+  #deregister({ name, id, leaseId }: DeregisterCommand): CommandResult {
+    const instance = this.#catalog.find(name, id);
+    if (!instance) return notListed(name, id);
+    const isNewer = leaseId !== null && leaseId > instance.leaseId && this.isLeaseOfLostData(leaseId, instance);
+    if (leaseId !== null && leaseId !== instance.leaseId && !isNewer) return leaseMismatch(instance);
+    this.#remove(instance, 'deregistered');
+    return { type: 'deregistered', deregisteredAtMs: this.wallMs };
+  }
+
+  #setMaintenance({ name, id, draining, weight }: SetMaintenanceCommand): CommandResult {
+    const previous = this.#catalog.find(name, id);
+    if (!previous) return notListed(name, id);
+    const before = previous.maintenance ?? inService;
+    const maintenance = { draining: draining ?? before.draining, weight: weight ?? before.weight };
+    const isSame = maintenance.draining === before.draining && maintenance.weight === before.weight;
+    if (isSame) return { type: 'maintenance', revision: previous.revision, ...maintenance };
+    const instance = { ...previous, revision: ++this.revision, maintenance: orDefault(maintenance) };
+    this.#catalog.replace(previous, instance);
+    this.#announce('updated', instance, previous);
+    return { type: 'maintenance', revision: instance.revision, ...maintenance };
+  }
+
+  *#expire({ term, items }: ExpireCommand): Sliced<CommandResult> {
+    // Decided by a leader that has lost its term since: what it knew may be old (lease expiry after pause).
+    if (term !== this.term) return { type: 'done' };
+    const pace = new Pace(sliceInstances);
+    for (const item of items) {
+      const instance = this.#catalog.entryOfLease(item.leaseId)?.instance;
+      this.#expireOne(item);
+      if (pace.isOver(instance ? indexPartsOf(instance) : 1)) yield;
+    }
+    return { type: 'done' };
+  }
+
+  #expireOne({ leaseId, heartbeatIndex, to }: ExpiryItem): void {
+    const instance = this.#catalog.byLease(leaseId);
+    // A heartbeat that was applied after the decision overtook it.
+    if (instance?.lastHeartbeatIndex !== heartbeatIndex) return;
+    if (to === 'removed') this.#remove(instance, 'expired');
+    else if (instance.status === 'up') {
+      this.#announceStatus(instance, { ...instance, status: 'unhealthy', revision: ++this.revision });
+    }
+  }
+
+  #raiseLevel(featureLevel: number): CommandResult {
+    checkLevel(featureLevel, this.#supportedLevel);
+    this.featureLevel = Math.max(this.featureLevel, featureLevel);
+    return { type: 'done' };
+  }
+
+  *#openTerm({ term, coldStart, featureLevel = 0 }: OpenTermCommand): Sliced<CommandResult> {
+    this.#raiseLevel(featureLevel);
+    // Every log begins with this command.
+    if (this.entryIndex === 1) {
+      this.foundingRevision = revisionAtFounding(this.wallMs);
+      this.revision = this.foundingRevision;
+      this.nextLeaseId = this.revision + 1;
+    }
+    if (coldStart) {
+      // Another cluster may have run meanwhile. Leases from now on are newer than all of that one.
+      this.nextLeaseId = Math.max(this.nextLeaseId, revisionAtFounding(this.wallMs) + 1);
+      const pace = new Pace(sliceInstances);
+      for (const before of this.#catalog.all()) {
+        const renewal = this.#renewal(before.lastHeartbeatMs);
+        if (before.status === 'unknown') this.#catalog.replace(before, renewed(before, renewal));
+        else this.#renewAs('unknown', before, renewal);
+        if (pace.isOver()) yield;
+      }
+    }
+    this.term = Math.max(this.term, term);
+    return { type: 'done' };
+  }
+
+  /** A lease begins anew. */
+  #renewal(lastHeartbeatMs: number): Renewal {
+    return { lastHeartbeatMs, leaseRenewedAtMs: this.leaseMs, lastHeartbeatIndex: this.entryIndex };
+  }
+
+  /** A change of status is a change that readers see, and has a revision of its own. */
+  #renewAs(status: Status, before: Instance, renewal: Renewal): void {
+    this.#announceStatus(before, renewed(before, renewal, status, ++this.revision));
+  }
+
+  #announceStatus(previous: Instance, instance: Instance): void {
+    this.#catalog.replace(previous, instance);
+    this.#announce('status', instance, previous);
+  }
+
+  #remove(instance: Instance, cause: Tombstone['cause']): void {
+    const { name, id } = instance.registration;
+    this.#catalog.remove(instance);
+    this.#tombstones.add({
+      name,
+      id,
+      leaseId: instance.leaseId,
+      cause,
+      atWallMs: this.wallMs,
+      atLeaseMs: this.leaseMs,
+    });
+    this.revision++;
+    this.#announce(cause, instance, instance);
+  }
+
+  /** The change that made the current revision. */
+  #announce(type: ChangeType, instance: Instance, previous: Instance | null): void {
+    this.events.push({ type, revision: this.revision, atMs: this.wallMs, instance, previous });
+    this.#catalog.service(instance.registration.name)?.changed(this.wallMs);
+  }
+}
+
+/** Time to add an instance to the indexes or to remove it, relative to a common one. */
+export function indexPartsOf({ registration }: Instance): number {
+  return Math.ceil(estimateIndexMemory(registration) / indexBytesPerPart);
+}
