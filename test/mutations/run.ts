@@ -69,8 +69,8 @@ async function expectGreen(
   };
   if (inVitest.length > 0) check(await vitest(inVitest, directory, signal));
   for (const catcher of inPython) check(await find(catcher, directory, signal));
-  for (const from of new Set(simulated.map((catcher) => catcher.from ?? 1))) {
-    const seeds = simulated.map((catcher) => ((catcher.from ?? 1) === from ? catcher.simulatorSeeds : 0));
-    check(await find({ simulatorSeeds: Math.max(...seeds), from }, directory, signal));
-  }
+  // Of those that begin alike, the longest search includes the others.
+  const searches = simulated.toSorted((one, other) => one.simulatorSeeds - other.simulatorSeeds);
+  const longest = new Map(searches.map((catcher) => [`${catcher.from ?? 1} ${catcher.world}`, catcher]));
+  for (const catcher of longest.values()) check(await find(catcher, directory, signal));
 }

@@ -22,12 +22,13 @@ export class HangingDiskRun {
     const ids = this.#hosts.map(({ id }) => id);
     for (const host of this.#hosts) this.#operated.start(host, ids);
     await this.#operated.expectToServe(this.#hosts, 'after the founding');
-    const hanging = this.#random.pick(this.#hosts);
+    const leader = this.#hosts.find(({ member }) => member?.status().role === 'leader');
+    const hanging = leader && this.#random.chance(0.3) ? leader : this.#random.pick(this.#hosts);
     hanging.disk.condition.hangs = true;
     const asked = this.#random.pick(this.#hosts.filter((host) => host !== hanging));
     await this.#operated.expectToServe([asked], `while the disk of ${hanging.id} hangs`);
     // The leader needs two seconds to notice a disk that hangs.
-    await this.#operated.pass(this.#random.pick([2.5, 6]));
+    await this.#operated.pass(this.#random.pick([2.5, 2.5, 6]));
     for (let request = 0; request < requests; request++) {
       const { id } = this.#random.pick(this.#hosts);
       const wish = this.#random.chance(0.7) ? { remove: id } : { lead: id };

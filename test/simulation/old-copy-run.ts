@@ -84,10 +84,16 @@ export class OldCopyRun {
     this.counts.oldCopies++;
     await this.#operated.pass(3);
     // Nobody can tell it yet, so these writes are lost. Its log can become longer than that of the cluster.
-    for (let write = this.#random.pick([0, 5, 60, 60]); write > 0; write--) {
+    const clusterIndex = Math.max(...this.#joined.map(({ member }) => member?.status().lastIndex ?? 0));
+    for (let write = this.#random.pick([0, clusterIndex + 30]); write > 0; write--) {
       const registration = { name: 'alone', id: 'alone', version: '1.0.0', interfaces: { CLI: 'x' } };
       first.process?.run(() => void first.member?.registry.register(registration).catch(expectRefusal));
       await this.#operated.pass(0.01);
+    }
+    // A member tells others how far it had applied its log when it started.
+    if (this.#random.chance(0.7)) {
+      this.#operated.kill(first);
+      this.#operated.start(first, ['a']);
     }
     // Only a leader sends it heartbeats. Without one, the introductions have to stop it.
     const stopped = this.#joined.filter((_, position) => position > 0 && this.#random.chance(0.5));

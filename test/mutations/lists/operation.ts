@@ -26,7 +26,7 @@ export const operationMutations: readonly Mutation[] = [
     replacement: ';',
     caughtBy: [
       { test: 'test/node/founding.test.ts', named: 'also if it has applied more entries than they have' },
-      { simulatorSeeds: 30, world: 'old-copy' },
+      { simulatorSeeds: 50, world: 'old-copy' },
     ],
   },
   {
@@ -45,7 +45,7 @@ export const operationMutations: readonly Mutation[] = [
     replacement: '',
     caughtBy: [
       { test: 'test/node/membership-keeper.test.ts', named: 'responds and stores nothing' },
-      { simulatorSeeds: 30, world: 'hanging-disk' },
+      { simulatorSeeds: 100, world: 'hanging-disk' },
     ],
   },
   {
@@ -56,7 +56,7 @@ export const operationMutations: readonly Mutation[] = [
     replacement: 'true;',
     caughtBy: [
       { test: 'test/node/membership-keeper.test.ts', named: 'whose own disk hangs' },
-      { simulatorSeeds: 30, world: 'hanging-disk' },
+      { simulatorSeeds: 100, world: 'hanging-disk' },
     ],
   },
   {
