@@ -192,7 +192,8 @@ export class SimulatedNetwork {
       delayMs *= 10;
       this.counts.late++;
     }
-    if (this.#settings.reorders) return delayMs;
+    // Chunks that overtake each other are sent again, so a snapshot would take several times `snapshotMs`.
+    if (this.#settings.reorders && this.snapshotMs === 0) return delayMs;
     link.lastArrivalMs = Math.max(this.#world.nowMs + delayMs, link.lastArrivalMs);
     return link.lastArrivalMs - this.#world.nowMs;
   }
