@@ -160,6 +160,7 @@ function gaugesOf(member: Member): Record<string, number> {
     raft_snapshot_index: raft.snapshotIndex,
     raft_is_leader: raft.role === 'leader' ? 1 : 0,
     raft_has_leader: raft.leaderId === null ? 0 : 1,
+    feature_level: member.featureLevel,
     needs_attention: member.needsAttention ? 1 : 0,
     watchers: member.watchers,
     clock_offset_seconds: member.clockOffsetMs / 1_000,

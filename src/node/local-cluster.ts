@@ -272,6 +272,7 @@ export class LocalCluster implements ClusterService {
       leader_since: timestampOf(leader?.term === raft.term ? leader.leadsSinceMs : 0),
       term: raft.term,
       failures_tolerated: Math.max(0, Math.min(...spare)),
+      feature_level: state.featureLevel,
       members,
       state: options.stateHash ? await this.#hashing.result() : shown,
     };

@@ -266,6 +266,8 @@ export interface ClusterStatus {
   readonly term: number;
   /** How many more voters can fail while the others still have a majority. Voters that are far behind do not count. */
   readonly failures_tolerated: number;
+  /** Rises when all members support a later one. Releases that do not support it cannot take part any more. */
+  readonly feature_level: number;
   readonly members: readonly MemberStatus[];
   /** SHA-256 (hex) of this member's state at its applied index: equal on all members at equal indexes. */
   readonly state: { readonly applied_index: number; readonly revision: number; readonly hash: string | null };

@@ -390,6 +390,7 @@ export class FakeRegistry implements RegistryService, ClusterService {
       leader_since: '2026-01-01T00:00:00.000Z',
       term: 3,
       failures_tolerated: 1,
+      feature_level: 5,
       members: [
         {
           id: 'node-1',

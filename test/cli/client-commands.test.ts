@@ -268,6 +268,7 @@ describe('status', () => {
     expect(code).toBe(0);
     expect(out.trimEnd().split('\n')).toEqual([
       '2 of 3 members, leader node-1, no more failures tolerated',
+      'feature level 5',
       '',
       'MEMBER  ROLE         TERM  COMMIT  APPLIED  LAG  UPTIME  VERSION  REST',
       'node-1  leader       4     120     118      2    1h02m   0.1.0    http://node-1:8500',

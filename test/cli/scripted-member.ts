@@ -141,6 +141,7 @@ export function statusOf(leader: string | null = 'node-1', more: Readonly<Record
     leader_since: null,
     term: 4,
     failures_tolerated: 0,
+    feature_level: 5,
     members: ['node-1', 'node-2', 'node-3'].map(member),
     state: { applied_index: 118, revision: 40, hash: null },
     ...more,

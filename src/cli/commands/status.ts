@@ -46,7 +46,8 @@ export function renderStatus(status: ClusterStatus, overview: Overview | null, c
   const heading = `${running} of ${total} ${total === 1 ? 'member' : 'members'}, ${leader}`;
   const advice = status.advice ? `${paint(printable(status.advice), 'red', colour)}\n\n` : '';
   const services = overview ? `\n${renderOverview(overview, colour)}` : '';
-  return `${heading}\n\n${advice}${renderTable(columns, status.members, colour)}\n${services}`;
+  const level = `feature level ${status.feature_level}`;
+  return `${heading}\n${level}\n\n${advice}${renderTable(columns, status.members, colour)}\n${services}`;
 }
 
 function renderOverview(overview: Overview, colour: boolean): string {

@@ -91,6 +91,9 @@ export const clusterSchemas = {
     failures_tolerated: count.describe(
       'How many more voters can fail while the others still have a majority. Voters that are far behind do not count.',
     ),
+    feature_level: count.describe(
+      'Rises when all members support a later one. Releases that do not support it cannot take part any more.',
+    ),
     members: z.array(member),
     state: z.object({
       applied_index: count,
