@@ -140,3 +140,30 @@ tests:
       - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
         eval_time: 7m
         exp_samples: []
+
+  - interval: 1m
+    input_series:
+      - series: 'manifest_backup_age_seconds{instance="on-time"}'
+        values: "3000+60x10 0+60x20"
+      - series: 'manifest_backup_age_seconds{instance="late"}'
+        values: "7000+60x30"
+      - series: 'manifest_backup_age_seconds{instance="never"}'
+        values: "Inf Inf Inf Inf Inf Inf Inf Inf Inf Inf Inf"
+      - series: 'manifest_backup_age_seconds{instance="no-schedule"}'
+        values: "NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN"
+      - series: 'manifest_backup_interval_seconds{instance="on-time"}'
+        values: "3600x30"
+      - series: 'manifest_backup_interval_seconds{instance="late"}'
+        values: "3600x30"
+      - series: 'manifest_backup_interval_seconds{instance="never"}'
+        values: "3600x30"
+      - series: 'manifest_backup_interval_seconds{instance="no-schedule"}'
+        values: "NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN"
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 10m
+        exp_samples:
+          - labels: '{alertname="ManifestBackupMissing", instance="late"}'
+            value: 1
+          - labels: '{alertname="ManifestBackupMissing", instance="never"}'
+            value: 1

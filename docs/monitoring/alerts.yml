@@ -71,6 +71,15 @@ groups:
           summary: "The disk of {{ $labels.instance }} has {{ $value | humanize1024 }}B left"
           description: The member stops when its disk is full. Free some space, but do not delete files in the data directory.
 
+      # Only for members with --backup-dir.
+      - alert: ManifestBackupMissing
+        expr: manifest_backup_age_seconds > 2 * manifest_backup_interval_seconds
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} has no recent backup"
+          description: The line "cannot save a backup" in its log says why. Check the space and the permissions of its --backup-dir.
+
       - alert: ManifestHeartbeatsFail
         expr: manifest_heartbeat_success_rate < 0.9
         for: 2m

@@ -6,6 +6,7 @@ import { createRestGateway } from '../api/rest/gateway.ts';
 import { oneAddressOf } from '../api/rest/one-address.ts';
 import { addressOf, hostNamesOf } from '../config/addresses.ts';
 import type { MemberOptions } from '../config/options.ts';
+import { BackupSchedule } from '../node/backup-schedule.ts';
 import { EventArchive } from '../node/event-archive.ts';
 import { Member } from '../node/member.ts';
 import { processBudget } from '../node/memory-budget.ts';
@@ -63,7 +64,13 @@ export async function serveMember(options: MemberOptions, logger: Logger): Promi
     missingFiles: () => missingFiles?.value ?? [],
   });
   metrics.watchServices(member.cluster);
-  metrics.watchMember(() => ({ ...gaugesOf(member), disk_free_bytes: freeSpace?.value ?? Number.NaN }));
+  const backups = options.backupDir === '' ? null : new BackupSchedule(member, options, systemClock, logger);
+  metrics.watchMember(() => ({
+    ...gaugesOf(member),
+    disk_free_bytes: freeSpace?.value ?? Number.NaN,
+    backup_age_seconds: backups?.ageSeconds ?? Number.NaN,
+    backup_interval_seconds: backups ? options.backupEverySeconds : Number.NaN,
+  }));
 
   const apis = {
     registry: member.registry,
@@ -101,13 +108,17 @@ export async function serveMember(options: MemberOptions, logger: Logger): Promi
     logger,
   );
   self.start();
+  backups?.start();
   return {
     failed: member.failed,
     async stop() {
       member.stopLeaseClock();
+      // It can be waiting for a leader, until the member stops.
+      const backupEnded = backups?.stop();
       await self.stop(leaveMs);
       await Promise.all([rest.close(), grpc.close()]);
       await member.stop();
+      await backupEnded;
     },
   };
 }

@@ -39,6 +39,10 @@ export interface MemberOptions {
   readonly snapshotEveryEntries: number;
   readonly snapshotEveryBytes: number;
   readonly keepEntries: number;
+  /** Empty: no scheduled backups. */
+  readonly backupDir: string;
+  readonly backupEverySeconds: number;
+  readonly backupKeep: number;
   readonly maxInstances: number;
   /** `null`: a share of the smallest heap in the cluster. */
   readonly maxStateBytes: number | null;

@@ -10,6 +10,7 @@ export type OptionSection =
   | 'Health'
   | 'Consensus'
   | 'Snapshots'
+  | 'Backups'
   | 'Quotas'
   | 'Requests';
 
@@ -320,6 +321,33 @@ export const optionTable = [
     fallback: '5000',
     placeholder: 'COUNT',
     description: 'log entries to keep after a snapshot, so that a slow member does not need the whole snapshot',
+  },
+  {
+    name: 'backup-dir',
+    key: 'backupDir',
+    section: 'Backups',
+    schema: schema.path,
+    fallback: '',
+    placeholder: 'DIR',
+    description: 'directory for scheduled backups, on another disk than the data directory. Default: no backups',
+  },
+  {
+    name: 'backup-every',
+    key: 'backupEverySeconds',
+    section: 'Backups',
+    schema: schema.wholeNumber({ unit: 'seconds', minimum: 1, maximum: 31_536_000 }),
+    fallback: '3600',
+    placeholder: 'SECONDS',
+    description: 'time between two scheduled backups',
+  },
+  {
+    name: 'backup-keep',
+    key: 'backupKeep',
+    section: 'Backups',
+    schema: schema.wholeNumber({ unit: 'backups', minimum: 1, maximum: 10_000 }),
+    fallback: '24',
+    placeholder: 'COUNT',
+    description: 'scheduled backups to keep; this member deletes its older ones',
   },
   {
     name: 'max-instances',

@@ -1,6 +1,8 @@
+import { randomBytes } from 'node:crypto';
+import { once } from 'node:events';
 import { statSync } from 'node:fs';
-import { open } from 'node:fs/promises';
-import { join } from 'node:path';
+import { open, rm, writeFile } from 'node:fs/promises';
+import { basename, dirname, join } from 'node:path';
 import { decodeMembership } from '../raft/membership.ts';
 import { revisionAtFounding } from '../registry/command-executor.ts';
 import { headerOf, type SnapshotHeader, withHeader } from '../registry/snapshot.ts';
@@ -74,6 +76,39 @@ export async function readBackupFile(
     throw new BackupError(
       `This is not a complete backup: ${error.message}. The file is cut short, was changed, or is something else. Copy it again from where it was saved, or use another backup.`,
     );
+  }
+}
+
+/** The file gets its name when it is complete and verified. @throws the reason of `signal` as soon as it aborts */
+export async function saveBackup(
+  file: string,
+  parts: AsyncIterable<Uint8Array>,
+  signal = new AbortController().signal,
+): Promise<Backup> {
+  const draft = `${file}.${randomBytes(6).toString('hex')}`;
+  const handle = await open(draft, 'wx', 0o600);
+  const write = async () => {
+    await writeFile(handle, parts);
+    await handle.sync();
+    const backup = await readBackup(draft);
+    await new DiskFiles(dirname(file)).rename(basename(draft), basename(file));
+    return backup;
+  };
+  const ended = new AbortController();
+  // `parts` can wait forever for a member that is suspended.
+  const aborted = async (): Promise<never> => {
+    if (!signal.aborted) await once(signal, 'abort', { signal: ended.signal });
+    throw signal.reason;
+  };
+  try {
+    return await Promise.race([write(), aborted()]);
+  } catch (error) {
+    // Node.js names no file in the errors of these calls, such as those of a full disk.
+    const { syscall = '', message } = error as NodeJS.ErrnoException;
+    throw ['write', 'fsync'].includes(syscall) ? new BackupError(`cannot write ${file}: ${message}`) : error;
+  } finally {
+    ended.abort();
+    await handle.close().finally(() => rm(draft, { force: true }));
   }
 }
 

@@ -147,6 +147,11 @@ export class Member {
     return this.#parts.adviceLog.isWarning;
   }
 
+  /** `null` until this member belongs to a cluster. */
+  get clusterIdentity(): string | null {
+    return this.#parts.founding.clusterIdentity;
+  }
+
   /** A backup of the state with all writes that were acknowledged before, as the bytes of a file. */
   async backUp(): Promise<AsyncIterable<Uint8Array>> {
     await this.#parts.local.level();

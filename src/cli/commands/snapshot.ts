@@ -1,13 +1,10 @@
-import { randomBytes } from 'node:crypto';
-import { createWriteStream, lstatSync, mkdtempSync, rmSync, statSync } from 'node:fs';
+import { lstatSync, mkdtempSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { basename, dirname, join, resolve } from 'node:path';
-import { pipeline } from 'node:stream/promises';
+import { join, resolve } from 'node:path';
 import { Argument, type Command } from 'commander';
-import { type Backup, backUpDirectory, readBackup, restoreBackup } from '../../node/backup-files.ts';
+import { type Backup, backUpDirectory, readBackup, restoreBackup, saveBackup } from '../../node/backup-files.ts';
 import { RegistryError } from '../../registry/errors.ts';
 import { formatTimestamp } from '../../registry/views.ts';
-import { DiskFiles } from '../../storage/files.ts';
 import { makeDirectory, privateUmask } from '../../storage/make-directory.ts';
 import { type CommandIo, hint } from '../command-io.ts';
 import { CommandError, exitCodes, exitCodesHelp } from '../exit-codes.ts';
@@ -82,10 +79,9 @@ async function run(
     case 'save': {
       requireRegularFile(file);
       const parts = await callAsOperator(flags, { method: 'GET', path: '/v1/snapshot' });
-      const stopped = watchStopSignals(io.signals).first.then((name): never => {
-        throw new CommandError(`stopped by ${name}`);
-      });
-      return save(file, parts, stopped);
+      const stopping = new AbortController();
+      void watchStopSignals(io.signals).first.then((name) => stopping.abort(new CommandError(`stopped by ${name}`)));
+      return saveBackup(file, parts, stopping.signal);
     }
     case 'inspect':
       return isDirectory(file) ? inspectDirectory(file) : readBackup(file);
@@ -111,7 +107,7 @@ function isDirectory(path: string): boolean {
 async function inspectDirectory(source: string): Promise<Backup> {
   const folder = mkdtempSync(join(tmpdir(), 'manifest-'));
   try {
-    return await save(join(folder, 'backup'), await backUpDirectory(source));
+    return await saveBackup(join(folder, 'backup'), await backUpDirectory(source));
   } finally {
     rmSync(folder, { recursive: true });
   }
@@ -123,37 +119,10 @@ async function restore(source: string, dataDirectory: string): Promise<Backup> {
   // Where there is space for it. A member that starts deletes files with this ending.
   const backup = join(dataDirectory, 'backup.new');
   try {
-    await save(backup, await backUpDirectory(source));
+    await saveBackup(backup, await backUpDirectory(source));
     return await restoreBackup(backup, dataDirectory, Date.now());
   } finally {
     rmSync(backup, { force: true });
-  }
-}
-
-/**
- * The file gets its name when it is complete and verified.
- * @param stopped rejects if the command has to end before
- */
-async function save(
-  file: string,
-  parts: AsyncIterable<Uint8Array>,
-  stopped: Promise<never> = new Promise(() => {}),
-): Promise<Backup> {
-  const draft = `${file}.${randomBytes(6).toString('hex')}`;
-  const write = async () => {
-    await pipeline(parts, createWriteStream(draft, { mode: 0o600, flags: 'wx', flush: true }));
-    const backup = await readBackup(draft);
-    await new DiskFiles(dirname(file)).rename(basename(draft), basename(file));
-    return backup;
-  };
-  try {
-    return await Promise.race([write(), stopped]);
-  } catch (error) {
-    // Node.js names no file in the errors of these calls, such as those of a full disk.
-    const { syscall = '', message } = error as NodeJS.ErrnoException;
-    throw ['write', 'fsync', 'close'].includes(syscall) ? new CommandError(`cannot write ${file}: ${message}`) : error;
-  } finally {
-    rmSync(draft, { force: true });
   }
 }
 
