@@ -83,7 +83,7 @@ export async function readBackupFile(
 export async function saveBackup(
   file: string,
   parts: AsyncIterable<Uint8Array>,
-  signal = new AbortController().signal,
+  signal: AbortSignal = new AbortController().signal,
 ): Promise<Backup> {
   const draft = `${file}.${randomBytes(6).toString('hex')}`;
   const handle = await open(draft, 'wx', 0o600);
