@@ -27,6 +27,7 @@ const commands: ReadonlyMap<string, () => Promise<AddCommand>> = new Map([
   ['gateway', async () => (await import('./commands/gateway.ts')).addGatewayCommand],
   ['member', async () => (await import('./commands/member.ts')).addMemberCommand],
   ['snapshot', async () => (await import('./commands/snapshot.ts')).addSnapshotCommand],
+  ['recover', async () => (await import('./commands/snapshot.ts')).addRecoverCommand],
   ['secret', async () => (await import('./commands/secret.ts')).addSecretCommand],
   ['completion', async () => (await import('./commands/completion.ts')).addCompletionCommand],
 ] satisfies [string, () => Promise<AddCommand>][]);

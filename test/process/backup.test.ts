@@ -13,7 +13,7 @@ import { waitFor } from './wait-for.ts';
 
 /** The commands of docs/operations.md, as printed except for the folder of the data directories. */
 const documentation = readFileSync(join(projectDirectory, 'docs/operations.md'), 'utf8');
-const commands = [...documentation.matchAll(/^ *((?:chora-manifest snapshot|mkdir|chown) .*)$/gm)].map(
+const commands = [...documentation.matchAll(/^ *((?:chora-manifest (?:snapshot|recover)|mkdir|chown) .*)$/gm)].map(
   ([, command = '']) => command,
 );
 
@@ -48,7 +48,7 @@ const [moveAway, putBack, giveToOwner, save, restore, restoreDirectory, inspectD
   'chown',
   'snapshot save',
   'restore backup.snapshot',
-  'restore /var/lib',
+  'recover --from',
   'inspect /var/lib',
 ].map((part) => commands.find((command) => command.includes(part)));
 

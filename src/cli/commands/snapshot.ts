@@ -15,6 +15,8 @@ import { memberOptionsFrom } from './serve.ts';
 
 const actions = ['save', 'inspect', 'restore'] as const;
 
+type Action = (typeof actions)[number];
+
 const nextStepsWith = (dataDirectory: string) =>
   `The backup is in ${resolve(dataDirectory)}. Now start the member with this data directory, and all others with empty ones. ` +
   'The new cluster begins when all of them run. Do not start other members with the data of the old cluster: if a majority of them runs, the old cluster continues.\n';
@@ -49,32 +51,51 @@ Examples:
   Begin a new cluster with a backup. Run this for one member, and start the others with empty data directories:
   $ chora-manifest snapshot restore backup.snapshot --data-dir /var/lib/manifest
 
-  The same with what the last remaining member has. Stop it and move its data first:
-  $ chora-manifest snapshot restore /var/lib/manifest.old --data-dir /var/lib/manifest
-
 The secret and the data directory can also come from the variables of the member, or from its --config file.
 With "chora-manifest dev", you need no options in its folder.
 ${exitCodesHelp}`,
     )
-    .action(async (action: (typeof actions)[number], file: string, flags: SnapshotFlags) => {
-      try {
-        const backup = await run(action, file, flags, io);
-        const summary = summaryOf(backup);
-        io.write((await renderData(summary, flags.output)) ?? `${renderTable(columns, [summary], io.colour)}\n`);
-        if (action === 'restore') hint(io, nextStepsWith(memberOptionsFrom({ ...flags }).dataDir));
-      } catch (error) {
-        if (error instanceof RegistryError || error instanceof CommandError) throw error;
-        throw new CommandError(error instanceof Error ? error.message : String(error));
-      }
-    });
+    .action((action: Action, file: string, flags: SnapshotFlags) => runAndReport(action, file, flags, io));
 }
 
-async function run(
-  action: (typeof actions)[number],
-  file: string,
-  flags: SnapshotFlags,
-  io: CommandIo,
-): Promise<Backup> {
+/** For an operator who looks for it in an emergency. It is `snapshot restore` with a data directory. */
+export function addRecoverCommand(program: Command, io: CommandIo): void {
+  program
+    .command('recover')
+    .summary('begin a new cluster with the data of a remaining member')
+    .description(
+      'If half of the members or more are lost for good, this begins a new cluster with all that one stopped member has. ' +
+        'It only reads the data of this member. Stop all members first.',
+    )
+    .requiredOption('--from <DIR>', 'the data directory of the remaining member, or a backup')
+    .option('--data-dir <DIR>', 'the empty data directory of a member of the new cluster')
+    .option('--config <FILE>', 'options of that member, as in "chora-manifest serve --config"')
+    .addOption(outputOption(['table', 'json', 'yaml']))
+    .addHelpText(
+      'after',
+      `
+Examples:
+  $ mkdir -m 700 /var/lib/manifest.old && mv /var/lib/manifest/* /var/lib/manifest.old
+  $ chora-manifest recover --from /var/lib/manifest.old --data-dir /var/lib/manifest
+
+If several members remain, see "Back up and restore" in docs/operations.md.
+${exitCodesHelp}`,
+    )
+    .action((flags: SnapshotFlags & { from: string }) => runAndReport('restore', flags.from, flags, io));
+}
+
+async function runAndReport(action: Action, file: string, flags: SnapshotFlags, io: CommandIo): Promise<void> {
+  try {
+    const summary = summaryOf(await run(action, file, flags, io));
+    io.write((await renderData(summary, flags.output)) ?? `${renderTable(columns, [summary], io.colour)}\n`);
+    if (action === 'restore') hint(io, nextStepsWith(memberOptionsFrom({ ...flags }).dataDir));
+  } catch (error) {
+    if (error instanceof RegistryError || error instanceof CommandError) throw error;
+    throw new CommandError(error instanceof Error ? error.message : String(error));
+  }
+}
+
+async function run(action: Action, file: string, flags: SnapshotFlags, io: CommandIo): Promise<Backup> {
   switch (action) {
     case 'save': {
       requireRegularFile(file);
