@@ -107,12 +107,12 @@ export class Cluster {
     return member;
   }
 
-  startMember(i: number, env: Readonly<Record<string, string>> = {}): ChildProcess {
+  startMember(i: number, env: Readonly<Record<string, string>> = {}, release = fastProgram()): ChildProcess {
     const member = this.#member(i);
     if (member.child) throw new Error(`${member.id} is already running.`);
     // Benchmarks, and tests that limit the heap, need the defaults of V8.
     const isTuned = fastProgram() !== program && !{ ...this.#env, ...env }.NODE_OPTIONS?.includes('-space-size');
-    const child = spawn(process.execPath, [...(isTuned ? memberFlags : []), fastProgram(), 'serve'], {
+    const child = spawn(process.execPath, [...(isTuned ? memberFlags : []), release, 'serve'], {
       stdio: ['ignore', 'pipe', 'pipe'],
       env: {
         PATH: process.env.PATH ?? '',

@@ -1,0 +1,90 @@
+import { cpSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import { build, type Plugin } from 'vite';
+import { projectDirectory } from './python.ts';
+
+export const nextVersion = '99.0.0';
+
+/** Text that occurs once in a file, and its replacement, in which `$&` stands for that text. */
+type Change = readonly [quoted: string, replacement: string];
+
+/**
+ * An invented feature at a new feature level: the state has a list of notes. A new command adds one, a new field of an old
+ * command adds another, and a new section of the snapshot stores them. The status has a new field that shows them.
+ */
+const changes: Readonly<Record<string, readonly Change[]>> = {
+  'src/cli/version.ts': [['version: string = ', `$& '${nextVersion}' ?? `]],
+  'src/registry/levels.ts': [['\n];', "'notes'$&"]],
+  'proto/internal/command.proto': [
+    ['oneof body {', '$& AddNote add_note = 100;'],
+    ['message OpenTerm {', 'message AddNote { string note = 1; } $& string note = 100;'],
+  ],
+  'src/registry/commands.ts': [
+    ['): WireCommand {', "$& if (command.type === 'add-note') return { addNote: command };"],
+    ['(wire: WireCommand): Command {', "$& if (wire.addNote) return { type: 'add-note', ...wire.addNote };"],
+    ['{ openTerm: { term,', '$& note: command.note,'],
+    ["{ type: 'open-term',", '$& note: wire.openTerm.note,'],
+  ],
+  'src/node/level-keeper.ts': [
+    ['import { firstLevel,', '$& latestLevel,'],
+    ['export class LevelKeeper {', '$& get hasNotes() { return this.#host.featureLevel() === latestLevel; }'],
+    ['const { next } = this;', "$& if (this.hasNotes) this.#host.propose({ type: 'add-note', note: 'command' });"],
+  ],
+  'src/node/proposals.ts': [["{ type: 'open-term',", "$& note: this.#host.levels.hasNotes ? 'field' : undefined,"]],
+  'src/registry/registry-state.ts': [
+    ['export class RegistryState {', '$& notes = [];'],
+    [
+      '*#execute(command: Command): Sliced<CommandResult> {',
+      `$& if (command.note) this.notes = [...this.notes, command.note];
+       if (command.type === 'add-note') return { type: 'done' };`,
+    ],
+    ['return { header,', '$& notes: this.notes,'],
+    ['const { header } = capture;', '$& state.notes = capture.notes;'],
+  ],
+  'src/registry/snapshot.ts': [
+    ['of linesOf(capture)', 'of [...linesOf(capture), ...capture.notes.map((note) => note + "\\n")]'],
+    ['export class CaptureDecoder {', '$& #notes = [];'],
+    [
+      "else throw new Error('The snapshot has more",
+      'else if (header.format === latestLevel) this.#notes.push(line); $&',
+    ],
+    ['return { header,', '$& notes: this.#notes,'],
+  ],
+  'src/node/local-cluster.ts': [['feature_level: state.featureLevel,', '$& notes: state.notes,']],
+};
+
+/** Modules find their files where they were before they were bundled. */
+const keepPlaces: Plugin = {
+  name: 'keep-places',
+  transform: (code, id) =>
+    code
+      .replaceAll('import.meta.url', JSON.stringify(pathToFileURL(id).href))
+      .replaceAll(/\b__dirname\b/g, JSON.stringify(dirname(id))),
+};
+
+/** Builds a changed copy of the sources in an empty directory, and returns the path of its program. */
+export async function buildNextRelease(directory: string): Promise<string> {
+  for (const name of ['src', 'proto', 'package.json']) {
+    cpSync(join(projectDirectory, name), join(directory, name), { recursive: true });
+  }
+  symlinkSync(join(projectDirectory, 'node_modules'), join(directory, 'node_modules'));
+  for (const [file, list] of Object.entries(changes)) {
+    let text = readFileSync(join(directory, file), 'utf8');
+    for (const [quoted, replacement] of list) {
+      if (text.split(quoted).length !== 2)
+        throw new Error(`Update next-release.ts: ${file} must have "${quoted}" once.`);
+      text = text.replace(quoted, replacement);
+    }
+    writeFileSync(join(directory, file), text);
+  }
+  await build({
+    configFile: false,
+    root: directory,
+    logLevel: 'error',
+    plugins: [keepPlaces],
+    ssr: { noExternal: true, external: ['@node-rs/crc32', 'level'] },
+    build: { ssr: 'src/cli/main.ts', target: 'node20' },
+  });
+  return join(directory, 'dist/main.js');
+}
