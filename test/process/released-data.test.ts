@@ -1,0 +1,47 @@
+import { execFileSync } from 'node:child_process';
+import { readdirSync, readFileSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, onTestFinished, test } from 'vitest';
+import { version } from '../../src/cli/version.ts';
+import { restoreBackup } from '../../src/node/backup-files.ts';
+import { latestLevel } from '../../src/registry/levels.ts';
+import { Cluster } from './cluster.ts';
+import { contentOf, releasedData } from './released-data.ts';
+import { call, registration } from './rest.ts';
+import { waitFor } from './wait-for.ts';
+
+const archives = readdirSync(releasedData);
+
+test('the data of this version is saved: run "npm run fixtures" after you change the version', () => {
+  expect(archives).toContain(`${version}.tar.gz`);
+});
+
+// If this fails, migrate the old format. Never replace the archive of a published release.
+test.each(archives)('members continue with the data directories and the backup in %s', async (archive) => {
+  const cluster = await Cluster.start({ manual: true });
+  onTestFinished(() => cluster.stop());
+  const at = (name: string) => join(cluster.directory, name);
+  execFileSync('tar', ['-xzf', join(releasedData, archive), '--no-same-owner', '-C', cluster.directory]);
+  const expected = JSON.parse(readFileSync(at('expected.json'), 'utf8'));
+  expect(expected).toHaveLength(6);
+  const continues = async () => {
+    expect(await contentOf(cluster.url(0))).toMatchObject(expected);
+    expect((await call(cluster.url(0), 'POST', '/v1/services', registration('web', 'new'))).status).toBe(201);
+    await waitFor(async () => (await cluster.status(0)).feature_level === latestLevel || undefined, {
+      timeoutMs: 60_000,
+      what: 'the latest feature level',
+    });
+  };
+
+  for (const i of cluster.members.keys()) cluster.startMember(i);
+  await cluster.ready();
+  await continues();
+  await cluster.sameState();
+
+  for (const i of cluster.members.keys()) await cluster.kill(i);
+  rmSync(at('node-1'), { recursive: true });
+  await restoreBackup(at('backup.snapshot'), at('node-1'), Date.now());
+  cluster.startMember(0, { MANIFEST_PEERS: '' });
+  await cluster.leader();
+  await continues();
+});

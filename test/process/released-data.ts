@@ -1,0 +1,17 @@
+import { join } from 'node:path';
+import { projectDirectory } from './python.ts';
+import { call } from './rest.ts';
+
+/**
+ * One archive for each release, made by `npm run fixtures`. It has the data directories `node-1` to `node-3`,
+ * `backup.snapshot`, and in `expected.json` what `contentOf` returned.
+ */
+export const releasedData = join(projectDirectory, 'test/process/released-data');
+
+/** What a registry must keep of its instances. Their health changes at each start. */
+export async function contentOf(url: string): Promise<readonly object[]> {
+  const { body } = await call(url, 'GET', '/v1/services');
+  return (body as Record<string, unknown>[])
+    .filter(({ name }) => name !== 'manifest')
+    .map(({ status: _status, revision: _revision, last_heartbeat: _heartbeat, ...kept }) => kept);
+}
