@@ -1,0 +1,142 @@
+# A cluster of three members. See "Install on Kubernetes" in docs/operations.md.
+apiVersion: v1
+kind: Service
+metadata:
+  name: manifest-members
+spec:
+  # Each pod gets a DNS name that follows its address.
+  clusterIP: None
+  # Members become ready only after they have found each other.
+  publishNotReadyAddresses: true
+  selector: { app.kubernetes.io/name: manifest }
+  ports:
+    - { name: rest, port: 8500 }
+    - { name: grpc, port: 8502 }
+    - { name: peer, port: 8503 }
+---
+# For clients. It leads only to members that are ready.
+apiVersion: v1
+kind: Service
+metadata:
+  name: manifest
+spec:
+  selector: { app.kubernetes.io/name: manifest }
+  ports:
+    - { name: rest, port: 8500 }
+    - { name: grpc, port: 8502 }
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: manifest
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: { app.kubernetes.io/name: manifest }
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: manifest
+spec:
+  serviceName: manifest-members
+  replicas: 3
+  # The first pod is not ready before the others run.
+  podManagementPolicy: Parallel
+  minReadySeconds: 10
+  selector:
+    matchLabels: { app.kubernetes.io/name: manifest }
+  template:
+    metadata:
+      labels: { app.kubernetes.io/name: manifest }
+    spec:
+      # Above MANIFEST_SHUTDOWN_GRACE_MS.
+      terminationGracePeriodSeconds: 15
+      automountServiceAccountToken: false
+      enableServiceLinks: false
+      affinity:
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: kubernetes.io/hostname
+              labelSelector:
+                matchLabels: { app.kubernetes.io/name: manifest }
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 1000
+        runAsGroup: 1000
+        fsGroup: 1000
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: { type: RuntimeDefault }
+      containers:
+        - name: manifest
+          image: registry.example.com/chora-manifest:0.1.0
+          env:
+            - name: POD
+              valueFrom: { fieldRef: { fieldPath: metadata.name } }
+            - name: NAMESPACE
+              valueFrom: { fieldRef: { fieldPath: metadata.namespace } }
+            - name: DOMAIN
+              value: manifest-members.$(NAMESPACE).svc.cluster.local
+            - name: MANIFEST_NODE_ID
+              value: $(POD)
+            - name: MANIFEST_PEERS
+              value: manifest-0=manifest-0.$(DOMAIN):8503,manifest-1=manifest-1.$(DOMAIN):8503,manifest-2=manifest-2.$(DOMAIN):8503
+            - name: MANIFEST_REST_ADDRESS
+              value: http://$(POD).$(DOMAIN):8500
+            - name: MANIFEST_GRPC_ADDRESS
+              value: $(POD).$(DOMAIN):8502
+            - name: MANIFEST_DATA_DIR
+              value: /var/lib/manifest/data
+            - name: MANIFEST_BACKUP_DIR
+              value: /var/backups/manifest
+            - name: MANIFEST_CLUSTER_SECRET_FILE
+              value: /run/manifest/cluster-secret
+            - name: MANIFEST_AUTH_TOKEN_FILE
+              value: /run/manifest/token
+            # Three quarters of the memory limit.
+            - name: NODE_OPTIONS
+              value: --max-old-space-size=1536
+          ports:
+            - { name: rest, containerPort: 8500 }
+            - { name: grpc, containerPort: 8502 }
+            - { name: peer, containerPort: 8503 }
+          # A member reads its snapshot before it opens its ports.
+          startupProbe:
+            httpGet: { path: /livez, port: rest }
+            periodSeconds: 2
+            timeoutSeconds: 2
+            failureThreshold: 150
+          # Never /readyz: a restart does not help a member that has no majority.
+          livenessProbe:
+            httpGet: { path: /livez, port: rest }
+            timeoutSeconds: 5
+            failureThreshold: 6
+          readinessProbe:
+            httpGet: { path: /readyz, port: rest }
+            periodSeconds: 2
+            timeoutSeconds: 2
+          # No CPU limit: a throttled leader loses its leadership.
+          resources:
+            requests: { cpu: "1", memory: 2Gi }
+            limits: { memory: 2Gi }
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: { drop: [ALL] }
+          volumeMounts:
+            - { name: data, mountPath: /var/lib/manifest }
+            - { name: backups, mountPath: /var/backups }
+            - { name: secrets, mountPath: /run/manifest, readOnly: true }
+      volumes:
+        - name: secrets
+          # 288 is the mode 0440.
+          secret: { secretName: manifest, defaultMode: 288 }
+  volumeClaimTemplates:
+    - metadata: { name: data }
+      spec:
+        accessModes: [ReadWriteOnce]
+        resources: { requests: { storage: 4Gi } }
+    - metadata: { name: backups }
+      spec:
+        accessModes: [ReadWriteOnce]
+        resources: { requests: { storage: 4Gi } }

@@ -1,0 +1,155 @@
+import { execFile, spawn, spawnSync } from 'node:child_process';
+import { randomInt } from 'node:crypto';
+import { once } from 'node:events';
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
+import { parseAllDocuments } from 'yaml';
+import { readBackup } from '../../src/node/backup-files.ts';
+import { Cluster, fastProgram, freePorts } from './cluster.ts';
+import { projectDirectory } from './python.ts';
+import { call, registration } from './rest.ts';
+import { waitFor } from './wait-for.ts';
+
+const documentation = readFileSync(join(projectDirectory, 'docs/operations.md'), 'utf8');
+
+function blocksOf(heading: string, language: string): string[] {
+  const section = documentation.split('\n## ').find((text) => text.startsWith(heading)) ?? '';
+  return [...section.matchAll(/^```(\w+)\n(.*?)^```$/gms)].flatMap(([, kind, code = '']) =>
+    kind === language ? code : [],
+  );
+}
+
+/** Stands for the root directory of the machine. */
+let root = '';
+const local = (text = '') => text.replaceAll(/(?<=[ "]|^)\/(?=etc|var|run)/g, `${root}/`);
+const path = () => ({ PATH: `${root}/bin:${process.env.PATH}` });
+const run = async (script = '') =>
+  (await promisify(execFile)('bash', ['-ec', local(script)], { cwd: root, env: path() })).stdout;
+
+beforeAll(() => {
+  root = mkdtempSync(join(tmpdir(), 'manifest-installation-'));
+  mkdirSync(join(root, 'bin'));
+  const commands = {
+    'chora-manifest': `exec '${process.execPath}' '${fastProgram()}' "$@"`,
+    // These would change the machine, or need the user of the member.
+    useradd: '',
+    chown: '',
+    systemctl: '',
+    install: 'for last; do :; done; mkdir -p "$last"',
+    // Mounts the Secret.
+    kubectl: `for each; do case $each in --from-file=*) mkdir -p run/manifest; cp "\${each#*=}" run/manifest;; esac; done`,
+  };
+  for (const [name, script] of Object.entries(commands)) {
+    writeFileSync(join(root, 'bin', name), `#!/bin/sh\n${script}\n`, { mode: 0o755 });
+  }
+});
+afterAll(() => rmSync(root, { recursive: true }));
+
+const [unit = ''] = blocksOf('Install on Linux', 'ini');
+
+test.skipIf(spawnSync('systemd-analyze', ['--version']).status !== 0)(
+  'systemd accepts the unit (needs systemd)',
+  () => {
+    const file = join(root, 'manifest.service');
+    writeFileSync(file, unit);
+    const { status, stderr } = spawnSync('systemd-analyze', ['verify', file], { encoding: 'utf8' });
+    // Unknown keys and invalid values are only warnings. Those about other units of this machine do not count.
+    expect([status, stderr.split('\n').filter((line) => line.includes('manifest'))]).toEqual([0, []]);
+  },
+);
+
+test('the installation on Linux starts a member that saves backups and stops cleanly', async () => {
+  const [prepare, createSecrets, start, check] = blocksOf('Install on Linux', 'sh');
+  await run(`${prepare}${createSecrets}`);
+  writeFileSync(local('/etc/manifest/manifest.json'), local(blocksOf('Install on Linux', 'json')[0]));
+  await run(start);
+  const [rest, grpc, peer] = await freePorts(3);
+  const env = {
+    ...path(),
+    MANIFEST_HOST: '127.0.0.1',
+    MANIFEST_REST_PORT: String(rest),
+    MANIFEST_GRPC_PORT: String(grpc),
+    MANIFEST_PEER_PORT: String(peer),
+    MANIFEST_PEERS: `node-1=127.0.0.1:${peer}`,
+    MANIFEST_BACKUP_EVERY: '1',
+  };
+  const [command = '', ...args] = local(/^ExecStart=(.*)$/m.exec(unit)?.[1]).split(' ');
+  const member = spawn(command, args, { env, stdio: ['ignore', 'ignore', 'inherit'] });
+  const exited = once(member, 'exit');
+  onTestFinished(() => void member.kill('SIGKILL'));
+
+  const backups = local('/var/backups/manifest');
+  const backup = await waitFor(() => readdirSync(backups).find((name) => name.endsWith('.snapshot')), {
+    timeoutMs: 60_000,
+    what: 'a scheduled backup',
+  });
+  expect((await readBackup(join(backups, backup))).meta.membership.voters).toEqual(['node-1']);
+  expect(await run(check?.replace('10.0.0.1:8500', `127.0.0.1:${rest}`))).toMatch(/^1 of 1 member, leader node-1/);
+  const { body: metrics } = await call(`http://127.0.0.1:${rest}`, 'GET', '/v1/metrics');
+  expect(metrics).toMatch(/^manifest_backup_age_seconds \d/m);
+  member.kill('SIGTERM');
+  expect(await exited).toEqual([0, null]);
+});
+
+// Only Linux has more than one loopback address by default.
+test.runIf(process.platform === 'linux')('the pods of the StatefulSet follow each other to new addresses', async () => {
+  await run(blocksOf('Install on Kubernetes', 'sh')[0]);
+  const resources = parseAllDocuments(readFileSync(join(projectDirectory, 'docs/kubernetes.yaml'), 'utf8'));
+  const { metadata, spec } = resources.map((resource) => resource.toJS()).find(({ kind }) => kind === 'StatefulSet');
+  const [container] = spec.template.spec.containers;
+  const cluster = await Cluster.start({ nodes: spec.replicas, manual: true });
+  onTestFinished(() => cluster.stop());
+  const network = `127.${randomInt(1, 255)}.${randomInt(255)}`;
+  const hosts: Record<string, string> = {};
+
+  const startPod = (i: number, host: number) => {
+    const pod = `${metadata.name}-${i}`;
+    const fields: Record<string, string> = { 'metadata.name': pod, 'metadata.namespace': 'default' };
+    const env: Record<string, string> = {};
+    for (const { name, value, valueFrom } of container.env) {
+      const text: string = value ?? fields[valueFrom.fieldRef.fieldPath];
+      env[name] = local(text).replaceAll(/\$\((\w+)\)/g, (_all, other) => `${env[other]}`);
+    }
+    hosts[`${pod}.${spec.serviceName}.default.svc.cluster.local`] = `${network}.${host}`;
+    // Running members must not read half a file.
+    writeFileSync(join(root, 'hosts.new'), JSON.stringify(hosts));
+    renameSync(join(root, 'hosts.new'), join(root, 'hosts'));
+    cluster.startMember(i, {
+      ...env,
+      MANIFEST_CLUSTER_SECRET: '',
+      MANIFEST_DATA_DIR: join(cluster.directory, pod),
+      MANIFEST_PEER_HOST: `${network}.${host}`,
+      MANIFEST_PEER_PORT: '8503',
+      NODE_OPTIONS: `--require ${JSON.stringify(join(import.meta.dirname, 'pod-dns.cjs'))}`,
+      TEST_HOSTS: join(root, 'hosts'),
+    });
+  };
+  const probe = async (i: number, name: string) =>
+    (await call(cluster.url(i), 'GET', container[name].httpGet.path)).status;
+  const passes = (i: number, name: string) =>
+    waitFor(async () => (await probe(i, name)) === 200 || undefined, { timeoutMs: 60_000, everyMs: 200, what: name });
+  const allReady = async () => {
+    await cluster.ready();
+    await Promise.all([0, 1, 2].map((i) => passes(i, 'readinessProbe')));
+  };
+
+  for (const i of [0, 1, 2]) startPod(i, i + 1);
+  await allReady();
+  await Promise.all([cluster.kill(0), cluster.kill(1)]);
+  await waitFor(async () => (await probe(2, 'readinessProbe')) === 503 || undefined, {
+    timeoutMs: 60_000,
+    what: 'no majority',
+  });
+  expect([await probe(2, 'startupProbe'), await probe(2, 'livenessProbe')]).toEqual([200, 200]);
+
+  // One gets a new address, and the other one gets the old address of the first.
+  startPod(0, 4);
+  startPod(1, 1);
+  await allReady();
+  const headers = { authorization: `Bearer ${readFileSync(join(root, 'token'), 'utf8').trim()}` };
+  expect((await call(cluster.url(2), 'POST', '/v1/services', registration('web', 'a'), { headers })).status).toBe(201);
+  await cluster.sameState();
+});
