@@ -45,7 +45,7 @@ async function run(command: string | undefined, dataDirectory = ''): Promise<str
 const [moveAway, putBack, giveToOwner, save, restore, restoreDirectory, inspectDirectory] = [
   'mkdir -m 700 /var/lib/manifest.old',
   'mv /var/lib/manifest.old/*',
-  'chown',
+  'chown -R',
   'snapshot save',
   'restore backup.snapshot',
   'recover --from',
