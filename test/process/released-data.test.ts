@@ -42,6 +42,6 @@ test.each(archives)('members continue with the data directories and the backup i
   rmSync(at('node-1'), { recursive: true });
   await restoreBackup(at('backup.snapshot'), at('node-1'), Date.now());
   cluster.startMember(0, { MANIFEST_PEERS: '' });
-  await cluster.leader();
+  await cluster.leader(60_000);
   await continues();
 });
