@@ -37,6 +37,7 @@ describe('help', () => {
       'gateway',
       'member',
       'snapshot',
+      'recover',
       'secret',
       'completion',
     ]);
