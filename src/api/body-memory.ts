@@ -12,18 +12,26 @@ const mostValues = 32_768;
  */
 export function memoryOfBody(body: unknown): number {
   // Not recursive: nothing has limited the depth yet.
-  const values = [body];
+  const containers: object[] = [];
+  let values = 0;
   let textBytes = 0;
-  for (const value of values) {
+  const count = (value: unknown) => {
+    if (++values > mostValues) throw tooManyValues();
     if (typeof value === 'string') textBytes += value.length;
-    if (typeof value !== 'object' || value === null) continue;
-    const names = Array.isArray(value) ? [] : Object.keys(value);
-    const members: readonly unknown[] = Array.isArray(value) ? value : Object.values(value);
-    if (values.length + members.length > mostValues) throw tooManyValues();
-    for (const name of names) textBytes += name.length;
-    for (const member of members) values.push(member);
+    else if (typeof value === 'object' && value !== null) containers.push(value);
+  };
+  count(body);
+  for (let next = containers.pop(); next; next = containers.pop()) {
+    if (Array.isArray(next)) for (const member of next) count(member);
+    else {
+      // Unlike `Object.keys`, this allocates nothing.
+      for (const name in next) {
+        textBytes += name.length;
+        count((next as Record<string, unknown>)[name]);
+      }
+    }
   }
-  return textBytes + bytesPerValue * values.length;
+  return textBytes + bytesPerValue * values;
 }
 
 function tooManyValues(): RegistryError {

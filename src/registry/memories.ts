@@ -109,14 +109,21 @@ class AgingMap<T extends Aging> {
   }
 }
 
-/** Without the names, and without the result. */
+/** Without the names and messages. */
 const bytesPerTombstone = 250;
-const bytesPerRequest = 250;
+const bytesPerRequest = 320;
+const bytesPerRegistration = 470;
 
 /** The key has the names, too. */
 const memoryOfTombstone = ({ name, id }: Tombstone) => bytesPerTombstone + 2 * (name.length + id.length);
 
-const memoryOfRequest = ({ result }: RememberedRequest) => bytesPerRequest + JSON.stringify(result).length;
+function memoryOfRequest({ result }: RememberedRequest): number {
+  // The details repeat parts of the message.
+  if (result.type === 'refused') return bytesPerRequest + 2 * result.message.length;
+  if (result.type !== 'registered') return bytesPerRequest;
+  const { name, id, version } = result.result;
+  return bytesPerRegistration + name.length + id.length + version.length;
+}
 
 const keyOf = (name: string, id: string) => `${name}/${id}`;
 
