@@ -49,6 +49,8 @@ export interface QuotasHost {
 export class Quotas {
   readonly #host: QuotasHost;
   readonly #settings: QuotaSettings;
+  /** Instances that have registered again since the results of writes began to take too much memory. */
+  readonly #registeredAgain = new Set<string>();
   #lastRejection: { readonly advice: string; readonly atMs: number } | null = null;
 
   constructor(host: QuotasHost, settings: QuotaSettings) {
@@ -106,12 +108,24 @@ export class Quotas {
     }
     const { requests, tombstones } = state.rememberedBytes;
     const limit = memoryBudget(this.#host.smallestHeapBytes()).remembered;
-    if (requests > limit) throw this.#tooFast('service_unavailable', 'writes in the last minute');
+    if (requests <= limit && this.#registeredAgain.size > 0) this.#registeredAgain.clear();
+    if (requests > limit && !this.#mayRegisterAgain(command, added)) {
+      throw this.#tooFast('service_unavailable', 'writes in the last minute');
+    }
     if (command.type !== 'register' || added.instances === 0 || tombstones <= limit) return;
     const { name, id } = command.registration;
     // An instance that returns replaces its own tombstone.
     if (name === membersService || state.tombstone(name, id)) return;
     throw this.#tooFast('rate_limit_exceeded', 'removed instances in the last 10 min');
+  }
+
+  /** A service that restarts must get its lease. Once for each listed instance, so that the quotas limit the memory of the results. */
+  #mayRegisterAgain(command: Command, added: Amount): boolean {
+    if (command.type !== 'register' || added.instances > 0 || command.updatesRevision !== undefined) return false;
+    const key = `${command.registration.name}/${command.registration.id}`;
+    if (this.#registeredAgain.has(key)) return false;
+    this.#registeredAgain.add(key);
+    return true;
   }
 
   #tooFast(code: ErrorCode, what: string): RegistryError {

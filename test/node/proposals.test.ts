@@ -220,9 +220,15 @@ test('writes wait while earlier ones take too much of a small heap, and heartbea
     core.append(encodeCommand('', { type: 'advance-clock' }, { wallMs: 5, leaseMs: core.state.leaseMs + leaseMs }));
     core.state.apply(core.appliedIndex + 1, core.applyNext());
   };
+  register('restarts');
   expect(new Set(Array.from({ length: 100 }, () => register('one')))).toEqual(
     new Set(['applied', 'service_unavailable']),
   );
+  expect([register('new'), register('restarts'), register('restarts')]).toEqual([
+    'service_unavailable',
+    'applied',
+    'service_unavailable',
+  ]);
   expect(outcomeOf({ type: 'heartbeats', leaseIds: [1] })).toBe('applied');
   expect(core.quotas.advice).toContain('too many writes');
   const deregister = (leaseId: number | null) => outcomeOf({ type: 'deregister', name: 'svc', id: 'one', leaseId });

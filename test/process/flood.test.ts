@@ -103,3 +103,24 @@ test('members with a small heap survive a flood of registrations, and no lease i
   expect(running.members.map((_, i) => running.isRunning(i))).toEqual([true, true, true]);
   await running.sameState();
 });
+
+test('a listed instance can register again while a flood of writes makes others wait', async () => {
+  const env = { NODE_OPTIONS: '--max-old-space-size=128', MANIFEST_VALIDATE_DEPENDENCIES: 'true' };
+  cluster = await startCluster({ nodes: 1, env });
+  const url = cluster.url(0);
+  const register = (id: string, metadata = {}) =>
+    call(url, 'POST', '/v1/services', registration('fleet', id, { metadata, ttl: floodTtl }));
+  expect((await register('listed')).status).toBe(201);
+
+  // The longest result that a write can have, so that few are needed.
+  const dependencies = Array.from({ length: 10 }, (_, i) => `missing-${i}`.padEnd(63, 'x'));
+  const floodWrites = async () => {
+    while ((await register('flood', { dependencies })).status !== 503);
+  };
+  await Promise.all(Array.from({ length: 64 }, floodWrites));
+
+  expect((await register('new')).body.message).toContain('too many writes');
+  expect((await register('listed')).status).toBe(200);
+  expect((await call(url, 'PUT', '/v1/services/fleet/listed/heartbeat')).status).toBe(204);
+  expect((await call(url, 'DELETE', '/v1/services/fleet/listed')).status).toBe(204);
+});
