@@ -1,3 +1,4 @@
+import { getHeapStatistics } from 'node:v8';
 import { memoryOf } from './logged-registration.ts';
 import type { Instance } from './machine.ts';
 import { madeOnce } from './made-once.ts';
@@ -20,8 +21,8 @@ export function formatTimestamp(epochMs: number): string {
   return `${textOfSecond(second)}${textOfMillisecond[epochMs - second * 1_000]}`;
 }
 
-/** Estimated, because these records keep registrations in memory that were replaced since. */
-const maxRecordBytes = 32 * 1024 * 1024;
+/** Estimated, because these records keep registrations in memory that were replaced since, and their encodings. */
+const maxRecordBytes = Math.min(32 * 1024 * 1024, getHeapStatistics().heap_size_limit / 32);
 
 const records = new RecentMap<Instance, InstanceRecord>(maxRecordBytes, ({ registration }) => memoryOf(registration));
 

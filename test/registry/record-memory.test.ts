@@ -1,19 +1,31 @@
-import { setFlagsFromString } from 'node:v8';
-import { runInNewContext } from 'node:vm';
+import { execFileSync } from 'node:child_process';
+import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { toRecord } from '../../src/registry/views.ts';
-import { listed } from './instances.ts';
-import { registration } from './machine-driver.ts';
 
-test('records that were read do not keep many long registrations in memory (flood of updates)', () => {
-  setFlagsFromString('--expose-gc');
-  const collect = runInNewContext('gc') as () => void;
-  collect();
+const floodOfUpdates = `
+  const { toRecord } = await import('./src/registry/views.ts');
+  gc();
   const before = process.memoryUsage().heapUsed;
-  for (let revision = 1; revision <= 1_000; revision++) {
+  let most = 0;
+  for (let revision = 1; revision <= 400; revision++) {
     const metadata = { list: Array.from({ length: 3_000 }, () => ({})) };
-    toRecord(listed('web', 'a', revision, { registration: { ...registration('web', 'a'), metadata } }));
+    const registration = { name: 'web', id: 'a', interfaces: {}, metadata };
+    toRecord({ registration, revision, lastHeartbeatMs: 0, registeredAtMs: 0 });
+    if (revision % 100 !== 0) continue;
+    gc();
+    most = Math.max(most, process.memoryUsage().heapUsed - before);
   }
-  collect();
-  expect(process.memoryUsage().heapUsed - before).toBeLessThan(64 * 1024 * 1024);
+  console.log(String(most / 2 ** 20));
+`;
+
+test.each([
+  [128, 12],
+  [4_096, 64],
+])('records that were read do not keep many long registrations in memory: heap of %d MiB', (heapMiB, mostMiB) => {
+  const options = [`--max-old-space-size=${heapMiB}`, '--expose-gc', '--import', './scripts/run-typescript.mjs'];
+  const keptMiB = execFileSync(process.execPath, [...options, '--input-type=module', '--eval', floodOfUpdates], {
+    cwd: join(import.meta.dirname, '../..'),
+    encoding: 'utf8',
+  });
+  expect(Number.parseFloat(keptMiB)).toBeLessThan(mostMiB);
 });
