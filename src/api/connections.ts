@@ -1,19 +1,18 @@
 import type { Server, Socket } from 'node:net';
 import type { Logger } from 'pino';
-import { whenHeapIsNearlyFull } from '../node/process-heap.ts';
 import { clientOf } from './client-address.ts';
+import { heapGuard, type OpenConnection } from './heap-guard.ts';
 import { receiveTurns } from './receive-turns.ts';
 
 const logEveryMs = 60_000;
 
-/** A client with a smaller share of all connections is not the one that fills the port or the heap. */
+/** A client with a smaller share of all connections is not the one that fills the port. */
 const manyOfLimit = 0.05;
 
-interface Connection {
-  readonly socket: Socket;
+interface Connection extends OpenConnection {
   readonly ofClient: ClientConnections;
-  /** Requests, watches and other streams that are open. */
   requests: number;
+  hasHeartbeats: boolean;
 }
 
 interface ClientConnections {
@@ -44,22 +43,17 @@ export class Connections {
 
   watch(server: Server): void {
     server.on('connection', (socket) => this.#accept(socket));
-    server.once('listening', () =>
-      server.once(
-        'close',
-        whenHeapIsNearlyFull((isUrgent) => this.relieveHeap(isUrgent)),
-      ),
-    );
+    server.once('listening', () => server.once('close', heapGuard.watch(this.#bySocket, this.#logger)));
   }
 
   #accept(socket: Socket): void {
     const client = clientOf(socket.remoteAddress ?? '');
     endInTurns(socket, client);
     const ofClient = this.#byClient.get(client) ?? { client, idle: new Set(), busy: new Set() };
-    const connection: Connection = { socket, ofClient, requests: 0 };
+    const connection: Connection = { socket, client, ofClient, requests: 0, hasHeartbeats: false };
     if (this.#bySocket.size >= this.#limit) {
       const closed = this.#replaceableFor(ofClient) ?? connection;
-      this.#log(closed.ofClient.client);
+      this.#log(closed.client);
       this.#forget(closed);
       closed.socket.destroy();
       if (closed === connection) return;
@@ -105,20 +99,10 @@ export class Connections {
     };
   }
 
-  /**
-   * The last resort for memory that no limit counts. Otherwise the process ends, which closes all connections.
-   * @param isUrgent closes all of them. Otherwise those of the client with the most, if they are many: others go on
-   */
-  relieveHeap(isUrgent: boolean): void {
-    const greediest = this.#greediest();
-    if (!greediest || !(isUrgent || countOf(greediest) > this.#limit * manyOfLimit)) return;
-    const clients = isUrgent ? [...this.#byClient.values()] : [greediest];
-    const connections = clients.flatMap(({ idle, busy }) => [...idle, ...busy]);
-    this.#logger.error(
-      { port: this.#port, closed: connections.length, client: isUrgent ? 'all' : greediest.client },
-      'closed connections: the heap is nearly full. Give this member more memory (--max-old-space-size)',
-    );
-    for (const { socket } of connections) socket.destroy();
+  /** A client that may write sends heartbeats on this connection. */
+  hasHeartbeats(socket: Socket): void {
+    const connection = this.#bySocket.get(socket);
+    if (connection) connection.hasHeartbeats = true;
   }
 
   #forget(connection: Connection): void {

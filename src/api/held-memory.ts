@@ -103,6 +103,20 @@ export class HeldMemory {
     if (this.#held.delete(held)) this.#bytes -= held.bytes;
   }
 
+  bySocket(): ReadonlyMap<Socket | undefined, ConnectionMemory> {
+    const nowMs = performance.now();
+    const connections = new Map<Socket | undefined, ConnectionMemory>();
+    for (const held of this.#held) {
+      const socket = held.socket();
+      const connection = connections.get(socket) ?? { bytes: 0, weight: 0, all: [] };
+      if (connection.all.length === 0) connections.set(socket, connection);
+      connection.bytes += held.bytes;
+      connection.weight += held.bytes * (nowMs - held.sinceMs);
+      connection.all.push(held);
+    }
+    return connections;
+  }
+
   #closeOverdue(): void {
     const nowMs = performance.now();
     for (const held of this.#held) {
@@ -124,7 +138,7 @@ export class HeldMemory {
    * client with thousands of connections that hold little would end the long responses of all others.
    */
   #makeRoom(): void {
-    const clients = memoryOfClients(this.#held);
+    const clients = memoryOfClients(this.bySocket());
     // More than what is missing: looking through all of them takes milliseconds.
     while (this.#bytes > this.#maxBytes * shareAfterClosing) {
       const greediest = clients.reduce((most, each) => (each.bytes > most.bytes ? each : most));
@@ -150,17 +164,7 @@ interface ClientMemory {
   readonly connections: ConnectionMemory[];
 }
 
-function memoryOfClients(all: Iterable<Held>): readonly ClientMemory[] {
-  const nowMs = performance.now();
-  const connections = new Map<Socket | undefined, ConnectionMemory>();
-  for (const held of all) {
-    const socket = held.socket();
-    const connection = connections.get(socket) ?? { bytes: 0, weight: 0, all: [] };
-    if (connection.all.length === 0) connections.set(socket, connection);
-    connection.bytes += held.bytes;
-    connection.weight += held.bytes * (nowMs - held.sinceMs);
-    connection.all.push(held);
-  }
+function memoryOfClients(connections: ReadonlyMap<Socket | undefined, ConnectionMemory>): readonly ClientMemory[] {
   const clients = new Map<string, ClientMemory>();
   for (const [socket, connection] of connections) {
     const name = clientOf(socket?.remoteAddress ?? '');

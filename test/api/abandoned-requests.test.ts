@@ -2,8 +2,7 @@ import { once } from 'node:events';
 import http from 'node:http';
 import { Metadata } from '@grpc/grpc-js';
 import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
-import { AdmissionGate } from '../../src/api/admission.ts';
-import { processBudget } from '../../src/node/memory-budget.ts';
+import { Account, AdmissionGate } from '../../src/api/admission.ts';
 import { RegistryError } from '../../src/registry/errors.ts';
 import { startGrpc, startInside } from './faces.ts';
 import { FakeRegistry } from './fake-registry.ts';
@@ -13,17 +12,14 @@ afterEach(() => {
   vi.restoreAllMocks();
 });
 
-test.each(['watch', null] as const)('a client cannot cancel any number of requests of the kind %s', async (kind) => {
-  const gate = new AdmissionGate(10);
-  const work = Promise.resolve();
-  for (let i = 0; i < Math.ceil(processBudget.watches / 10); i++) {
-    gate.enter(kind, 'one');
-    gate.abandon(kind, 'one', work);
-  }
-  expect(() => gate.enter(kind, 'one')).toThrow('cancelled too many requests');
+test.each(['watch', null] as const)('a client cannot cancel any number of requests of the kind %s', (kind) => {
+  const gate = new AdmissionGate(10, 1_000_000);
+  const accounts = Array.from({ length: 20 }, () => gate.enter(kind, 'one'));
+  for (const account of accounts) account.abandon();
+  expect(() => gate.enter(kind, 'one')).toThrow('including cancelled ones');
   gate.enter(kind, 'other');
   for (const other of ['heartbeat', 'other', kind ? null : 'watch'] as const) gate.enter(other, 'one');
-  await work;
+  for (const account of accounts) account.close();
   gate.enter(kind, 'one');
 });
 
@@ -48,12 +44,17 @@ test.each([
   const { fake, read, end } = slowRegistry();
   const face = await startInside({}, fake);
   onTestFinished(() => face.close());
-  const abandon = vi.spyOn(AdmissionGate.prototype, 'abandon');
+  const enter = vi.spyOn(AdmissionGate.prototype, 'enter');
+  const abandon = vi.spyOn(Account.prototype, 'abandon');
+  const close = vi.spyOn(Account.prototype, 'close');
   const request = http.get(`${face.url}${path}`).on('error', () => {});
   await expect.poll(() => read).toHaveBeenCalled();
+  expect(enter).toHaveBeenCalledWith(kind, '127.0.0.1', expect.any(Number));
   request.destroy();
-  await expect.poll(() => abandon).toHaveBeenCalledWith(kind, '127.0.0.1', expect.any(Promise));
+  await expect.poll(() => abandon).toHaveBeenCalled();
+  expect(close).not.toHaveBeenCalled();
   end();
+  await expect.poll(() => close).toHaveBeenCalled();
 });
 
 const long = { filter: { services: Array.from({ length: 200 }, (_, i) => String(i).padEnd(50, 'a')) } };
@@ -71,7 +72,8 @@ test.each([
     return face.close();
   });
   const enter = vi.spyOn(AdmissionGate.prototype, 'enter');
-  const abandon = vi.spyOn(AdmissionGate.prototype, 'abandon');
+  const abandon = vi.spyOn(Account.prototype, 'abandon');
+  const close = vi.spyOn(Account.prototype, 'close');
   const { path, requestSerialize, responseDeserialize } = definitionOf(`manifest.v1.${method}`);
   const call = client.makeServerStreamRequest(path, requestSerialize, responseDeserialize, request, new Metadata());
   await expect.poll(() => read).toHaveBeenCalled();
@@ -79,6 +81,8 @@ test.each([
   const cancelled = once(call, 'error');
   call.cancel();
   await cancelled;
-  await expect.poll(() => abandon).toHaveBeenCalledWith(kind, '127.0.0.1', expect.any(Promise));
+  await expect.poll(() => abandon).toHaveBeenCalled();
+  expect(close).not.toHaveBeenCalled();
   end();
+  await expect.poll(() => close).toHaveBeenCalled();
 });

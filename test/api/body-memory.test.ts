@@ -2,7 +2,8 @@ import { once } from 'node:events';
 import http2 from 'node:http2';
 import { setImmediate } from 'node:timers/promises';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { AdmissionGate } from '../../src/api/admission.ts';
+import { AdmissionGate, type RequestKind } from '../../src/api/admission.ts';
+import { memoryOfBody } from '../../src/api/body-memory.ts';
 import { withPrefix } from '../../src/api/grpc/protocol/message-reader.ts';
 import { HeldMemory } from '../../src/api/held-memory.ts';
 import { messageOf } from '../../src/wire/protocol.ts';
@@ -41,13 +42,18 @@ async function deafSession() {
 test('a client gets half of the memory for long bodies, and other writes do not take that of heartbeats', () => {
   const gate = new AdmissionGate(100, 1_000_000);
   const long = emptyObjects(3_000);
-  const forget = gate.keepBody('other', 'a', long);
-  expect(() => gate.keepBody('other', 'a', long)).toThrow('too much memory');
-  gate.keepBody('other', 'a', { name: 'billing', id: 'one' });
-  gate.keepBody('heartbeat', 'a', long);
-  gate.keepBody('other', 'b', long)();
-  forget();
-  gate.keepBody('other', 'a', long);
+  const keep = (kind: RequestKind, client: string, body: unknown) => {
+    const account = gate.enter(kind, client);
+    account.keep(memoryOfBody(body));
+    return account;
+  };
+  const account = keep('other', 'a', long);
+  expect(() => keep('other', 'a', long)).toThrow('too much memory');
+  keep('other', 'a', { name: 'billing', id: 'one' });
+  keep('heartbeat', 'a', long);
+  keep('other', 'b', long).close();
+  account.close();
+  keep('other', 'a', long);
 });
 
 test('REST rejects a body with more values than any valid request', async () => {

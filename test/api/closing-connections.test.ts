@@ -94,43 +94,6 @@ test('connections whose memory is overdue at the same time are closed in differe
   expect(most).toBe(1);
 });
 
-// Only Linux has all addresses of the loopback network.
-const testOnLinux = test.runIf(process.platform === 'linux');
-
-testOnLinux(
-  'only the client with the most connections loses them when the heap is nearly full, unless it is urgent',
-  async () => {
-    const server = createServer();
-    const connections = new Connections(100, 'REST', pino({ enabled: false }));
-    connections.watch(server);
-    await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
-    const { port } = server.address() as AddressInfo;
-    const connectFrom = async (localAddress: string, clients: number) => {
-      const sockets = Array.from({ length: clients }, () =>
-        connect({ port, host: '127.0.0.1', localAddress }).resume(),
-      );
-      await Promise.all(sockets.map((socket) => once(socket, 'connect')));
-      return sockets;
-    };
-    const few = await connectFrom('127.0.0.2', 2);
-    const many = await connectFrom('127.0.0.1', 10);
-    const untilConnections = (left: number) =>
-      waitFor(async () => (await connectionsOf(server)) === left || undefined, {
-        timeoutMs: 5_000,
-        what: `${left} connections`,
-      });
-    await untilConnections(12);
-    connections.relieveHeap(false);
-    await Promise.all(many.map((socket) => once(socket, 'close')));
-    await untilConnections(2);
-    connections.relieveHeap(false);
-    expect(await connectionsOf(server)).toBe(2);
-    connections.relieveHeap(true);
-    await Promise.all(few.map((socket) => once(socket, 'close')));
-    server.close();
-  },
-);
-
 function connectionsOf(server: ReturnType<typeof createServer>): Promise<number> {
   return new Promise((resolve, reject) => {
     server.getConnections((error, connections) => (error ? reject(error) : resolve(connections)));

@@ -9,11 +9,11 @@ import { send } from './http.ts';
 
 test.each(['watch', 'other'] as const)('long URLs and headers share a limited memory: %s', (kind) => {
   const gate = new AdmissionGate(10, 20_000);
-  const leave = gate.enter(kind, 'one', 12_000);
+  const account = gate.enter(kind, 'one', 12_000);
   expect(() => gate.enter(kind, 'one', 12_000)).toThrow('too much memory');
   expect(() => gate.enter(kind, 'one', 1_000)).not.toThrow();
-  gate.enter(kind, 'other', 12_000)();
-  leave();
+  gate.enter(kind, 'other', 12_000).close();
+  account.close();
   expect(() => gate.enter(kind, 'one', 12_000)).not.toThrow();
 });
 

@@ -70,11 +70,12 @@ class Arrival implements CallObserver {
   begin(): void {
     const { socket, name } = this.#call.client;
     const isHeartbeat = this.#rules.name.startsWith('Heartbeat');
-    this.#connectionUsed = this.#context.useConnection(socket);
+    this.#connectionUsed = this.#context.connections.begin(socket);
     this.#orFailure(() => {
       if (this.#rules.needsToken) {
         this.#context.guard(this.#call.header('authorization'), isHeartbeat ? name : undefined);
       }
+      if (isHeartbeat) this.#context.connections.hasHeartbeats(socket);
       refuseCompressed(this.#call.header('grpc-encoding'));
       this.#leave = enter(this.#context, name, Math.ceil(headBytes(this.#call.head) / bytesPerPlace));
     });

@@ -1,4 +1,3 @@
-import type { Socket } from 'node:net';
 import type { MethodDefinition, sendUnaryData } from '@grpc/grpc-js';
 import { status as grpcStatus, Metadata as MetadataClass } from '@grpc/grpc-js';
 import type { SharedLimit } from '../../node/shared-limit.ts';
@@ -7,10 +6,12 @@ import { maxServices } from '../../registry/queries.ts';
 import type { ServedOptions } from '../../registry/service.ts';
 import { toTrailer } from '../../wire/error-detail.ts';
 import type { FilterMessage } from '../../wire/query-messages.ts';
-import type { AdmissionGate, RequestKind } from '../admission.ts';
+import type { Account, AdmissionGate, RequestKind } from '../admission.ts';
 import type { ApiLimits, ApiOptions } from '../api-options.ts';
 import { bearerToken, type WriteGuard } from '../auth.ts';
+import { memoryOfBody } from '../body-memory.ts';
 import type { Closing } from '../closing.ts';
+import type { Connections } from '../connections.ts';
 import { asRegistryError, statusOf } from '../error-table.ts';
 import type { HeldMemory } from '../held-memory.ts';
 import { ResponseRoom } from '../long-responses.ts';
@@ -30,8 +31,7 @@ export interface CallContext extends ApiOptions {
   readonly guard: WriteGuard;
   /** Aborted when the server begins to stop: streams end then. */
   readonly closing: Closing;
-  /** A call begins on this connection. @returns to be called when the call is over */
-  readonly useConnection: (socket: Socket) => () => void;
+  readonly connections: Connections;
 }
 
 export interface CallRules<Request = unknown> {
@@ -149,18 +149,14 @@ export function unary<Request, Response>(
 ): (call: ServerCall<Request | Undecodable>, callback: sendUnaryData<Response>) => void {
   return (call, callback) => {
     const options = callOptionsOf(call, call.getDeadline(), context.passTokenOn);
-    let leave = () => {};
-    let forgetMessage = () => {};
-    const end = () => {
-      leave();
-      forgetMessage();
-    };
+    let account: Account | undefined;
+    const end = () => account?.close();
     const work = async () => {
       const request = decoded(call.takeRequest());
       const admission = typeof rules.admission === 'function' ? rules.admission(request) : rules.admission;
-      leave = context.gate.enter(admission, call.client.name, call.requestBytes);
-      if (rules.isWrite) forgetMessage = context.gate.keepBody(admission, call.client.name, request);
-      call.once('cancelled', () => context.gate.abandon(admission, call.client.name, working));
+      account = context.gate.enter(admission, call.client.name, call.requestBytes);
+      if (rules.isWrite) account.keep(memoryOfBody(request));
+      call.once('cancelled', () => account?.abandon());
       await turnToBegin(admission, call.client.name);
       const endOfCall = new EndOfCall(call, context.closing);
       try {
@@ -169,8 +165,7 @@ export function unary<Request, Response>(
         endOfCall.forget();
       }
     };
-    const working: Promise<Response> = work();
-    working.then(
+    work().then(
       (response) => {
         context.metrics?.grpcServed(rules.name, grpcStatus.OK);
         const trailer = new MetadataClass();

@@ -1,8 +1,7 @@
 import { lookup } from 'node:dns/promises';
 import { once } from 'node:events';
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net';
-import type { Logger } from 'pino';
-import { Connections } from '../connections.ts';
+import type { Connections } from '../connections.ts';
 
 /** Listens for connections, and limits their number. */
 export class GrpcConnections {
@@ -10,14 +9,9 @@ export class GrpcConnections {
   readonly #connections: Connections;
   readonly #servers: Server[] = [];
 
-  constructor(accept: (socket: Socket) => void, limit: number, logger: Logger) {
+  constructor(accept: (socket: Socket) => void, connections: Connections) {
     this.#accept = accept;
-    this.#connections = new Connections(limit, 'gRPC', logger);
-  }
-
-  /** A call begins. @returns to be called when it is over */
-  begin(socket: Socket): () => void {
-    return this.#connections.begin(socket);
+    this.#connections = connections;
   }
 
   /**

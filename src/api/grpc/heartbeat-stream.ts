@@ -56,10 +56,11 @@ export function heartbeatStream(context: CallContext, leases: HeartbeatService):
       const next = await requests.next();
       if (next.done) return false;
       isIdle = false;
-      const response = await responseTo(context, leases, stream, next.value);
+      const requestBytes = memoryOfBody(next.value);
+      const response = await responseTo(context, leases, stream, next.value, requestBytes);
       // A stream that is over takes nothing, and never says that it took it.
       if (stream.cancelled) return false;
-      await send(context, stream, response, memoryOfBody(next.value));
+      await send(context, stream, response, requestBytes);
       if (context.closing.aborted) throw stopping();
       isIdle = true;
       return true;
@@ -118,20 +119,19 @@ async function responseTo(
   leases: HeartbeatService,
   stream: Stream,
   request: HeartbeatsRequest | Undecodable,
+  requestBytes: number,
 ): Promise<HeartbeatStreamResponse> {
   // A stream has no use for its own deadline here: each batch has the registry's usual time.
   const client = stream.client.name;
   const options = { ...callOptionsOf(stream, Number.POSITIVE_INFINITY, context.passTokenOn), client };
   try {
-    const leave = context.gate.enter('heartbeat', client);
-    let forgetMessage = () => {};
+    const account = context.gate.enter('heartbeat', client);
     try {
       const { instances } = decoded(request);
-      forgetMessage = context.gate.keepBody('heartbeat', client, instances);
+      account.keep(requestBytes);
       return await leases.heartbeats(parseHeartbeatBatch({ instances }, context.limits.heartbeatsPerRequest), options);
     } finally {
-      leave();
-      forgetMessage();
+      account.close();
     }
   } catch (thrown) {
     const error = asRegistryError(thrown);

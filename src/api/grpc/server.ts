@@ -7,6 +7,7 @@ import { AdmissionGate } from '../admission.ts';
 import { type ApiOptions, completeLimits } from '../api-options.ts';
 import { writeGuard } from '../auth.ts';
 import { Closing } from '../closing.ts';
+import { Connections } from '../connections.ts';
 import { checkBatchLength } from '../heartbeat-batch.ts';
 import { heldMemory } from '../held-memory.ts';
 import { checkArrival } from './arrival.ts';
@@ -47,7 +48,7 @@ export function createGrpcServer(options: ApiOptions): GrpcApi {
     calls: new SharedLimit(limits.grpcCalls),
     guard: writeGuard(options.authToken, options.heartbeatRejected),
     closing,
-    useConnection: (socket) => connections.begin(socket),
+    connections: new Connections(limits.connections, 'gRPC', options.logger),
   };
   const messageLimit = (method: string) => (batchMethods.has(method) ? limits.heartbeatsBodyBytes : limits.bodyBytes);
   const server = new GrpcServer(checkArrival(context, messageLimit), context.heldMemory);
@@ -60,7 +61,7 @@ export function createGrpcServer(options: ApiOptions): GrpcApi {
   health.addTo(server);
   // Its descriptions take longer to make than everything else here, and few clients ask for them.
   server.addOnDemand('grpc.reflection', () => addReflection(server, context));
-  const connections = new GrpcConnections((socket) => server.accept(socket), limits.connections, options.logger);
+  const connections = new GrpcConnections((socket) => server.accept(socket), context.connections);
 
   return {
     async listen({ host, port }) {

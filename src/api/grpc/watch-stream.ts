@@ -5,6 +5,7 @@ import { parametersOf } from '../../registry/query-parameters.ts';
 import type { ServedOptions } from '../../registry/service.ts';
 import { parseWatchQuery } from '../../registry/watch-queries.ts';
 import { fromWatchRequest, toWatchResponse, type WatchRequest, type WatchResponse } from '../../wire/watch-messages.ts';
+import type { Account } from '../admission.ts';
 import { turnToBegin, turnToSearch } from '../request-turns.ts';
 import { stopping } from '../stopping.ts';
 import { type CallContext, callOptionsOf, decoded, failure, type Undecodable, whenRead } from './calls.ts';
@@ -24,14 +25,13 @@ export function watchStream(context: CallContext): (stream: Stream) => void {
     stream.on('cancelled', end).on('close', end);
     const { requestId = '', authToken } = callOptionsOf(stream, stream.getDeadline(), context.passTokenOn);
     const client = stream.client.name;
-    let leave = () => {};
+    let account: Account | undefined;
     const work = async () => {
-      leave = context.gate.enter('watch', client, stream.requestBytes);
+      account = context.gate.enter('watch', client, stream.requestBytes);
       await deliver(context, stream, { requestId, authToken, client, signal: ended.signal });
     };
-    const working = work();
-    stream.once('cancelled', () => context.gate.abandon('watch', client, working));
-    working
+    stream.once('cancelled', () => account?.abandon());
+    work()
       .then(() => {
         if (!stream.cancelled) throw stopping();
         context.metrics?.grpcServed(name, grpcStatus.CANCELLED);
@@ -45,7 +45,7 @@ export function watchStream(context: CallContext): (stream: Stream) => void {
         }
       })
       .finally(() => {
-        leave();
+        account?.close();
         context.closing.forget(end);
       });
   };

@@ -9,9 +9,10 @@ import fastify, {
 } from 'fastify';
 import { RegistryError } from '../../registry/errors.ts';
 import { asSparse } from '../../registry/sparse-objects.ts';
-import { AdmissionGate, type RequestKind } from '../admission.ts';
+import { type Account, AdmissionGate, type RequestKind } from '../admission.ts';
 import { type ApiLimits, type ApiOptions, completeLimits } from '../api-options.ts';
 import { adminGuard, type WriteGuard, writeGuard } from '../auth.ts';
+import { memoryOfBody } from '../body-memory.ts';
 import { clientOf } from '../client-address.ts';
 import { Closing } from '../closing.ts';
 import { Connections } from '../connections.ts';
@@ -73,7 +74,7 @@ export function createRestGateway(options: ApiOptions): FastifyInstance {
     ...descriptionRoutes(() => describeApi(routes)),
   ];
   const gate = new AdmissionGate(limits.requestsInFlight);
-  const app = createServer(options, limits, gate);
+  const app = createServer(options, limits);
   app.addHook('preClose', async () => {
     // Open watches and long polls would keep the server from closing.
     closing.abort();
@@ -82,7 +83,7 @@ export function createRestGateway(options: ApiOptions): FastifyInstance {
   });
   const connections = new Connections(limits.connections, 'REST', options.logger);
   connections.watch(app.server);
-  observeRequests(app, options, connections, gate);
+  observeRequests(app, options, connections);
   // Before the memory is counted: what is held until the client has read it is the compressed response.
   compressResponses(app);
   countMemory(app, options);
@@ -116,11 +117,7 @@ function noCompiler(): never {
   throw new Error('A route has a schema, but this server has no schema compiler.');
 }
 
-function createServer(
-  { logger, heldMemory: memory = heldMemory }: ApiOptions,
-  limits: ApiLimits,
-  gate: AdmissionGate,
-): FastifyInstance {
+function createServer({ logger, heldMemory: memory = heldMemory }: ApiOptions, limits: ApiLimits): FastifyInstance {
   const answers = new OpenResponses(memory);
   const app = fastify({
     loggerInstance: logger as FastifyBaseLogger,
@@ -176,8 +173,7 @@ function createServer(
       waiting.release();
       if (socket.destroyed) throw new RegistryError('service_unavailable', 'The connection is closed.');
       const parsed = parseJsonBody(body as Buffer);
-      const { exchange } = request;
-      exchange.forgetBody = gate.keepBody(exchange.kind, exchange.client, parsed);
+      request.exchange.account?.keep(memoryOfBody(parsed));
       return parsed;
     },
   );
@@ -189,12 +185,7 @@ function createServer(
  * the response is sent or the client is gone, the request is counted and logged. Its place becomes free when the work for it
  * is done.
  */
-function observeRequests(
-  app: FastifyInstance,
-  options: ApiOptions,
-  connections: Connections,
-  gate: AdmissionGate,
-): void {
+function observeRequests(app: FastifyInstance, options: ApiOptions, connections: Connections): void {
   const { registry, metrics, logger } = options;
   // Declared, so that all requests have the same hidden class.
   app.decorateRequest('exchange');
@@ -209,9 +200,7 @@ function observeRequests(
     const exchange: Exchange = {
       arrivedMs,
       kind: null,
-      client: '',
-      leave: null,
-      forgetBody: null,
+      account: null,
       work: null,
       body: null,
       response: null,
@@ -220,18 +209,16 @@ function observeRequests(
     request.exchange = exchange;
     const connectionUsed = connections.begin(request.raw.socket);
     reply.raw.on('close', () => {
-      const { kind, client, leave, forgetBody, work, body, response, room } = exchange;
+      const { kind, account, work, body, response, room } = exchange;
       connectionUsed();
+      if (kind === 'heartbeat') connections.hasHeartbeats(request.raw.socket);
       room?.release();
       body?.release();
       response?.release();
-      const end = () => {
-        leave?.();
-        forgetBody?.();
-      };
+      if (!reply.raw.writableFinished) account?.abandon();
+      const end = () => account?.close();
       if (work) work.then(end, end);
       else end();
-      if (work && !reply.raw.writableFinished) gate.abandon(kind, client, work);
       const durationMs = performance.now() - arrivedMs;
       const status = reply.raw.writableFinished ? reply.statusCode : clientWentAway;
       const endpoint = request.routeOptions.url ?? 'unmatched';
@@ -309,12 +296,7 @@ interface Exchange {
   /** When its headers were read. */
   readonly arrivedMs: number;
   kind: RequestKind | null;
-  /** Set with `kind`: a closed connection has no address. */
-  client: string;
-  /** Frees the place of the request. */
-  leave: (() => void) | null;
-  /** Frees the memory that is counted for its parsed body. */
-  forgetBody: (() => void) | null;
+  account: Account | null;
   /** Continues if the client disconnects. */
   work: Promise<unknown> | null;
   /** While it arrives. */
@@ -384,6 +366,5 @@ function admit(gate: AdmissionGate, admission: Route['admission'], request: Fast
   const kind = typeof admission === 'function' ? admission(request) : admission;
   const { exchange } = request;
   exchange.kind = kind;
-  exchange.client = clientOf(request.ip);
-  exchange.leave = gate.enter(kind, exchange.client, memoryOfHead(request.raw));
+  exchange.account = gate.enter(kind, clientOf(request.ip), memoryOfHead(request.raw));
 }

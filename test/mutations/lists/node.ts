@@ -466,8 +466,8 @@ export const memberMutations: readonly Mutation[] = [
     problem: null,
     title: 'A stream of heartbeats holds the batch that it answered last',
     file: 'src/api/grpc/heartbeat-stream.ts',
-    search: '      isIdle = false;\n      const response',
-    replacement: '      isIdle = false;\n      Object.assign(stream, { last: next.value });\n      const response',
+    search: '      isIdle = false;\n      const requestBytes',
+    replacement: '      isIdle = false;\n      Object.assign(stream, { last: next.value });\n      const requestBytes',
     caughtBy: [{ test: 'test/api/heartbeat-stream.test.ts', named: 'holds no batch' }],
   },
   {
