@@ -1,0 +1,92 @@
+import http2 from 'node:http2';
+import net from 'node:net';
+import { setTimeout } from 'node:timers/promises';
+import type { Request } from './requests.ts';
+
+/** `trickled`: unread, and few, so that each response begins at another revision. */
+export const ways = ['many', 'unread', 'trickled', 'half-sent', 'cancelled', 'pipelined'] as const;
+export type Way = (typeof ways)[number];
+
+/** Another address than that of the clients that must not suffer. */
+const from = { host: '127.0.0.1', localAddress: '127.0.0.2' };
+
+const mostConnections = 3_000;
+const callsPerConnection = 100;
+
+/** Of what this process has not sent yet. */
+const mostUnsentBytes = 64 * 1024 * 1024;
+
+/** Opens connections with hostile requests until it is stopped. They stay open until it is closed. */
+export class Attack {
+  readonly #port: number;
+  readonly #way: Way;
+  readonly #requests: readonly Request[];
+  readonly #open = new Map<net.Socket, () => number>();
+  sent = 0;
+
+  constructor(port: number, way: Way, requests: readonly Request[]) {
+    this.#port = port;
+    this.#way = way;
+    this.#requests = requests;
+  }
+
+  async run(api: 'rest' | 'grpc', signal: AbortSignal): Promise<void> {
+    const isSlow = this.#way === 'trickled';
+    while (!signal.aborted) {
+      const unsentBytes = [...this.#open.values()].reduce((sum, unsent) => sum + unsent(), 0);
+      if (unsentBytes < mostUnsentBytes && this.#open.size < mostConnections) {
+        if (api === 'grpc') this.#sendCalls(isSlow ? 1 : callsPerConnection);
+        else for (let i = 0; i < (isSlow ? 1 : 25); i++) this.#sendRequest();
+      }
+      await setTimeout(isSlow ? 500 : 10);
+    }
+  }
+
+  close(): void {
+    for (const socket of this.#open.keys()) socket.destroy();
+  }
+
+  #next(): Request {
+    return this.#requests[this.sent++ % this.#requests.length] as Request;
+  }
+
+  #connect(unsentBytes: () => number): net.Socket {
+    const socket = net.connect({ ...from, port: this.#port });
+    this.#open.set(socket, unsentBytes);
+    return socket.on('error', () => {}).on('close', () => this.#open.delete(socket));
+  }
+
+  #sendRequest(): void {
+    const way = this.#way;
+    const socket = this.#connect((): number => socket.writableLength);
+    const { bytes } = this.#next();
+    if (way === 'half-sent') socket.write(bytes.subarray(0, -1));
+    else if (way === 'cancelled') socket.write(bytes, () => void setTimeout(50).then(() => socket.destroy()));
+    else socket.write(bytes);
+    if (way === 'pipelined') for (let i = 0; i < 20; i++) socket.write(this.#next().bytes);
+    if (way === 'many') socket.on('data', () => socket.writableLength === 0 && socket.write(this.#next().bytes));
+  }
+
+  #sendCalls(count: number): void {
+    const way = this.#way;
+    let unsentBytes = 0;
+    const socket = this.#connect(() => unsentBytes);
+    const settings = way === 'many' ? {} : { initialWindowSize: 0 };
+    const options = { createConnection: () => socket, settings, maxSessionMemory: 1_000 };
+    const session = http2.connect('http://localhost', options).on('error', () => {});
+    for (let i = 0; i < count && unsentBytes < mostUnsentBytes / 8; i++) {
+      const { path, headers, bytes, isStream } = this.#next();
+      const head = { ':method': 'POST', ':path': path, 'content-type': 'application/grpc', ...headers };
+      const call = session.request(head).on('error', () => {});
+      unsentBytes += bytes.length;
+      // Every second call has its whole message, but no end.
+      call.write(way === 'half-sent' && i % 2 === 0 ? bytes.subarray(0, -1) : bytes, () => {
+        unsentBytes -= bytes.length;
+        if (way === 'cancelled') void setTimeout(50).then(() => call.destroy());
+      });
+      if (way === 'pipelined' && isStream) for (let more = 0; more < 20; more++) call.write(bytes);
+      if (way !== 'half-sent' && !isStream) call.end();
+      if (way === 'many') call.resume();
+    }
+  }
+}

@@ -1,0 +1,92 @@
+import { once } from 'node:events';
+import { parseArgs } from 'node:util';
+import type { OpenApiDocument } from '../../src/api/rest/contract/openapi.ts';
+import { call } from '../../test/process/rest.ts';
+import { Attack, type Way, ways } from './attacks.ts';
+import { grpcRequests, type Request, restRequests, shapes } from './requests.ts';
+import { type Condition, conditions, Target } from './target.ts';
+
+const usage = `Sends hostile requests to a member with a heap of 128 MiB. Runs on Linux.
+
+npm run attack-memory -- [PATTERN] [--each] [--seconds 2]
+
+PATTERN    a regular expression for the cases, such as 'changing rest unread plain'
+--each     one case for each operation. By default, a case mixes all operations
+--seconds  of each case`;
+
+const { values: options, positionals } = parseArgs({
+  allowPositionals: true,
+  options: { each: { type: 'boolean' }, seconds: { type: 'string', default: '2' }, help: { type: 'boolean' } },
+});
+const pattern = new RegExp(positionals[0] ?? '');
+
+interface Case {
+  readonly name: string;
+  readonly condition: Condition;
+  readonly api: 'rest' | 'grpc';
+  readonly way: Way;
+  readonly requests: readonly Request[];
+}
+
+function* casesOf(condition: Condition, document: OpenApiDocument): Generator<Case> {
+  for (const api of ['rest', 'grpc'] as const) {
+    for (const shape of shapes) {
+      const all = api === 'rest' ? restRequests(document, shape) : grpcRequests(shape);
+      for (const way of ways) {
+        for (const requests of options.each ? all.map((request) => [request]) : [all]) {
+          const name = `${condition} ${api} ${way} ${shape} ${options.each ? requests[0]?.operation : 'all'}`;
+          if (pattern.test(name)) yield { name, condition, api, way, requests };
+        }
+      }
+    }
+  }
+}
+
+/** Prints one line. @returns whether the member still runs */
+async function run(target: Target, { name, condition, api, way, requests }: Case): Promise<boolean> {
+  await target.memory();
+  target.reliefs = 0;
+  const signal = AbortSignal.timeout(Number(options.seconds) * 1_000);
+  const attack = new Attack(target.port(api), way, requests);
+  const heartbeats = target.heartbeats(signal);
+  const changes = target.change(() => condition === 'changing' && !signal.aborted);
+  await Promise.all([attack.run(api, signal), once(signal, 'abort')]);
+  const memory = await target.memory();
+  attack.close();
+  const [statuses] = await Promise.all([heartbeats, changes]);
+  // Without a leader, any response shows that the member serves other clients.
+  const good = statuses.filter((status) => (condition === 'leaderless' ? status > 0 : status === 204)).length;
+  const hasSurvived = memory !== null && (await target.memory()) !== null;
+  const verdict = !hasSurvived ? 'ENDED' : good < statuses.length ? 'HEARTBEATS FAILED' : 'ok';
+  if (verdict !== 'ok') process.exitCode = 1;
+  const { heap = '-', kept = '-', rss = '-' } = memory ?? {};
+  printRow(name, [attack.sent, heap, kept, rss, target.reliefs, `${good}/${statuses.length}`], verdict);
+  return hasSurvived;
+}
+
+function printRow(name: string, cells: readonly (string | number)[], verdict = ''): void {
+  console.log(`${name.padEnd(56)}${cells.map((cell) => String(cell).padStart(11)).join('')}  ${verdict}`);
+}
+
+async function runAll(): Promise<void> {
+  let started: Condition | null = 'steady';
+  let target = await Target.start(started);
+  try {
+    const { body: document } = await call(target.url, 'GET', '/v1/openapi.json');
+    printRow('case', ['requests', 'peak heap', 'kept heap', 'peak RSS', 'reliefs', 'heartbeats']);
+    for (const condition of conditions) {
+      for (const each of casesOf(condition, document)) {
+        if (started === null || (started === 'leaderless') !== (condition === 'leaderless')) {
+          await target.stop();
+          target = await Target.start(condition);
+        }
+        started = (await run(target, each)) ? condition : null;
+      }
+    }
+  } finally {
+    await target.stop();
+  }
+}
+
+if (options.help) console.log(usage);
+else await runAll();

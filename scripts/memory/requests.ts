@@ -1,0 +1,127 @@
+import protobuf from 'protobufjs';
+import { completeLimits } from '../../src/api/api-options.ts';
+import { withPrefix } from '../../src/api/grpc/protocol/message-reader.ts';
+import type { OpenApiDocument, OpenApiOperation } from '../../src/api/rest/contract/openapi.ts';
+import { exampleOf } from '../../src/api/rest/request-example.ts';
+import { clusterServiceName, registryServiceName } from '../../src/wire/protocol.ts';
+import { schema } from '../../src/wire/schema.ts';
+
+/** The service that fills the registry. Requests ask for it, so that their responses are long. */
+export const largeService = 'large';
+
+/** `plain`: valid. `waiting`: a long poll. `headers`, `text`: as long as allowed. `values`, `numbers`: take the most memory when parsed. */
+export const shapes = ['plain', 'waiting', 'headers', 'text', 'values', 'numbers'] as const;
+export type Shape = (typeof shapes)[number];
+
+export interface Request {
+  readonly operation: string;
+  readonly path: string;
+  readonly headers: Readonly<Record<string, string>>;
+  /** REST: the whole request. gRPC: its message. */
+  readonly bytes: Buffer;
+  readonly isStream: boolean;
+}
+
+const limits = completeLimits(undefined);
+const farRevision = 1_000_000_000;
+const times = <T>(count: number, make: (i: number) => T) => Array.from({ length: count }, (_, i) => make(i));
+const limitOf = (operation: string) =>
+  (/^heartbeats/i.test(operation) ? limits.heartbeatsBodyBytes : limits.bodyBytes) - 1_000;
+
+function headersOf(shape: Shape): Record<string, string> {
+  if (shape === 'headers') return Object.fromEntries(times(80, (i) => [`x-${i}`, 'x'.repeat(140)]));
+  return shape === 'numbers' ? { 1000: 'x' } : {};
+}
+
+/** One for each operation of the document, which is generated from the routes. */
+export function restRequests(document: OpenApiDocument, shape: Shape): Request[] {
+  return Object.entries(document.paths).flatMap(([template, { servers, ...methods }]) =>
+    Object.entries(methods).map(([method, operation]) => {
+      const prefix = (servers ?? document.servers)[0]?.url.endsWith('/v1') ? '/v1' : '';
+      const named = template.replace('{name}', largeService).replace('{id}', 'i-0');
+      const example = exampleOf(document, prefix, named, method, operation);
+      const path = `${example.path.split('?')[0]}?${queryOf(operation, shape)}`;
+      const body = operation.requestBody ? jsonOf(example.json ?? {}, shape, limitOf(operation.operationId)) : '';
+      const type = body ? { 'content-type': 'application/json', 'content-length': Buffer.byteLength(body) } : {};
+      const lines = Object.entries({ host: 'localhost', ...type, ...headersOf(shape) }).map((line) => line.join(': '));
+      const bytes = Buffer.from([`${example.method} ${path} HTTP/1.1`, ...lines, '', body].join('\r\n'));
+      return { operation: operation.operationId, path, headers: {}, bytes, isStream: false };
+    }),
+  );
+}
+
+function queryOf({ parameters }: OpenApiOperation, shape: Shape): string {
+  const has = (name: string) =>
+    parameters.some((each) => ('$ref' in each ? each.$ref.endsWith(`/${name}`) : each.name === name));
+  if (shape === 'waiting' && has('index')) return `index=${farRevision}`;
+  if (shape === 'text' && has('tag')) return times(50, (i) => `tag=${String(i).padEnd(200, 'x')}`).join('&');
+  if (shape === 'values') return times(2_500, (i) => `a${i.toString(36)}`).join('&');
+  if (shape === 'numbers') return '1000=x';
+  return ['initial=true', 'limit=1000'].filter((pair) => has(pair.split('=')[0] ?? '')).join('&');
+}
+
+function jsonOf(example: unknown, shape: Shape, limitBytes: number): string {
+  // More values are rejected at once.
+  const many = (text: string, values: number) =>
+    times(Math.min(32_000 / values, limitBytes / (text.length + 1)), () => JSON.parse(text));
+  const fillings: Partial<Record<Shape, () => unknown>> = {
+    // One such character doubles the memory of a string.
+    text: () => '€'.padEnd(limitBytes, 'x'),
+    values: () => many('{}', 1),
+    numbers: () => many('{"34":0}', 2),
+  };
+  const filling = fillings[shape]?.();
+  return JSON.stringify(filling ? { ...(example as object), metadata: { filling } } : example);
+}
+
+/** One for each method of the services. */
+export function grpcRequests(shape: Shape): Request[] {
+  const own = [registryServiceName, clusterServiceName].flatMap((service) =>
+    schema.lookupService(service).methodsArray.map(({ name, resolvedRequestType, requestStream }) => {
+      const message = messageOf(resolvedRequestType as protobuf.Type, shape, limitOf(name));
+      return [`/${service}/${name}`, message, requestStream === true] as const;
+    }),
+  );
+  const standard = [
+    ['/grpc.health.v1.Health/Check', Buffer.alloc(0), false],
+    ['/grpc.health.v1.Health/Watch', Buffer.alloc(0), false],
+    ['/grpc.reflection.v1.ServerReflection/ServerReflectionInfo', field(4, registryServiceName), true],
+  ] as const;
+  return [...own, ...standard].map(([path, message, isStream]) => ({
+    operation: path.split('.').at(-1) ?? path,
+    path,
+    headers: headersOf(shape),
+    bytes: withPrefix(message),
+    isStream,
+  }));
+}
+
+function messageOf(type: protobuf.Type, shape: Shape, limitBytes: number): Buffer {
+  const instance = { name: largeService, id: 'i-0' };
+  const valid = { ...instance, version: '1.0.0', initial: true, limit: 1_000, instances: [instance] };
+  const values = shape === 'waiting' ? { ...valid, initial: false, after_revision: farRevision } : valid;
+  const plain = Buffer.from(type.encode(values).finish());
+  if (shape !== 'text' && shape !== 'values' && shape !== 'numbers') return plain;
+  return Buffer.concat([plain, fillingOf(type, shape, limitBytes)]);
+}
+
+/** Fills a text, or the last list or map, of a message. */
+function fillingOf(type: protobuf.Type, shape: 'text' | 'values' | 'numbers', limitBytes: number): Buffer {
+  for (const each of type.fieldsArray.toReversed()) {
+    const { id, resolvedType } = each;
+    const many = (make: (i: number) => Buffer) =>
+      Buffer.concat(times(Math.min(9_000, limitBytes / 12), (i) => field(id, make(i))));
+    if (shape === 'text' && each.type === 'string' && !each.map) return field(id, '€'.padEnd(limitBytes, 'x'));
+    if (shape !== 'text' && each.map) return many((i) => field(1, shape === 'numbers' ? `${i * 100}` : `a${i}`));
+    if (shape === 'values' && each.repeated) return many(() => Buffer.alloc(0));
+    if (!(resolvedType instanceof protobuf.Type) || each.map) continue;
+    const inner = fillingOf(resolvedType, shape, limitBytes);
+    if (inner.length > 0) return field(id, inner);
+  }
+  return Buffer.alloc(0);
+}
+
+function field(id: number, content: string | Buffer): Buffer {
+  const writer = protobuf.Writer.create().uint32((id << 3) | 2);
+  return Buffer.from(writer.bytes(Buffer.from(content)).finish());
+}

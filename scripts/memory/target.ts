@@ -1,0 +1,98 @@
+import type { ChildProcess } from 'node:child_process';
+import { createInterface } from 'node:readline';
+import { setTimeout } from 'node:timers/promises';
+import { type Cluster, startCluster } from '../../test/process/cluster.ts';
+import { call, registration } from '../../test/process/rest.ts';
+import { largeService } from './requests.ts';
+
+/** `changing`: all records are replaced again and again. */
+export const conditions = ['steady', 'changing', 'leaderless'] as const;
+export type Condition = (typeof conditions)[number];
+
+/** In MiB. `kept` is the heap after a garbage collection, the others are peaks. */
+export type Memory = Readonly<Record<'heap' | 'kept' | 'rss', number>>;
+
+/** With 9 KB each, they take most of the quota for one client. */
+const instances = 1_100;
+const ttl = { heartbeat_interval: 1_000, unhealthy_after: 2_000, remove_after: 80_000 };
+const nodeOptions = `--max-old-space-size=128 --expose-gc --import=${new URL('probe.mjs', import.meta.url)}`;
+
+/** A member with a heap of 128 MiB, and the clients that use it properly. */
+export class Target {
+  readonly #cluster: Cluster;
+  readonly #onReport: ((memory: Memory | null) => void)[] = [];
+  readonly #child: ChildProcess;
+  #writes = 0;
+  /** How often the member has closed connections because of its heap. */
+  reliefs = 0;
+
+  private constructor(cluster: Cluster) {
+    this.#cluster = cluster;
+    this.#child = cluster.startMember(0, { NODE_OPTIONS: nodeOptions });
+    this.#child.once('exit', () => this.#onReport.shift()?.(null));
+    for (const input of [this.#child.stdout, this.#child.stderr]) {
+      createInterface({ input: input as NodeJS.ReadableStream }).on('line', (line) => this.#read(line));
+    }
+  }
+
+  static async start(condition: Condition): Promise<Target> {
+    const isLeaderless = condition === 'leaderless';
+    const cluster = await startCluster({ nodes: isLeaderless ? 2 : 1, manual: true });
+    const target = new Target(cluster);
+    if (isLeaderless) cluster.startMember(1);
+    await cluster.ready();
+    await call(target.url, 'POST', '/v1/services', registration('other', 'one', { ttl }));
+    await target.change(() => target.#writes < instances);
+    if (isLeaderless) await cluster.kill(1);
+    return target;
+  }
+
+  get url(): string {
+    return this.#cluster.url(0);
+  }
+
+  port(api: 'rest' | 'grpc'): number {
+    return this.#cluster.members[0]?.[api] ?? 0;
+  }
+
+  #read(line: string): void {
+    if (line.includes('the heap is nearly full')) this.reliefs++;
+    if (!line.startsWith('memory ')) return;
+    const [, heap = 0, kept = 0, rss = 0] = line.split(' ').map((bytes) => Math.round(Number(bytes) / 2 ** 20));
+    this.#onReport.shift()?.({ heap, kept, rss });
+  }
+
+  /** `null` if the member has ended. */
+  async memory(): Promise<Memory | null> {
+    if (!this.#cluster.isRunning(0)) return null;
+    this.#child.kill('SIGUSR2');
+    return new Promise((resolve) => this.#onReport.push(resolve));
+  }
+
+  /** Registers the instances of the large service in turn, each time with other metadata. */
+  async change(continues: () => boolean): Promise<void> {
+    const write = async () => {
+      while (continues()) {
+        const metadata = { text: String(this.#writes).padEnd(9_000, 'x') };
+        const body = registration(largeService, `i-${this.#writes++ % instances}`, { metadata, ttl });
+        await call(this.url, 'POST', '/v1/services', body).catch(() => setTimeout(50));
+      }
+    };
+    await Promise.all(Array.from({ length: 32 }, write));
+  }
+
+  /** Sends heartbeats of another client. @returns their status codes, 0 for no response */
+  async heartbeats(signal: AbortSignal): Promise<number[]> {
+    const statuses: Promise<number>[] = [];
+    while (!signal.aborted) {
+      const response = call(this.url, 'PUT', '/v1/services/other/one/heartbeat');
+      statuses.push(response.then(({ status }) => status).catch(() => 0));
+      await setTimeout(200);
+    }
+    return Promise.all(statuses);
+  }
+
+  stop(): Promise<void> {
+    return this.#cluster.stop();
+  }
+}
