@@ -3,8 +3,14 @@ import type { InstanceRecord } from '../../registry/records.ts';
 import { RegistrationMemory } from '../registration-memory.ts';
 import type { ElementJson } from './sliced-json.ts';
 
+/** No quota counts this copy. In the heap, long ones would add half to the memory of the state. */
+const mostCharactersInHeap = 1_000;
+
 /** JSON of the registration, but for the brace that ends it. */
-const beginnings = new RegistrationMemory<string>((registration) => JSON.stringify(registration).slice(0, -1));
+const beginnings = new RegistrationMemory<string | Buffer>((registration) => {
+  const json = JSON.stringify(registration).slice(0, -1);
+  return json.length > mostCharactersInHeap ? Buffer.from(json) : json;
+});
 
 /** The same text as `JSON.stringify` makes. What the registry itself says of an instance has no character to escape. */
 function recordJson(record: InstanceRecord): string {
