@@ -7,6 +7,9 @@ import { type HeldMemory, heldMemory } from './held-memory.ts';
 /** Of a connection, and of each open request. It only decides who is first, so it need not be right. */
 const bytesEach = 8 * 1024;
 
+/** Connections with heartbeats may hold this many times as much as others. */
+const heartbeatsFactor = 8;
+
 /** A client would otherwise fill the heap again before its earlier requests have ended. */
 const refuseMs = 5_000;
 
@@ -60,7 +63,7 @@ export class HeapGuard {
   /** Closes the group that holds the most, unless it is little. @param isUrgent closes all but small groups with heartbeats */
   relieve(isUrgent: boolean, logger: Logger): void {
     const groups = this.#groups().sort((a, b) => b.bytes - a.bytes);
-    const large = groups.filter(({ bytes }) => bytes > this.#littleBytes);
+    const large = groups.filter((each) => each.bytes > this.#littleBytes * (each.hasHeartbeats ? heartbeatsFactor : 1));
     const closed = isUrgent ? groups.filter((each) => !each.hasHeartbeats || large.includes(each)) : large.slice(0, 1);
     if (closed.length === 0) return;
     const sockets = closed.flatMap((group) => group.sockets);
@@ -91,4 +94,4 @@ export class HeapGuard {
 }
 
 /** Of all ports of this process. */
-export const heapGuard = new HeapGuard(heldMemory, processBudget.clients / 16);
+export const heapGuard = new HeapGuard(heldMemory, processBudget.clients / 64);

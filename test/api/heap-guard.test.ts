@@ -54,7 +54,7 @@ test('connections with heartbeats stay open also when it is urgent, unless they 
   const { guard, open } = guarded();
   const all = [
     open('a', 20),
-    open('a', 2, { hasHeartbeats: true }),
+    open('a', 10, { hasHeartbeats: true }),
     open('b', 1, { hasHeartbeats: true, requests: 100 }),
   ];
   guard.relieve(true, logger);
