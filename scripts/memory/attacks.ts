@@ -13,10 +13,13 @@ const from = { host: '127.0.0.1', localAddress: '127.0.0.2' };
 const mostConnections = 3_000;
 const callsPerConnection = 100;
 
+/** With more long responses, the member closes the oldest. */
+const trickledRequests = 7;
+
 /** Of what this process has not sent yet. */
 const mostUnsentBytes = 64 * 1024 * 1024;
 
-/** Opens connections with hostile requests until it is stopped. They stay open until it is closed. */
+/** Opens connections with hostile requests for a while. They stay open until it is closed. */
 export class Attack {
   readonly #port: number;
   readonly #way: Way;
@@ -30,7 +33,8 @@ export class Attack {
     this.#requests = requests;
   }
 
-  async run(api: 'rest' | 'grpc', signal: AbortSignal): Promise<void> {
+  async run(api: 'rest' | 'grpc', durationMs: number): Promise<void> {
+    const signal = AbortSignal.timeout(durationMs);
     const isSlow = this.#way === 'trickled';
     while (!signal.aborted) {
       const unsentBytes = [...this.#open.values()].reduce((sum, unsent) => sum + unsent(), 0);
@@ -38,7 +42,7 @@ export class Attack {
         if (api === 'grpc') this.#sendCalls(isSlow ? 1 : callsPerConnection);
         else for (let i = 0; i < (isSlow ? 1 : 25); i++) this.#sendRequest();
       }
-      await setTimeout(isSlow ? 500 : 10);
+      await setTimeout(isSlow ? durationMs / trickledRequests : 10);
     }
   }
 

@@ -1,4 +1,3 @@
-import { once } from 'node:events';
 import { parseArgs } from 'node:util';
 import type { OpenApiDocument } from '../../src/api/rest/contract/openapi.ts';
 import { call } from '../../test/process/rest.ts';
@@ -46,11 +45,12 @@ function* casesOf(condition: Condition, document: OpenApiDocument): Generator<Ca
 async function run(target: Target, { name, condition, api, way, requests }: Case): Promise<boolean> {
   await target.memory();
   target.reliefs = 0;
-  const signal = AbortSignal.timeout(Number(options.seconds) * 1_000);
+  const durationMs = Number(options.seconds) * 1_000;
+  const signal = AbortSignal.timeout(durationMs);
   const attack = new Attack(target.port(api), way, requests);
   const heartbeats = target.heartbeats(signal);
   const changes = target.change(() => condition === 'changing' && !signal.aborted);
-  await Promise.all([attack.run(api, signal), once(signal, 'abort')]);
+  await attack.run(api, durationMs);
   const memory = await target.memory();
   attack.close();
   const [statuses] = await Promise.all([heartbeats, changes]);
