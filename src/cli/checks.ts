@@ -1,5 +1,5 @@
 import { names } from '../node/advice-text.ts';
-import { roleOf } from '../registry/member-role.ts';
+import { isStandbyOrReplica, roleOf } from '../registry/member-role.ts';
 import type { ClusterStatus, MemberStatus } from '../registry/service.ts';
 import { bestOf, differenceOf, renderTolerance, type View } from './member-views.ts';
 
@@ -79,6 +79,12 @@ function ofMember(
     const fix = isItself
       ? 'It runs, so check the network between them.'
       : 'Start it, or read its log. If it is lost, see "Replace a member" in docs/operations.md.';
+    if (isStandbyOrReplica(member)) {
+      return [
+        'warning',
+        `${cluster.node} receives nothing from the ${member.member_role} ${id}, which does not vote. ${fix}`,
+      ];
+    }
     return ['problem', `${cluster.node} receives nothing from ${id}. ${fix}`];
   }
   if (isItself) return ['ok', describe(member)];

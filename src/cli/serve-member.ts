@@ -141,6 +141,7 @@ export function settingsOf(options: MemberOptions): MemberSettings {
       minimumSeconds: options.ttlMinSeconds,
       maximumSeconds: options.ttlMaxSeconds,
     },
+    replaceAfterMs: options.replaceAfterSeconds * 1_000,
     maxPendingWrites,
     heapLimitBytes,
     snapshotEveryBytes: Math.min(options.snapshotEveryBytes, processBudget.log),

@@ -107,6 +107,9 @@ function toWire(message: PeerMessage): Fields {
       return { ...message, confirmed: message.index !== null, index: message.index ?? 0 };
     case 'member-report':
       return { ...message, leaderId: message.leaderId ?? '' };
+    case 'introduction':
+      // Older releases skip the role, and would add a voter.
+      return { ...message, joins: message.joins && !message.role };
     default:
       return message as unknown as Fields;
   }
@@ -130,11 +133,12 @@ function fromWire(type: PeerMessage['type'], fields: Fields, from: string, to: s
     case 'snapshot-chunk':
       if (!(fields.snapshot as Fields | null)?.membership) throw new Error('A snapshot chunk names no snapshot.');
       return message({});
+    case 'introduction':
+      return message(fields.role ? { joins: true } : {});
     case 'forward-commands':
     case 'forward-rejected':
     case 'snapshot-ack':
     case 'different-history':
-    case 'introduction':
     case 'operator-request':
       return message({});
     default:

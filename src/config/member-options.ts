@@ -1,3 +1,5 @@
+import type { MemberRole } from '../registry/member-role.ts';
+
 /** The validated options of one member. Durations and sizes carry their unit in the name. */
 export interface MemberOptions {
   readonly nodeId: string;
@@ -9,6 +11,11 @@ export interface MemberOptions {
   readonly peers: ReadonlyMap<string, string>;
   /** A new data directory joins the cluster of the other peers. */
   readonly joins: boolean;
+  /** As what it joins. */
+  readonly role: MemberRole;
+  readonly replaceAfterSeconds: number;
+  /** An empty or damaged data directory takes the place of the lost one. */
+  readonly rejoins: boolean;
   readonly dataDir: string;
   readonly storage: 'disk' | 'memory';
   readonly logLevel: string;

@@ -23,6 +23,16 @@ export const optionRules: readonly OptionRule[] = [
     reason: 'to join a cluster, the peers must name a running member of it, and this member',
   },
   {
+    involves: ['role', 'join'],
+    holds: (values) => values.role === 'voter' || values.join,
+    reason: 'a standby or a replica joins a running cluster, so it needs join',
+  },
+  {
+    involves: ['rejoin', 'peers'],
+    holds: (values) => !values.rejoin || values.peers.size > 1,
+    reason: 'to rejoin a cluster, the peers must name its other members, and this member',
+  },
+  {
     involves: ['rest-port', 'grpc-port'],
     holds: (values) => values['rest-port'] !== values['grpc-port'],
     reason: 'REST and gRPC need different ports',

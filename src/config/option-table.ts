@@ -1,4 +1,5 @@
 import type { z } from 'zod';
+import { memberRoles } from '../registry/member-role.ts';
 import type { MemberOptions } from './member-options.ts';
 import * as schema from './option-schemas.ts';
 import { peerList } from './peers.ts';
@@ -70,6 +71,35 @@ export const optionTable = [
     fallback: 'false',
     placeholder: 'true|false',
     description: 'join the running cluster of the other peers, instead of founding a new one; needs a cluster secret',
+  },
+  {
+    name: 'role',
+    key: 'role',
+    section: 'The member',
+    schema: schema.oneOf(memberRoles),
+    fallback: 'voter',
+    placeholder: 'ROLE',
+    description:
+      'role with which this member joins: a `voter`, a `standby` that replaces a lost voter, or a `replica` that never votes',
+  },
+  {
+    name: 'replace-after',
+    key: 'replaceAfterSeconds',
+    section: 'The member',
+    schema: schema.seconds,
+    fallback: '300',
+    placeholder: 'SECONDS',
+    description: 'a standby replaces a voter that has not responded for this time; the value of the leader counts',
+  },
+  {
+    name: 'rejoin',
+    key: 'rejoins',
+    section: 'The member',
+    schema: schema.trueOrFalse,
+    fallback: 'false',
+    placeholder: 'true|false',
+    description:
+      'with an empty or damaged data directory, join the cluster again under the same name if a majority works without this member',
   },
   {
     name: 'data-dir',

@@ -5,7 +5,7 @@ import type { CopyDetector } from './copy-detector.ts';
 import type { FigureKeeper } from './figure-keeper.ts';
 import type { LocalClusterHost, LocalClusterSettings } from './local-cluster.ts';
 import { type MemberReports, reachableMs } from './member-reports.ts';
-import { canLoseNewVoter } from './membership-keeper.ts';
+import { canLoseNewVoter, votesSoon } from './membership-keeper.ts';
 import { memoryBudget } from './memory-budget.ts';
 import { roomForNewInstances } from './quotas.ts';
 import { isUpToDate } from './read-gate.ts';
@@ -196,10 +196,11 @@ export class ClusterAdvice {
     return [problem, ...unconnected].join('. ');
   }
 
-  #adviceOnLearners({ membership: { voters, learners } }: RaftStatus): string | null {
+  #adviceOnLearners({ membership }: RaftStatus): string | null {
+    const { voters, learners } = membership;
     if (this.#isStarting) return null;
     const running = voters.filter((id) => this.#reports.hears(id));
-    const added = learners.filter((id) => this.#reports.hears(id));
+    const added = learners.filter((id) => votesSoon(membership, id) && this.#reports.hears(id));
     if (added.length === 0 || canLoseNewVoter(voters, running, added)) return null;
     const missing = voters.filter((id) => !running.includes(id));
     return (

@@ -1,9 +1,9 @@
-import { isMember, memberIds } from '../raft/membership.ts';
+import { generationOf, isMember, memberIds } from '../raft/membership.ts';
 import type { Founder, Membership, NodeId } from '../raft/types.ts';
 import { rebuildAdvice } from '../storage/failures.ts';
 import type { ConnectionProblem, Introduction } from '../transport/transport.ts';
 import { names, removeCommand, replaceAdvice } from './advice-text.ts';
-import { areSameFounders } from './known-members.ts';
+import { areSameFounders, directoriesOf } from './known-members.ts';
 import {
   keepDataAdvice,
   replacedAdvice,
@@ -30,6 +30,8 @@ export interface UnconnectedPeer extends ConnectionProblem {
 /** What a member knows about itself and its peers. */
 export interface Situation {
   readonly self: Founder;
+  /** Of this member's data directory. */
+  readonly generation?: number | undefined;
   readonly configured: readonly NodeId[];
   /** Wants to be added to a running cluster. */
   readonly joins: boolean;
@@ -49,6 +51,9 @@ export interface Situation {
 
 export const listeningAdvice =
   'This member is alone in its cluster. It is starting, and first listens for members that joined it later.';
+
+export const rejoiningAdvice = (id: NodeId) =>
+  `${id} lost its data, and asks the leader to add it again. If this takes longer than a minute, check that no other process uses the name ${id}, and read the log of the leader.`;
 
 /** @param ids members that have other data directories now */
 function putBack(ids: readonly NodeId[]): string {
@@ -293,16 +298,24 @@ function unconfirmed({ founders, heard }: Situation): string | null {
 
 /** For the operator of a member that takes part: which members do not, and what to do. `null` when all is well. */
 export function adviceToMember(situation: Situation): string | null {
-  const { self, configured, founders, membership, heard, unconnected, silent, active } = situation;
+  const { self, configured, founders, membership, heard, unconnected, silent, active, generation = 0 } = situation;
   const takesPart = (id: NodeId) => membership === null || isMember(membership, id);
   if (!takesPart(self.id)) {
     // After a restart, the log may not be applied up to the entry that added this member.
     if (!isFounderOrJoined(situation)) return null;
     return `${self.id} was removed from the cluster. Stop it, and delete its data directory.`;
   }
-  const replaced = [...founders, ...(membership?.joined ?? [])].filter(
+  const replaced = directoriesOf(founders, membership).filter(
     ({ id, incarnation }) => takesPart(id) && (heard.get(id)?.incarnation ?? incarnation) !== incarnation,
   );
+  const outdated = directoriesOf(founders, membership).find(({ id, incarnation }) => {
+    if (id === self.id) return incarnation !== self.incarnation;
+    return replaced.some((each) => each.id === id) && areSameFounders(heard.get(id)?.founders ?? [], founders);
+  });
+  // While a member that rejoined applies the log, its membership has its earlier directory.
+  if (outdated && membership && generationOf(membership, outdated.id) > (outdated.id === self.id ? generation : 0)) {
+    return `${outdated.id} runs with a data directory that the cluster has replaced, and cannot take part. Stop this process. If no other ${outdated.id} runs, move its data away, and start it with --rejoin true.`;
+  }
   const twice = replaced.find(({ id }) => active.includes(id));
   if (twice) return adviceOnDuplicate(twice.id, heard.get(twice.id)?.machine ?? '');
   const members = membership ? memberIds(membership) : idsOf(founders);
@@ -343,6 +356,9 @@ export function adviceToMember(situation: Situation): string | null {
   }
   const waiting = restoring(situation);
   if (waiting.length > 0 && !hasMajority) return unfinishedRestoreAdvice(waiting, running);
+  const [rejoining] = replaced;
+  if (rejoining && hasMajority && replaced.every(({ id }) => heard.get(id)?.replaces))
+    return rejoiningAdvice(rejoining.id);
   if (replaced.length > 0) {
     const ids = replaced.map(({ id }) => id);
     const directories = ids.length === 1 ? 'a new data directory' : 'new data directories';
@@ -442,7 +458,7 @@ function isOld(peer: HeardIntroduction, self: Founder): boolean {
 
 /** Also those that left. */
 function everMembers({ founders, membership }: HeardIntroduction): readonly Founder[] {
-  return [...founders, ...(membership?.joined ?? [])];
+  return directoriesOf(founders, membership);
 }
 
 function incarnationIn(founders: readonly Founder[], member: NodeId): string | undefined {

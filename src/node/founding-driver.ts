@@ -1,5 +1,5 @@
 import type { Logger } from 'pino';
-import type { JoinedMember, Membership, NodeId } from '../raft/types.ts';
+import type { Founder, JoinedMember, Membership, NodeId } from '../raft/types.ts';
 import { latestLevel } from '../registry/levels.ts';
 import type { OpenedStorage, Storage } from '../storage/storage.ts';
 import type { ConnectionProblem, Introduction } from '../transport/transport.ts';
@@ -32,7 +32,7 @@ export interface FoundingHost {
   /** From now on this member takes part in consensus. */
   founded(): void;
   /** `peer` asks to be added to the cluster, or to be reached at another address. */
-  joins(peer: JoinedMember): void;
+  joins(peer: JoinedMember, replaces: string | undefined): void;
 }
 
 /** Carries out what `Founding` decides: introduces this member to its peers and stores the founders. */
@@ -48,6 +48,9 @@ export class FoundingDriver {
   readonly #introducedAtMs = new Map<NodeId, number>();
   #lookAtMs = Number.NEGATIVE_INFINITY;
   #isStoring = false;
+  #generation: number;
+  /** What is wrong with the files that stay in the data directory until this member has rejoined. */
+  readonly #damage: string | undefined;
   /** Since when messages of a peer arrive although this member cannot connect to it. */
   readonly #oneWaySinceMs = new Map<NodeId, number>();
   /** Since when no messages of a peer arrive although this member can connect to it. */
@@ -70,12 +73,17 @@ export class FoundingDriver {
     this.#clusterId = clusterId;
     this.#featureLevel = settings.featureLevel ?? latestLevel;
     this.#introduceEveryMs = raftHeartbeatMs;
+    this.#generation = opened.generation ?? 0;
+    this.#damage = opened.damage;
     this.#founding = new Founding(
       {
         self: { id: nodeId, incarnation: opened.identity.incarnation, restored: opened.snapshot?.meta.term === 0 },
         configured: initialVoters,
         address: peerAddress,
-        joins,
+        // Otherwise, members with damaged data would found an empty cluster.
+        joins: joins || opened.damage !== undefined,
+        role: settings.role === 'voter' ? undefined : settings.role,
+        rejoins: settings.rejoins,
         recentMs: Math.max(recentMs, recentIntervals * raftHeartbeatMs),
         listensUntilMs: host.nowMs() + listenMs,
         // The timeout is random and up to twice as long. A member that continues after a pause may be slow.
@@ -101,8 +109,18 @@ export class FoundingDriver {
     return this.#founding.isRestored;
   }
 
-  isFounder(id: NodeId): boolean {
-    return this.#founding.isFounder(id);
+  get founders(): readonly Founder[] {
+    return this.#founding.founders;
+  }
+
+  /** How often the cluster had replaced the data directory of this member when it added this one. */
+  get generation(): number {
+    return this.#generation;
+  }
+
+  /** Whether this membership has another data directory under the sender's name. */
+  hasOther(membership: Membership, from: NodeId, incarnation: string): boolean {
+    return this.#founding.hasOther(membership, from, incarnation);
   }
 
   /** Whether `peer` runs and waits until it can take part in a cluster. */
@@ -127,7 +145,10 @@ export class FoundingDriver {
       (id) => nowMs - (this.#silentSinceMs.get(id) ?? nowMs) >= misaddressedAfterMs,
     );
     const active = this.#founding.peers.filter((id) => this.#host.hears(id));
-    return this.#founding.advice(nowMs, new Map(unconnected), silent, active);
+    if (this.#damage !== undefined && !this.isFounded) {
+      return `This member has damaged data, and rejoins when a majority of the members works without it. Until then, its files stay as they are. ${this.#damage}`;
+    }
+    return this.#founding.advice(nowMs, new Map(unconnected), silent, active, this.#generation);
   }
 
   /** Random, and equal on all members of the cluster; `null` until this member takes part in one. */
@@ -169,7 +190,10 @@ export class FoundingDriver {
     if (!wasDisplaced && displacedBy.length > 0) this.#storage.displace(displacedBy).catch(this.#host.failed);
     this.#connectToUnconfigured();
     if (this.isServing && this.#founding.isJoining({ id: from, incarnation }, introduction))
-      this.#host.joins({ id: from, incarnation, address: introduction.address });
+      this.#host.joins(
+        { id: from, incarnation, address: introduction.address, role: introduction.role },
+        introduction.replaces,
+      );
     if (!wasFounded) this.#advance();
     // A founded peer that is behind may not know members that joined meanwhile, and would reject them.
     else if (!introduction.founded || introduction.appliedIndex < this.#founding.appliedIndex) {
@@ -206,7 +230,10 @@ export class FoundingDriver {
     const founders = this.#isStoring ? null : this.#founding.proposal(this.#host.nowMs());
     if (!founders) return;
     this.#isStoring = true;
-    this.#storage.found(founders).then(() => {
+    this.#generation = this.#founding.grantedGeneration;
+    this.#storage.found(founders, this.#generation).then(() => {
+      if (this.#damage !== undefined)
+        this.#logger.warn('moved the damaged data to a folder damaged-… in the data directory');
       this.#founding.stored(founders);
       this.#host.founding(founders.map(({ id }) => id));
       if (this.isFounded) this.#advance();

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
-import { isMember, isValidMembership } from '../raft/membership.ts';
-import type { Founder, JoinedMember, Membership, NodeId } from '../raft/types.ts';
+import { generationOf, isMember, isValidMembership } from '../raft/membership.ts';
+import type { Founder, JoinedMember, LearnerRole, Membership, NodeId } from '../raft/types.ts';
 import type { Introduction } from '../transport/transport.ts';
 import { Displacement } from './displacement.ts';
 import {
@@ -9,9 +9,10 @@ import {
   type HeardIntroduction,
   haveSameMembers,
   listeningAdvice,
+  rejoiningAdvice,
   type UnconnectedPeer,
 } from './founding-advice.ts';
-import { areSameFounders, isSameDirectory, KnownMembers } from './known-members.ts';
+import { areSameFounders, directoriesOf, isSameDirectory, KnownMembers } from './known-members.ts';
 
 export interface FoundingSettings {
   readonly self: Founder;
@@ -21,6 +22,10 @@ export interface FoundingSettings {
   readonly address: string;
   /** A new data directory joins a running cluster, and does not found one. */
   readonly joins: boolean;
+  /** As what it joins; absent for a voter. */
+  readonly role?: LearnerRole | undefined;
+  /** A new data directory takes the place of the one that a running cluster has under this name. */
+  readonly rejoins?: boolean | undefined;
   /** How long an introduction proves that its sender is running. */
   readonly recentMs: number;
   /** When a member that is alone has listened for others. */
@@ -37,7 +42,7 @@ export interface FoundingSettings {
  * 2. `ready`: the founders are stored and never change. The member waits until every founder has stored the same list.
  * 3. `founded`: the member takes part in consensus, with the founders' data directories and with no others.
  *
- * A member that joins later stores the founders when the cluster has added it.
+ * A member that joins later stores the founders when the cluster has added it. So does a member that rejoins.
  *
  * A data directory stores one list in its life, and a list counts only when all directories on it have stored it. So a
  * second cluster of the same members needs other data directories for all of them.
@@ -95,11 +100,15 @@ export class Founding {
 
   /** Whether this member is alone in its cluster, and belongs to another one. */
   #isWrongDirectory(nowMs: number): boolean {
-    const { self, joins } = this.#settings;
+    const { joins } = this.#settings;
     // If the cluster had others, this directory can have its only data.
-    const isLeftOver = joins && this.isFounder(self.id) && !this.#members.hadOthers;
+    const isLeftOver = joins && this.#isFounderDirectory && !this.#members.hadOthers;
     if (!this.#members.isAlone) return false;
     return isLeftOver || this.#members.hasMissedOthers || this.#displacement.by(nowMs).length > 0;
+  }
+
+  get #isFounderDirectory(): boolean {
+    return this.#members.founders.some((founder) => isSameDirectory(founder, this.#settings.self));
   }
 
   #isListening(nowMs: number): boolean {
@@ -109,6 +118,12 @@ export class Founding {
   /** Whether messages of the consensus and of the registry count when this data directory sends them. */
   admits(from: NodeId, incarnation: string): boolean {
     return this.#isFounded && this.#members.hasDirectory(from, incarnation) && !this.hasLeft(from);
+  }
+
+  /** Whether this membership has another data directory under the sender's name. */
+  hasOther(membership: Membership, from: NodeId, incarnation: string): boolean {
+    const directories = directoriesOf(this.#members.founders, membership);
+    return directories.some((each) => each.id === from && each.incarnation !== incarnation);
   }
 
   hasLeft(id: NodeId): boolean {
@@ -145,8 +160,8 @@ export class Founding {
     return [...ids].filter((id) => id !== self.id && !this.hasLeft(id));
   }
 
-  isFounder(id: NodeId): boolean {
-    return this.#members.isFounder(id);
+  get founders(): readonly Founder[] {
+    return this.#members.founders;
   }
 
   applied(appliedIndex: number, membership: Membership): void {
@@ -166,17 +181,42 @@ export class Founding {
 
   introduction(nowMs: number): Introduction {
     const { own, founders } = this.#members;
+    const replaces = this.#lostDirectory(nowMs);
     return {
       type: 'introduction',
       configured: this.#settings.configured,
       founders,
       founded: this.isServing(nowMs),
       restored: this.#settings.self.restored,
-      joins: this.wantsToJoin,
+      joins: this.wantsToJoin || replaces !== undefined,
+      role: founders.length === 0 ? this.#settings.role : undefined,
+      replaces,
       address: this.#settings.address,
       membership: (this.#isFounded && own?.membership) || null,
       appliedIndex: this.appliedIndex,
     };
+  }
+
+  /** The incarnation whose place this new data directory asks for. Only a cluster with a leader can grant it. */
+  #lostDirectory(nowMs: number): string | undefined {
+    if (!this.#mayRejoin) return undefined;
+    const peers = [...this.#recent(nowMs).values()].filter((peer) => peer.led && this.#isReplacedIn(peer));
+    const [latest] = peers.sort((one, other) => other.appliedIndex - one.appliedIndex);
+    const directories = latest ? directoriesOf(latest.founders, latest.membership) : [];
+    return directories.find(({ id }) => id === this.#settings.self.id)?.incarnation;
+  }
+
+  /** A backup begins a new cluster. */
+  get #mayRejoin(): boolean {
+    const { self, rejoins = false } = this.#settings;
+    return rejoins && !self.restored && this.#members.founders.length === 0;
+  }
+
+  /** The generation with which a cluster has added this data directory. To be stored with the `proposal`. */
+  get grantedGeneration(): number {
+    const { self } = this.#settings;
+    const { membership } = [...this.#heard.values()].find((peer) => hasAdded(peer, self)) ?? {};
+    return membership ? generationOf(membership, self.id) : 0;
   }
 
   get appliedIndex(): number {
@@ -188,7 +228,7 @@ export class Founding {
     const { self, address, joins } = this.#settings;
     if (this.#members.founders.length === 0) return joins;
     // A founder has its address from the configuration of the others.
-    if (this.isFounder(self.id)) return false;
+    if (this.#isFounderDirectory) return false;
     const { membership } = this.#members.own ?? {};
     return !membership?.joined.some((member) => member.id === self.id && member.address === address);
   }
@@ -207,7 +247,7 @@ export class Founding {
     const { founders } = this.#members;
     const isSameCluster = founders.length > 0 && areSameFounders(introduction.founders, founders);
     if (isSameCluster) this.#learn(introduction);
-    const isReplaced = this.#expectsOthers && this.#isReplacedIn(introduction);
+    const isReplaced = !isSameCluster && this.#expectsOthers && this.#isReplacedIn(introduction);
     if (!isReplaced && !this.knows(from)) return;
     this.#heard.set(from, { incarnation, atMs: nowMs, machine, ...introduction });
     if (isReplaced) this.#noteReplacement(from, introduction, nowMs);
@@ -231,9 +271,7 @@ export class Founding {
   #isReplacedIn({ founded, founders, membership }: Introduction): boolean {
     const { id, incarnation } = this.#settings.self;
     if (!founded || (membership && !isMember(membership, id))) return false;
-    return [...founders, ...(membership?.joined ?? [])].some(
-      (each) => each.id === id && each.incarnation !== incarnation,
-    );
+    return directoriesOf(founders, membership).some((each) => each.id === id && each.incarnation !== incarnation);
   }
 
   #noteReplacement(from: NodeId, { membership, led }: Introduction, nowMs: number): void {
@@ -260,7 +298,8 @@ export class Founding {
     if (this.#members.founders.length > 0) return null;
     const { self, configured, joins } = this.#settings;
     const heard = this.#recent(nowMs);
-    if (joins) return joinedFounders(self, [...heard.values()]);
+    const isAdded = [...heard.values()].some((peer) => hasAdded(peer, self));
+    if (joins || isAdded) return joinedFounders(self, [...heard.values()]);
     const isReplaced = this.#isReplaced || [...heard.values()].some((peer) => this.#isReplacedIn(peer));
     if (isReplaced || this.#isListening(nowMs)) return null;
     const founders: Founder[] = [self];
@@ -291,7 +330,7 @@ export class Founding {
     const { founders } = this.#members;
     if (founders.length === 0) return;
     // It joined a cluster that had been founded.
-    if (!this.isFounder(self)) this.#isFounded = true;
+    if (!this.#isFounderDirectory) this.#isFounded = true;
     if (founders.every(({ id }) => id === self || this.#ready.has(id))) this.#isFounded = true;
   }
 
@@ -306,16 +345,18 @@ export class Founding {
     unconnected: ReadonlyMap<NodeId, UnconnectedPeer> = new Map(),
     silent: readonly NodeId[] = [],
     active: readonly NodeId[] = [],
+    generation = 0,
   ): string | null {
     const { self, configured, joins } = this.#settings;
     const { founders, latest: membership } = this.#members;
     const displacedBy = this.#displacement.by(nowMs);
     const isWrong = this.#isFounded && this.#isWrongDirectory(nowMs);
     if (this.#isFounded && !isWrong && this.#isListening(nowMs)) return listeningAdvice;
+    if (this.#lostDirectory(nowMs) !== undefined) return rejoiningAdvice(self.id);
     const isWaiting = isWrong || (this.#isReplaced && !this.#isFounded);
     const heard = isWaiting ? this.#heard : this.#recent(nowMs);
     const known = { self, configured, joins, founders, membership, heard, unconnected, silent, active, displacedBy };
-    return this.isServing(nowMs) ? adviceToMember(known) : adviceToNewMember(known);
+    return this.isServing(nowMs) ? adviceToMember({ ...known, generation }) : adviceToNewMember(known);
   }
 
   #recent(nowMs: number): ReadonlyMap<NodeId, HeardIntroduction> {
@@ -333,10 +374,14 @@ export function identityOf(clusterId: string, founders: readonly Founder[]): str
   return createHash('sha256').update(facts).digest('hex').slice(0, 32);
 }
 
+function hasAdded({ membership }: Introduction, self: Founder): boolean {
+  return membership?.joined.some((member) => isSameDirectory(member, self)) ?? false;
+}
+
 /** Of the cluster that has added this data directory; `null` until then, and while peers belong to different clusters. */
 function joinedFounders(self: Founder, peers: readonly HeardIntroduction[]): readonly Founder[] | null {
   const clusters = peers.filter(({ founded }) => founded);
-  const joined = clusters.find(({ membership }) => membership?.joined.some((member) => isSameDirectory(member, self)));
+  const joined = clusters.find((peer) => hasAdded(peer, self));
   if (!joined) return null;
   return clusters.every(({ founders }) => areSameFounders(founders, joined.founders)) ? joined.founders : null;
 }

@@ -1,4 +1,4 @@
-import { isMember, memberIds } from '../raft/membership.ts';
+import { generationOf, isMember, memberIds } from '../raft/membership.ts';
 import type { Founder, JoinedMember, Membership, NodeId } from '../raft/types.ts';
 
 interface KnownMembership {
@@ -11,6 +11,8 @@ export class KnownMembers {
   readonly #self: NodeId;
   #founders: readonly Founder[] = [];
   #incarnations: ReadonlyMap<NodeId, string> = new Map();
+  /** Data directories that have replaced those in this member's log, as a peer says. */
+  #successors: readonly JoinedMember[] = [];
   /** As of this member's log. */
   #own: KnownMembership | null = null;
   /** Of the peer that had applied most. It can name members that joined while this one was away. */
@@ -65,16 +67,14 @@ export class KnownMembers {
     return this.#told !== null && memberIds(this.#told.membership).length > 1;
   }
 
-  isFounder(id: NodeId): boolean {
-    return this.#founders.some((founder) => founder.id === id);
-  }
-
   has(id: NodeId): boolean {
     return this.#incarnations.has(id);
   }
 
   hasDirectory(id: NodeId, incarnation: string): boolean {
-    return this.#incarnations.get(id) === incarnation;
+    if (this.#incarnations.get(id) === incarnation) return true;
+    // One of them may lead, and this member learns of it only from the leader.
+    return this.#successors.some((member) => member.id === id && member.incarnation === incarnation);
   }
 
   /**
@@ -112,8 +112,10 @@ export class KnownMembers {
     this.#isAlone = ids.every((id) => id === this.#self);
     const told = this.#told?.membership.joined ?? [];
     // Later ones win.
-    const members = [...told, ...(this.#own?.membership.joined ?? []), ...this.#founders];
+    const members = [...told, ...this.#founders, ...(this.#own?.membership.joined ?? [])];
     this.#incarnations = new Map(members.map(({ id, incarnation }) => [id, incarnation]));
+    const own = this.#own?.membership;
+    this.#successors = told.filter(({ id, generation = 0 }) => generation > (own ? generationOf(own, id) : 0));
   }
 }
 
@@ -121,6 +123,13 @@ export class KnownMembers {
 function isLater({ appliedIndex, membership }: KnownMembership, other: KnownMembership | null): boolean {
   const isUnknown = (member: JoinedMember) => !other?.membership.joined.some(({ id }) => id === member.id);
   return appliedIndex > (other?.appliedIndex ?? 0) || membership.joined.some(isUnknown);
+}
+
+/** The latest data directory of everybody who ever was a member. */
+export function directoriesOf(founders: readonly Founder[], membership: Membership | null): readonly Founder[] {
+  const joined = membership?.joined ?? [];
+  if (joined.length === 0) return founders;
+  return [...founders.filter((founder) => !joined.some(({ id }) => id === founder.id)), ...joined];
 }
 
 export function isSameDirectory(one: Founder, other: Founder | undefined): boolean {

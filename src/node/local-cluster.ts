@@ -19,6 +19,7 @@ import { ClusterAdvice } from './cluster-advice.ts';
 import { CopyDetector } from './copy-detector.ts';
 import { FigureKeeper, type LoadValues } from './figure-keeper.ts';
 import { type HeardReport, MemberReports } from './member-reports.ts';
+import { memberRoleOf } from './membership-keeper.ts';
 import { isUpToDate } from './read-gate.ts';
 import { SharedWork } from './shared-work.ts';
 import type { Watcher } from './subscription.ts';
@@ -230,11 +231,11 @@ export class LocalCluster implements ClusterService {
     const isWaiting = (id: NodeId) =>
       id === this.#settings.nodeId ? !founding.isServing : !reports.get(id)?.reachable && founding.isWaiting(id);
     const members = ids.map((id) => {
-      const isVoter = !learners.includes(id);
+      const roles = { voter: !learners.includes(id), member_role: memberRoleOf(raft.membership, id) };
       const report = reports.get(id) ?? null;
       const load = this.#figures.latestOf(id);
       if (!isWaiting(id)) {
-        const member = memberStatus(id, report, leaderCommit, isVoter, load);
+        const member = memberStatus(id, report, leaderCommit, roles, load);
         // The last report of a new leader can be older than its election.
         const isOlder = member.term < raft.term || (member.term === raft.term && member.role === 'candidate');
         return id === raft.leaderId && member.reachable && isOlder
@@ -243,7 +244,7 @@ export class LocalCluster implements ClusterService {
       }
       // The last report of a waiting peer is about the data directory that it had before.
       const current = id === this.#settings.nodeId ? report : null;
-      return { ...memberStatus(id, current, leaderCommit, isVoter, null), role: 'waiting', reachable: true };
+      return { ...memberStatus(id, current, leaderCommit, roles, null), role: 'waiting', reachable: true };
     });
     // A member can follow a leader and yet be unable to send to it.
     const follows = (id: NodeId) => {
@@ -254,7 +255,7 @@ export class LocalCluster implements ClusterService {
       reachable && role !== 'waiting' && follows(id) && (lag ?? 0) <= maxLag;
     const cannotSend = (from: NodeId, to: NodeId) => reports.get(from)?.report.unconnected.includes(to);
     const able = new Set<NodeId>();
-    for (const member of members.filter(canReplaceAnother)) {
+    for (const member of members.filter((each) => each.voter && canReplaceAnother(each))) {
       // Of two members that cannot reach each other, only one can be part of a majority.
       const isApart = (id: NodeId) => cannotSend(id, member.id) || cannotSend(member.id, id);
       if (![...able].some(isApart)) able.add(member.id);
@@ -342,7 +343,7 @@ function memberStatus(
   id: NodeId,
   heard: HeardReport | null,
   leaderCommit: number | null,
-  voter: boolean,
+  roles: Pick<MemberStatus, 'voter' | 'member_role'>,
   load: Load | null,
 ): MemberStatus {
   const report = heard?.report;
@@ -350,7 +351,7 @@ function memberStatus(
     id,
     role: heard?.reachable && report ? report.role : 'unreachable',
     reachable: heard?.reachable ?? false,
-    voter,
+    ...roles,
     term: report?.term ?? 0,
     commit_index: report?.commitIndex ?? 0,
     applied_index: report?.appliedIndex ?? 0,

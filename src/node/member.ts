@@ -19,8 +19,7 @@ import type { Quotas } from './quotas.ts';
 import { isUpToDate } from './read-gate.ts';
 import type { RejectedHeartbeats } from './rejected-heartbeats.ts';
 import type { MemberSettings } from './settings.ts';
-import { readSnapshot } from './snapshot-keeper.ts';
-import { openOrInitialise } from './start-up.ts';
+import { loadData } from './start-up.ts';
 
 /** How often a member reports to the others, and proves that it has caught up with its leader. */
 const reportEveryMs = 1_000;
@@ -30,6 +29,13 @@ const pauseMs = 500;
 
 /** How long a leader that stops waits for its successor. */
 const handOverMs = 1_500;
+
+const countedResponses = new Set<PeerMessage['type']>([
+  'pre-vote-response',
+  'vote-response',
+  'append-response',
+  'heartbeat-response',
+]);
 
 /**
  * One member of the cluster: drives the consensus core, the store, the transport and the state machine, and offers the
@@ -63,8 +69,7 @@ export class Member {
 
   /** Opens the store, restores the state and joins the cluster. @throws the storage's and transport's start-up errors */
   static async start(settings: MemberSettings, environment: MemberEnvironment): Promise<Member> {
-    const opened = await openOrInitialise(settings, environment);
-    const state = await readSnapshot(environment.storage, environment.clock, settings.featureLevel);
+    const { opened, state } = await loadData(settings, environment);
     await environment.archive?.open();
     const member = new Member(settings, environment, opened, state);
     await member.#parts.watches.recall(state);
@@ -356,6 +361,9 @@ export class Member {
         this.#parts.localCluster.heard(from, message, machine);
       return;
     }
+    // The core counts by name. A member that rejoined must not vote or acknowledge in place of its lost directory (node id reuse).
+    const isCounted = countedResponses.has(message.type);
+    if (isCounted && this.#parts.founding.hasOther(this.#parts.raft.standing().membership, from, incarnation)) return;
     switch (message.type) {
       case 'forward-commands':
         this.#environment.metrics.forwarded(message.commands.length);

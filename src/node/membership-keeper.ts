@@ -1,17 +1,27 @@
 import type { Logger } from 'pino';
-import { isJoint, isMember, memberIds } from '../raft/membership.ts';
-import type { JoinedMember, Membership, NextMembership, NodeId, RaftCore, RaftStatus } from '../raft/types.ts';
+import { generationOf, isJoint, isMember, learnerRoleOf, memberIds } from '../raft/membership.ts';
+import type { Founder, JoinedMember, Membership, NextMembership, NodeId, RaftCore, RaftStatus } from '../raft/types.ts';
+import type { MemberRole } from '../registry/member-role.ts';
 import { isAddress } from '../transport/address.ts';
 import { RepeatedReasons } from '../transport/repeated-reasons.ts';
 import type { OperatorRequest } from '../transport/transport.ts';
+import { directoriesOf } from './known-members.ts';
 
 /** A learner with fewer missing entries than this can vote without delaying writes. */
 const maxMissingEntries = 1_000;
 
+/** A data directory that responded this recently is not lost: another process uses its name. */
+const lostAfterMs = 3_000;
+
+const tickMs = 1_000;
+
 export interface MembershipHost {
   readonly core: Pick<RaftCore, 'changeMembership' | 'transferLeadership' | 'status'>;
-  /** Whether a founder has or had this name. */
-  isFounder(id: NodeId): boolean;
+  /** Until a standby replaces a voter that does not respond; never if absent. */
+  readonly replaceAfterMs?: number | undefined;
+  founders(): readonly Founder[];
+  /** Whether all members understand roles and generations. */
+  hasRoles(): boolean;
   /** Otherwise the member stops as soon as it has the log. */
   canApplyLog(id: NodeId): boolean;
   /** Adds an entry to the log that changes nothing. */
@@ -30,53 +40,138 @@ export class MembershipKeeper {
   /** Commit indexes at the last two ticks, which are a second apart. */
   #committed = { earlier: 0, last: 0 };
 
+  /** Counts ticks of one term, so that neither a pause of this member nor time without a leader is held against the others. */
+  #silentMs = new Map<string, number>();
+
   constructor(host: MembershipHost, logger: Logger) {
     this.#host = host;
     this.#logger = logger;
   }
 
-  /** Adds a member, or takes on its new address. Repeated until the member has learned of it. */
-  join(peer: JoinedMember): void {
+  /**
+   * Adds a member, or takes on its new address. Repeated until the member has learned of it.
+   * @param replaces the incarnation of its lost data directory
+   */
+  join(peer: JoinedMember, replaces?: string): void {
     const status = this.#host.core.status();
     const { membership } = status;
     if (status.role !== 'leader' || isJoint(membership)) return;
     const { id, incarnation, address } = peer;
     const known = membership.joined.find((each) => each.id === id);
-    const isUsed = known ? known.incarnation !== incarnation || !isMember(membership, id) : this.#host.isFounder(id);
-    if (isUsed || !isAddress(address)) {
-      const reason = isUsed ? 'its name was used before' : 'its address in its --peers is not a HOST:PORT';
+    const earlier = directoriesOf(this.#host.founders(), membership).find((each) => each.id === id)?.incarnation;
+    // A late request names an earlier directory, and must not replace the successor of that one.
+    const rejoins = earlier !== undefined && earlier === replaces;
+    const isUsed =
+      earlier !== undefined && (!isMember(membership, id) || (known?.incarnation !== incarnation && !rejoins));
+    const reason = isUsed ? 'its name was used before' : this.#problemWith(peer, rejoins);
+    if (reason !== null) {
       if (this.#refusals.isDue(reason)) this.#logger.warn({ peer: id, address, reason }, 'refused a new member');
       return;
     }
+    if (rejoins) {
+      this.#rejoin(peer, status);
+      return;
+    }
     if (known?.address === address) return;
-    const others = membership.joined.filter((each) => each !== known);
-    const joined = [...others, peer].sort((one, other) => (one.id < other.id ? -1 : 1));
+    const joined = this.#joinedWith(membership, id, known ? { address } : { incarnation, address, role: peer.role });
     const learners = known ? membership.learners : [...membership.learners, id];
     this.#change(membership, { learners, joined }, `${known ? 'new address of' : 'adding'} ${id} at ${address}`);
   }
 
-  /** Lets learners vote that have received almost the whole log. */
+  #problemWith({ address, role }: JoinedMember, rejoins: boolean): string | null {
+    if (!isAddress(address)) return 'its address in its --peers is not a HOST:PORT';
+    if (role !== undefined && role !== 'standby' && role !== 'replica') return 'its role is unknown';
+    return (rejoins || role) && !this.#host.hasRoles()
+      ? 'not all members have run a release with this feature yet'
+      : null;
+  }
+
+  /**
+   * First the lost directory gives up its vote, and then the new one gets the name. Each step needs a majority without either of
+   * them. So no membership counts the votes of both, and the new one has all committed entries before it votes.
+   */
+  #rejoin({ id, incarnation, address }: JoinedMember, status: RaftStatus): void {
+    const { membership } = status;
+    if (!this.#isSilent(id, lostAfterMs, status) || !this.#isSafeWithout(id, status)) return;
+    if (membership.voters.includes(id)) {
+      const joined = this.#joinedWith(membership, id, { role: 'returning' });
+      const next = { voters: without(membership.voters, id), learners: [...membership.learners, id], joined };
+      this.#change(membership, next, `${id} lost its data and does not vote`);
+      return;
+    }
+    const generation = generationOf(membership, id) + 1;
+    const joined = this.#joinedWith(membership, id, { incarnation, address, generation });
+    this.#change(membership, { joined }, `${id} rejoins with a new data directory`);
+  }
+
+  /** A founder gets an entry with its first change. Its address stays in the configuration of the others. */
+  #joinedWith(
+    { joined }: Pick<Membership, 'joined'>,
+    id: NodeId,
+    change: Partial<JoinedMember>,
+  ): readonly JoinedMember[] {
+    const incarnation = this.#host.founders().find((each) => each.id === id)?.incarnation ?? '';
+    const before = joined.find((each) => each.id === id) ?? { id, incarnation, address: '' };
+    const others = joined.filter((each) => each !== before);
+    return [...others, { ...before, ...change }].sort((one, other) => (one.id < other.id ? -1 : 1));
+  }
+
+  #isSilent(id: NodeId, forMs: number, status: RaftStatus): boolean {
+    const responds = status.progress.some((peer) => peer.id === id && peer.recentlyActive);
+    return !responds && (this.#silentMs.get(keyOf(id, status)) ?? -1) >= forMs;
+  }
+
+  /** Lets learners vote that have received almost the whole log, and standbys replace lost voters. Called once a second. */
   tick(): void {
     const status = this.#host.core.status();
     const { membership, progress, commitIndex } = status;
     this.#committed = { earlier: this.#committed.last, last: commitIndex };
+    const silent = progress.flatMap(({ id, recentlyActive }) => (recentlyActive ? [] : keyOf(id, status)));
+    this.#silentMs = new Map(silent.map((key) => [key, (this.#silentMs.get(key) ?? -tickMs) + tickMs]));
     if (status.role !== 'leader' || membership.learners.length === 0 || isJoint(membership)) return;
-    const ready = progress.flatMap(({ id, mode, recentlyActive, matchIndex }) => {
+    const caughtUp = progress.flatMap(({ id, mode, recentlyActive, matchIndex }) => {
       const isLevel = mode === 'replicate' && recentlyActive && status.lastIndex - matchIndex < maxMissingEntries;
       return isLevel && membership.learners.includes(id) && this.#host.canApplyLog(id) ? [id] : [];
     });
-    if (ready.length === 0 || !canLoseNewVoter(membership.voters, this.#working(membership.voters, status), ready))
-      return;
+    const ready = caughtUp.filter((id) => votesSoon(membership, id));
+    const [standby] = caughtUp.filter((id) => learnerRoleOf(membership, id) === 'standby');
+    if (ready.length > 0 && canLoseNewVoter(membership.voters, this.#working(membership.voters, status), ready))
+      this.#promote(ready, membership);
+    else if (standby !== undefined) this.#replaceLostVoter(standby, status);
+  }
+
+  #promote(ready: readonly NodeId[], membership: Membership): void {
+    const joined = membership.joined.map((each) => (ready.includes(each.id) ? { ...each, role: undefined } : each));
     const learners = membership.learners.filter((id) => !ready.includes(id));
     const verb = ready.length === 1 ? 'votes' : 'vote';
     const voters = [...membership.voters, ...ready];
-    this.#change(membership, { learners, voters }, `${ready.join(' and ')} ${verb} from now on`);
+    this.#change(membership, { learners, voters, joined }, `${ready.join(' and ')} ${verb} from now on`);
+  }
+
+  /** The two swap their roles in one change, so the cluster keeps its size. */
+  #replaceLostVoter(standby: NodeId, status: RaftStatus): void {
+    const { membership } = status;
+    const { replaceAfterMs = Number.POSITIVE_INFINITY } = this.#host;
+    const returning = membership.learners.filter((id) => learnerRoleOf(membership, id) === 'returning');
+    const lost = [...returning, ...membership.voters].find((id) => this.#isSilent(id, replaceAfterMs, status));
+    if (lost === undefined) return;
+    const voters = [...without(membership.voters, lost), standby];
+    // The standby can fail at once, too.
+    if (this.#working(without(voters, standby), status).length * 2 <= voters.length) return;
+    const learners = [...without(without(membership.learners, standby), lost), lost];
+    const demoted = { joined: this.#joinedWith(membership, lost, { role: 'standby' }) };
+    const joined = this.#joinedWith(demoted, standby, { role: undefined });
+    this.#change(
+      membership,
+      { voters, learners, joined },
+      `the standby ${standby} replaces ${lost}, which does not respond`,
+    );
   }
 
   /** Does what an operator asks for, if it is possible now. The operator's member asks again until it is done. */
-  request({ remove, lead, join }: OperatorRequest): void {
+  request({ remove, lead, join, replaces }: OperatorRequest): void {
     if (join) {
-      this.join(join);
+      this.join(join, replaces);
       return;
     }
     const status = this.#host.core.status();
@@ -109,8 +204,7 @@ export class MembershipKeeper {
   }
 
   #remove(id: NodeId, membership: Membership): void {
-    const without = (ids: readonly NodeId[]) => ids.filter((each) => each !== id);
-    const next = { voters: without(membership.voters), learners: without(membership.learners) };
+    const next = { voters: without(membership.voters, id), learners: without(membership.learners, id) };
     this.#change(membership, next, `removing ${id}`);
   }
 
@@ -118,6 +212,20 @@ export class MembershipKeeper {
     const result = this.#host.core.changeMembership({ voters, learners, joined, ...change });
     if (result === 'begun') this.#logger.info(`changing the members of the cluster: ${what}`);
   }
+}
+
+const without = (ids: readonly NodeId[], id: NodeId) => ids.filter((each) => each !== id);
+
+const keyOf = (id: NodeId, { term, membership }: RaftStatus) => `${term} ${id} ${generationOf(membership, id)}`;
+
+/** As operators see it. A learner that votes when it has caught up counts as a voter. */
+export function memberRoleOf(membership: Membership, id: NodeId): MemberRole {
+  const role = learnerRoleOf(membership, id);
+  return role === 'standby' || role === 'replica' ? role : 'voter';
+}
+
+export function votesSoon(membership: Membership, id: NodeId): boolean {
+  return membership.learners.includes(id) && memberRoleOf(membership, id) === 'voter';
 }
 
 /** Who can lead in place of this leader; `null` if this member does not lead, or nobody else can. */
@@ -149,6 +257,8 @@ export function problemWith(
   if (!isMember(membership, id)) {
     return `There is no member "${id}". The members are ${memberIds(membership).join(', ')}.`;
   }
+  if (lead && memberRoleOf(membership, lead) !== 'voter')
+    return `${lead} cannot lead, because it is a ${memberRoleOf(membership, lead)}.`;
   if (lead && !membership.voters.includes(lead))
     return `${lead} cannot lead, because it does not vote yet. Try again later.`;
   if (remove && membership.voters.every((each) => each === remove)) {

@@ -1,5 +1,6 @@
 import { Raft } from '../raft/raft.ts';
 import type { Entry, NodeId, RaftMessage, RaftStanding } from '../raft/types.ts';
+import { memberRolesLevel } from '../registry/levels.ts';
 import type { RegistryState } from '../registry/registry-state.ts';
 import type { Sliced } from '../registry/slices.ts';
 import type { OpenedStorage } from '../storage/storage.ts';
@@ -120,11 +121,12 @@ export class Parts {
       (opening) => this.proposals.openTerm(opening),
       (peer, reason) => host.dropped(peer, reason),
     );
-    this.raft = new Raft(config, opened.restored);
+    this.raft = new Raft({ ...config, generation: () => this.founding.generation }, opened.restored);
     this.standing = this.raft.standing();
     const nowMs = () => clock.monotonicMs();
     const wake = () => host.wake();
     const failed = (error: unknown) => host.fail(error);
+    const hasRoles = () => this.state.featureLevel >= memberRolesLevel;
     this.founding = new FoundingDriver(
       {
         nowMs,
@@ -134,7 +136,11 @@ export class Parts {
           host.followMembership();
         },
         founded: wake,
-        joins: (join) => host.askLeader({ type: 'operator-request', remove: '', lead: '', join }),
+        joins: (join, replaces) => {
+          // The leader of an older release would skip the role, and add a voter.
+          if (join.role && !hasRoles()) return;
+          host.askLeader({ type: 'operator-request', remove: '', lead: '', join, replaces });
+        },
         send: (to, message) => host.send(to, message),
         connect: (to, address) => environment.transport.connect(to, address),
         problemWith: (peer) => environment.transport.problemWith(peer),
@@ -149,7 +155,9 @@ export class Parts {
     this.membership = new MembershipKeeper(
       {
         core: this.raft,
-        isFounder: (id) => this.founding.isFounder(id),
+        founders: () => this.founding.founders,
+        hasRoles,
+        replaceAfterMs: settings.replaceAfterMs,
         canApplyLog: (id) => this.levels.canApplyLog(id),
         writeEntry: () => this.proposals.proposeOwn({ type: 'advance-clock' }),
       },

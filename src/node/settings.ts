@@ -1,5 +1,6 @@
 import type { NodeId } from '../raft/types.ts';
 import type { TtlPolicy } from '../registry/lease-times.ts';
+import type { MemberRole } from '../registry/member-role.ts';
 import type { WatchLimits } from './watch-hub.ts';
 
 /** All that one member needs to know before it starts. Validated by whoever makes it (`src/config/`). */
@@ -10,6 +11,12 @@ export interface MemberSettings {
   readonly initialVoters: readonly NodeId[];
   /** A new data directory joins the running cluster of the other `initialVoters`, and does not found one. */
   readonly joins: boolean;
+  /** As what a new data directory joins; as a voter if absent. Afterwards, the cluster decides. */
+  readonly role?: MemberRole | undefined;
+  /** An empty or damaged data directory takes the place of the lost one, if the cluster works without it. */
+  readonly rejoins?: boolean | undefined;
+  /** While this member leads, a standby replaces a voter that has not responded for this long; never if absent. */
+  readonly replaceAfterMs?: number | undefined;
   /** How long a new member listens for a cluster that has it before it founds one; not at all if absent. */
   readonly listenMs?: number | undefined;
   /** Where the others reach this member, `host:port`. */

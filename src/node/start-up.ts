@@ -1,7 +1,32 @@
 import { initialMembership } from '../raft/membership.ts';
+import type { RegistryState } from '../registry/registry-state.ts';
+import { isDamage } from '../storage/failures.ts';
 import { type OpenedStorage, StorageDamagedError } from '../storage/storage.ts';
 import type { MemberEnvironment } from './environment.ts';
 import type { MemberSettings } from './settings.ts';
+import { readSnapshot } from './snapshot-keeper.ts';
+
+/** What a member starts with. One that may rejoin starts without its data if this is damaged. */
+export async function loadData(
+  settings: MemberSettings,
+  environment: MemberEnvironment,
+): Promise<{ readonly opened: OpenedStorage; readonly state: RegistryState }> {
+  const { clusterId, nodeId, initialVoters, rejoins, featureLevel } = settings;
+  const { storage, clock, random, logger } = environment;
+  const withState = async (opened: OpenedStorage) => ({
+    opened,
+    state: await readSnapshot(storage, clock, featureLevel),
+  });
+  try {
+    return await withState(await openOrInitialise(settings, environment));
+  } catch (error) {
+    if (!rejoins || !isDamage(error)) throw error;
+    logger.error({ err: error }, 'the data of this member is damaged: it tries to rejoin its cluster');
+    const membership = initialMembership(initialVoters.filter((id) => id !== nodeId));
+    const opened = await storage.bypassDamage({ clusterId, nodeId, incarnation: random.hex(32) }, membership);
+    return withState({ ...opened, damage: error.message });
+  }
+}
 
 /** Opens this member's data, or makes it. @throws when the data belongs to another member or cluster */
 export async function openOrInitialise(

@@ -1,5 +1,6 @@
 import type { RaftLog } from './log.ts';
-import type { HeartbeatRequest, NodeId, VoteRequest, VoteResponse } from './types.ts';
+import { generationOf } from './membership.ts';
+import type { HeartbeatRequest, Membership, NodeId, VoteRequest, VoteResponse } from './types.ts';
 
 /**
  * This member's disk has less than the member acknowledged, for example because its data directory was replaced by an
@@ -31,6 +32,8 @@ export interface Acknowledged {
   readonly acknowledgedTerm: number;
   /** The greatest index that it reported as applied: it stores an entry before it applies it. */
   readonly acknowledgedIndex: number;
+  /** Of the data directory that acknowledged this; 0 if absent. */
+  readonly generation?: number | undefined;
 }
 
 const nothing: Acknowledged = { acknowledgedTerm: 0, acknowledgedIndex: 0 };
@@ -38,19 +41,26 @@ const nothing: Acknowledged = { acknowledgedTerm: 0, acknowledgedIndex: 0 };
 /** What each peer has acknowledged to this process. Heartbeats and votes remind the peer of it. */
 export class PeerRecords {
   readonly #records = new Map<NodeId, Acknowledged>();
+  readonly #membership: () => Membership;
+
+  constructor(membership: () => Membership) {
+    this.#membership = membership;
+  }
 
   of(peer: NodeId): Acknowledged {
-    return this.#records.get(peer) ?? nothing;
+    const record = this.#records.get(peer) ?? nothing;
+    const generation = generationOf(this.#membership(), peer);
+    return (record.generation ?? 0) === generation ? record : { ...nothing, generation };
   }
 
   sentInTerm(peer: NodeId, term: number): void {
-    const { acknowledgedTerm, acknowledgedIndex } = this.of(peer);
-    if (term > acknowledgedTerm) this.#records.set(peer, { acknowledgedTerm: term, acknowledgedIndex });
+    const record = this.of(peer);
+    if (term > record.acknowledgedTerm) this.#records.set(peer, { ...record, acknowledgedTerm: term });
   }
 
   applied(peer: NodeId, index: number): void {
-    const { acknowledgedTerm, acknowledgedIndex } = this.of(peer);
-    if (index > acknowledgedIndex) this.#records.set(peer, { acknowledgedTerm, acknowledgedIndex: index });
+    const record = this.of(peer);
+    if (index > record.acknowledgedIndex) this.#records.set(peer, { ...record, acknowledgedIndex: index });
   }
 }
 

@@ -2,7 +2,7 @@ import { invariant } from './assert.ts';
 import type { Acknowledged } from './data-loss.ts';
 import type { RaftLog } from './log.ts';
 import { payloadBytes } from './log.ts';
-import { changed, completed, encodeMembership, isJoint, isVoter, memberIds } from './membership.ts';
+import { changed, completed, encodeMembership, generationOf, isJoint, isVoter, memberIds } from './membership.ts';
 import type { MessageBody } from './messages.ts';
 import { Progress } from './progress.ts';
 import { quorumAgeTicks, quorumValue } from './quorum.ts';
@@ -54,6 +54,8 @@ export class Leader {
   readonly #reads = new LeaderReads();
   /** The highest read round that each peer has answered. */
   readonly #answeredRounds = new Map<NodeId, number>();
+  /** The membership that `#progress` is about. */
+  #followed: Membership;
   #heartbeatTick: number;
   #transfer: Transfer | null = null;
   /** Payload of the entries after the commit index. */
@@ -69,6 +71,7 @@ export class Leader {
     this.#term = term;
     this.#heartbeatTick = nowTick;
     this.#uncommittedBytes = payloadBytes(this.#log.between(this.#log.commitIndex, this.#log.lastIndex));
+    this.#followed = host.membership();
     this.#followMembership(nowTick);
   }
 
@@ -342,10 +345,11 @@ export class Leader {
     const membership = this.#host.membership();
     const peers = memberIds(membership).filter((id) => id !== this.#config.id);
     for (const id of this.#progress.keys()) {
-      if (peers.includes(id)) continue;
+      if (peers.includes(id) && generationOf(membership, id) === generationOf(this.#followed, id)) continue;
       this.#progress.delete(id);
       this.#answeredRounds.delete(id);
     }
+    this.#followed = membership;
     for (const id of peers) {
       const learner = membership.learners.includes(id);
       const known = this.#progress.get(id);

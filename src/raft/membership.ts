@@ -1,5 +1,7 @@
 import { invariant } from './assert.ts';
-import type { JoinedMember, Membership, NextMembership, NodeId } from './types.ts';
+import type { JoinedMember, LearnerRole, Membership, NextMembership, NodeId } from './types.ts';
+
+const learnerRoles = new Set<LearnerRole | undefined>([undefined, 'standby', 'replica', 'returning']);
 
 /** The membership of a new cluster. @throws InvariantError when a name is empty or stands twice, or nobody is named */
 export function initialMembership(voters: readonly NodeId[]): Membership {
@@ -58,9 +60,19 @@ export function memberIds(membership: Membership): readonly NodeId[] {
 /** Memberships never change, and their members are needed for most messages. */
 const knownIds = new WeakMap<Membership, readonly NodeId[]>();
 
+export function learnerRoleOf({ joined }: Membership, id: NodeId): LearnerRole | undefined {
+  return joined.find((member) => member.id === id)?.role;
+}
+
+/** Members with the same name and different generations have nothing in common: no vote, no log and no acknowledgement. */
+export function generationOf({ joined }: Membership, id: NodeId): number {
+  return joined.find((member) => member.id === id)?.generation ?? 0;
+}
+
 /** The payload of a `membership` entry: JSON in UTF-8, with the same bytes for the same value. */
 export function encodeMembership(membership: Membership): Uint8Array {
-  const { voters, votersOutgoing, learners, learnersNext, joined } = checked(membership);
+  const { voters, votersOutgoing, learners, learnersNext } = checked(membership);
+  const joined = joinedMembers(membership.joined);
   return new TextEncoder().encode(JSON.stringify({ voters, votersOutgoing, learners, learnersNext, joined }));
 }
 
@@ -108,10 +120,10 @@ function nodeIds(fields: ReadonlyMap<string, unknown>, field: string): readonly 
 function joinedMembers(value: unknown): readonly JoinedMember[] {
   invariant(Array.isArray(value), 'membership.joined must be a list of members');
   return value.map((member: Partial<JoinedMember> | null) => {
-    const { id, incarnation, address } = member ?? {};
+    const { id, incarnation, address, role, generation } = member ?? {};
     const isText = typeof id === 'string' && typeof incarnation === 'string' && typeof address === 'string';
     invariant(isText, 'membership.joined must hold names, incarnations and addresses');
-    return { id, incarnation, address };
+    return { id, incarnation, address, ...(role ? { role } : {}), ...(generation ? { generation } : {}) };
   });
 }
 
@@ -127,6 +139,10 @@ function checked(membership: Membership): Membership {
   })) {
     invariant(!ids.includes(''), `membership.${field} must not hold an empty name`);
     invariant(new Set(ids).size === ids.length, `membership.${field} names a member twice`);
+  }
+  for (const { role, generation = 0 } of joined) {
+    invariant(learnerRoles.has(role), 'membership.joined must hold known roles');
+    invariant(Number.isSafeInteger(generation) && generation >= 0, 'membership.joined must count generations');
   }
   // A learner that still voted in either half would be counted for something it must not decide.
   invariant(

@@ -7,7 +7,7 @@ import { LeaderContact } from './leader-contact.ts';
 import { LeaderMessages } from './leader-messages.ts';
 import type { RaftLog } from './log.ts';
 import type { MemberParts } from './member-parts.ts';
-import { isVoter, memberIds } from './membership.ts';
+import { generationOf, isVoter, memberIds } from './membership.ts';
 import { type MessageBody, problemWith } from './messages.ts';
 import type { Persistence } from './persistence.ts';
 import { ReadRouter } from './read-router.ts';
@@ -49,7 +49,7 @@ export class Roles {
   readonly #contact: LeaderContact;
   readonly #electionTimer: ElectionTimer;
   readonly #fromLeader: LeaderMessages;
-  readonly #records = new PeerRecords();
+  readonly #records = new PeerRecords(() => this.#membership);
   #state: RoleState = { role: 'follower' };
   #leaderId: NodeId | null = null;
   #nowTick = 0;
@@ -151,6 +151,10 @@ export class Roles {
     return this.#persistence.term;
   }
 
+  get #generation(): number {
+    return this.#config.generation?.() ?? 0;
+  }
+
   get #membership(): Membership {
     return this.#parts.memberships.current;
   }
@@ -182,6 +186,8 @@ export class Roles {
 
   get #mayCampaign(): boolean {
     if (!isVoter(this.#membership, this.#id) || this.#isWriteStalled || this.#parts.cursor.isRestoring) return false;
+    // The log begins with memberships in which this name stands for an earlier data directory (node id reuse).
+    if (generationOf(this.#membership, this.#id) !== this.#generation) return false;
     // Whoever campaigns by a membership that is about to change may count the wrong majority (unapplied membership).
     return !this.#hasMembershipUpTo(this.#log.commitIndex);
   }
@@ -275,7 +281,10 @@ export class Roles {
       this.#config.dropped(from, problem);
       return;
     }
-    const loss = 'acknowledgedTerm' in message ? lossShownBy(message, this.#term, this.#log) : null;
+    // What another data directory with this name acknowledged says nothing about this one.
+    const isAboutThis = 'acknowledgedTerm' in message && (message.generation ?? 0) === this.#generation;
+    if (message.type === 'heartbeat-request' && !isAboutThis) return;
+    const loss = isAboutThis ? lossShownBy(message, this.#term, this.#log) : null;
     if (loss !== null) {
       this.#fromLeader.lost(from, loss);
       return;

@@ -43,10 +43,22 @@ export interface Founder {
   readonly restored?: boolean | undefined;
 }
 
-/** A member that joined the cluster after it was founded. */
+/**
+ * Why a member does not vote. The core treats all of them as learners.
+ * - `standby`: until it takes the place of a voter
+ * - `replica`: it never does
+ * - `returning`: it lost its data, and keeps its place among the voters while it receives the data again
+ */
+export type LearnerRole = 'standby' | 'replica' | 'returning';
+
+/** A member that joined the cluster after it was founded, or a founder whose role or data directory has changed since. */
 export interface JoinedMember extends Founder {
   /** Where the others reach it, `host:port`. */
   readonly address: string;
+  /** Absent for a member that votes, or does when it has caught up. */
+  readonly role?: LearnerRole | undefined;
+  /** How often its data directory was replaced; 0 if absent. It changes only while the member does not vote. */
+  readonly generation?: number | undefined;
 }
 
 /**
@@ -200,6 +212,8 @@ export interface TermOpening {
 /** All durations in ticks; the node decides how long a tick is. */
 export interface RaftConfig {
   readonly id: NodeId;
+  /** Of this member's data directory (`JoinedMember.generation`); 0 if absent. It is known when the member has joined. */
+  readonly generation?: (() => number) | undefined;
   /** No other member can have joined this one. So if it is the only voter, it leads at once. */
   readonly isAlone: boolean;
   /** Election timeout, randomised to `[electionTicks, 2 * electionTicks)`. Also the CheckQuorum period. */

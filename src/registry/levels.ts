@@ -9,12 +9,16 @@ import type { Command } from './machine.ts';
 export const featureLevels: readonly string[] = [
   'registrations, heartbeats, deregistrations and expiry',
   'maintenance mode: draining instances and weights',
+  'standby members, read replicas, and members that rejoin with a new data directory',
 ];
 
 /** The formats of snapshots before it cannot be read any more. */
 export const firstLevel = 4;
 
 export const latestLevel = firstLevel + featureLevels.length - 1;
+
+/** From this level on, memberships have roles and generations. Older releases would skip them. */
+export const memberRolesLevel = 6;
 
 /** The first levels of commands that came later. */
 const levelOfCommand: Partial<Readonly<Record<Command['type'], number>>> = { 'set-maintenance': 5 };

@@ -236,6 +236,8 @@ export interface MemberStatus {
   /** This member heard from it within the last few seconds, or is it. */
   readonly reachable: boolean;
   readonly voter: boolean;
+  /** `voter`, `standby` or `replica`. A `voter` that does not vote yet is a learner. */
+  readonly member_role: string;
   readonly term: number;
   readonly commit_index: number;
   readonly applied_index: number;

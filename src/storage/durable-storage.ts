@@ -51,6 +51,8 @@ export class DurableStorage implements Storage {
   readonly #files: Files;
   readonly #segmentBytes: number;
   #contents: Contents | null = null;
+  /** Takes the place of the damaged data in `found`. */
+  #successor: { readonly identity: StorageIdentity; readonly membership: Membership } | null = null;
   #staged: StagedSnapshot | null = null;
   #stagedCount = 0;
   /** The last change of the current snapshot: the next one builds on its outcome. */
@@ -121,6 +123,7 @@ export class DurableStorage implements Storage {
       snapshot: snapshot?.stored ?? null,
       founders: member.founders,
       displacedBy: member.displacedBy ?? [],
+      generation: member.generation,
     };
   }
 
@@ -158,11 +161,38 @@ export class DurableStorage implements Storage {
     });
   }
 
-  async found(founders: readonly Founder[]): Promise<void> {
+  async bypassDamage(identity: StorageIdentity, membership: Membership): Promise<OpenedStorage> {
+    await this.close().catch(() => {});
+    this.#closing = null;
+    this.#contents = null;
+    await this.#files.lock([logFolder, snapshotFolder]);
+    this.#successor = { identity, membership };
+    const start = { index: 0, term: 0 };
+    const hardState = { term: 0, votedFor: null, commitIndex: 0 };
+    const restored = { hardState, snapshot: { ...start, membership }, logStart: start, entries: [] };
+    return { identity, restored, snapshot: null, founders: [], displacedBy: [] };
+  }
+
+  /** Without `member.json`, what a crash leaves behind cannot be opened. Snapshots without a log could be taken for a backup. */
+  async #setAside(target: string): Promise<void> {
+    const paths: string[] = (await this.#files.list('.')).filter((name) => name === memberPath);
+    for (const folder of [snapshotFolder, logFolder]) {
+      paths.push(...(await this.#files.list(folder)).map((name) => `${folder}/${name}`));
+    }
+    for (const path of paths) await this.#files.rename(path, `${target}/${path}`);
+  }
+
+  async found(founders: readonly Founder[], generation = 0): Promise<void> {
+    if (this.#successor) {
+      const { identity, membership } = this.#successor;
+      this.#successor = null;
+      await this.#change(() => this.#setAside(`damaged-${identity.incarnation.slice(0, 8)}`));
+      await this.initialise(identity, membership);
+    }
     const { member, log } = this.#current();
     if (log.positions.last.term > 0) throw new Error('Only an empty log can get founders.');
     const membership = initialMembership(founders.map(({ id }) => id));
-    await this.#replaceMember({ ...member, membership, founders });
+    await this.#replaceMember({ ...member, membership, founders, ...(generation > 0 ? { generation } : {}) });
   }
 
   async displace(displacedBy: readonly NodeId[]): Promise<void> {

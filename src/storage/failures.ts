@@ -23,6 +23,11 @@ export function openFailure(error: unknown, place: string): Error {
   return new StorageFailedError(explained(error, place, `${place} cannot be opened`), { cause: error });
 }
 
+/** Data of another release is intact, although this one cannot read it. */
+export function isDamage(error: unknown): error is StorageDamagedError {
+  return error instanceof StorageDamagedError && !(error.cause instanceof UnknownFormatError);
+}
+
 /** The way out when a majority of the members lost its data. */
 export const rebuildAdvice =
   'rebuild the cluster: stop all members, empty all their data directories, and start all members. Services register again.';

@@ -28,6 +28,7 @@ export interface Files {
   create(path: string, sizeBytes: number): Promise<DataFile>;
   /** What an earlier process wrote to the file is durable when this resolves. */
   open(path: string): Promise<DataFile>;
+  /** Creates the folders of `to` if they are missing. */
   rename(from: string, to: string): Promise<void>;
   remove(path: string): Promise<void>;
   /** Replaces the beginning of a small file soon, without a sync. The latest call counts. */
@@ -254,9 +255,19 @@ export class DiskFiles implements Files {
   async rename(from: string, to: string): Promise<void> {
     const facts = await fs.stat(this.#at(from));
     for (const path of [from, to]) this.#needed.delete(path);
+    if (dirname(from) !== dirname(to)) return this.#moveAway(from, to);
     await fs.rename(this.#at(from), this.#at(to));
     this.#needed.set(to, facts);
     await this.#syncFolder(dirname(to));
+  }
+
+  /** The next start does not need the file in its new folder. */
+  async #moveAway(from: string, to: string): Promise<void> {
+    await this.#refuseIfReplaced();
+    makeDirectory(this.#at(dirname(to)));
+    await fs.rename(this.#at(from), this.#at(to));
+    for (let path = to; path !== '.'; path = dirname(path)) await this.#syncFolder(dirname(path));
+    await this.#syncFolder(dirname(from));
   }
 
   async remove(path: string): Promise<void> {

@@ -9,6 +9,8 @@ export interface MemberRecord {
   /** At the beginning of the log. */
   readonly membership: Membership;
   readonly founders: readonly Founder[];
+  /** As `JoinedMember.generation`. */
+  readonly generation?: number;
   /** Why this data must not be used any more; `null` if it may be used. */
   readonly condemned: string | null;
   /** As `OpenedStorage.displacedBy`; absent if there is nobody. */

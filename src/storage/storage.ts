@@ -26,6 +26,10 @@ export interface OpenedStorage {
   readonly founders: readonly Founder[];
   /** Other members of the cluster that continues in place of this one; empty while this one may serve clients. */
   readonly displacedBy: readonly NodeId[];
+  /** As stored by `found`; 0 if absent. */
+  readonly generation?: number | undefined;
+  /** What is wrong with the data that `bypassDamage` has left in the directory. */
+  readonly damage?: string | undefined;
 }
 
 /** Collects one snapshot, chunk by chunk. Nothing of it is visible before it is committed or installed. */
@@ -70,6 +74,12 @@ export interface Storage {
   initialise(identity: StorageIdentity, membership: Membership): Promise<OpenedStorage>;
 
   /**
+   * Continues as if the damaged directory were new, and changes no file. `found` then moves the files to a folder `damaged-…`. So
+   * they stay in place until a cluster has added the new identity, which proves that it works without them.
+   */
+  bypassDamage(identity: StorageIdentity, membership: Membership): Promise<OpenedStorage>;
+
+  /**
    * Makes one write durable, as a whole or not at all: hard state and entries. With a `snapshot`, which must be the one staged
    * last with `stageSnapshot`, this snapshot becomes current, and the log continues after it.
    * Never called again before the last call has settled.
@@ -92,7 +102,7 @@ export interface Storage {
   openSnapshot(): SnapshotReader | null;
 
   /** Stores the founders, who become the voters of the empty log. Synced. To be called once, before anything is written. */
-  found(founders: readonly Founder[]): Promise<void>;
+  found(founders: readonly Founder[], generation?: number): Promise<void>;
 
   /** Remembers that another cluster continues in place of this one. Synced. @param members of the other cluster */
   displace(members: readonly NodeId[]): Promise<void>;

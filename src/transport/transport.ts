@@ -1,4 +1,13 @@
-import type { Founder, JoinedMember, Membership, NodeId, RaftMessage, Role, SnapshotMeta } from '../raft/types.ts';
+import type {
+  Founder,
+  JoinedMember,
+  LearnerRole,
+  Membership,
+  NodeId,
+  RaftMessage,
+  Role,
+  SnapshotMeta,
+} from '../raft/types.ts';
 import type { Lane } from './limits.ts';
 
 /** One client write on its way to the leader. The bytes are a registry command without its stamp. */
@@ -137,6 +146,10 @@ export interface Introduction {
   readonly restored?: boolean | undefined;
   /** The sender asks to be added to the cluster, or to be reached at another address than before. */
   readonly joins: boolean;
+  /** With `joins`: as what the sender asks to be added; absent for a voter. */
+  readonly role?: LearnerRole | undefined;
+  /** With `joins`: the sender asks to take the place of this data directory, which had its name. */
+  readonly replaces?: string | undefined;
   /** Where the others reach the sender, `host:port`. */
   readonly address: string;
   /** Of a sender that takes part, after the entry at `appliedIndex`; otherwise `null`. */
@@ -157,6 +170,8 @@ export interface OperatorRequest {
   readonly lead: string;
   /** The member to add, or to reach at another address. */
   readonly join: JoinedMember | null;
+  /** With `join`: the lost data directory of this member. */
+  readonly replaces?: string | undefined;
 }
 
 export type PeerMessage =

@@ -120,6 +120,7 @@ export function statusOf(leader: string | null = 'node-1', more: Readonly<Record
     role: id === leader ? 'leader' : 'follower',
     reachable: id !== 'node-3',
     voter: true,
+    member_role: 'voter',
     term: 4,
     commit_index: 120,
     applied_index: 118,

@@ -155,6 +155,7 @@ describe('the status of the cluster', () => {
       role: 'leader',
       reachable: true,
       voter: true,
+      member_role: 'voter',
       term: 3,
       commit_index: 100,
       applied_index: 100,

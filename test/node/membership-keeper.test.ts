@@ -10,7 +10,13 @@ test('refusing a member under many names does not fill the log', () => {
   const status = { role: 'leader', membership } as unknown as RaftStatus;
   const core = { status: () => status, changeMembership: vi.fn(), transferLeadership: vi.fn() };
   const keeper = new MembershipKeeper(
-    { core, isFounder: (id) => id === 'a', canApplyLog: () => true, writeEntry: vi.fn() },
+    {
+      core,
+      founders: () => [{ id: 'a', incarnation: 'old' }],
+      hasRoles: () => true,
+      canApplyLog: () => true,
+      writeEntry: vi.fn(),
+    },
     logger,
   );
   keeper.join({ id: 'a', incarnation: 'new', address: 'a:8503' });
@@ -36,7 +42,7 @@ test('a leader that is to be removed first hands over the leadership, so that wr
   const status = { id: 'a', role: 'leader', stableIndex: 9, membership, progress } as unknown as RaftStatus;
   const core = { status: () => status, changeMembership: vi.fn(), transferLeadership: vi.fn() };
   const keeper = new MembershipKeeper(
-    { core, isFounder: () => true, canApplyLog: () => true, writeEntry: vi.fn() },
+    { core, founders: () => [], hasRoles: () => true, canApplyLog: () => true, writeEntry: vi.fn() },
     pino({ level: 'silent' }),
   );
   keeper.request({ type: 'operator-request', remove: 'a', lead: '', join: null });
@@ -65,7 +71,7 @@ test('a member that responds and stores nothing does not count for a removal, a 
   } as unknown as RaftStatus;
   const core = { status: () => status, changeMembership: vi.fn(), transferLeadership: vi.fn() };
   const keeper = new MembershipKeeper(
-    { core, isFounder: () => true, canApplyLog: () => true, writeEntry: vi.fn() },
+    { core, founders: () => [], hasRoles: () => true, canApplyLog: () => true, writeEntry: vi.fn() },
     pino({ level: 'silent' }),
   );
   keeper.tick();

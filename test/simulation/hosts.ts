@@ -3,6 +3,7 @@ import { type BackupFile, readBackupFile, restoreInto } from '../../src/node/bac
 import { Member } from '../../src/node/member.ts';
 import { silentMetrics } from '../../src/node/member-metrics.ts';
 import { RegistryError } from '../../src/registry/errors.ts';
+import type { MemberRole } from '../../src/registry/member-role.ts';
 import type { Registration } from '../../src/registry/records.ts';
 import { CaptureDecoder } from '../../src/registry/snapshot.ts';
 import { DurableStorage } from '../../src/storage/durable-storage.ts';
@@ -126,7 +127,7 @@ export class Hosts {
     return host;
   }
 
-  start(host: Host, configured: readonly string[], joins = false): void {
+  start(host: Host, configured: readonly string[], joins = false, role?: MemberRole): void {
     if (host.process?.isAlive) return;
     const { id } = host;
     const process = this.#begin(host);
@@ -142,6 +143,7 @@ export class Hosts {
           peerAddress: `${id}:1`,
           initialVoters,
           joins,
+          role,
           featureLevel: host.featureLevel,
         },
         {

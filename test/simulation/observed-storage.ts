@@ -42,6 +42,10 @@ export class ObservedStorage implements Storage {
     return opened;
   }
 
+  bypassDamage(identity: StorageIdentity, membership: Membership): Promise<OpenedStorage> {
+    return this.#storage.bypassDamage(identity, membership);
+  }
+
   async write(write: Pick<LogWrite, 'hardState' | 'entries' | 'snapshot'>): Promise<void> {
     this.#observer.writeBegun(write);
     await this.#storage.write(write);
@@ -65,8 +69,8 @@ export class ObservedStorage implements Storage {
     return this.#storage.openSnapshot();
   }
 
-  found(founders: readonly Founder[]): Promise<void> {
-    return this.#storage.found(founders);
+  found(founders: readonly Founder[], generation?: number): Promise<void> {
+    return this.#storage.found(founders, generation);
   }
 
   displace(members: readonly NodeId[]): Promise<void> {

@@ -7,6 +7,7 @@ import { type Machine, SimulatedCluster } from './cluster.ts';
 import { Faults } from './faults.ts';
 import { FoundingRun } from './founding-run.ts';
 import { HangingDiskRun } from './hanging-disk-run.ts';
+import { HealingRun } from './healing-run.ts';
 import { SimulatedHistory } from './history.ts';
 import { Holders } from './holders.ts';
 import { Ledger } from './ledger.ts';
@@ -45,6 +46,7 @@ const operatorRuns = {
   'old-copy': OldCopyRun,
   'hanging-disk': HangingDiskRun,
   'slow-link': SlowLinkRun,
+  healing: HealingRun,
 } as const;
 
 /** Below these a run has shown nothing, and fails. */

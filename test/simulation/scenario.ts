@@ -121,6 +121,7 @@ export const worldKinds = [
   'old-copy',
   'hanging-disk',
   'slow-link',
+  'healing',
   'faults',
   'catch-up',
 ] as const;

@@ -80,7 +80,7 @@ function Headline({ status }: { readonly status: ClusterStatus }) {
   const { node, members, leader, leader_since: since, failures_tolerated: tolerated } = status;
   const isWaiting = members.some(({ id, role }) => id === node && role === 'waiting');
   const silent = unreachable(members);
-  const more = silent.length > 0 ? 'more ' : '';
+  const more = silent.some(({ voter }) => voter) ? 'more ' : '';
   const tolerates = `tolerates ${tolerated === 0 ? `no ${more}failure` : counted(tolerated, `${more}failure`)}.`;
   if (leader === null && !isWaiting) {
     return (

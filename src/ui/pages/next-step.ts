@@ -1,3 +1,4 @@
+import { isStandbyOrReplica } from '../../registry/member-role.ts';
 import type { ClusterStatus } from '../../registry/service.ts';
 
 type Known = Pick<ClusterStatus, 'node' | 'advice' | 'leader' | 'members' | 'failures_tolerated'>;
@@ -29,12 +30,13 @@ export function nextStep({ node, advice, leader, members, failures_tolerated: to
     );
   }
   if (steps.length > 0) return steps.join(' ');
-  const learners = members.filter(({ voter }) => !voter).map(({ id }) => id);
+  const learners = members.filter((member) => !member.voter && !isStandbyOrReplica(member)).map(({ id }) => id);
   if (learners.length > 0) return `Wait: ${learners.join(' and ')} will vote after receiving all data.`;
   if (new Set(members.map(({ version }) => version)).size > 1) {
     return 'The members run different versions. Update the others as well.';
   }
   if (tolerated > 0) return 'Nothing to do. If a member fails, the others continue.';
-  if (members.length > 2) return 'Wait until all members are up to date. Then the cluster tolerates a failure.';
+  if (members.filter(({ voter }) => voter).length > 2)
+    return 'Wait until all members are up to date. Then the cluster tolerates a failure.';
   return 'Nothing to do. To tolerate a failure, add members to this cluster until it has three.';
 }

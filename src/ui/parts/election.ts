@@ -13,8 +13,9 @@ export function isElecting(
   { node, members }: Pick<ClusterStatus, 'node' | 'members'>,
   secondsWithout: number,
 ): boolean {
-  const missing = members.filter(({ reachable }) => !reachable).length;
+  const voters = members.filter(({ voter }) => voter);
+  const missing = voters.filter(({ reachable }) => !reachable).length;
   // A member that has just started has not heard from the others yet.
   const hasStarted = members.some(({ id, uptime_seconds }) => id === node && uptime_seconds < maxSeconds);
-  return secondsWithout < maxSeconds && (hasStarted || missing * 2 < members.length);
+  return secondsWithout < maxSeconds && (hasStarted || missing * 2 < voters.length);
 }

@@ -223,6 +223,7 @@ const cluster: ClusterStatus = {
       role: 'leader',
       reachable: true,
       voter: true,
+      member_role: 'voter',
       term: 3,
       commit_index: 120,
       applied_index: 120,

@@ -404,7 +404,8 @@ class RestApi:
     def _cluster(self, call: Call) -> Reply:
         revision = self.state.revision
         member = {
-            "id": "test", "role": "leader", "reachable": True, "voter": True, "term": 1, "commit_index": revision,
+            "id": "test", "role": "leader", "reachable": True, "voter": True, "member_role": "voter",
+            "term": 1, "commit_index": revision,
             "applied_index": revision, "lag": 0, "version": __version__,
             "uptime_seconds": int(clock.monotonic() - self._began), "rest_address": self.url, "grpc_address": "",
             "figures": None,
