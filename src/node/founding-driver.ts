@@ -2,8 +2,9 @@ import type { Logger } from 'pino';
 import type { Founder, JoinedMember, Membership, NodeId } from '../raft/types.ts';
 import { latestLevel } from '../registry/levels.ts';
 import type { OpenedStorage, Storage } from '../storage/storage.ts';
-import type { ConnectionProblem, Introduction } from '../transport/transport.ts';
+import type { ConnectionProblem, Introduction, PeerMessage } from '../transport/transport.ts';
 import { Founding } from './founding.ts';
+import { directoriesOf } from './known-members.ts';
 import type { MemberSettings } from './settings.ts';
 
 /** How often a founded member looks for members that do not belong to its cluster. */
@@ -16,8 +17,17 @@ const misaddressedAfterMs = 30_000;
 const recentIntervals = 30;
 const recentMs = 3 * lookEveryMs;
 
+const countedResponses = new Set<PeerMessage['type']>([
+  'pre-vote-response',
+  'vote-response',
+  'append-response',
+  'heartbeat-response',
+]);
+
 export interface FoundingHost {
   nowMs(): number;
+  /** By which the core counts at this moment. */
+  membership(): Membership;
   send(to: NodeId, message: Introduction): void;
   connect(to: NodeId, address: string): void;
   /** Why this member cannot send to `peer`. */
@@ -118,9 +128,11 @@ export class FoundingDriver {
     return this.#generation;
   }
 
-  /** Whether this membership has another data directory under the sender's name. */
-  hasOther(membership: Membership, from: NodeId, incarnation: string): boolean {
-    return this.#founding.hasOther(membership, from, incarnation);
+  /** The core counts by name. A member that rejoined must not vote or acknowledge in place of its lost directory (node id reuse). */
+  wouldBeMiscounted(from: NodeId, incarnation: string, { type }: PeerMessage): boolean {
+    if (!countedResponses.has(type)) return false;
+    const directories = directoriesOf(this.founders, this.#host.membership());
+    return directories.some((each) => each.id === from && each.incarnation !== incarnation);
   }
 
   /** Whether `peer` runs and waits until it can take part in a cluster. */

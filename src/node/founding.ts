@@ -120,12 +120,6 @@ export class Founding {
     return this.#isFounded && this.#members.hasDirectory(from, incarnation) && !this.hasLeft(from);
   }
 
-  /** Whether this membership has another data directory under the sender's name. */
-  hasOther(membership: Membership, from: NodeId, incarnation: string): boolean {
-    const directories = directoriesOf(this.#members.founders, membership);
-    return directories.some((each) => each.id === from && each.incarnation !== incarnation);
-  }
-
   hasLeft(id: NodeId): boolean {
     return this.#members.hasLeft(id);
   }

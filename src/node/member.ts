@@ -30,13 +30,6 @@ const pauseMs = 500;
 /** How long a leader that stops waits for its successor. */
 const handOverMs = 1_500;
 
-const countedResponses = new Set<PeerMessage['type']>([
-  'pre-vote-response',
-  'vote-response',
-  'append-response',
-  'heartbeat-response',
-]);
-
 /**
  * One member of the cluster: drives the consensus core, the store, the transport and the state machine, and offers the
  * registry on top of them. Everything of the outside world is handed in, so that a simulator runs this very class.
@@ -361,9 +354,7 @@ export class Member {
         this.#parts.localCluster.heard(from, message, machine);
       return;
     }
-    // The core counts by name. A member that rejoined must not vote or acknowledge in place of its lost directory (node id reuse).
-    const isCounted = countedResponses.has(message.type);
-    if (isCounted && this.#parts.founding.hasOther(this.#parts.raft.standing().membership, from, incarnation)) return;
+    if (this.#parts.founding.wouldBeMiscounted(from, incarnation, message)) return;
     switch (message.type) {
       case 'forward-commands':
         this.#environment.metrics.forwarded(message.commands.length);

@@ -136,6 +136,7 @@ export class Parts {
           host.followMembership();
         },
         founded: wake,
+        membership: () => this.raft.standing().membership,
         joins: (join, replaces) => {
           // The leader of an older release would skip the role, and add a voter.
           if (join.role && !hasRoles()) return;

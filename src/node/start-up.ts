@@ -1,8 +1,8 @@
 import { initialMembership } from '../raft/membership.ts';
 import type { RegistryState } from '../registry/registry-state.ts';
 import { isDamage } from '../storage/failures.ts';
-import { type OpenedStorage, StorageDamagedError } from '../storage/storage.ts';
-import type { MemberEnvironment } from './environment.ts';
+import { type OpenedStorage, StorageDamagedError, type StorageIdentity } from '../storage/storage.ts';
+import type { MemberEnvironment, Random } from './environment.ts';
 import type { MemberSettings } from './settings.ts';
 import { readSnapshot } from './snapshot-keeper.ts';
 
@@ -11,7 +11,7 @@ export async function loadData(
   settings: MemberSettings,
   environment: MemberEnvironment,
 ): Promise<{ readonly opened: OpenedStorage; readonly state: RegistryState }> {
-  const { clusterId, nodeId, initialVoters, rejoins, featureLevel } = settings;
+  const { nodeId, initialVoters, rejoins, featureLevel } = settings;
   const { storage, clock, random, logger } = environment;
   const withState = async (opened: OpenedStorage) => ({
     opened,
@@ -23,9 +23,13 @@ export async function loadData(
     if (!rejoins || !isDamage(error)) throw error;
     logger.error({ err: error }, 'the data of this member is damaged: it tries to rejoin its cluster');
     const membership = initialMembership(initialVoters.filter((id) => id !== nodeId));
-    const opened = await storage.bypassDamage({ clusterId, nodeId, incarnation: random.hex(32) }, membership);
+    const opened = await storage.bypassDamage(newIdentity(settings, random), membership);
     return withState({ ...opened, damage: error.message });
   }
+}
+
+function newIdentity({ clusterId, nodeId }: MemberSettings, random: Random): StorageIdentity {
+  return { clusterId, nodeId, incarnation: random.hex(32) };
 }
 
 /** Opens this member's data, or makes it. @throws when the data belongs to another member or cluster */
@@ -39,7 +43,7 @@ export async function openOrInitialise(
   let opened = await storage.open();
   if (!opened) {
     logger.info('new data directory');
-    opened = await storage.initialise({ clusterId, nodeId, incarnation: random.hex(32) }, membership);
+    opened = await storage.initialise(newIdentity(settings, random), membership);
   }
   const { identity, founders, restored } = opened;
   if (joins && founders.length === 0 && opened.snapshot) {

@@ -189,10 +189,11 @@ export class DurableStorage implements Storage {
       await this.#change(() => this.#setAside(`damaged-${identity.incarnation.slice(0, 8)}`));
       await this.initialise(identity, membership);
     }
-    const { member, log } = this.#current();
+    const { member: stored, log } = this.#current();
+    const member = generation > 0 ? { ...stored, generation } : stored;
     if (log.positions.last.term > 0) throw new Error('Only an empty log can get founders.');
     const membership = initialMembership(founders.map(({ id }) => id));
-    await this.#replaceMember({ ...member, membership, founders, ...(generation > 0 ? { generation } : {}) });
+    await this.#replaceMember({ ...member, membership, founders });
   }
 
   async displace(displacedBy: readonly NodeId[]): Promise<void> {

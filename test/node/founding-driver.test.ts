@@ -30,6 +30,7 @@ test('does not blame --peers while a peer is starting or slow: its messages arri
     send: () => {},
     problemWith: () => problem,
     hears: () => isHeard,
+    membership: () => initialMembership(['a']),
     isLed: () => true,
     failed: () => {},
     founding: () => {},

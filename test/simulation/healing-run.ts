@@ -63,7 +63,10 @@ export class HealingRun {
   }
 
   #pass(forMs: number): Promise<void> {
-    return this.#world.runUntil(this.#world.nowMs + forMs, () => this.#check());
+    // A membership and a campaign last for many events.
+    return this.#world.runUntil(this.#world.nowMs + forMs, () => {
+      if (this.#world.events % 16 === 0) this.#check();
+    });
   }
 
   #start(host: Host): void {

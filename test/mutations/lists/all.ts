@@ -1,4 +1,5 @@
 import type { Mutation } from '../mutation.ts';
+import { healingMutations } from './healing.ts';
 import { limitMutations } from './limits.ts';
 import { memberMutations } from './node.ts';
 import { operationMutations } from './operation.ts';
@@ -12,6 +13,7 @@ const layers = [
   raftMutations,
   memberMutations,
   operationMutations,
+  healingMutations,
   limitMutations,
   registryMutations,
   storageMutations,

@@ -599,7 +599,7 @@ export const raftMutations: readonly Mutation[] = [
     problem: null,
     title: 'A member votes although the candidate knows that it lost entries',
     file: 'src/raft/roles.ts',
-    search: "    const loss = 'acknowledgedTerm' in message ? lossShownBy(message, this.#term, this.#log) : null;\n",
+    search: '    const loss = isAboutThis ? lossShownBy(message, this.#term, this.#log) : null;\n',
     replacement: '    const loss = null;\n',
     caughtBy: [{ test: 'test/raft/data-loss.test.ts' }],
   },
