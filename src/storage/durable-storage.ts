@@ -123,7 +123,7 @@ export class DurableStorage implements Storage {
       snapshot: snapshot?.stored ?? null,
       founders: member.founders,
       displacedBy: member.displacedBy ?? [],
-      generation: member.generation,
+      ...(member.generation ? { generation: member.generation } : {}),
     };
   }
 

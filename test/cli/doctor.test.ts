@@ -80,6 +80,16 @@ test('names a stopped member and the lost redundancy', async () => {
   ]);
 });
 
+test('only warns about a stopped replica', async () => {
+  await servers[2]?.stop();
+  reported[2] = { reachable: false, voter: false, member_role: 'replica' };
+  expect(await complaints()).toEqual([
+    0,
+    expect.stringMatching(/^redundancy: warning: 2 voters/),
+    expect.stringMatching(/^node-3: warning: node-1 receives nothing from the replica node-3/),
+  ]);
+});
+
 test('warns about different versions and too few voters, with exit code 0', async () => {
   reported[2] = { version: '0.2.0', voter: false };
   expect(await complaints()).toEqual([

@@ -17,6 +17,15 @@ it('recommends to add members to a small cluster, and not to create another one,
     expect(nextStep(statusOf(count, 0))).toMatch(/add members to this cluster until it has three/);
 });
 
+it('does not wait for a standby or a replica to vote', () => {
+  for (const member_role of ['standby', 'replica']) {
+    const status = statusOf(4, 1);
+    const members = status.members.map((member, i) => (i < 3 ? member : { ...member, voter: false, member_role }));
+    expect(nextStep({ ...status, members })).toMatch(/^Nothing to do/);
+    expect(members.map(roleOf).at(-1)).toContain(`(${member_role})`);
+  }
+});
+
 it('recommends to wait while a new or restarted member of three catches up', () => {
   expect(nextStep(statusOf(3, 0))).toMatch(/^Wait until all members are up to date/);
   expect(nextStep(statusOf(3, 1))).toMatch(/^Nothing to do/);
