@@ -24,6 +24,7 @@ function leading(...joining: readonly JoinedMember[]) {
       role: 'leader',
       term,
       commitIndex: 9,
+      stableIndex: 9,
       lastIndex: 9,
       membership: members,
       progress,

@@ -104,7 +104,7 @@ test('a leader whose own disk hangs does not remove a member that the cluster ne
   } as unknown as RaftStatus;
   const core = { status: () => status, changeMembership: vi.fn(), transferLeadership: vi.fn() };
   const keeper = new MembershipKeeper(
-    { core, isFounder: () => true, canApplyLog: () => true, writeEntry: vi.fn() },
+    { core, founders: () => [], hasRoles: () => true, canApplyLog: () => true, writeEntry: vi.fn() },
     pino({ level: 'silent' }),
   );
   keeper.tick();
