@@ -206,7 +206,8 @@ export class HealingRun {
         this.#start(host);
         if (!serving.has(host) || host === this.#leader) this.#write(host, () => serving.add(host));
       }
-      await this.#pass(1_000);
+      // The leader writes its clock once a second. At that moment, the others are one entry behind.
+      await this.#pass(this.#random.between(500, 1_500));
       this.#noticeRecovery();
     }
     for (const host of this.#hosts) this.#operated.read(host);
