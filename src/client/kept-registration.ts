@@ -183,6 +183,8 @@ export class KeptRegistration implements AsyncDisposable {
       if (record.lease_id !== this.leaseId) return record;
       this.#body = { ...this.#body, version, interfaces, metadata };
       this.#updatedIn ??= clusterChanges;
+      // The lease is unchanged, so a registration without response had no effect. It must not undo this update.
+      this.#unconfirmed = null;
       return record;
     });
   }

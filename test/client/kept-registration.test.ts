@@ -1,4 +1,4 @@
-import { beforeAll, describe, expect, test } from 'vitest';
+import { beforeAll, describe, expect, test, vi } from 'vitest';
 import { systemEnvironment } from '../../src/client/environment.ts';
 import { type KeptRegistration, RegistryError } from '../../src/client/index.ts';
 import type { DeregistrationResult, InstanceRecord, RegistrationResult } from '../../src/registry/records.ts';
@@ -368,6 +368,20 @@ describe.each(protocols)('over %s', (protocol) => {
       expect((await there.fake.list({})).value.instances).toMatchObject([
         { version: '1.1.0', metadata: { tags: ['new'] } },
       ]);
+      await kept.stop();
+    });
+
+    test('is registered again with an update that followed a registration without response', async () => {
+      const there = await member();
+      const client = clientOf([there], { retries: 0 });
+      const kept = await client.keepRegistered(registration, soon);
+      const lost = new RegistryError('outcome_unknown', 'The request was lost.');
+      vi.spyOn(there.fake, 'register').mockRejectedValueOnce(lost);
+      await failureOf(client.register({ ...registration, version: '2.0.0' }));
+      await kept.update({ version: '3.0.0' });
+      await there.fake.deregister(target);
+      await until('it to be registered again', () => kept.reregistrations === 1);
+      expect((await there.fake.list({})).value.instances).toMatchObject([{ version: '3.0.0' }]);
       await kept.stop();
     });
 

@@ -8,7 +8,7 @@ import support  # noqa: F401
 from support.fake_registry import FakeRegistry
 from support.scripted_server import Received
 
-from chora_manifest_client import ManifestClient
+from chora_manifest_client import ManifestClient, OutcomeUnknownError
 from chora_manifest_client.kept_registration import KeptRegistration
 from chora_manifest_client.testing import TestRegistry
 
@@ -43,6 +43,17 @@ class KeptRegistrationEnd(unittest.TestCase):
             with mock.patch.object(client._leases, "renew", renew_late):
                 self.assertTrue(kept.beat(5.0).is_reregistered)
             self.assertEqual(client.get_service("s")["version"], "1.0.1")
+
+    def test_an_update_after_a_registration_without_response_survives_a_loss_of_data(self) -> None:
+        with TestRegistry() as registry, ManifestClient(registry.url) as client:
+            kept = KeptRegistration(client._leases, "s", client.register("s", "1.0.0", {"CLI": "s"}))
+            lost = OutcomeUnknownError("outcome_unknown", "The request was lost.")
+            with mock.patch.object(client._calls, "call", side_effect=lost), self.assertRaises(OutcomeUnknownError):
+                client.register("s", "2.0.0", {"CLI": "s"}, instance_id=kept.instance_id)
+            client.update("s", kept.instance_id, version="3.0.0")
+            registry.lose_data()
+            self.assertTrue(kept.beat(5.0).is_reregistered)
+            self.assertEqual(client.get_service("s")["version"], "3.0.0")
 
     @mock.patch("chora_manifest_client.leases._REMEMBERED", 1)
     def test_an_update_survives_a_loss_of_data_after_many_other_registrations(self) -> None:

@@ -169,6 +169,8 @@ class Leases:
                     latest = arguments.json_body({**json.loads(registration.body), **own, "metadata": record["metadata"]})
                     updated_in = cluster_changes if registration.updated_in is None else registration.updated_in
                     self._set_registration(key, replace(registration, body=latest, updated_in=updated_in))
+                    # The lease is unchanged, so a registration without response had no effect. It must not undo this update.
+                    self._unconfirmed.pop(key, None)
         return record
 
     def remove(
