@@ -81,8 +81,8 @@ import { checkMaintenance, checkRegistration, checkUpdate } from './registration
 
 const pageSize = 1_000;
 
-/** A page of the longest records is about 12 MB. */
-const maxResponseBytes = 32 * 1024 * 1024;
+/** Numbers in metadata take over five times as much as in JSON: a page can have 56 MB, and one of the history twice as much. */
+export const maxResponseBytes = 128 * 1024 * 1024;
 
 const channelOptions: ClientOptions = {
   'grpc.max_receive_message_length': maxResponseBytes,
