@@ -17,6 +17,16 @@ restConformance('of a test registry', startTestRegistry, [
   'an error of the inside with 500 and nothing of the inside',
 ]);
 
+test.each(['REST', 'gRPC'])('an empty idempotency key over %s does not make two writes the same', async (protocol) => {
+  await using registry = await startTestRegistry();
+  using client = protocol === 'REST' ? new ManifestClient(registry.url) : new GrpcClient(registry.grpcAddress);
+  const registration = { name: 'billing', id: 'billing-1', interfaces: { CLI: 'billing' } };
+  for (const version of ['1.0.0', '2.0.0', '1.0.0']) {
+    await client.calls.register({ ...registration, version }, { idempotencyKey: '' });
+  }
+  expect(await client.getService('billing')).toMatchObject({ version: '1.0.0' });
+});
+
 test('a test registry expires leases when its clock is moved forward', async () => {
   await using registry = await startTestRegistry();
   using client = new ManifestClient(registry.url);

@@ -52,6 +52,12 @@ class Registry(unittest.TestCase):
         self.client.deregister("billing", "instances")
         self.assertEqual(self.client.list_services(), [])
 
+    def test_an_empty_idempotency_key_does_not_make_two_writes_the_same(self) -> None:
+        api = RestApi(State())
+        body = b'{"name": "a", "id": "a-1", "version": "1.0.0", "interfaces": {"CLI": "a"}}'
+        headers = {"content-type": "application/json", "idempotency-key": ""}
+        self.assertEqual([api.respond("POST", "/v1/services", headers, body).status for _ in range(2)], [201, 200])
+
     def test_an_asterisk_matches_each_entity_tag(self) -> None:
         request = urllib.request.Request(f"{self.registry.url}/v1/services", headers={"If-None-Match": "*"})
         with self.assertRaises(urllib.error.HTTPError) as caught:

@@ -130,7 +130,7 @@ export function callOptionsOf(call: CallWithHeaders, deadlineMs: number, passTok
   return {
     arrivedMs: performance.now(),
     requestId: requestIdFrom(call.header(requestIdHeader)),
-    idempotencyKey: call.header(idempotencyKeyHeader),
+    idempotencyKey: call.header(idempotencyKeyHeader) || undefined,
     authToken: passTokenOn ? (bearerToken(call.header('authorization')) ?? undefined) : undefined,
     // A deadline that has passed is left to the registry to fail by: it alone knows whether something happened.
     timeoutMs: Number.isFinite(deadlineMs) ? Math.max(1, deadlineMs - Date.now()) : undefined,

@@ -112,7 +112,7 @@ export function callOptions(request: FastifyRequest, passTokenOn: boolean): Serv
 
 /** @throws RegistryError `validation_error` for characters that the gateway could not send to a member in gRPC metadata */
 function idempotencyKeyOf({ headers }: FastifyRequest): string | undefined {
-  const key = headers[idempotencyKeyHeader]?.toString();
+  const key = headers[idempotencyKeyHeader]?.toString() || undefined;
   if (key === undefined || /^[ -~]*$/.test(key)) return key;
   throw new RegistryError(
     'validation_error',

@@ -146,7 +146,7 @@ class RestApi:
                 message = 'The token is missing or wrong: send the header "Authorization: Bearer TOKEN".'
                 raise Rejection(401, "unauthorized", message)
         key = call.headers.get("idempotency-key")
-        if key is None or method not in ("POST", "PATCH", "DELETE"):
+        if not key or method not in ("POST", "PATCH", "DELETE"):
             return operations[method](call)
         content = call.json() if method == "POST" else call.body
         if isinstance(content, dict):
