@@ -418,6 +418,13 @@ export function restConformance(where: string, start: Start, skipped: readonly s
         expect(await idsFor('?status=down')).toEqual([]);
       });
 
+      test.each(['if-match', 'if-none-match'])('a write with %s with 400, and changes nothing', async (field) => {
+        await register();
+        const { status, body } = await ask({ method: 'DELETE', path: instance, headers: { [field]: 'W/"1-1"' } });
+        expect([status, body]).toMatchObject([400, { error: 'validation_error', field }]);
+        expect((await ask({ path: instance })).status).toBe(200);
+      });
+
       test('a page with the number of all and the way to the next', async () => {
         for (const id of ['a', 'b', 'c']) await register({ id, metadata: { tags: ['x'] } });
         const first = await ask({ path: '/v1/services?tag=x&limit=2' });

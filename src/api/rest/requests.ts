@@ -29,6 +29,14 @@ export function refuseOtherParameters(request: FastifyRequest, known: readonly s
   throw new RegistryError('invalid_parameter', `Unknown parameter ${other}. ${hint}`, { field: other });
 }
 
+/** Writes must not ignore a condition (RFC 9110, 13.1). @throws RegistryError `validation_error` */
+export function refuseConditions({ headers }: FastifyRequest): void {
+  const field = ['if-match', 'if-none-match'].find((name) => headers[name] !== undefined);
+  if (field === undefined) return;
+  const message = `Writes do not support the header "${field}". To protect a newer registration, send lease_id.`;
+  throw new RegistryError('validation_error', message, { field });
+}
+
 /** Whether the client prefers a response with the result (RFC 7240, 4.2). The first of several values counts. */
 export function wantsRepresentation({ headers }: Pick<FastifyRequest, 'headers'>): boolean {
   // Without a regular expression: it took seconds for a long header with many spaces.

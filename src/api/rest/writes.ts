@@ -14,7 +14,7 @@ import {
   setMaintenance,
   updateInstance,
 } from './contract/write-operations.ts';
-import { callOptions, refuseOtherParameters, targetOf, wantsRepresentation } from './requests.ts';
+import { callOptions, refuseConditions, refuseOtherParameters, targetOf, wantsRepresentation } from './requests.ts';
 import type { Route } from './route.ts';
 
 export function writeRoutes(options: ApiOptions, limits: ApiLimits): Route[] {
@@ -97,6 +97,7 @@ export function writeRoutes(options: ApiOptions, limits: ApiLimits): Route[] {
     ...route,
     async handle(request, reply) {
       refuseOtherParameters(request, route.operation.query ?? []);
+      refuseConditions(request);
       return route.handle(request, reply);
     },
   }));

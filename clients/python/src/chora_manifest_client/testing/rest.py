@@ -145,6 +145,9 @@ class RestApi:
             if scheme.lower() != "bearer" or token != self._auth_token:
                 message = 'The token is missing or wrong: send the header "Authorization: Bearer TOKEN".'
                 raise Rejection(401, "unauthorized", message)
+        for header in ("if-match", "if-none-match"):
+            if method != "GET" and header in call.headers:
+                raise invalid(header, "is not supported in writes. To protect a newer registration, send lease_id")
         key = call.headers.get("idempotency-key")
         if not key or method not in ("POST", "PATCH", "DELETE"):
             return operations[method](call)
