@@ -425,6 +425,12 @@ export function restConformance(where: string, start: Start, skipped: readonly s
         expect((await ask({ path: instance })).status).toBe(200);
       });
 
+      test('a long poll with a link to a next page that does not wait again', async () => {
+        for (const id of ['a', 'b']) await register({ id });
+        const { headers } = await ask({ path: '/v1/services?limit=1&index=0&wait=1s' });
+        expect(headers.link).toBe('</v1/services?limit=1&offset=1>; rel="next"');
+      });
+
       test('a page with the number of all and the way to the next', async () => {
         for (const id of ['a', 'b', 'c']) await register({ id, metadata: { tags: ['x'] } });
         const first = await ask({ path: '/v1/services?tag=x&limit=2' });

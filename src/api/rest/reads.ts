@@ -173,6 +173,8 @@ export function conditions(query: object): [string, unknown][] {
 function nextPage(request: FastifyRequest, page: Readonly<Record<string, string>>): string {
   const [path = ''] = request.url.split('?', 1);
   const parameters = new URLSearchParams(request.url.slice(path.length + 1));
+  // Otherwise each page of a long poll would wait again.
+  for (const name of holdParameters) parameters.delete(name);
   for (const [name, value] of Object.entries(page)) parameters.set(name, value);
   return `${path}?${parameters}`;
 }

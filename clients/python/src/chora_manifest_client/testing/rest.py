@@ -661,7 +661,8 @@ def _only(record: Mapping[str, Any], names: Sequence[str]) -> Record:
 
 
 def _next_page(call: Call, page: Mapping[str, str]) -> str:
-    return f'</{"/".join(call.path)}?{urlencode({**call.query, **page}, doseq=True)}>; rel="next"'
+    query = {name: values for name, values in call.query.items() if name not in _POLL}
+    return f'</{"/".join(call.path)}?{urlencode({**query, **page}, doseq=True)}>; rel="next"'
 
 
 def _cursor(record: Record) -> str:
