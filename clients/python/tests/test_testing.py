@@ -294,9 +294,18 @@ class Registry(unittest.TestCase):
                 reply = api.respond(method, path, json_type, text)
                 self.assertEqual((reply.status, reply.body["field"]), (400, field))
 
+    def test_rejects_more_than_256_interfaces_tags_or_dependencies(self) -> None:
+        names = [f"n{number}" for number in range(257)]
+        with self.assertRaises(ValidationError):
+            self.client.register("billing", "1.0.0", dict.fromkeys(names, "a"))
+        for key in ("tags", "dependencies"):
+            with self.subTest(key), self.assertRaises(ValidationError):
+                self.client.register("billing", "1.0.0", {"CLI": "a"}, {key: names})
+
     def test_rejects_the_addresses_that_a_member_rejects(self) -> None:
         for kind, address in (
             ("gRPC", "http://a:x"), ("gRPC", "grpc://a:70000"), ("gRPC", "grpc://"), ("gRPC", "a:0"), ("REST", "http://a:x"),
+            ("REST", "http://<host>:80"), ("REST", "http://10.0.0.999"), ("REST", "http://1.2.3.4.5"), ("REST", "http://a%zz"),
         ):  # fmt: skip
             with self.subTest(address), self.assertRaises(ValidationError) as caught:
                 self.client.register("billing", "1.0.0", {kind: address})
@@ -342,7 +351,8 @@ class Registry(unittest.TestCase):
         outside = [("2.0.0", "^1.2"), ("0.2.0", "^0.1"), ("1.2.3-rc.1", "^1.2"), ("1.3.0", "~1.2.1"), ("1.2.3+a", "1.2.3+b")]
         self.assertTrue(all(is_within(*each) for each in within))
         self.assertFalse(any(is_within(*each) for each in outside))
-        self.assertFalse(is_range("latest"))
+        self.assertEqual([text for text in ("latest", "01", "1.x.3", "1.1\u0662") if is_range(text)], [])
+        self.assertEqual([text for text in ("<*", ">*", "~=1.0", ">=*") if is_within("1.0.1", text)], ["~=1.0", ">=*"])
 
 
 class Program(unittest.TestCase):

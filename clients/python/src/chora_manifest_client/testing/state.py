@@ -10,7 +10,7 @@ import time
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from typing import Any, Dict, Iterator, List, Mapping, NamedTuple, Optional, Tuple
-from urllib.parse import urlsplit
+from urllib.parse import unquote, urlsplit
 
 from .. import clock
 from ..filters import text_of
@@ -30,6 +30,8 @@ READ_ONLY = (
     "warnings", "draining", "weight",
 )  # fmt: skip
 _MAX_RECORD_BYTES = 10 * 1024
+#: Of interfaces, tags and dependencies.
+_MAX_ITEMS = 256
 
 #: Members send an event at least this often.
 _PROGRESS_SECONDS = 15.0
@@ -481,6 +483,8 @@ def _validated(body: Any, default_ttl: Mapping[str, float]) -> Record:
 def _valid_interfaces(value: Any) -> Record:
     if not isinstance(value, dict) or not value:
         raise invalid("interfaces", 'must have at least one interface, such as {"REST": "http://10.0.0.1:9000"}', value)
+    if len(value) > _MAX_ITEMS:
+        raise invalid("interfaces", f"must have at most {_MAX_ITEMS} interfaces")
     for kind, address in value.items():
         if not kind:
             raise invalid("interfaces", "must not have an empty interface type", value)
@@ -494,7 +498,12 @@ def _valid_interfaces(value: Any) -> Record:
 
 
 def _is_http(address: str) -> bool:
-    return _HTTP_URL.fullmatch(address) is not None and _has_target(address)
+    if _HTTP_URL.fullmatch(address) is None or not _has_target(address):
+        return False
+    host = unquote(urlsplit(address).hostname or "")
+    if re.fullmatch(r"[0-9]+(\.[0-9]+){3,}", host):
+        return host.count(".") == 3 and all(int(part) < 256 for part in host.split("."))
+    return not re.search(r"[<>^|%]", host)
 
 
 def _is_grpc(address: str) -> bool:
@@ -529,6 +538,8 @@ def _valid_metadata(value: Any) -> Record:
         items = metadata.get(key, [])
         if not isinstance(items, list):
             raise invalid(f"metadata.{key}", "must be an array", items)
+        if len(items) > _MAX_ITEMS:
+            raise invalid(f"metadata.{key}", f"must have at most {_MAX_ITEMS} items")
         for number, item in enumerate(items):
             if not isinstance(item, str) or not pattern.fullmatch(item):
                 raise invalid(f"metadata.{key}.{number}", "may contain only lowercase letters, digits and hyphens", item)

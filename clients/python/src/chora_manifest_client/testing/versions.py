@@ -9,10 +9,13 @@ _NUMBER = r"(?:0|[1-9]\d*)"
 _VERSION = re.compile(
     rf"({_NUMBER})\.({_NUMBER})\.({_NUMBER})"
     rf"(?:-((?:{_NUMBER}|\d*[a-zA-Z-][0-9a-zA-Z-]*)(?:\.(?:{_NUMBER}|\d*[a-zA-Z-][0-9a-zA-Z-]*))*))?"
-    r"(?:\+([0-9a-zA-Z-]+(?:\.[0-9a-zA-Z-]+)*))?"
+    r"(?:\+([0-9a-zA-Z-]+(?:\.[0-9a-zA-Z-]+)*))?",
+    re.ASCII,
 )
+_PART = rf"({_NUMBER}|[xX*])"
 _COMPARATOR = re.compile(
-    r"(\^|~>?|>=|<=|>|<|=)?\s*v?(\d+|[xX*])(?:\.(\d+|[xX*]))?(?:\.(\d+|[xX*]))?(?:-([0-9a-zA-Z.-]+))?(?:\+[0-9a-zA-Z.-]+)?"
+    rf"(\^|~[>=]?|>=|<=|>|<|=)?\s*v?{_PART}(?:\.{_PART})?(?:\.{_PART})?(?:-([0-9a-zA-Z.-]+))?(?:\+[0-9a-zA-Z.-]+)?",
+    re.ASCII,
 )
 
 #: Sorts by precedence: major, minor, patch, and the pre-release, of which none comes last.
@@ -85,6 +88,8 @@ def _alternative(text: str) -> Optional[_Alternative]:
         found = _COMPARATOR.match(text, position)
         if found is None or (found.end() < len(text) and not text[found.end()].isspace()):
             return None
+        if found[1] is None and re.match(r"[v\d.]*[xX*]\.\d", found[0]):
+            return None  # a number after a wildcard
         bounds += _bounds(found, named)
         position = found.end() + len(text[found.end() :]) - len(text[found.end() :].lstrip())
     return bounds, named
@@ -95,7 +100,7 @@ def _bounds(found: "re.Match[str]", named: List[Tuple[int, int, int]]) -> List[_
     parts = [None if part is None or part in "xX*" else int(part) for part in found.group(2, 3, 4)]
     major, minor, patch = parts
     if major is None:
-        return []
+        return [("<", (0, 0, 0, _LOWEST))] if operator in ("<", ">") else []
     lowest: _Key = (major, minor or 0, patch or 0, _pre_release(found[5]))
     if found[5] is not None:
         named.append(lowest[:3])
