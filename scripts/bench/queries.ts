@@ -106,6 +106,8 @@ const apis = {
     clusterSecrets: null,
     backUp: () => member.backUp(),
     removeMember: unsupported,
+    invite: unsupported,
+    drainMember: unsupported,
     moveLeadership: unsupported,
   },
   logger: pino({ level: 'silent' }),

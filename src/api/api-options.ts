@@ -33,13 +33,33 @@ export interface ApiOptions {
 
 /** What only operators may ask of a member. */
 export interface OperatorService {
-  /** Operators know one of them. */
+  /** Operators know one of them. A cluster of one gets its first one while it runs. */
   readonly clusterSecrets: readonly string[] | null;
   backUp(): Promise<AsyncIterable<Uint8Array>>;
   /** Resolves when the member has left the cluster. */
   removeMember(id: string): Promise<void>;
   /** Resolves when the member leads. */
   moveLeadership(to: string): Promise<void>;
+  invite(request: InvitationRequest): Promise<Invitation>;
+  /** Of this member only. Resolves when it no longer leads, if another one can. */
+  drainMember(id: string, isDrained: boolean): Promise<void>;
+}
+
+export interface InvitationRequest {
+  /** The member that leaves when the new one gets its vote. */
+  readonly replaces?: string | undefined;
+  readonly valid_seconds: number;
+}
+
+export interface Invitation {
+  readonly token: string;
+  /** Peer address of the member that issued it. */
+  readonly address: string;
+  /** The name that is reserved for the new member. */
+  readonly node: string;
+  readonly expires_at: string;
+  /** Where this member has stored the cluster secret, if it created one for this invitation. */
+  readonly secret_file?: string | undefined;
 }
 
 export interface ApiLimits {

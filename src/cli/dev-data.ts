@@ -1,10 +1,11 @@
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { secretFileIn } from '../config/secret-files.ts';
 import { refuseIfLocked } from '../storage/files.ts';
 import { DirectoryError, makeDirectory } from '../storage/make-directory.ts';
 import { format } from '../storage/member-file.ts';
 import { StorageLockedError } from '../storage/storage.ts';
-import { maxMembers, type PlannedMember, planCluster, secretFileIn } from './dev-plan.ts';
+import { maxMembers, type PlannedMember, planCluster } from './dev-plan.ts';
 import { CommandError, exitCodes } from './exit-codes.ts';
 import { createSecretFile } from './secret-file.ts';
 import { directoryHint } from './start-failure.ts';

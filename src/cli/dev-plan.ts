@@ -1,4 +1,5 @@
 import { join } from 'node:path';
+import { secretFileIn } from '../config/secret-files.ts';
 import { CommandError, exitCodes } from './exit-codes.ts';
 
 export interface PlannedMember {
@@ -41,9 +42,6 @@ export function parseBasePort(text: string, memberCount: number): number {
   );
 }
 
-/** Outside the directories of the members, so that none loses it with its data. */
-export const secretFileIn = (dataDirectory: string) => join(dataDirectory, 'cluster-secret');
-
 /** Members `node-1`, `node-2`, … on loopback, with the options of each. */
 export function planCluster(memberCount: number, basePort: number, dataDirectory: string): readonly PlannedMember[] {
   const members = Array.from({ length: memberCount }, (_, i) => ({
@@ -63,6 +61,7 @@ export function planCluster(memberCount: number, basePort: number, dataDirectory
       logFile: `${directory}.log`,
       serveArguments: [
         ...['--node-id', id, '--cluster-id', 'dev', '--peers', peers, '--host', '127.0.0.1', '--data-dir', directory],
+        // Outside the directories of the members, so that none loses it with its data.
         ...['--cluster-secret-file', secretFileIn(dataDirectory)],
         ...['--rest-port', String(restPort), '--grpc-port', String(grpcPort), '--peer-port', String(peerPort)],
         ...['--rest-address', `http://localhost:${restPort}`, '--grpc-address', `localhost:${grpcPort}`],

@@ -93,3 +93,10 @@ export function renderTolerance(more: number): string {
   if (more === 0) return 'no more failures tolerated';
   return more === 1 ? 'one more failure tolerated' : `${more} more failures tolerated`;
 }
+
+export function renderRemoval(id: string): string {
+  return (
+    `${id} has left the cluster. You can stop it now.\n` +
+    'If somebody else could have its machine or disk, see "Replace the secret" in docs/security.md.'
+  );
+}

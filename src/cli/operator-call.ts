@@ -4,11 +4,10 @@ import type { Command } from 'commander';
 import { adminTokenOf } from '../api/auth.ts';
 import { Ending } from '../client/ending.ts';
 import { failureOf, type RestRequest, read, send, textOf } from '../client/rest/requests.ts';
-import { readClusterSecretFile } from '../config/secret-files.ts';
+import { readClusterSecretFile, secretFileIn } from '../config/secret-files.ts';
 import { RegistryError } from '../registry/errors.ts';
 import { memberOptionsFrom } from './commands/serve.ts';
 import { membersIn, urlOption } from './connection-options.ts';
-import { secretFileIn } from './dev-plan.ts';
 import { CommandError, exitCodes } from './exit-codes.ts';
 import { viewOf } from './member-views.ts';
 

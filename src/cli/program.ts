@@ -24,6 +24,7 @@ const commands: ReadonlyMap<string, () => Promise<AddCommand>> = new Map([
   ['status', async () => (await import('./commands/status.ts')).addStatusCommand],
   ['doctor', async () => (await import('./commands/doctor.ts')).addDoctorCommand],
   ['serve', async () => (await import('./commands/serve.ts')).addServeCommand],
+  ['join', async () => (await import('./commands/join.ts')).addJoinCommand],
   ['gateway', async () => (await import('./commands/gateway.ts')).addGatewayCommand],
   ['member', async () => (await import('./commands/member.ts')).addMemberCommand],
   ['snapshot', async () => (await import('./commands/snapshot.ts')).addSnapshotCommand],

@@ -1,5 +1,8 @@
 import { randomBytes } from 'node:crypto';
-import { linkSync, rmSync, writeFileSync } from 'node:fs';
+import { closeSync, fsyncSync, linkSync, openSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { dirname } from 'node:path';
+
+export const newSecret = () => randomBytes(32).toString('base64url');
 
 /**
  * Creates `file` with a new cluster secret, readable only by its owner. An existing file stays as it is.
@@ -9,7 +12,7 @@ import { linkSync, rmSync, writeFileSync } from 'node:fs';
 export function createSecretFile(file: string): boolean {
   const draft = `${file}.${randomBytes(6).toString('hex')}`;
   try {
-    writeFileSync(draft, `${randomBytes(32).toString('base64url')}\n`, { mode: 0o600, flag: 'wx', flush: true });
+    writeFileSync(draft, `${newSecret()}\n`, { mode: 0o600, flag: 'wx', flush: true });
     // Unlike a rename, a link never replaces a file.
     linkSync(draft, file);
     return true;
@@ -18,5 +21,18 @@ export function createSecretFile(file: string): boolean {
     throw error;
   } finally {
     rmSync(draft, { force: true });
+  }
+}
+
+/** Writes a file that only its owner can read. After a power failure it is complete, or missing. */
+export function writeSecretFile(file: string, lines: readonly string[]): void {
+  const draft = `${file}.new`;
+  writeFileSync(draft, `${lines.join('\n')}\n`, { mode: 0o600, flush: true });
+  renameSync(draft, file);
+  const directory = openSync(dirname(file), 'r');
+  try {
+    fsyncSync(directory);
+  } finally {
+    closeSync(directory);
   }
 }

@@ -22,6 +22,8 @@ import { DiskFiles } from '../storage/files.ts';
 import { freeBytesIn } from '../storage/free-space.ts';
 import { memoryStorage } from '../storage/memory-files.ts';
 import { GrpcTransport } from '../transport/grpc-transport.ts';
+import { Inviter } from './inviter.ts';
+import { operationsOf } from './member-operations.ts';
 import { version } from './version.ts';
 
 /** Writes under way through one member. */
@@ -34,6 +36,7 @@ const listenBeforeFoundingMs = 3_000;
 const leaveMs = 1_000;
 
 export interface RunningMember {
+  readonly member: Member;
   /** Leaves the list, hands leadership over, ends what is under way. */
   stop(): Promise<void>;
   /** Resolves when the member cannot go on. */
@@ -47,16 +50,18 @@ export async function serveMember(options: MemberOptions, logger: Logger): Promi
   const freeSpace = files && new BackgroundValue(() => freeBytesIn(options.dataDir));
   const storage = files ? new DurableStorage(files) : memoryStorage();
   const missingFiles = files && new BackgroundValue(() => files.missing());
-  const member = await Member.start(settingsOf(options), {
+  const transport = new GrpcTransport({
+    listenAddress: addressOf(options.peerHost, options.peerPort),
+    peers: options.peers,
+    secrets: options.clusterSecrets,
+  });
+  const settings = { ...settingsOf(options) };
+  const member = await Member.start(settings, {
     clock: systemClock,
     random: systemRandom,
     storage,
     archive: files ? new EventArchive(() => files.database, logger) : undefined,
-    transport: new GrpcTransport({
-      listenAddress: addressOf(options.peerHost, options.peerPort),
-      peers: options.peers,
-      secrets: options.clusterSecrets,
-    }),
+    transport,
     logger,
     metrics,
     memoryBytes: () => process.memoryUsage.rss(),
@@ -72,6 +77,27 @@ export async function serveMember(options: MemberOptions, logger: Logger): Promi
     backup_interval_seconds: backups ? options.backupEverySeconds : Number.NaN,
   }));
 
+  const { nodeId, restAddress, grpcAddress } = options;
+  const description = {
+    nodeId,
+    version,
+    restAddress,
+    grpcAddress,
+    heartbeatIntervalMs: options.heartbeatIntervalSeconds * 1_000,
+  };
+  let self: SelfRegistration | null = null;
+  const setListed = async (isListed: boolean) => {
+    const before = self;
+    self = isListed ? (before ?? new SelfRegistration(member.registry, description, systemClock, logger)) : null;
+    if (!isListed) await before?.stop(leaveMs);
+    else if (!before) self?.start();
+  };
+  let { clusterSecrets } = options;
+  const inviter = new Inviter(member, transport, options, logger, (changed) => {
+    clusterSecrets = changed.clusterSecrets;
+    settings.optionDigests = settingsOf(changed).optionDigests;
+  });
+
   const apis = {
     registry: member.registry,
     cluster: member.cluster,
@@ -79,13 +105,8 @@ export async function serveMember(options: MemberOptions, logger: Logger): Promi
     heartbeatRejected: (client: string) => member.rejectedHeartbeats.add(client),
     passTokenOn: false,
     allowedHosts: hostNamesOf(options),
-    memberAddresses: () => member.restAddresses,
-    operations: {
-      clusterSecrets: options.clusterSecrets,
-      backUp: () => member.backUp(),
-      removeMember: (remove: string) => member.carryOut({ remove }),
-      moveLeadership: (lead: string) => member.carryOut({ lead }),
-    },
+    memberAddresses: () => member.cluster.restAddresses,
+    operations: operationsOf({ nodeId, member, inviter, clusterSecrets: () => clusterSecrets, setListed }),
     logger,
     metrics,
     limits: { connections: connectionLimit() },
@@ -100,22 +121,16 @@ export async function serveMember(options: MemberOptions, logger: Logger): Promi
     await member.stop();
     throw error;
   }
-  const { nodeId, restAddress, grpcAddress } = options;
-  const self = new SelfRegistration(
-    member.registry,
-    { nodeId, version, restAddress, grpcAddress, heartbeatIntervalMs: options.heartbeatIntervalSeconds * 1_000 },
-    systemClock,
-    logger,
-  );
-  self.start();
+  await setListed(true);
   backups?.start();
   return {
+    member,
     failed: member.failed,
     async stop() {
       member.stopLeaseClock();
       // It can be waiting for a leader, until the member stops.
       const backupEnded = backups?.stop();
-      await self.stop(leaveMs);
+      await setListed(false);
       await Promise.all([rest.close(), grpc.close()]);
       await member.stop();
       await backupEnded;
@@ -175,7 +190,7 @@ function gaugesOf(member: Member): Record<string, number> {
     feature_level: member.featureLevel,
     needs_attention: member.needsAttention ? 1 : 0,
     watchers: member.watchers,
-    clock_offset_seconds: member.clockOffsetMs / 1_000,
+    clock_offset_seconds: member.cluster.clockOffsetMs / 1_000,
     registered_instances: member.quotas.used.instances,
     registered_bytes: member.quotas.used.bytes,
     max_instances: member.quotas.limit.instances,

@@ -16,6 +16,8 @@ export interface MemberOptions {
   readonly replaceAfterSeconds: number;
   /** An empty or damaged data directory takes the place of the lost one. */
   readonly rejoins: boolean;
+  /** The member that leaves the cluster when this one gets its vote; empty for none. */
+  readonly replaces: string;
   readonly dataDir: string;
   readonly storage: 'disk' | 'memory';
   readonly logLevel: string;

@@ -33,6 +33,11 @@ export const optionRules: readonly OptionRule[] = [
     reason: 'to rejoin a cluster, the peers must name its other members, and this member',
   },
   {
+    involves: ['replaces', 'join', 'node-id'],
+    holds: (values) => values.replaces === '' || (values.join && values.replaces !== values['node-id']),
+    reason: 'a member that replaces another one needs join, and a new node-id',
+  },
+  {
     involves: ['rest-port', 'grpc-port'],
     holds: (values) => values['rest-port'] !== values['grpc-port'],
     reason: 'REST and gRPC need different ports',

@@ -54,6 +54,8 @@ export const clusterName = z
 
 export const nodeName = z.string().regex(memberName, 'must hold 1 to 64 letters, digits and hyphens, such as "node-1"');
 
+export const optionalNodeName = z.literal('').or(nodeName);
+
 export const nonEmpty = (example: string) => z.string().min(1, `must not be empty; give a value such as ${example}`);
 
 export const oneOf = <const T extends readonly [string, ...string[]]>(choices: T) =>

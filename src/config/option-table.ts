@@ -102,6 +102,15 @@ export const optionTable = [
       'with an empty or damaged data directory, join the cluster again under the same name if a majority works without this member',
   },
   {
+    name: 'replaces',
+    key: 'replaces',
+    section: 'The member',
+    schema: schema.optionalNodeName,
+    fallback: '',
+    placeholder: 'NAME',
+    description: 'with join: the member that leaves the cluster when this one gets its vote',
+  },
+  {
     name: 'data-dir',
     key: 'dataDir',
     section: 'The member',

@@ -1,10 +1,11 @@
+import { existsSync } from 'node:fs';
 import { isLoopback } from '../registry/loopback.ts';
 import { addressOf, isEveryInterface } from './addresses.ts';
 import { asWritten, type GivenOption, gatherOptions, type OptionSources } from './given-options.ts';
 import type { MemberOptions } from './member-options.ts';
 import { optionRules } from './option-rules.ts';
 import { type OptionName, type OptionSpec, type OptionValues, optionTable } from './option-table.ts';
-import { readClusterSecretFile, readTokenFile } from './secret-files.ts';
+import { readClusterSecretFile, readTokenFile, secretFileIn } from './secret-files.ts';
 
 export type { OptionSources } from './given-options.ts';
 export type { MemberOptions } from './member-options.ts';
@@ -32,7 +33,13 @@ export function readOptions(sources: OptionSources): MemberOptions {
   const values = parseValues(given, problems);
   problems.push(...brokenRules(values, given));
   const tokens = readSecretFile('auth-token-file', readTokenFile, values, given, problems);
-  const secrets = readSecretFile('cluster-secret-file', readClusterSecretFile, values, given, problems);
+  const secrets = readSecretFile(
+    'cluster-secret-file',
+    readClusterSecretFile,
+    withStoredSecret(values),
+    given,
+    problems,
+  );
   if (problems.length > 0) throw new OptionsError(problems);
   // Without problems every option has its value.
   const options = assemble(values as OptionValues, tokens, secrets);
@@ -61,6 +68,13 @@ function brokenRules(values: Partial<OptionValues>, given: ReadonlyMap<string, G
       const named = [...involves].sort((a, b) => byDefault(a) - byDefault(b));
       return `${named.map((name) => asWritten(name, given.get(name))).join(' and ')}: ${reason}`;
     });
+}
+
+/** Without an option for it, a member uses the secret that `join` or `member invite` has put into its data directory. */
+function withStoredSecret(values: Partial<OptionValues>): Partial<OptionValues> {
+  if (values['cluster-secret'] || values['cluster-secret-file'] || !values['data-dir']) return values;
+  const file = secretFileIn(values['data-dir']);
+  return existsSync(file) ? { ...values, 'cluster-secret-file': file } : values;
 }
 
 /** What `read` finds in the file that an option names; `null` without such a file, or with a problem in it. */
@@ -110,6 +124,7 @@ function assemble(
     role: values.role,
     replaceAfterSeconds: values['replace-after'],
     rejoins: values.rejoin,
+    replaces: values.replaces,
     dataDir: values['data-dir'],
     storage: values.storage,
     logLevel: values['log-level'],

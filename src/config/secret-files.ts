@@ -1,8 +1,12 @@
 import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { clusterSecret, token } from './option-schemas.ts';
 
 /** While a token or secret is replaced, the old one and the new one are both valid. */
 const maxSecrets = 2;
+
+/** Where `join`, `member invite` and `dev` keep the cluster secret. */
+export const secretFileIn = (directory: string) => join(directory, 'cluster-secret');
 
 /** One token in each line. @throws Error that says what is wrong with the file, without a token */
 export function readTokenFile(file: string): readonly string[] {

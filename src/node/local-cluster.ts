@@ -74,6 +74,7 @@ export interface LocalClusterSettings {
   readonly restAddress: string;
   readonly grpcAddress: string;
   readonly heapLimitBytes: number;
+  readonly replaces?: string | undefined;
   readonly featureLevel?: number | undefined;
   readonly optionDigests?: readonly number[] | undefined;
 }
@@ -88,6 +89,8 @@ type HashedState = ClusterStatus['state'];
 
 /** What this member can tell of itself and, from their reports, of the others. */
 export class LocalCluster implements ClusterService {
+  /** Set by an operator: this member reports that it is not ready, so that load balancers use the others. */
+  isDrained = false;
   readonly #host: LocalClusterHost;
   readonly #settings: LocalClusterSettings;
   readonly #startedMs: number;
@@ -165,6 +168,11 @@ export class LocalCluster implements ClusterService {
     return this.#advice.current;
   }
 
+  get #drainAdvice(): string | null {
+    if (!this.isDrained) return null;
+    return `This member is drained. Restart it, or run: chora-manifest member drain ${this.#settings.nodeId} --undo`;
+  }
+
   get #diskAlmostFull(): boolean {
     // The next snapshot is written while the last one still exists.
     const neededBytes = Math.max(minFreeDiskBytes, 2 * (this.#host.snapshot()?.sizeBytes ?? 0));
@@ -202,7 +210,8 @@ export class LocalCluster implements ClusterService {
       failovers: this.#advice.failovers,
       restarting: this.#advice.restarting,
       dataAdvice: this.#advice.onOwnData ?? '',
-      clientAdvice: this.#host.rejectedClients() ?? '',
+      clientAdvice: this.#drainAdvice ?? this.#host.rejectedClients() ?? '',
+      replaces: this.#settings.replaces ?? '',
     };
   }
 
@@ -210,6 +219,11 @@ export class LocalCluster implements ClusterService {
   featureLevelOf(id: NodeId): number | null {
     const heard = this.#reports.of(id);
     return heard?.reachable ? heard.report.featureLevel : null;
+  }
+
+  /** The member whose place `id` takes; empty for none, and `null` if `id` has not reported. */
+  replacedBy(id: NodeId): NodeId | null {
+    return this.#reports.of(id)?.report.replaces ?? null;
   }
 
   /** Of this member, and of all others. It is empty for those that have not reported since this member started. */
@@ -283,8 +297,9 @@ export class LocalCluster implements ClusterService {
     const raft = this.#host.raft();
     const counts = this.#host.state().counts();
     const storage = this.#host.storage();
-    const reason = this.advice;
-    const isHealthy = this.#host.founding().isServing && this.#advice.unhealthyReason(raft, storage.failure) === null;
+    const reason = this.#drainAdvice ?? this.advice;
+    const isServing = this.#host.founding().isServing && !this.isDrained;
+    const isHealthy = isServing && this.#advice.unhealthyReason(raft, storage.failure) === null;
     return {
       status: isHealthy ? 'healthy' : 'unhealthy',
       ...(reason === null ? {} : { reason }),

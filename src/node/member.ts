@@ -4,12 +4,12 @@ import type { Entry, NodeId, RaftMessage, RaftStanding, RaftStatus } from '../ra
 import { RegistryError } from '../registry/errors.ts';
 import type { RegistryEvent } from '../registry/machine.ts';
 import type { RegistryState } from '../registry/registry-state.ts';
-import type { ClusterService } from '../registry/service.ts';
 import type { Sliced } from '../registry/slices.ts';
 import type { OpenedStorage } from '../storage/storage.ts';
 import type { DifferentHistory, MemberReport, OperatorRequest, PeerMessage } from '../transport/transport.ts';
 import { encodeBackup } from './backup.ts';
 import type { MemberEnvironment } from './environment.ts';
+import type { LocalCluster } from './local-cluster.ts';
 import type { LocalRegistry } from './local-registry.ts';
 import { memberInstance } from './members-service.ts';
 import { successorOf } from './membership-keeper.ts';
@@ -39,7 +39,7 @@ const handOverMs = 1_500;
  */
 export class Member {
   readonly registry: LocalRegistry;
-  readonly cluster: ClusterService;
+  readonly cluster: LocalCluster;
   readonly quotas: Quotas;
   readonly rejectedHeartbeats: RejectedHeartbeats;
   /** Resolves when this member cannot go on: its store failed, or an invariant did. The process should then end. */
@@ -130,14 +130,9 @@ export class Member {
     return this.#parts.watches.watchers;
   }
 
-  /** Of this member, and of all others that reported since it started. */
-  get restAddresses(): readonly string[] {
-    return this.#parts.localCluster.restAddresses;
-  }
-
-  /** How far this member's clock is ahead of the other members' clocks. */
-  get clockOffsetMs(): number {
-    return this.#parts.localCluster.clockOffsetMs;
+  /** Whether a member of this cluster has or had this name. */
+  hasHad(id: NodeId): boolean {
+    return [...this.#parts.founding.founders, ...this.status().membership.joined].some((member) => member.id === id);
   }
 
   /** Whether it has had advice for its operator for a while. */

@@ -24,6 +24,8 @@ export interface MembershipHost {
   hasRoles(): boolean;
   /** Otherwise the member stops as soon as it has the log. */
   canApplyLog(id: NodeId): boolean;
+  /** The member whose place this one takes; empty for none, and `null` until it has reported. */
+  replacedBy(id: NodeId): NodeId | null;
   /** Adds an entry to the log that changes nothing. */
   writeEntry(): void;
 }
@@ -133,7 +135,14 @@ export class MembershipKeeper {
       const isLevel = mode === 'replicate' && recentlyActive && status.lastIndex - matchIndex < maxMissingEntries;
       return isLevel && membership.learners.includes(id) && this.#host.canApplyLog(id) ? [id] : [];
     });
-    const ready = caughtUp.filter((id) => votesSoon(membership, id));
+    const ready: NodeId[] = [];
+    for (const id of caughtUp) {
+      const old = this.#host.replacedBy(id);
+      if (old === null) continue;
+      if (isMember(membership, old)) {
+        if (this.#replace(old, id, status)) return;
+      } else if (votesSoon(membership, id)) ready.push(id);
+    }
     const [standby] = caughtUp.filter((id) => learnerRoleOf(membership, id) === 'standby');
     if (ready.length > 0 && canLoseNewVoter(membership.voters, this.#working(membership.voters, status), ready))
       this.#promote(ready, membership);
@@ -166,6 +175,28 @@ export class MembershipKeeper {
       { voters, learners, joined },
       `the standby ${standby} replaces ${lost}, which does not respond`,
     );
+  }
+
+  /** Swaps two members in one change, so that the number of voters stays the same. @returns whether it began something */
+  #replace(old: NodeId, id: NodeId, status: RaftStatus): boolean {
+    const { membership } = status;
+    if (!votesSoon(membership, id)) {
+      // A member without a vote never takes the place of a voter.
+      if (memberRoleOf(membership, old) === 'voter') return false;
+      this.#remove(old, membership);
+      return true;
+    }
+    const others = without(membership.voters, old);
+    const working = this.#working(others, status);
+    // As for any new voter: while another one is missing, the majority must not depend on the new member.
+    if (working.length < others.length && working.length * 2 <= others.length + 1) return false;
+    const successor = old === status.id ? successorOf(status) : null;
+    if (successor !== null) this.#host.core.transferLeadership(successor);
+    else {
+      const learners = without(without(membership.learners, id), old);
+      this.#change(membership, { learners, voters: [...others, id] }, `${id} replaces ${old}`);
+    }
+    return true;
   }
 
   /** Does what an operator asks for, if it is possible now. The operator's member asks again until it is done. */

@@ -160,6 +160,7 @@ export class Parts {
         hasRoles,
         replaceAfterMs: settings.replaceAfterMs,
         canApplyLog: (id) => this.levels.canApplyLog(id),
+        replacedBy: (id) => this.localCluster.replacedBy(id),
         writeEntry: () => this.proposals.proposeOwn({ type: 'advance-clock' }),
       },
       logger,

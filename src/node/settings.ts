@@ -17,6 +17,8 @@ export interface MemberSettings {
   readonly rejoins?: boolean | undefined;
   /** While this member leads, a standby replaces a voter that has not responded for this long; never if absent. */
   readonly replaceAfterMs?: number | undefined;
+  /** The member that leaves the cluster when this one gets its vote. */
+  readonly replaces?: string | undefined;
   /** How long a new member listens for a cluster that has it before it founds one; not at all if absent. */
   readonly listenMs?: number | undefined;
   /** Where the others reach this member, `host:port`. */

@@ -22,7 +22,7 @@ const handshakeFailure = Buffer.from([21, 3, 3, 0, 2, 2, 40]);
  */
 export async function checkClientHello(
   socket: Socket,
-  serverNames: ServerNames,
+  serverNames: Pick<ServerNames, 'accept' | 'wasUsed'>,
   checked: (problem: string | null) => void,
 ): Promise<void> {
   const header = await readBytes(socket, headerBytes);

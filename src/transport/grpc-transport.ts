@@ -1,5 +1,6 @@
 import type { NodeId } from '../raft/types.ts';
 import { type Address, formatAddress, isAddress, parseAddress } from './address.ts';
+import { Invitations } from './invitations.ts';
 import { defaultLimits, type Lane, laneOf, type TransportLimits } from './limits.ts';
 import { PeerConnection, type PeerConnectionOptions } from './peer-connection.ts';
 import { PeerServer } from './peer-server.ts';
@@ -33,6 +34,7 @@ export interface GrpcTransportOptions {
 
 /** Peers over gRPC: each member keeps one stream open to each other, in each direction and on each lane. */
 export class GrpcTransport implements Transport {
+  readonly invitations = new Invitations();
   readonly #options: GrpcTransportOptions;
   readonly #connections = new Map<NodeId, Readonly<Record<Lane, PeerConnection>>>();
   /** Peers whose loss is to be reported when this turn of the loop is over. */
@@ -41,6 +43,7 @@ export class GrpcTransport implements Transport {
   /** `null` while nobody can be a peer. */
   #peerOptions: Omit<PeerConnectionOptions, 'to' | 'addresses' | 'lane'> | null = null;
   #server: PeerServer | null = null;
+  #identity: PeerIdentity | null = null;
   #handler: TransportHandler | null = null;
   #closing: Promise<void> | null = null;
 
@@ -51,19 +54,27 @@ export class GrpcTransport implements Transport {
   async start(identity: PeerIdentity, handler: TransportHandler): Promise<void> {
     if (this.#handler || this.#closing) throw new Error('A transport starts once.');
     this.#handler = handler;
+    this.#identity = identity;
+    const { peers, secrets } = this.#options;
+    // Nobody can join a cluster of one that has no secret.
+    if (secrets !== null || [...peers.keys()].some((peer) => peer !== identity.nodeId)) await this.open(secrets);
+  }
+
+  /** Opens the peer port if it is closed: that of a cluster of one, when it gets a secret. @throws when it cannot be bound */
+  async open(secrets: readonly string[] | null): Promise<void> {
+    const [identity, handler, invitations] = [this.#identity, this.#handler, this.invitations];
+    if (!identity || !handler || this.#server) return;
     const limits = { ...defaultLimits, ...this.#options.limits };
     const timings = { ...defaultTimings, ...this.#options.timings };
-    const { listenAddress, secrets, protocolVersion = PROTOCOL_VERSION } = this.#options;
+    const { listenAddress, protocolVersion = PROTOCOL_VERSION } = this.#options;
     const peers = [...this.#options.peers].filter(([peer]) => peer !== identity.nodeId);
-    // Nobody can join a cluster of one that has no secret.
-    if (peers.length === 0 && secrets === null) return;
     const tls = peerTls(secrets, identity.clusterId, identity.nodeId);
     this.#peerOptions = { identity, tls, protocolVersion, limits, timings };
     const { maxReceiveBytes } = limits;
     const isPeer = (id: NodeId) => this.#connections.has(id);
     const addresses = peers.map(([peer, address]) => [peer, parseAddress(address)] as const);
     const server = await PeerServer.listen(
-      { listenAddress, identity, isPeer, tls, protocolVersion, maxReceiveBytes, timings },
+      { listenAddress, identity, isPeer, tls, protocolVersion, maxReceiveBytes, timings, invitations },
       handler,
     );
     if (this.#closing) {

@@ -4,6 +4,7 @@ import { createServer, type Server, type Socket } from 'node:net';
 import * as tls from 'node:tls';
 import { type Address, formatAddress, parseAddress } from './address.ts';
 import { checkClientHello } from './client-hello.ts';
+import type { Invitations } from './invitations.ts';
 import { explainHandshakeFailure, otherSecret, type PeerTls } from './peer-tls.ts';
 import { RepeatedReasons } from './repeated-reasons.ts';
 import { ShortHandshake } from './short-handshake.ts';
@@ -15,6 +16,7 @@ export interface PeerListenerOptions {
   readonly tls: PeerTls | null;
   readonly handshakeTimeoutMs: number;
   readonly maxConnections: number;
+  readonly invitations?: Invitations | undefined;
 }
 
 export interface ListenerEvents {
@@ -22,6 +24,9 @@ export interface ListenerEvents {
   accepted(socket: Socket): void;
   refused(address: string, reason: string): void;
 }
+
+/** Serves a new member, which has an invitation and no certificate; `null` for a member. */
+type Invited = ReturnType<Invitations['accept']>;
 
 /** Connections that have not finished their handshake. When more arrive, the address with the most loses its oldest one. */
 const maxHandshakes = 64;
@@ -90,20 +95,28 @@ export class PeerListener {
 
   #createTlsServer(options: PeerTls): Server {
     const context = tls.createSecureContext(options);
+    const contextForInvited = tls.createSecureContext({ ...options, cert: options.chain });
     return createServer({ noDelay: true }, (socket) => {
       this.#noteHandshake(socket);
       socket.on('error', () => socket.destroy());
       socket.setTimeout(this.#options.handshakeTimeoutMs, () => socket.destroy());
-      void checkClientHello(socket, options.serverNames, (problem) => {
+      const { serverNames } = options;
+      let invited: Invited = null;
+      const accept = (name: string) => {
+        if (serverNames.accept(name)) return true;
+        invited = this.#options.invitations?.accept(name) ?? null;
+        return invited !== null;
+      };
+      void checkClientHello(socket, { accept, wasUsed: (name) => serverNames.wasUsed(name) }, (problem) => {
         socket.setTimeout(0);
         if (problem !== null) this.#end(socket, problem);
         else if (this.#suspended.has(socket.remoteAddress)) socket.destroy();
-        else this.#authenticate(socket, options, context);
+        else this.#authenticate(socket, options, invited ? contextForInvited : context, invited);
       });
     });
   }
 
-  #authenticate(socket: Socket, { minVersion }: PeerTls, context: tls.SecureContext): void {
+  #authenticate(socket: Socket, { minVersion }: PeerTls, context: tls.SecureContext, invited: Invited): void {
     const { remoteAddress, remotePort } = socket;
     const stream = new ShortHandshake(socket, mostHandshakeBytes, () => {
       this.#end(socket, otherSecret);
@@ -111,7 +124,7 @@ export class PeerListener {
     });
     const handshakes = tls.createServer({
       minVersion,
-      requestCert: true,
+      requestCert: invited === null,
       rejectUnauthorized: true,
       ALPNProtocols: ['h2'],
       handshakeTimeout: this.#options.handshakeTimeoutMs,
@@ -122,6 +135,8 @@ export class PeerListener {
       },
     });
     handshakes.on('secureConnection', (secure) => {
+      // It stays a handshake, with the limits for their number and length.
+      if (invited) return invited(secure);
       stream.complete();
       this.#handshakes.delete(socket);
       // Node 24 with OpenSSL 3.6 does not report it for clients with Node 20, and would reject their HTTP/2.

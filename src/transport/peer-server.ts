@@ -2,6 +2,7 @@ import * as grpc from '@grpc/grpc-js';
 import { type DecodedBatch, decodeBatch } from '../codec/peer-codec.ts';
 import type { NodeId } from '../raft/types.ts';
 import { checkEnvelope } from './envelope.ts';
+import type { Invitations } from './invitations.ts';
 import { lanes } from './limits.ts';
 import { PeerListener } from './peer-listener.ts';
 import { keepaliveOptions, peerService } from './peer-service.ts';
@@ -21,6 +22,7 @@ export interface PeerServerOptions {
   readonly protocolVersion: number;
   readonly maxReceiveBytes: number;
   readonly timings: TransportTimings;
+  readonly invitations?: Invitations | undefined;
 }
 
 /** For seven members: two lanes, each with a stream, a connection that is being opened, and some that broke without a sign. */
@@ -83,7 +85,7 @@ export class PeerServer {
   }
 
   async #listen(): Promise<void> {
-    const { listenAddress, tls, timings } = this.#options;
+    const { listenAddress, tls, timings, invitations } = this.#options;
     // Connections are authenticated before grpc-js, which can neither require TLS 1.3 nor report a failed handshake.
     const authenticated = this.#server.createConnectionInjector(grpc.ServerCredentials.createInsecure());
     this.#listener = await PeerListener.listen(
@@ -92,6 +94,7 @@ export class PeerServer {
         tls,
         handshakeTimeoutMs: handshakeTimeouts * timings.handshakeTimeoutMs,
         maxConnections,
+        invitations,
       },
       {
         accepted: (socket) => authenticated.injectConnection(socket),

@@ -7,6 +7,8 @@ import { ServerNames } from './server-names.ts';
 export type PeerTls = SecureContextOptions & {
   readonly minVersion: 'TLSv1.3';
   readonly serverNames: ServerNames;
+  /** The certificate and its CA, for a new member that has only the hash of the CA. */
+  readonly chain: string;
 };
 
 /** @param secrets of the cluster; `null` for plaintext */
@@ -15,6 +17,7 @@ export function peerTls(secrets: readonly string[] | null, clusterId: string, no
   const { certificate, privateKey, authorities } = issuePeerCertificates(secrets, clusterId, nodeId);
   return {
     cert: certificate,
+    chain: `${certificate}${authorities[0]}`,
     key: privateKey,
     ca: [...authorities],
     minVersion: 'TLSv1.3',

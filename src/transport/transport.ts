@@ -120,6 +120,8 @@ export interface MemberReport {
   readonly dataAdvice: string;
   /** The same for clients that the sender rejects. */
   readonly clientAdvice: string;
+  /** The member that leaves the cluster when the sender gets its vote; empty for none. */
+  readonly replaces: string;
 }
 
 /** A leader's answer to the report of a member that applied other entries than the leader. That member must stop. */

@@ -49,6 +49,11 @@ export function operationsFor(clusterSecrets: readonly string[] | null, asked: s
     backUp: async () => Readable.from([Buffer.from('a '), Buffer.from('backup')]),
     removeMember: async (id) => void asked.push(`remove ${id}`),
     moveLeadership: async (to) => void asked.push(`lead ${to}`),
+    drainMember: async (id, isDrained) => void asked.push(`${isDrained ? 'drain' : 'undrain'} ${id}`),
+    async invite({ replaces = 'nobody', valid_seconds }) {
+      asked.push(`invite for ${valid_seconds} s in place of ${replaces}`);
+      return { token: 'mjt_token', address: '10.0.0.1:8503', node: 'node-4', expires_at: '2026-01-01T13:00:00.000Z' };
+    },
   };
 }
 

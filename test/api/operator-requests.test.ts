@@ -1,7 +1,8 @@
 import { afterEach, expect, test } from 'vitest';
 import { adminGuard, adminTokenOf } from '../../src/api/auth.ts';
-import { operationsFor, type RestFace, startInFront, startInside } from './faces.ts';
+import { operationsFor, type RestFace, startGrpc, startInFront, startInside } from './faces.ts';
 import { FakeRegistry } from './fake-registry.ts';
+import { RawClient } from './grpc-calls.ts';
 import { errorOf, send } from './http.ts';
 
 let face: RestFace | undefined;
@@ -29,12 +30,56 @@ test('operators change the members, and clients do not', async () => {
   const requests = [
     { method: 'DELETE', path: '/v1/cluster/members/node-2' },
     { method: 'PUT', path: '/v1/cluster/leader/node-3' },
+    { method: 'PUT', path: '/v1/cluster/drained/node-1' },
+    { method: 'DELETE', path: '/v1/cluster/drained/node-1' },
   ] as const;
   for (const request of requests) {
     expect(await send(url, { ...request, headers: bearer('of-clients') })).toMatchObject({ status: 401 });
     expect(await send(url, { ...request, headers: bearer(adminTokenOf('secret')) })).toMatchObject({ status: 204 });
   }
-  expect(asked).toEqual(['remove node-2', 'lead node-3']);
+  expect(asked).toEqual(['remove node-2', 'lead node-3', 'drain node-1', 'undrain node-1']);
+});
+
+test('operators invite members, and clients do not', async () => {
+  const asked: string[] = [];
+  face = await startInside({ operations: operationsFor(['secret'], asked) });
+  const { url } = face;
+  const statusOf = async (json: object, token = adminTokenOf('secret')) =>
+    (await send(url, { method: 'POST', path: '/v1/cluster/invitations', json, headers: bearer(token) })).status;
+  expect(await statusOf({}, 'of-clients')).toBe(401);
+  expect([await statusOf({ replace: 'node-2' }), await statusOf({ valid_seconds: 86_401 })]).toEqual([400, 400]);
+  expect(await statusOf({ replaces: 'node-2' })).toBe(201);
+  expect(asked).toEqual(['invite for 3600 s in place of node-2']);
+});
+
+test('a foreign page cannot make a member without a secret create one', async () => {
+  const asked: string[] = [];
+  face = await startInside({ operations: operationsFor(null, asked) });
+  // All that a browser sends without asking the server first.
+  const headers = { origin: 'http://attacker.example', 'content-type': 'text/plain' };
+  for (const body of ['', '{}'])
+    await send(face.url, { method: 'POST', path: '/v1/cluster/invitations', headers, body });
+  expect(asked).toEqual([]);
+});
+
+test('operators change the members over gRPC, and clients do not', async () => {
+  const asked: string[] = [];
+  const grpc = await startGrpc({ authToken: 'of-clients', operations: operationsFor(['secret'], asked) });
+  const client = new RawClient(grpc.address);
+  const calls = [
+    ['InviteMember', {}, { token: 'mjt_token', expires_at: '2026-01-01T13:00:00.000Z' }],
+    ['RemoveMember', { member: 'node-2' }, {}],
+    ['DrainMember', { member: 'node-1' }, {}],
+    ['TransferLeader', { member: 'node-3' }, {}],
+  ] as const;
+  for (const [name, request, response] of calls) {
+    const call = (token: string) => client.call(`manifest.v1.Admin/${name}`, request, bearer(token));
+    expect(await call('of-clients')).toMatchObject({ error: { code: 'unauthorized' } });
+    expect(await call(adminTokenOf('secret'))).toMatchObject({ response });
+  }
+  client.close();
+  await grpc.close();
+  expect(asked).toEqual(['invite for 3600 s in place of nobody', 'remove node-2', 'drain node-1', 'lead node-3']);
 });
 
 test('says whether the cluster secret is missing or another one', () => {

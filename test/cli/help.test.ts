@@ -34,6 +34,7 @@ describe('help', () => {
       'status',
       'doctor',
       'serve',
+      'join',
       'gateway',
       'member',
       'snapshot',

@@ -33,7 +33,7 @@ afterEach(async () => {
 function member(knownSecret: string, ...words: readonly string[]) {
   const file = join(folder, 'secret');
   writeFileSync(file, `${knownSecret}\n`);
-  return run(['member', '--url', face.url, '--cluster-secret-file', file, ...words]);
+  return run(['member', ...words.slice(0, 1), '--url', face.url, '--cluster-secret-file', file, ...words.slice(1)]);
 }
 
 test('operators change the members with the cluster secret', async () => {
@@ -42,8 +42,22 @@ test('operators change the members with the cluster secret', async () => {
     out: expect.stringMatching(/^node-2 has left the cluster\. You can stop it now\.\n.*"Replace the secret".*\n$/),
     err: '',
   });
-  expect((await member(secret, 'lead', 'node-3')).out).toBe('node-3 leads the cluster.\n');
+  expect((await member(secret, 'transfer-leader', 'node-3')).out).toBe('node-3 leads the cluster.\n');
   expect(asked).toEqual(['remove node-2', 'lead node-3']);
+});
+
+test('an invitation is one command on standard output', async () => {
+  const { out, err } = await member(secret, 'replace', 'node-2', '--valid-minutes', '5');
+  expect(out).toBe('chora-manifest join 10.0.0.1:8503 mjt_token\n');
+  expect(err).toMatch(/^To add node-4 in place of node-2, run this on the new machine/);
+  expect(asked.at(-1)).toBe('invite for 300 s in place of node-2');
+});
+
+test('join does not use an invitation for a data directory that has data', async () => {
+  writeFileSync(join(folder, 'data'), '');
+  const invitation = `mjt_${'a'.repeat(43)}.${'b'.repeat(32)}`;
+  const { code, err } = await run(['join', '127.0.0.1:1', invitation, '--data-dir', folder]);
+  expect([code, err]).toEqual([1, expect.stringContaining('is not empty')]);
 });
 
 test.each([
@@ -85,7 +99,7 @@ test('errors say what is wrong, without hints that do not help', async () => {
     code: 4,
     err: 'error: node-8 was not removed within 5 s.\n',
   });
-  const { code, err } = await member(`another-${secret}`, 'lead', 'node-3');
+  const { code, err } = await member(`another-${secret}`, 'transfer-leader', 'node-3');
   expect([code, err]).toEqual([5, expect.stringMatching(/^error: .*--cluster-secret-file\.\n$/)]);
 });
 

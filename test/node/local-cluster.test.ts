@@ -58,6 +58,7 @@ const reportOf = (parts: Partial<MemberReport> = {}): MemberReport => ({
   restarting: [],
   dataAdvice: '',
   clientAdvice: '',
+  replaces: '',
   ...parts,
 });
 
@@ -675,6 +676,7 @@ test('what a member tells the others is where it stands and where it is reached'
     restarting: [],
     dataAdvice: '',
     clientAdvice: '',
+    replaces: '',
   });
 });
 

@@ -322,7 +322,7 @@ test('all members name the one whose clock is wrong', async () => {
   await clock.until(() => logged().length === ids.length, 'a warning of each member');
   expect(logged().map(({ id }) => id)).toEqual(expect.arrayContaining(ids));
   for (const { msg } of logged()) expect(msg).toMatch(/^The clock of b differs .* are wrong while b leads\.$/);
-  expect(Math.abs(cluster.member('a').clockOffsetMs)).toBeLessThan(5_000);
+  expect(Math.abs(cluster.member('a').cluster.clockOffsetMs)).toBeLessThan(5_000);
   await clock.during(cluster.stop(), 'the stop');
 });
 

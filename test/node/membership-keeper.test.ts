@@ -15,6 +15,7 @@ test('refusing a member under many names does not fill the log', () => {
       founders: () => [{ id: 'a', incarnation: 'old' }],
       hasRoles: () => true,
       canApplyLog: () => true,
+      replacedBy: () => '',
       writeEntry: vi.fn(),
     },
     logger,
@@ -42,7 +43,14 @@ test('a leader that is to be removed first hands over the leadership, so that wr
   const status = { id: 'a', role: 'leader', stableIndex: 9, membership, progress } as unknown as RaftStatus;
   const core = { status: () => status, changeMembership: vi.fn(), transferLeadership: vi.fn() };
   const keeper = new MembershipKeeper(
-    { core, founders: () => [], hasRoles: () => true, canApplyLog: () => true, writeEntry: vi.fn() },
+    {
+      core,
+      founders: () => [],
+      hasRoles: () => true,
+      canApplyLog: () => true,
+      replacedBy: () => '',
+      writeEntry: vi.fn(),
+    },
     pino({ level: 'silent' }),
   );
   keeper.request({ type: 'operator-request', remove: 'a', lead: '', join: null });
@@ -71,7 +79,14 @@ test('a member that responds and stores nothing does not count for a removal, a 
   } as unknown as RaftStatus;
   const core = { status: () => status, changeMembership: vi.fn(), transferLeadership: vi.fn() };
   const keeper = new MembershipKeeper(
-    { core, founders: () => [], hasRoles: () => true, canApplyLog: () => true, writeEntry: vi.fn() },
+    {
+      core,
+      founders: () => [],
+      hasRoles: () => true,
+      canApplyLog: () => true,
+      replacedBy: () => '',
+      writeEntry: vi.fn(),
+    },
     pino({ level: 'silent' }),
   );
   keeper.tick();
@@ -104,7 +119,14 @@ test('a leader whose own disk hangs does not remove a member that the cluster ne
   } as unknown as RaftStatus;
   const core = { status: () => status, changeMembership: vi.fn(), transferLeadership: vi.fn() };
   const keeper = new MembershipKeeper(
-    { core, founders: () => [], hasRoles: () => true, canApplyLog: () => true, writeEntry: vi.fn() },
+    {
+      core,
+      founders: () => [],
+      hasRoles: () => true,
+      canApplyLog: () => true,
+      replacedBy: () => '',
+      writeEntry: vi.fn(),
+    },
     pino({ level: 'silent' }),
   );
   keeper.tick();
@@ -113,4 +135,46 @@ test('a leader whose own disk hangs does not remove a member that the cluster ne
   expect(core.changeMembership).not.toHaveBeenCalled();
   keeper.request({ type: 'operator-request', remove: 'a', lead: '', join: null });
   expect(core.transferLeadership).toHaveBeenCalled();
+});
+
+/** What the leader `a` does when the learner `n` has caught up. */
+function afterTick(voters: readonly string[], replaces: string | null, stopped: readonly string[] = []) {
+  const membership = { voters, votersOutgoing: [], learners: ['n'], learnersNext: [], joined: [] };
+  const progress = [...voters.slice(1), 'n'].map((id) => {
+    return { id, mode: 'replicate', recentlyActive: !stopped.includes(id), learner: id === 'n', matchIndex: 9 };
+  });
+  const status = {
+    id: 'a',
+    role: 'leader',
+    commitIndex: 9,
+    lastIndex: 9,
+    stableIndex: 9,
+    membership,
+    progress,
+  } as unknown as RaftStatus;
+  const core = { status: () => status, changeMembership: vi.fn(), transferLeadership: vi.fn() };
+  const host = {
+    core,
+    founders: () => [],
+    hasRoles: () => true,
+    canApplyLog: () => true,
+    replacedBy: () => replaces,
+    writeEntry: vi.fn(),
+  };
+  new MembershipKeeper(host, pino({ level: 'silent' })).tick();
+  const changes = core.changeMembership.mock.calls.map(([next]) => `voters ${next.voters.join('')}${next.learners}`);
+  return [...changes, ...core.transferLeadership.mock.calls.map(([to]) => `leader ${to}`)];
+}
+
+test.each([
+  ['takes the place of a running member in one change', 'abc', 'c', '', ['voters abn']],
+  ['takes the place of a stopped member in one change', 'abc', 'c', 'c', ['voters abn']],
+  ['waits while the majority would depend on it', 'abc', 'c', 'b', []],
+  ['does not wait for a member that the majority does not need', 'abcde', 'e', 'de', ['voters abcdn']],
+  ['lets the leader that it replaces hand over first', 'abc', 'a', '', ['leader b']],
+  ['takes the place of the only member', 'a', 'a', '', ['voters n']],
+  ['is added if the old member has left', 'abc', 'x', '', ['voters abcn']],
+  ['gets no vote before it has reported whom it replaces', 'abc', null, '', []],
+])('a replacement %s', (_title, voters, replaces, stopped, expected) => {
+  expect(afterTick([...voters], replaces, [...stopped])).toEqual(expected);
 });

@@ -53,7 +53,7 @@ test('two machines take the places of two others while the third is away, and no
   // It knows none of the members that run.
   cluster.startMember(2, { MANIFEST_PEERS: peers(0, 1, 2) });
   await votersAre(2, ['node-3', 'node-4', 'node-5']);
-  expect(await run('member', 'lead', 'node-3')).toMatchObject({ status: 0 });
+  expect(await run('member', 'transfer-leader', 'node-3')).toMatchObject({ status: 0 });
   expect((await cluster.status(3)).leader).toBe('node-3');
   expect((await call(cluster.url(4), 'GET', '/v1/services/billing/one')).status).toBe(200);
 });

@@ -198,6 +198,7 @@ const generators: Generators = {
     restarting: random.list(() => random.text()),
     dataAdvice: random.text(),
     clientAdvice: random.text(),
+    replaces: random.text(),
   }),
   'different-history': (random) => ({ term: random.count(), appliedIndex: random.count() }),
   introduction: (random) => ({

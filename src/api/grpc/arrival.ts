@@ -1,5 +1,6 @@
 import { RegistryError } from '../../registry/errors.ts';
-import { clusterServiceName, registryServiceName } from '../../wire/protocol.ts';
+import { adminServiceName, clusterServiceName, registryServiceName } from '../../wire/protocol.ts';
+import { adminGuard } from '../auth.ts';
 import { ChangingMemory } from '../held-memory.ts';
 import { requestIdFrom, requestIdHeader } from '../request-id.ts';
 import { type CallContext, failure, tooLong } from './calls.ts';
@@ -38,16 +39,18 @@ export function checkArrival(
   return (path, hasRequestStream) => {
     const [, service, name = ''] = path.split('/');
     const needsToken = service === registryServiceName && !readMethods.has(name);
+    const isAdmin = service === adminServiceName;
     const isOwn = service === registryServiceName || service === clusterServiceName;
     const limitBytes = isOwn ? messageLimit(name) : bytesOfName;
     const mostBytes = hasRequestStream ? mostOfLimit * limitBytes : limitBytes;
-    return (call) => new Arrival(context, call, { name, needsToken, limitBytes, mostBytes });
+    return (call) => new Arrival(context, call, { name, needsToken, isAdmin, limitBytes, mostBytes });
   };
 }
 
 interface MethodRules {
   readonly name: string;
   readonly needsToken: boolean;
+  readonly isAdmin: boolean;
   readonly limitBytes: number;
   readonly mostBytes: number;
 }
@@ -76,6 +79,10 @@ class Arrival implements CallObserver {
         this.#context.guard(this.#call.header('authorization'), isHeartbeat ? name : undefined);
       }
       if (isHeartbeat) this.#context.connections.hasHeartbeats(socket);
+      if (this.#rules.isAdmin) {
+        const clusterSecrets = this.#context.operations?.clusterSecrets ?? null;
+        adminGuard(clusterSecrets)(this.#call.header('authorization'), socket.remoteAddress);
+      }
       refuseCompressed(this.#call.header('grpc-encoding'));
       this.#leave = enter(this.#context, name, Math.ceil(headBytes(this.#call.head) / bytesPerPlace));
     });

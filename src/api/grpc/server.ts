@@ -1,7 +1,7 @@
 import type { ServiceDefinition } from '@grpc/grpc-js';
 import protobuf from 'protobufjs';
 import { SharedLimit } from '../../node/shared-limit.ts';
-import { clusterServiceName, registryServiceName, serviceOf } from '../../wire/protocol.ts';
+import { adminServiceName, clusterServiceName, registryServiceName, serviceOf } from '../../wire/protocol.ts';
 import { schema } from '../../wire/schema.ts';
 import { AdmissionGate } from '../admission.ts';
 import { type ApiOptions, completeLimits } from '../api-options.ts';
@@ -10,6 +10,7 @@ import { Closing } from '../closing.ts';
 import { Connections } from '../connections.ts';
 import { checkBatchLength } from '../heartbeat-batch.ts';
 import { heldMemory } from '../held-memory.ts';
+import { adminImplementation } from './admin-service.ts';
 import { checkArrival } from './arrival.ts';
 import { type CallContext, tolerant } from './calls.ts';
 import { GrpcConnections } from './connections.ts';
@@ -36,7 +37,7 @@ export interface GrpcApi {
   close(graceMs?: number): Promise<void>;
 }
 
-/** `manifest.v1.Registry` and `Cluster`, `grpc.health.v1` and reflection, not listening yet. */
+/** `manifest.v1.Registry`, `Cluster` and `Admin`, `grpc.health.v1` and reflection, not listening yet. */
 export function createGrpcServer(options: ApiOptions): GrpcApi {
   const limits = completeLimits(options.limits);
   const closing = new Closing();
@@ -57,6 +58,7 @@ export function createGrpcServer(options: ApiOptions): GrpcApi {
   const tolerantService = (fullName: string) => tolerantMethods(fullName, messageLimit, checkBatch);
   server.addService(tolerantService(registryServiceName), registryImplementation(context));
   server.addService(tolerantService(clusterServiceName), clusterImplementation(context));
+  server.addService(tolerantService(adminServiceName), adminImplementation(context));
   const health = new HealthService(options.cluster, options.logger);
   health.addTo(server);
   // Its descriptions take longer to make than everything else here, and few clients ask for them.

@@ -99,13 +99,12 @@ export function createRestGateway(options: ApiOptions): FastifyInstance {
   if (options.memberAddresses) allowPagesOfMembers(app, options.memberAddresses, options.allowedHosts);
   refuseUnmatched(app, new MethodTable(routes));
   app.setErrorHandler(sendError);
-  const clusterSecrets = options.operations?.clusterSecrets ?? null;
-  const isOperator = adminGuard(clusterSecrets);
   const guards: Guards = {
     write: writeGuard(options.authToken, options.heartbeatRejected),
     admin: ({ headers, ip }) => {
+      const clusterSecrets = options.operations?.clusterSecrets ?? null;
       if (clusterSecrets === null) hosts.refuseForeign(headers);
-      isOperator(headers.authorization, ip);
+      adminGuard(clusterSecrets)(headers.authorization, ip);
     },
   };
   for (const route of routes) serve(app, route, gate, guards);

@@ -4,10 +4,12 @@ import { RegistryError } from '../../registry/errors.ts';
 import { flag } from '../../registry/queries.ts';
 import type { ClusterService, HealthReport } from '../../registry/service.ts';
 import { parseName } from '../../registry/validation.ts';
-import type { ApiOptions, OperatorService } from '../api-options.ts';
+import type { ApiOptions } from '../api-options.ts';
 import { clientOf } from '../client-address.ts';
+import { ofMember, parseInvitationRequest } from '../operator-requests.ts';
 import type { Operation } from './contract/operation.ts';
 import {
+  drainMember,
   getCluster,
   getFigures,
   getHealth,
@@ -16,8 +18,10 @@ import {
   getReadiness,
   getSnapshot,
   getWatchers,
+  inviteMember,
   moveLeadership,
   removeMember,
+  undrainMember,
 } from './contract/other-operations.ts';
 import { callOptions, pathParameter, queryOf, readOptions, refuseOtherParameters } from './requests.ts';
 import type { Route } from './route.ts';
@@ -87,6 +91,22 @@ export function operationRoutes({ cluster, metrics, operations, passTokenOn }: A
       'other',
     ),
     row(
+      inviteMember,
+      async (request, reply) =>
+        reply.status(201).send(await ofMember(operations).invite(parseInvitationRequest(request.body))),
+      'other',
+    ),
+    ...[drainMember, undrainMember].map((operation) =>
+      row(
+        operation,
+        async (request, reply) => {
+          await ofMember(operations).drainMember(pathParameter(request, 'member'), operation === drainMember);
+          return reply.status(204).send();
+        },
+        'other',
+      ),
+    ),
+    row(
       moveLeadership,
       async (request, reply) => {
         await ofMember(operations).moveLeadership(pathParameter(request, 'member'));
@@ -95,12 +115,6 @@ export function operationRoutes({ cluster, metrics, operations, passTokenOn }: A
       'other',
     ),
   ];
-}
-
-/** @throws RegistryError in a gateway */
-function ofMember(operations: OperatorService | undefined): OperatorService {
-  if (operations) return operations;
-  throw new RegistryError('not_found', 'A gateway cannot do this. Send the request to a member.');
 }
 
 /** A gateway that cannot reach a member reports only that. */

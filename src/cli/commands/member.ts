@@ -1,58 +1,158 @@
-import { Argument, type Command } from 'commander';
+import { json } from 'node:stream/consumers';
+import type { Command } from 'commander';
+import type { Invitation } from '../../api/api-options.ts';
 import { problemWith } from '../../node/membership-keeper.ts';
 import { refuseLossOfQuorum, takesPart } from '../../node/operator-requests.ts';
 import { initialMembership } from '../../raft/membership.ts';
+import { isLoopback } from '../../registry/loopback.ts';
+import { parseAddress } from '../../transport/address.ts';
 import type { CommandIo } from '../command-io.ts';
+import { planCluster } from '../dev-plan.ts';
 import { CommandError, exitCodes, exitCodesHelp } from '../exit-codes.ts';
-import { bestOf, longestWaitMs, renderTolerance, viewsOf } from '../member-views.ts';
+import { bestOf, longestWaitMs, otherViews, renderRemoval, renderTolerance, viewsOf } from '../member-views.ts';
 import { addOperatorOptions, callAsOperator, type OperatorFlags } from '../operator-call.ts';
 
-const removed =
-  'has left the cluster. You can stop it now.\n' +
-  'If somebody else could have its machine or disk, see "Replace the secret" in docs/security.md.';
+interface InviteFlags extends OperatorFlags {
+  readonly validMinutes: string;
+}
 
-const actions = {
-  remove: { method: 'DELETE', path: '/v1/cluster/members/', done: removed },
-  lead: { method: 'PUT', path: '/v1/cluster/leader/', done: 'leads the cluster.' },
-} as const;
+const secretHelp = `The secret can also come from the variables of a member, or from its --config file.
+With "chora-manifest dev", you need no options in its folder.
+${exitCodesHelp}`;
 
-type Action = keyof typeof actions;
+const memberArgument = ['<NODE-ID>', 'the member, as in "chora-manifest status"'] as const;
+const validOption = ['--valid-minutes <MINUTES>', 'how long the invitation can be used, at most a day', '60'] as const;
 
 export function addMemberCommand(program: Command, io: CommandIo): void {
-  addOperatorOptions(
-    program
-      .command('member')
-      .addArgument(new Argument('<ACTION>', 'what to do').choices(Object.keys(actions)))
-      .argument('<NODE-ID>', 'the member, as in "chora-manifest status"')
-      .summary('remove a member from the cluster, or let it lead')
-      .description(
-        'remove  removes a member for ever. The cluster keeps its data, and the member can be stopped afterwards\n' +
-          'lead    lets a member lead, for example before maintenance of the current leader',
-      ),
-  )
-    .option('--dry-run', 'with remove: change nothing, and show how many failures the cluster would tolerate')
+  const member = program
+    .command('member')
+    .summary('add, replace, remove or drain a member of the cluster, or let it lead')
+    .description('Changes the members of the cluster while it runs.')
     .addHelpText(
       'after',
       `
 Examples:
-  Replace node-2 by a new machine. Start the new one with "chora-manifest serve --join true" first:
-  $ chora-manifest member remove node-2 --cluster-secret-file cluster-secret
+  Add a member. Run the command that this prints on the new machine:
+  $ chora-manifest member invite --cluster-secret-file cluster-secret
 
-  Restart the machine of the leader without a pause for writes:
-  $ chora-manifest member lead node-3 --cluster-secret-file cluster-secret
+  Replace node-2, whose machine is lost:
+  $ chora-manifest member replace node-2 --cluster-secret-file cluster-secret
 
-The secret can also come from the variables of a member, or from its --config file.
-With "chora-manifest dev", you need no options in its folder.
-${exitCodesHelp}`,
-    )
-    .action(async (action: Action, member: string, flags: OperatorFlags & { readonly dryRun?: boolean }) => {
-      if (flags.dryRun && action !== 'remove')
-        throw new CommandError('--dry-run works only with remove', exitCodes.usage);
-      if (flags.dryRun) return io.write(await effectOfRemoval(member, flags));
-      const { method, path, done } = actions[action];
-      await callAsOperator(flags, { method, path: `${path}${encodeURIComponent(member)}` });
-      io.write(`${member} ${done}\n`);
+"chora-manifest member COMMAND --help" shows the options of a command.
+${secretHelp}`,
+    );
+  const add = (name: string, summary: string, details: string, example: string) =>
+    addOperatorOptions(member.command(name).summary(summary).description(details)).addHelpText(
+      'after',
+      `\nExamples:\n  $ chora-manifest member ${name} ${example}--cluster-secret-file cluster-secret\n\n${secretHelp}`,
+    );
+
+  add(
+    'invite',
+    'print the command that adds a new member',
+    'Prints a "chora-manifest join" command. Run it on the new machine: the member receives all data, and votes afterwards. ' +
+      'The command works once. A single member without a cluster secret creates one, and opens its peer port.',
+    '',
+  )
+    .option(...validOption)
+    .action((flags: InviteFlags) => invite(undefined, flags, io));
+
+  add(
+    'replace',
+    'print the command that replaces a member by a new one',
+    'Prints a "chora-manifest join" command. Run it on the new machine: when the new member has all data, it takes the place ' +
+      'of NODE-ID in one change. NODE-ID does not have to run.',
+    'node-2 ',
+  )
+    .argument(...memberArgument)
+    .option(...validOption)
+    .action((id: string, flags: InviteFlags) => invite(id, flags, io));
+
+  add(
+    'remove',
+    'remove a member from the cluster',
+    'Removes a member for ever, unless the others would be too few to continue. You can stop it afterwards.',
+    'node-2 ',
+  )
+    .argument(...memberArgument)
+    .option('--dry-run', 'change nothing, and show how many failures the cluster would tolerate')
+    .action(async (id: string, flags: OperatorFlags & { readonly dryRun?: boolean }) => {
+      if (flags.dryRun) return io.write(await effectOfRemoval(id, flags));
+      await callAsOperator(flags, { method: 'DELETE', path: `/v1/cluster/members/${encodeURIComponent(id)}` });
+      io.write(`${renderRemoval(id)}\n`);
     });
+
+  add(
+    'drain',
+    'prepare a member for maintenance',
+    'The member hands the leadership over, and reports that it is not ready, so that load balancers use the others. It still ' +
+      'votes, and serves the clients that call it. A restart ends this.',
+    'node-2 ',
+  )
+    .argument(...memberArgument)
+    .option('--undo', 'end the draining')
+    .action(async (id: string, flags: OperatorFlags & { readonly undo?: boolean }) => io.write(await drain(id, flags)));
+
+  add('transfer-leader', 'let a member lead', 'Lets a member lead, without an election timeout.', 'node-3 ')
+    .argument(...memberArgument)
+    .action(async (id: string, flags: OperatorFlags) => {
+      await callAsOperator(flags, { method: 'PUT', path: `/v1/cluster/leader/${encodeURIComponent(id)}` });
+      io.write(`${id} leads the cluster.\n`);
+    });
+}
+
+/** Only the command goes to standard output, so that scripts can run it. */
+async function invite(replaces: string | undefined, flags: InviteFlags, io: CommandIo): Promise<void> {
+  const minutes = Number(flags.validMinutes);
+  if (!Number.isInteger(minutes) || minutes < 1 || minutes > 1_440) {
+    throw new CommandError(`--valid-minutes must be from 1 to 1440, not "${flags.validMinutes}"`, exitCodes.usage);
+  }
+  const body = { replaces, valid_seconds: minutes * 60 };
+  const response = await callAsOperator(flags, { method: 'POST', path: '/v1/cluster/invitations', body });
+  const { token, address, node, expires_at, secret_file } = (await json(response)) as Invitation;
+  const isLocal = isLoopback(parseAddress(address).host);
+  const where = isLocal ? 'in another terminal on the machine of the cluster' : 'on the new machine';
+  io.writeError(`To add ${node}${replaces ? ` in place of ${replaces}` : ''}, run this ${where}:\n\n`);
+  // Shells expand the brackets of an IPv6 address.
+  const target = address.startsWith('[') ? `'${address}'` : address;
+  io.write(`chora-manifest join ${target} ${token}${isLocal ? optionsOnSameMachine(node) : ''}\n`);
+  io.writeError(`\nIt works once, until ${expires_at}. Keep it secret: whoever runs it gets the cluster secret.\n`);
+  if (isLocal)
+    io.writeError('Other machines can join only if the members listen beyond loopback: see --host and --peer-host.\n');
+  if (secret_file) {
+    io.writeError(
+      `The cluster has a secret now. Keep a copy, and add this to later commands: --cluster-secret-file ${secret_file}\n`,
+    );
+  }
+}
+
+/** The ports that `chora-manifest dev` would give this member. */
+function optionsOnSameMachine(node: string): string {
+  const planned = planCluster(Number(node.replace('node-', '')), 8_500, '.manifest').at(-1);
+  if (!planned) return '';
+  const { dataDirectory, restPort, grpcPort, peerPort } = planned;
+  return ` --data-dir ${dataDirectory} --rest-port ${restPort} --grpc-port ${grpcPort} --peer-port ${peerPort}`;
+}
+
+async function drain(id: string, flags: OperatorFlags & { readonly undo?: boolean }): Promise<string> {
+  const views = await viewsOf(flags, longestWaitMs);
+  const status = bestOf(views, flags.url);
+  const known = status.members.find((member) => member.id === id);
+  if (!known) {
+    const ids = status.members.map((member) => member.id).join(', ');
+    throw new CommandError(`There is no member "${id}". The members are ${ids}.`, exitCodes.notFound);
+  }
+  const given = views.find((view) => view.status?.node === id);
+  // In containers, the address of a member can be that of another program, which must not get the admin token.
+  const view = given ?? (await otherViews(status, views, longestWaitMs)).get(id);
+  if (view?.status?.node !== id || view.status.cluster_identity !== status.cluster_identity) {
+    throw new CommandError(`${id} does not respond`, exitCodes.unavailable, 'if it runs, give its address in --url');
+  }
+  const path = `/v1/cluster/drained/${encodeURIComponent(id)}`;
+  await callAsOperator({ ...flags, url: view.address }, { method: flags.undo ? 'DELETE' : 'PUT', path });
+  if (flags.undo) return `${id} is no longer drained.\n`;
+  const isNeeded = known.voter && status.failures_tolerated === 0;
+  return `${id} is drained. ${isNeeded ? 'Do not stop it yet: the cluster tolerates no failure.' : 'You can stop it now.'}\n`;
 }
 
 /** @throws CommandError, RegistryError if the removal would be refused */

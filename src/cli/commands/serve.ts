@@ -14,7 +14,7 @@ import { version } from '../version.ts';
 
 const specs: readonly OptionSpec[] = optionTable;
 
-interface ServeFlags {
+export interface ServeFlags {
   readonly config?: string;
   readonly exitWithParent?: boolean;
   readonly [option: string]: string | boolean | undefined;
@@ -58,14 +58,17 @@ Exit codes:
 }
 
 /** Without its own parser: the schema in the table checks the value, as it does for variables and the file. */
-function flagOf({ name, placeholder, description, fallback }: OptionSpec): Option {
+export function flagOf({ name, placeholder, description, fallback }: OptionSpec): Option {
   const standard = fallback === '' ? '' : `; default ${fallback}`;
   const isSwitch = placeholder === 'true|false';
   const value = isSwitch ? `[${placeholder}]` : `<${placeholder}>`;
   return new Option(`--${name} ${value}`, `${description}${standard} [${variableOf(name)}]`);
 }
 
-async function serve(flags: ServeFlags): Promise<void> {
+export async function serve(
+  flags: ServeFlags,
+  started?: (member: RunningMember, options: MemberOptions) => void,
+): Promise<void> {
   const options = memberOptionsFrom(flags);
   process.umask(privateUmask);
   const logger = createLogger(options.logLevel, { node: options.nodeId });
@@ -83,6 +86,7 @@ async function serve(flags: ServeFlags): Promise<void> {
     if (storage === 'disk' && isOpenToOthers(dataDir)) {
       logger.warn(`data-dir: other users of this machine can open ${dataDir}; run: chmod 700 ${dataDir}`);
     }
+    started?.(member, options);
     return member;
   });
 
@@ -104,18 +108,23 @@ async function serve(flags: ServeFlags): Promise<void> {
   logger.info('stopped');
 }
 
-/** @throws CommandError that lists all problems */
-export function memberOptionsFrom(
-  flags: ServeFlags,
-  environment: Readonly<Record<string, string | undefined>> = process.env,
-): MemberOptions {
+/** By the name of the option. */
+export function givenFlags(flags: ServeFlags): Record<string, string> {
   const given: Record<string, string> = {};
   for (const { name } of specs) {
     const value = flags[name.replace(/-([a-z])/g, (_match, letter: string) => letter.toUpperCase())];
     if (value !== undefined) given[name] = String(value);
   }
+  return given;
+}
+
+/** @throws CommandError that lists all problems */
+export function memberOptionsFrom(
+  flags: ServeFlags,
+  environment: Readonly<Record<string, string | undefined>> = process.env,
+): MemberOptions {
   try {
-    return readOptions({ flags: given, environment, configFile: flags.config });
+    return readOptions({ flags: givenFlags(flags), environment, configFile: flags.config });
   } catch (error) {
     if (!(error instanceof OptionsError)) throw error;
     throw new CommandError(`invalid options:\n  ${error.problems.join('\n  ')}`, exitCodes.usage);

@@ -2,6 +2,8 @@ import { z } from 'zod';
 import { byFigure, type FigureHistory, type MemberFigures } from '../../../registry/figures.ts';
 import type { WatcherRecord } from '../../../registry/overview.ts';
 import type { ClusterStatus, HealthReport, MemberStatus } from '../../../registry/service.ts';
+import type { Invitation } from '../../api-options.ts';
+import { invitationRequest } from '../../operator-requests.ts';
 import { count, fieldsOf, timestamp } from './fields.ts';
 
 const healthReport = fieldsOf<HealthReport>()({
@@ -101,6 +103,17 @@ export const clusterSchemas = {
       revision: count,
       hash: z.string().nullable().describe('SHA-256 of the state. Equal on all members with the same applied index.'),
     }),
+  }),
+  InvitationRequest: invitationRequest,
+  Invitation: fieldsOf<Invitation>()({
+    token: z.string().describe('Secret. Second argument of chora-manifest join.'),
+    address: z.string().describe('Peer address of the member that issued it. First argument of chora-manifest join.'),
+    node: z.string().describe('The name that is reserved for the new member.'),
+    expires_at: timestamp,
+    secret_file: z
+      .string()
+      .optional()
+      .describe('Where the member has stored the cluster secret, if it has just created one.'),
   }),
   Watchers: z.array(
     fieldsOf<WatcherRecord>()({

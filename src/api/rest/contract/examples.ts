@@ -296,6 +296,7 @@ export const examples = {
   UnhealthyReport: { status: 'unhealthy', reason: 'This member knows no leader.' },
   ClusterStatus: cluster,
   Watchers: [{ member: 'node-1', client: '10.0.0.9', since: '2026-01-01T12:00:00.000Z' }],
+  Invitation: { token: 'mjt_…', address: '10.0.0.1:8503', node: 'node-4', expires_at: '2026-01-01T13:00:00.000Z' },
   FigureHistory: history,
   Description: { openapi: '3.1.1', info: { title: 'Manifest', version: '1' } },
 } as const;

@@ -147,10 +147,51 @@ export const moveLeadership = {
   path: '/cluster/leader/{member}',
   prefixes: ['/v1'],
   summary: 'Let another member lead',
-  description: `Use \`chora-manifest member lead\`, for example before maintenance of the leader. ${adminOnly}`,
+  description: `Use \`chora-manifest member transfer-leader\`, for example before maintenance of the leader. ${adminOnly}`,
   admin: true,
   responses: { 204: { description: 'The member leads.', headers: ['Cache-Control'] } },
   errors: ['not_found', 'outcome_unknown'],
+} as const satisfies Operation;
+
+export const inviteMember = {
+  id: 'inviteMember',
+  group: 'Operations',
+  method: 'POST',
+  path: '/cluster/invitations',
+  prefixes: ['/v1'],
+  summary: 'Invite a new member',
+  description:
+    'Returns the arguments of `chora-manifest join`. The invitation works once. Use `chora-manifest member invite` or ' +
+    `\`chora-manifest member replace\`. ${adminOnly}`,
+  admin: true,
+  body: { schema: 'InvitationRequest', required: true, example: { valid_seconds: 600 } },
+  responses: { 201: { description: 'The invitation.', headers: ['Cache-Control'], content: json('Invitation') } },
+  errors: ['not_found', 'service_unavailable'],
+} as const satisfies Operation;
+
+export const drainMember = {
+  id: 'drainMember',
+  group: 'Operations',
+  method: 'PUT',
+  path: '/cluster/drained/{member}',
+  prefixes: ['/v1'],
+  summary: 'Drain a member',
+  description:
+    'The member hands the leadership over, and reports that it is not ready until it restarts. It still votes and serves ' +
+    `requests. Send the request to this member itself, or use \`chora-manifest member drain\`. ${adminOnly}`,
+  admin: true,
+  responses: { 204: { description: 'The member is drained.', headers: ['Cache-Control'] } },
+  errors: ['not_found', 'outcome_unknown', 'service_unavailable'],
+} as const satisfies Operation;
+
+export const undrainMember = {
+  ...drainMember,
+  id: 'undrainMember',
+  method: 'DELETE',
+  summary: 'End the draining of a member',
+  description: `Send the request to this member itself, or use \`chora-manifest member drain --undo\`. ${adminOnly}`,
+  responses: { 204: { description: 'The member is not drained.', headers: ['Cache-Control'] } },
+  errors: ['not_found'],
 } as const satisfies Operation;
 
 const notModified = 'Not modified: the response that If-None-Match names is still current.';

@@ -1,0 +1,27 @@
+import { z } from 'zod';
+import { RegistryError } from '../registry/errors.ts';
+import type { InvitationRequest, OperatorService } from './api-options.ts';
+
+export const invitationRequest = z.strictObject({
+  replaces: z
+    .string()
+    .max(64)
+    .optional()
+    .describe('The member that leaves the cluster when the new one gets its vote.'),
+  valid_seconds: z.int().min(1).max(86_400).default(3_600).describe('How long the invitation can be used.'),
+});
+
+/** @throws RegistryError `validation_error` */
+export function parseInvitationRequest(body: unknown): InvitationRequest {
+  const { data, error } = invitationRequest.safeParse(body);
+  if (data) return data;
+  const [{ path = [], message = '' } = {}] = error.issues;
+  const field = path.join('.') || undefined;
+  throw new RegistryError('validation_error', `${field ?? 'The request body'} is not valid. ${message}.`, { field });
+}
+
+/** @throws RegistryError in a gateway */
+export function ofMember(operations: OperatorService | undefined): OperatorService {
+  if (operations) return operations;
+  throw new RegistryError('not_found', 'A gateway cannot do this. Send the request to a member.');
+}

@@ -1,0 +1,163 @@
+import { createHash } from 'node:crypto';
+import { accessSync, constants, existsSync, readdirSync, readFileSync } from 'node:fs';
+import { join, resolve } from 'node:path';
+import type { Command } from 'commander';
+import { addressOf, isEveryInterface } from '../../config/addresses.ts';
+import { gatherOptions } from '../../config/given-options.ts';
+import { isHostAndPort } from '../../config/option-schemas.ts';
+import { type OptionSpec, optionTable, variableOf } from '../../config/option-table.ts';
+import type { MemberOptions } from '../../config/options.ts';
+import { renderPeers } from '../../config/peers.ts';
+import { secretFileIn } from '../../config/secret-files.ts';
+import { makeDirectory, privateUmask } from '../../storage/make-directory.ts';
+import { isInvitation, redeem } from '../../transport/invitations.ts';
+import type { CommandIo } from '../command-io.ts';
+import { CommandError, exitCodes } from '../exit-codes.ts';
+import type { Admission, JoinRequest } from '../inviter.ts';
+import { showJoining } from '../join-progress.ts';
+import { checkPorts } from '../ports.ts';
+import { writeSecretFile } from '../secret-file.ts';
+import { flagOf, givenFlags, memberOptionsFrom, type ServeFlags, serve } from './serve.ts';
+
+/** Options of `serve` that the operator of a new member cannot choose. */
+const ofCluster = [
+  'cluster-id',
+  'peers',
+  'join',
+  'replaces',
+  'storage',
+  'auth-token',
+  'cluster-secret',
+  'cluster-secret-file',
+];
+const specs = (optionTable as readonly OptionSpec[]).filter(({ name }) => !ofCluster.includes(name));
+const commonFlags = ['node-id', 'data-dir', 'host', 'rest-port', 'grpc-port', 'peer-port'];
+
+type JoinFlags = ServeFlags & { readonly peerAddress?: string };
+
+export function addJoinCommand(program: Command, io: CommandIo): void {
+  const command = program
+    .command('join')
+    .argument('<ADDRESS>', 'HOST:PORT of the peer port of the member that issued the invitation')
+    .argument('<INVITATION>', 'from "chora-manifest member invite" or "chora-manifest member replace"')
+    .summary('run a new member of a cluster, with an invitation')
+    .description(
+      'Joins a cluster and runs the new member until SIGTERM or Ctrl+C. The member gets its name, the cluster secret and the ' +
+        'common options from the cluster, and stores them in its data directory. To restart it, run the same command again.',
+    )
+    .option(
+      '--peer-address <HOST:PORT>',
+      'where the other members reach this one, if it is behind NAT or has a host name',
+    );
+  for (const spec of specs) {
+    const flag = flagOf({ ...spec, ...defaultsOfJoin[spec.name] });
+    command.addOption(flag.hideHelp(!commonFlags.includes(spec.name)));
+  }
+  command
+    .addHelpText(
+      'after',
+      `
+You can also use the other options of "chora-manifest serve".
+
+Examples:
+  Run the command that "chora-manifest member invite" prints, and add your own options:
+  $ chora-manifest join 10.0.0.1:8503 mjt_… --data-dir /var/lib/manifest
+
+  Start the same member later, without the invitation:
+  $ chora-manifest serve --config /var/lib/manifest/options.json
+
+Exit codes:
+  0 stopped   1 could not join or start, or failed   2 invalid options`,
+    )
+    .action((address: string, invitation: string, flags: JoinFlags) => joinAndServe(address, invitation, flags, io));
+}
+
+const defaultsOfJoin: Readonly<Record<string, Partial<OptionSpec>>> = {
+  'node-id': { fallback: 'the next free one, such as node-4' },
+  host: { fallback: 'the address from which this machine reaches the cluster' },
+};
+
+async function joinAndServe(address: string, invitation: string, flags: JoinFlags, io: CommandIo): Promise<void> {
+  for (const each of [address, flags.peerAddress ?? address]) {
+    if (!isHostAndPort(each))
+      throw new CommandError(`"${each}" must be HOST:PORT, such as 10.0.0.1:8503`, exitCodes.usage);
+  }
+  if (!isInvitation(invitation)) {
+    throw new CommandError('this is not a complete invitation', exitCodes.usage, 'copy the whole command again');
+  }
+  const options = memberOptionsFrom(flags);
+  // The member reads the token from the file that it stores, and must not have both.
+  delete process.env[variableOf('auth-token')];
+  const config = resolve(options.dataDir, 'options.json');
+  const usedFile = join(options.dataDir, 'invitation.sha256');
+  const used = createHash('sha256').update(invitation).digest('hex');
+  if (existsSync(usedFile) && readFileSync(usedFile, 'utf8').trim() === used) return serve({ ...flags, config });
+  try {
+    await prepare(options);
+    await enrol(address, invitation, flags, options, config);
+    // Last, so that an interrupted first start never counts as complete.
+    writeSecretFile(usedFile, [used]);
+  } catch (error) {
+    throw error instanceof CommandError ? error : new CommandError((error as Error).message);
+  }
+  const show = (line: string) => io.writeError(`${line}\n`);
+  show(
+    `The invitation was accepted. To restart this member, repeat this command, or run: chora-manifest serve --config ${config}`,
+  );
+  await serve({ ...flags, config }, ({ member }, stored) => void showJoining(member, stored, show));
+}
+
+/** Finds mistakes before the invitation is used up. @throws CommandError, Error */
+async function prepare({ dataDir, host, peerHost, restPort, grpcPort, peerPort }: MemberOptions): Promise<void> {
+  if (existsSync(dataDir) && readdirSync(dataDir).some((name) => name !== 'lost+found')) {
+    throw new CommandError(
+      `the data directory ${dataDir} is not empty`,
+      exitCodes.failure,
+      'a new member needs an empty --data-dir. If this is the data of a member that has left its cluster, delete it',
+    );
+  }
+  process.umask(privateUmask);
+  makeDirectory(dataDir);
+  accessSync(dataDir, constants.W_OK);
+  const ports = [
+    { port: restPort, option: '--rest-port' },
+    { port: grpcPort, option: '--grpc-port' },
+    { port: peerPort, option: '--peer-port', host: peerHost },
+  ];
+  await checkPorts(ports, host);
+}
+
+/** Uses the invitation, and stores all that `serve` needs. */
+async function enrol(address: string, invitation: string, flags: JoinFlags, options: MemberOptions, config: string) {
+  const given = gatherOptions({ flags: givenFlags(flags), environment: process.env }, []);
+  const isHostGiven = given.has('host') || given.has('peer-host');
+  let ownHost = options.peerHost;
+  let ownAddress = '';
+  const admission = (await redeem(address, invitation, (localAddress): JoinRequest => {
+    if (!isHostGiven || isEveryInterface(ownHost)) ownHost = localAddress;
+    ownAddress = flags.peerAddress ?? addressOf(ownHost, options.peerPort);
+    return { nodeId: given.get('node-id')?.text, address: ownAddress };
+  })) as Admission;
+  const { nodeId, inviter, clusterSecrets } = admission;
+  const authTokens = options.authTokens ?? admission.authTokens;
+  const tokenFile = resolve(options.dataDir, 'auth-token');
+  const own = [...given].filter(([name]) => specs.some((spec) => spec.name === name));
+  const stored = {
+    ...admission.options,
+    // A cluster that keeps its client ports on loopback must not get a member that opens them.
+    ...(isHostGiven ? {} : { [admission.isPublic ? 'host' : 'peer-host']: ownHost }),
+    ...(isEveryInterface(options.host) && {
+      'rest-address': `http://${addressOf(ownHost, options.restPort)}`,
+      'grpc-address': addressOf(ownHost, options.grpcPort),
+    }),
+    ...(!given.has('auth-token-file') && authTokens && { 'auth-token-file': tokenFile }),
+    ...Object.fromEntries(own.map(([name, { text }]) => [name, text])),
+    'node-id': nodeId,
+    'data-dir': resolve(options.dataDir),
+    join: true,
+    peers: renderPeers(new Map(Object.entries({ ...admission.peers, [inviter]: address, [nodeId]: ownAddress }))),
+  };
+  writeSecretFile(secretFileIn(options.dataDir), clusterSecrets);
+  if (!given.has('auth-token-file') && authTokens) writeSecretFile(tokenFile, authTokens);
+  writeSecretFile(config, [JSON.stringify(stored, null, 2)]);
+}

@@ -1,0 +1,62 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { MemberOptions } from '../config/options.ts';
+import type { Member } from '../node/member.ts';
+import { memberInstance } from '../node/members-service.ts';
+import { isJoint, isMember } from '../raft/membership.ts';
+import type { ClusterStatus } from '../registry/service.ts';
+import { renderRemoval } from './member-views.ts';
+
+const lookEveryMs = 250;
+
+/** A step that takes longer is shown again, with the advice of the member. */
+const repeatMs = 5_000;
+
+/** Reports each step of a new member until it has joined. It does not keep the process running. */
+export async function showJoining(
+  member: Member,
+  { nodeId, replaces }: MemberOptions,
+  show: (line: string) => void,
+): Promise<void> {
+  let last = { step: '', atMs: 0 };
+  let changedAtIndex = Number.POSITIVE_INFINITY;
+  for (; ; await sleep(lookEveryMs, null, { ref: false })) {
+    const { membership, appliedIndex, lastIndex } = member.status();
+    const status = await member.cluster.status();
+    const hasJoined = membership.voters.includes(nodeId) && !isJoint(membership);
+    if (hasJoined) changedAtIndex = Math.min(changedAtIndex, lastIndex);
+    // The old member is needed until a majority has stored that the change is committed, which comes with later entries.
+    if (hasJoined && (!replaces || appliedIndex > changedAtIndex)) {
+      show(`${nodeId} has joined the cluster. ${summaryOf(membership.voters.length)}`);
+      if (replaces) show(await endReplacement(member, replaces));
+      return;
+    }
+    const [step, detail = ''] = stepOf(status);
+    const isNew = step !== last.step;
+    if (!isNew && performance.now() - last.atMs < repeatMs) continue;
+    last = { step, atMs: performance.now() };
+    show(`${step}${detail}.${isNew || !status.advice ? '' : ` ${status.advice}`}`);
+  }
+}
+
+function stepOf({ node, leader, members, state }: ClusterStatus): readonly [step: string, detail?: string] {
+  if (leader === null) return [`Waiting for the leader to add ${node}`];
+  const own = members.find(({ id }) => id === node);
+  if (own?.lag === 0 || own?.voter) return [`${node} is up to date, and waits for its vote`];
+  const committed = members.find(({ id }) => id === leader)?.commit_index ?? 0;
+  const share = committed > state.applied_index ? `: ${state.applied_index} of ${committed} log entries` : '';
+  return [`Receiving the data from ${leader}`, share];
+}
+
+function summaryOf(voters: number): string {
+  if (voters === 1) return 'It is the only voter.';
+  return `There are ${voters} voters.${voters % 2 === 0 ? ' Add another one: use an odd number.' : ''}`;
+}
+
+async function endReplacement(member: Member, old: string): Promise<string> {
+  // A leader of an earlier release only adds the new member.
+  if (isMember(member.status().membership, old))
+    return `${old} is still a member. Run: chora-manifest member remove ${old}`;
+  // Its instance would seem to have failed. It may have expired already.
+  await member.registry.deregister(memberInstance(old), { isMember: true }).catch(() => {});
+  return renderRemoval(old);
+}

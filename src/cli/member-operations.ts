@@ -1,0 +1,36 @@
+import type { OperatorService } from '../api/api-options.ts';
+import type { Member } from '../node/member.ts';
+import { successorOf } from '../node/membership-keeper.ts';
+import { RegistryError } from '../registry/errors.ts';
+import type { Inviter } from './inviter.ts';
+
+export interface OperationsHost {
+  readonly nodeId: string;
+  readonly member: Member;
+  readonly inviter: Inviter;
+  clusterSecrets(): readonly string[] | null;
+  /** Adds this member to the instances of the service `manifest`, or removes it. */
+  setListed(isListed: boolean): Promise<void>;
+}
+
+/** What operators can ask of one member. */
+export function operationsOf({ nodeId, member, inviter, clusterSecrets, setListed }: OperationsHost): OperatorService {
+  return {
+    get clusterSecrets() {
+      return clusterSecrets();
+    },
+    backUp: () => member.backUp(),
+    removeMember: (remove) => member.carryOut({ remove }),
+    moveLeadership: (lead) => member.carryOut({ lead }),
+    invite: (request) => inviter.invite(request),
+    async drainMember(id, isDrained) {
+      if (id !== nodeId) {
+        throw new RegistryError('not_found', `This member is ${nodeId}. Send the request to ${id} itself.`);
+      }
+      member.cluster.isDrained = isDrained;
+      await setListed(!isDrained);
+      const successor = isDrained ? successorOf(member.status()) : null;
+      if (successor !== null) await member.carryOut({ lead: successor });
+    },
+  };
+}

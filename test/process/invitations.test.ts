@@ -1,0 +1,130 @@
+import { type ChildProcess, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdtempSync, rmSync, statSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, expect, test } from 'vitest';
+import type { ClusterStatus } from '../../src/registry/service.ts';
+import { run as runCommand } from '../cli/command-line.ts';
+import { v8Flags } from '../v8-flags.ts';
+import { fastProgram, freePorts } from './cluster.ts';
+import { waitFor } from './wait-for.ts';
+
+const folder = mkdtempSync(join(tmpdir(), 'manifest-invitations-'));
+const children: ChildProcess[] = [];
+afterAll(async () => {
+  await Promise.all(children.map(kill));
+  rmSync(folder, { recursive: true, force: true });
+});
+
+const authToken = 'a-token-that-only-tests-know';
+
+async function kill(child: ChildProcess): Promise<void> {
+  if (child.kill('SIGKILL')) await once(child, 'exit');
+}
+
+function start(words: readonly string[]) {
+  const child = spawn(process.execPath, [...v8Flags, fastProgram(), ...words], { cwd: folder, env: {} });
+  children.push(child);
+  const output = { out: '', err: '' };
+  child.stdout.on('data', (text) => (output.out += text));
+  child.stderr.on('data', (text) => (output.err += text));
+  const prints = (text: string) =>
+    waitFor(() => (output.out + output.err).includes(text) || undefined, { timeoutMs: 60_000, what: text }).catch(() =>
+      expect(output.out + output.err).toContain(text),
+    );
+  return { child, words, output, prints };
+}
+
+/** In this process, which takes much less CPU time. */
+const run = (...words: readonly string[]) => runCommand(words);
+
+async function startMember(dataDirectory: string, ...words: readonly string[]) {
+  const [rest, grpc, peer] = await freePorts(3);
+  const flags = `--data-dir ${dataDirectory} --rest-port ${rest} --grpc-port ${grpc} --peer-port ${peer}`.split(' ');
+  return { ...start([...words, ...flags]), url: `http://127.0.0.1:${rest}`, flags };
+}
+
+const statusOf = async ({ url }: { readonly url: string }) =>
+  (await (await fetch(`${url}/v1/cluster`)).json()) as ClusterStatus;
+
+async function hasVoters(member: { readonly url: string }, ...numbers: readonly number[]): Promise<void> {
+  const state = async () => {
+    const { members, advice, leader } = await statusOf(member);
+    const voters = members.map(({ id, voter, reachable }) => (voter && reachable ? id : `not ${id}`));
+    return { voters, advice, hasLeader: leader !== null };
+  };
+  const expected = { voters: numbers.map((number) => `node-${number}`), advice: null, hasLeader: true };
+  await expect.poll(state, { timeout: 60_000, interval: 100 }).toEqual(expected);
+}
+
+test('a single member grows to three and five members with invitations, replaces a lost one, and shrinks to one', async () => {
+  const first = await startMember('1', 'serve', '--auth-token', authToken, '--ttl-max', '3000');
+  await hasVoters(first, 1);
+  const ttl = { heartbeat_interval: 600, unhealthy_after: 1_200, remove_after: 2_400 };
+  const body = JSON.stringify({ name: 'billing', id: 'one', version: '1.0.0', interfaces: { REST: 'http://a/' }, ttl });
+  const register = async (url: string, token: string) => {
+    const headers = { 'content-type': 'application/json', authorization: `Bearer ${token}` };
+    return (await fetch(`${url}/v1/services`, { method: 'POST', headers, body })).status;
+  };
+  expect(await register(first.url, authToken)).toBe(201);
+
+  // The secret is in the data directory once there is one.
+  const operator = ['--cluster-secret-file', join(folder, '1', 'cluster-secret')];
+  const joinWith = (dataDirectory: string, command: string) =>
+    startMember(dataDirectory, ...command.trim().split(' ').slice(1, 4));
+  const invite = async (dataDirectory: string, { url }: { readonly url: string }, ...words: readonly string[]) => {
+    const { code, out, err } = await run('member', ...words, '--url', url, ...operator);
+    expect(code, err).toBe(0);
+    return joinWith(dataDirectory, out);
+  };
+  const invited = await run('member', 'invite', '--url', first.url);
+  expect(invited.err).toMatch(/^To add node-2, .*--cluster-secret-file .*1\/cluster-secret\n$/s);
+  const second = await joinWith('2', invited.out);
+  const third = await invite('3', first, 'invite');
+  for (const member of [second, third]) await member.prints('has joined the cluster');
+  // Without advice, the members have the same options.
+  await hasVoters(third, 1, 2, 3);
+  expect(await register(third.url, 'wrong')).toBe(401);
+  expect(statSync(join(folder, '2', 'cluster-secret')).mode & 0o077).toBe(0);
+  expect((await fetch(`${first.url}/v1/snapshot`)).status).toBe(401);
+
+  await Promise.all([first, second].map(({ child }) => kill(child)));
+  const [firstAgain, secondAgain] = [start(first.words), start(second.words)];
+  await hasVoters(third, 1, 2, 3);
+  const fourth = await invite('4', third, 'invite');
+  const fifth = await invite('5', third, 'invite');
+  for (const member of [fourth, fifth]) await member.prints('has joined the cluster');
+  await hasVoters(fifth, 1, 2, 3, 4, 5);
+
+  // The new member has the addresses of the lost one.
+  await kill(secondAgain.child);
+  rmSync(join(folder, '2'), { recursive: true });
+  const replacement = await run('member', 'replace', 'node-2', '--url', fifth.url, ...operator);
+  const sixth = start([...replacement.out.split(' ').slice(1, 4), ...second.flags]);
+  await sixth.prints('node-2 has left the cluster');
+  await hasVoters(second, 1, 3, 4, 5, 6);
+
+  const ask = (...words: readonly string[]) => run('member', ...words, '--url', second.url, ...operator);
+  const { leader } = await statusOf(second);
+  const { rest_address } = (await statusOf(second)).members.find(({ id }) => id === leader) ?? {};
+  expect((await ask('drain', `${leader}`)).out).toBe(`${leader} is drained. You can stop it now.\n`);
+  expect((await statusOf({ url: `${rest_address}` })).leader).not.toBe(leader);
+  expect((await fetch(`${rest_address}/readyz`)).status).toBe(503);
+  await ask('drain', `${leader}`, '--undo');
+  expect((await fetch(`${rest_address}/readyz`)).status).toBe(200);
+
+  for (const [number, { child }] of [
+    [1, firstAgain],
+    [3, third],
+    [4, fourth],
+    [5, fifth],
+  ] as const) {
+    expect(await ask('remove', `node-${number}`)).toMatchObject({ code: 0 });
+    await kill(child);
+  }
+  await kill(sixth.child);
+  start(['serve', '--config', '2/options.json']);
+  await hasVoters(second, 6);
+  expect((await fetch(`${second.url}/v1/services/billing/one`)).status).toBe(200);
+}, 240_000);
