@@ -1,5 +1,6 @@
 import type { Logger } from 'pino';
 import { processBudget } from '../node/memory-budget.ts';
+import type { MemberRole } from '../registry/member-role.ts';
 import type { ClusterService, RegistryService } from '../registry/service.ts';
 import type { ApiMetrics } from './api-metrics.ts';
 import type { HeldMemory } from './held-memory.ts';
@@ -48,6 +49,8 @@ export interface OperatorService {
 export interface InvitationRequest {
   /** The member that leaves when the new one gets its vote. */
   readonly replaces?: string | undefined;
+  /** Default: that of the replaced member, or a voter. */
+  readonly role?: MemberRole | undefined;
   readonly valid_seconds: number;
 }
 

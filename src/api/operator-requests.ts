@@ -1,5 +1,6 @@
 import { z } from 'zod';
 import { RegistryError } from '../registry/errors.ts';
+import { memberRoles } from '../registry/member-role.ts';
 import type { InvitationRequest, OperatorService } from './api-options.ts';
 
 export const invitationRequest = z.strictObject({
@@ -8,6 +9,7 @@ export const invitationRequest = z.strictObject({
     .max(64)
     .optional()
     .describe('The member that leaves the cluster when the new one gets its vote.'),
+  role: z.enum(memberRoles).optional().describe('Default: voter. A replacement has the role of the old member.'),
   valid_seconds: z.int().min(1).max(86_400).default(3_600).describe('How long the invitation can be used.'),
 });
 

@@ -9,6 +9,7 @@ import { type OptionSpec, optionTable } from '../config/option-table.ts';
 import type { MemberOptions } from '../config/options.ts';
 import { secretFileIn } from '../config/secret-files.ts';
 import type { Member } from '../node/member.ts';
+import { memberRoleOf } from '../node/membership-keeper.ts';
 import { sharedOptions } from '../node/shared-options.ts';
 import { isMember, memberIds } from '../raft/membership.ts';
 import { RegistryError } from '../registry/errors.ts';
@@ -79,12 +80,18 @@ export class Inviter {
       const members = memberIds(membership).join(', ');
       throw new RegistryError('not_found', `There is no member "${replaces}". The members are ${members}.`);
     }
+    const role = replaces === undefined ? request.role : memberRoleOf(membership, replaces);
+    if (request.role !== undefined && request.role !== role) {
+      throw new RegistryError('validation_error', `The replacement of ${replaces} is a ${role}, too.`, {
+        field: 'role',
+      });
+    }
     const isSecretNew = this.#options.clusterSecrets === null;
     const [secret = ''] = this.#options.clusterSecrets ?? (await this.#createSecret());
     const name = this.#nextName();
     this.#reserved.add(name);
     const validMs = valid_seconds * 1_000;
-    const admit = (asked: unknown) => this.#admit(joinRequest.parse(asked), name, request);
+    const admit = (asked: unknown) => this.#admit(joinRequest.parse(asked), name, { ...request, role });
     const token = this.#transport.invitations.create(secret, this.#options.clusterId, validMs, admit);
     this.#logger.info({ peer: name, ...request }, 'invited a new member');
     return {
@@ -128,17 +135,16 @@ export class Inviter {
     return `node-${number}`;
   }
 
-  #admit({ nodeId: chosen, address }: JoinRequest, reserved: string, { replaces }: InvitationRequest): Admission {
+  #admit({ nodeId: chosen, address }: JoinRequest, reserved: string, { replaces, role }: InvitationRequest): Admission {
     const options = this.#options;
     // Another member can have given the reserved name away.
     const nodeId = chosen ?? (this.#isUsed(reserved) ? this.#nextName() : reserved);
     if (this.#isUsed(nodeId))
       throw new Error(`The name ${nodeId} was used before. Choose another --node-id, or omit it.`);
     const { membership } = this.#member.status();
-    const addresses = new Map([
-      ...options.peers,
-      ...membership.joined.map(({ id, address }) => [id, address] as const),
-    ]);
+    // A founder can have an entry without an address.
+    const joined = membership.joined.flatMap(({ id, address }) => (address ? [[id, address] as const] : []));
+    const addresses = new Map([...options.peers, ...joined]);
     const members = [...addresses].filter(([id]) => isMember(membership, id));
     const [owner] = members.find(([id, taken]) => taken === address && id !== replaces) ?? [];
     if (owner)
@@ -152,14 +158,21 @@ export class Inviter {
       isPublic: !isLoopback(options.host),
       clusterSecrets: options.clusterSecrets ?? [],
       authTokens: options.authTokens,
-      options: { ...commonOptionsOf(options), ...(replaces === undefined ? {} : { replaces }) },
+      options: { ...commonOptionsOf(options), ...(replaces && { replaces }), ...(role && { role }) },
     };
   }
 }
 
 /** The options that members need to have alike, except for the secret ones. */
 function commonOptionsOf(options: MemberOptions): Admission['options'] {
-  const names = ['cluster-id', ...sharedOptions, 'tick-ms', 'raft-heartbeat-ms', 'election-timeout-ms'];
+  const names = [
+    'cluster-id',
+    ...sharedOptions,
+    'replace-after',
+    'tick-ms',
+    'raft-heartbeat-ms',
+    'election-timeout-ms',
+  ];
   const specs: readonly OptionSpec[] = optionTable;
   const common = specs.flatMap(({ name, key, secret }) =>
     key && !secret && names.includes(name) && options[key] !== null ? [[name, options[key]]] : [],

@@ -14,7 +14,7 @@ const repeatMs = 5_000;
 /** Reports each step of a new member until it has joined. It does not keep the process running. */
 export async function showJoining(
   member: Member,
-  { nodeId, replaces }: MemberOptions,
+  { nodeId, role, replaces }: MemberOptions,
   show: (line: string) => void,
 ): Promise<void> {
   let last = { step: '', atMs: 0 };
@@ -22,11 +22,17 @@ export async function showJoining(
   for (; ; await sleep(lookEveryMs, null, { ref: false })) {
     const { membership, appliedIndex, lastIndex } = member.status();
     const status = await member.cluster.status();
-    const hasJoined = membership.voters.includes(nodeId) && !isJoint(membership);
+    const isUpToDate = status.members.some(({ id, lag }) => id === nodeId && lag === 0);
+    const hasJoined =
+      role === 'voter'
+        ? membership.voters.includes(nodeId) && !isJoint(membership)
+        : isUpToDate && !isMember(membership, replaces);
     if (hasJoined) changedAtIndex = Math.min(changedAtIndex, lastIndex);
     // The old member is needed until a majority has stored that the change is committed, which comes with later entries.
     if (hasJoined && (!replaces || appliedIndex > changedAtIndex)) {
-      show(`${nodeId} has joined the cluster. ${summaryOf(membership.voters.length)}`);
+      show(
+        `${nodeId} has joined the cluster. ${role === 'voter' ? summaryOf(membership.voters.length) : `It is a ${role}.`}`,
+      );
       if (replaces) show(await endReplacement(member, replaces));
       return;
     }
@@ -41,7 +47,7 @@ export async function showJoining(
 function stepOf({ node, leader, members, state }: ClusterStatus): readonly [step: string, detail?: string] {
   if (leader === null) return [`Waiting for the leader to add ${node}`];
   const own = members.find(({ id }) => id === node);
-  if (own?.lag === 0 || own?.voter) return [`${node} is up to date, and waits for its vote`];
+  if (own?.lag === 0 || own?.voter) return [`${node} is up to date, and waits for the leader to complete the change`];
   const committed = members.find(({ id }) => id === leader)?.commit_index ?? 0;
   const share = committed > state.applied_index ? `: ${state.applied_index} of ${committed} log entries` : '';
   return [`Receiving the data from ${leader}`, share];

@@ -79,8 +79,8 @@ async function workingFirst(flags: OperatorFlags): Promise<readonly string[]> {
 }
 
 /** In the folder of `chora-manifest dev`, its own. */
-function secretOf(flags: OperatorFlags): string | undefined {
+function secretOf({ config, clusterSecretFile }: OperatorFlags): string | undefined {
   const secretOfDev = secretFileIn('.manifest/dev');
-  const { clusterSecrets } = memberOptionsFrom({ ...flags });
+  const { clusterSecrets } = memberOptionsFrom({ ...(config && { config }), clusterSecretFile });
   return (clusterSecrets ?? (existsSync(secretOfDev) ? readClusterSecretFile(secretOfDev) : []))[0];
 }

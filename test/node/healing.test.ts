@@ -41,6 +41,7 @@ function leading(...joining: readonly JoinedMember[]) {
       founders: () => ids.map((id) => ({ id, incarnation: 'old' })),
       hasRoles: () => state.hasRoles,
       canApplyLog: () => true,
+      replacedBy: () => '',
       writeEntry: vi.fn(),
     },
     pino({ level: 'silent' }),

@@ -127,4 +127,10 @@ test('a single member grows to three and five members with invitations, replaces
   start(['serve', '--config', '2/options.json']);
   await hasVoters(second, 6);
   expect((await fetch(`${second.url}/v1/services/billing/one`)).status).toBe(200);
+
+  operator[1] = join(folder, '2', 'cluster-secret');
+  const replica = await invite('7', second, 'invite', '--role', 'replica');
+  await replica.prints('node-7 has joined the cluster. It is a replica.');
+  const nextReplica = await invite('8', second, 'replace', 'node-7');
+  await nextReplica.prints('It is a replica.\nnode-7 has left the cluster');
 }, 240_000);

@@ -8,6 +8,7 @@ interface AdminRequest {
   readonly member?: string;
   readonly undo?: boolean;
   readonly replaces?: string;
+  readonly role?: string;
   readonly valid_seconds?: number;
 }
 
@@ -20,9 +21,13 @@ export function adminImplementation(context: CallContext): Implementation {
       async (request) => (await respond(ofMember(context.operations), request)) ?? {},
     );
   return {
-    InviteMember: method('InviteMember', (operations, { replaces, valid_seconds }) =>
+    InviteMember: method('InviteMember', (operations, { replaces, role, valid_seconds }) =>
       operations.invite(
-        parseInvitationRequest({ replaces: replaces || undefined, valid_seconds: valid_seconds || undefined }),
+        parseInvitationRequest({
+          replaces: replaces || undefined,
+          role: role || undefined,
+          valid_seconds: valid_seconds || undefined,
+        }),
       ),
     ),
     RemoveMember: method('RemoveMember', (operations, { member = '' }) => operations.removeMember(member)),

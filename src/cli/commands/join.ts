@@ -25,6 +25,7 @@ const ofCluster = [
   'peers',
   'join',
   'replaces',
+  'role',
   'storage',
   'auth-token',
   'cluster-secret',

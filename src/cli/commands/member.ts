@@ -1,10 +1,11 @@
 import { json } from 'node:stream/consumers';
-import type { Command } from 'commander';
+import { type Command, Option } from 'commander';
 import type { Invitation } from '../../api/api-options.ts';
 import { problemWith } from '../../node/membership-keeper.ts';
 import { refuseLossOfQuorum, takesPart } from '../../node/operator-requests.ts';
 import { initialMembership } from '../../raft/membership.ts';
 import { isLoopback } from '../../registry/loopback.ts';
+import { type MemberRole, memberRoles } from '../../registry/member-role.ts';
 import { parseAddress } from '../../transport/address.ts';
 import type { CommandIo } from '../command-io.ts';
 import { planCluster } from '../dev-plan.ts';
@@ -13,6 +14,7 @@ import { bestOf, longestWaitMs, otherViews, renderRemoval, renderTolerance, view
 import { addOperatorOptions, callAsOperator, type OperatorFlags } from '../operator-call.ts';
 
 interface InviteFlags extends OperatorFlags {
+  readonly role?: MemberRole;
   readonly validMinutes: string;
 }
 
@@ -54,6 +56,11 @@ ${secretHelp}`,
       'The command works once. A single member without a cluster secret creates one, and opens its peer port.',
     '',
   )
+    .addOption(
+      new Option('--role <ROLE>', 'a standby replaces a lost voter, and a replica never votes; default voter').choices(
+        memberRoles,
+      ),
+    )
     .option(...validOption)
     .action((flags: InviteFlags) => invite(undefined, flags, io));
 
@@ -107,7 +114,7 @@ async function invite(replaces: string | undefined, flags: InviteFlags, io: Comm
   if (!Number.isInteger(minutes) || minutes < 1 || minutes > 1_440) {
     throw new CommandError(`--valid-minutes must be from 1 to 1440, not "${flags.validMinutes}"`, exitCodes.usage);
   }
-  const body = { replaces, valid_seconds: minutes * 60 };
+  const body = { replaces, role: flags.role, valid_seconds: minutes * 60 };
   const response = await callAsOperator(flags, { method: 'POST', path: '/v1/cluster/invitations', body });
   const { token, address, node, expires_at, secret_file } = (await json(response)) as Invitation;
   const isLocal = isLoopback(parseAddress(address).host);

@@ -82,8 +82,8 @@ export const healingMutations: readonly Mutation[] = [
     problem: null,
     title: 'A replica or a standby gets a vote when it has caught up',
     file: 'src/node/membership-keeper.ts',
-    search: 'caughtUp.filter((id) => votesSoon(membership, id))',
-    replacement: 'caughtUp',
+    search: 'if (votesSoon(membership, id)) ready.push(id);',
+    replacement: 'ready.push(id);',
     caughtBy: [member, simulator],
   },
   {
