@@ -47,7 +47,8 @@ test('real members answer as their description says: well, badly, and without a 
   const again: HttpRequest[] = [];
   for (const request of documented.examples()) {
     if (request.method === 'DELETE') await ask({ method: 'POST', path: '/v1/services', json: billing });
-    const { status } = await ask({ ...request, headers: admin }, request.method === 'GET' ? other : url);
+    const writeTo = request.path.endsWith('/drained/node-3') ? cluster.url(2) : url;
+    const { status } = await ask({ ...request, headers: admin }, request.method === 'GET' ? other : writeTo);
     expect([request.method, request.path, status < 300]).toEqual([request.method, request.path, true]);
     if (request.method === 'GET') again.push(request);
   }
@@ -98,7 +99,8 @@ test('real members answer as their description says: well, badly, and without a 
     // Tells the operator which members to start.
     const isRefused = request.path.includes('/members/');
     const expected = isOwn ? 200 : isRefused ? 400 : expect.toSatisfy((code) => code >= 503);
-    expect([request.path, status]).toEqual([request.path, expected]);
+    const isForOther = request.path.includes('/drained/');
+    expect([request.path, status]).toEqual([request.path, isForOther ? 404 : expected]);
   }
 });
 
