@@ -50,11 +50,11 @@ const statusOf = async ({ url }: { readonly url: string }) =>
 
 async function hasVoters(member: { readonly url: string }, ...numbers: readonly number[]): Promise<void> {
   const state = async () => {
-    const { members, advice, leader } = await statusOf(member);
+    const { members, advice } = await statusOf(member);
     const voters = members.map(({ id, voter, reachable }) => (voter && reachable ? id : `not ${id}`));
-    return { voters, advice, hasLeader: leader !== null };
+    return { voters, advice, reads: (await fetch(`${member.url}/v1/services`)).ok };
   };
-  const expected = { voters: numbers.map((number) => `node-${number}`), advice: null, hasLeader: true };
+  const expected = { voters: numbers.map((number) => `node-${number}`), advice: null, reads: true };
   await expect.poll(state, { timeout: 60_000, interval: 100 }).toEqual(expected);
 }
 
@@ -91,7 +91,8 @@ test('a single member grows to three and five members with invitations, replaces
 
   await Promise.all([first, second].map(({ child }) => kill(child)));
   const [firstAgain, secondAgain] = [start(first.words), start(second.words)];
-  await hasVoters(third, 1, 2, 3);
+  // The third one can still show the processes that have ended.
+  for (const member of [second, third]) await hasVoters(member, 1, 2, 3);
   const fourth = await invite('4', third, 'invite');
   const fifth = await invite('5', third, 'invite');
   for (const member of [fourth, fifth]) await member.prints('has joined the cluster');
