@@ -136,4 +136,22 @@ describeInBrowser('an incident on all pages', () => {
     await using page = await openUi(registry.url, { path: '/timeline?name=other' });
     expect(await page.locator('.history-chart .spoken').textContent()).toContain('At most 0 changes');
   });
+
+  it('finds the problems of a team also if 100 others are worse', async () => {
+    const ttl = { heartbeat_interval: 10, unhealthy_after: 30, remove_after: 60 };
+    const metadata = { owner: 'shop' };
+    await using registry = await startWith([
+      ...Array.from({ length: 100 }, (_, i) => instancesOf(`job-${i}`, 1).map((each) => ({ ...each, ttl }))).flat(),
+      ...instancesOf('shop-db', 1, { metadata }).map((each) => ({ ...each, ttl: { ...ttl, remove_after: 600 } })),
+      ...instancesOf('shop-mail', 1, { metadata }).map((each) => ({ ...each, ttl })),
+      ...instancesOf('shop-web', 1, { metadata }),
+    ]);
+    await registry.advance(120_000);
+    await using page = await openUi(registry.url, { path: '/services?status=attention&owner=shop' });
+    const names = () => page.locator('table.services td a').allTextContents();
+    await expect.poll(names, { timeout: 20_000 }).toEqual(['shop-db']);
+    await page.getByText('1 service', { exact: true }).waitFor();
+    await page.goto(`${registry.url}/ui/#/services?name=shop`);
+    await expect.poll(names, { timeout: 20_000 }).toEqual(['shop-mail', 'shop-db', 'shop-web']);
+  });
 });

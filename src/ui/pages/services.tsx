@@ -22,8 +22,8 @@ const limit = 10_000;
 /** The API returns so many by default. */
 const defaultLimit = 1_000;
 
-/** Their names must fit into a URL. */
-const maxProblems = 100;
+/** So many names fit into a URL. With more problems, the page reads all matching services and picks them. */
+const maxNamed = 100;
 
 /** The filters of `GET /v1/catalog`, by the names that they have there. The URL of this page has the same. */
 const filters = ['name', 'status', 'tag', 'interface', 'environment', 'owner'] as const;
@@ -43,7 +43,7 @@ function queryFor(
     environment,
     metadata: owner ? { owner } : undefined,
     ...(status === needsAttention
-      ? { services: problems.map(({ service }) => service) }
+      ? { services: problems.length > maxNamed ? undefined : problems.map(({ service }) => service) }
       : { status: status as QueryableStatus | undefined }),
   };
 }
@@ -51,7 +51,7 @@ function queryFor(
 /** The request that returns the services of this page. */
 function requestFor(query: Query, problems: readonly Problem[], total: number): string {
   // Without names, the catalog returns all services.
-  if (query.status === needsAttention && problems.length === 0) return '/v1/overview';
+  if (query.status === needsAttention && (problems.length === 0 || problems.length > maxNamed)) return '/v1/overview';
   const parameters = new URLSearchParams();
   for (const filter of filters) {
     const value = query[filter];
@@ -69,19 +69,22 @@ export default ServicesPage;
 
 function AllServices({ query }: { readonly query: Query }) {
   const { value: overview } = useView('overview', []);
-  const problems = useMemo(() => overview?.problems.slice(0, maxProblems) ?? [], [overview]);
+  const problems = useMemo(() => overview?.problems ?? [], [overview]);
   const { value: all } = useView('catalog', [{ limit }]);
   const { value: found, isCurrent, error } = useView('catalog', [queryFor(query, problems)]);
   const shownQuery = useRef(query);
   if (isCurrent) shownQuery.current = query;
   const problemOf = useMemo(() => new Map(overview?.problems.map((problem) => [problem.service, problem])), [overview]);
+  const isOnlyProblems = shownQuery.current.status === needsAttention;
+  const services = useMemo(
+    () => (isOnlyProblems ? found?.services.filter(({ name }) => problemOf.has(name)) : found?.services) ?? [],
+    [found, isOnlyProblems && problemOf],
+  );
   const used = filters.filter((filter) => query[filter]);
   // Nothing else is known of services without instances than their names, and that they need attention.
   const isWithGone = used.every((filter) => filter === 'name' || query[filter] === needsAttention);
-  const withoutInstances = problems.filter(
-    ({ instances, service }) => instances === 0 && service.startsWith(query.name ?? ''),
-  );
-  const gone = useMemo(() => (isWithGone ? withoutInstances : []), [problems, query]);
+  const isGone = ({ instances, service }: Problem) => instances === 0 && service.startsWith(query.name ?? '');
+  const gone = useMemo(() => (isWithGone ? problems.filter(isGone) : []), [problems, query]);
   if (!overview || !all) return <Loading />;
   if (all.total === 0 && overview.problems_total === 0) {
     return (
@@ -94,7 +97,7 @@ function AllServices({ query }: { readonly query: Query }) {
   // A service can lose all instances of one environment and keep those of another.
   const mayHaveLeft = ({ service, instances_expired }: Problem) =>
     query.environment && instances_expired > 0 && service.startsWith(query.name ?? '') && !listed.has(service);
-  const unlisted = problems.filter((problem) => withoutInstances.includes(problem) || mayHaveLeft(problem));
+  const unlisted = problems.filter((problem) => isGone(problem) || mayHaveLeft(problem));
   // Their owners are unknown, for instance. Without a word, a team would miss the services that are down completely.
   const mayMatch = !isWithGone && (!query.status || query.status === needsAttention) ? unlisted.length : 0;
   const request = requestFor(query, problems, found?.total ?? 0);
@@ -108,7 +111,7 @@ function AllServices({ query }: { readonly query: Query }) {
             {!found || !isCurrent
               ? '…'
               : query.status === needsAttention
-                ? counted(found.total + gone.length, 'service')
+                ? counted(services.length + gone.length, 'service')
                 : `${count(found.total)} of ${count(all.total)}`}
           </span>
         )}
@@ -129,7 +132,7 @@ function AllServices({ query }: { readonly query: Query }) {
       )}
       {found && (
         <ServiceTable
-          services={found.services}
+          services={services}
           shown={JSON.stringify(shownQuery.current)}
           gone={gone}
           problems={problemOf}
@@ -137,7 +140,7 @@ function AllServices({ query }: { readonly query: Query }) {
         />
       )}
       {!found && !error && <Loading />}
-      {used.length > 0 && found && isCurrent && found.total + gone.length === 0 && (
+      {used.length > 0 && found && isCurrent && services.length + gone.length === 0 && (
         <p class="links none">
           {query.status === needsAttention && problems.length === 0
             ? 'No service needs attention.'
@@ -147,7 +150,7 @@ function AllServices({ query }: { readonly query: Query }) {
       )}
       {query.status === needsAttention && problems.length < overview.problems_total && (
         <p class="soft none">
-          These are the worst {count(problems.length)} of {count(overview.problems_total)}.
+          Only {count(problems.length)} of the {count(overview.problems_total)} problems are listed.
         </p>
       )}
       {found?.next && (
