@@ -45,6 +45,18 @@ describeInBrowser('an incident on all pages', () => {
     await page.getByRole('heading', { name: /^billing .* other services$/ }).waitFor();
   });
 
+  it('says that a failed service is needed by one that has expired, as the overview does', async () => {
+    const ttl = { heartbeat_interval: 10, unhealthy_after: 30, remove_after: 90 };
+    await using registry = await startWith([...billing.map((each) => ({ ...each, ttl })), ...silent]);
+    await registry.advance(120_000);
+    await using page = await openUi(registry.url, { path: '/services' });
+    const database = page.getByRole('row', { name: 'database' });
+    expect(await database.getByRole('cell').nth(6).textContent()).toBe('1');
+    await database.getByRole('link').click();
+    await page.getByRole('heading', { name: /^database .*needed by 1$/ }).waitFor();
+    await page.locator('.related').getByRole('link', { name: 'billing' }).waitFor();
+  });
+
   it('announces a new problem and the recovery to screen readers', async () => {
     await using registry = await startWith([...billing, ...silent]);
     await using page = await openUi(registry.url);

@@ -5,6 +5,7 @@ import type { ServiceSummary } from '../../registry/service.ts';
 import { useHeldOrder } from '../parts/held-order.ts';
 import { Icon, type IconName } from '../parts/icon.tsx';
 import { InstanceId } from '../parts/instance-id.tsx';
+import { withLostDependents } from '../parts/lost-dependents.ts';
 import { compareNaturally } from '../parts/natural-order.ts';
 import { iconOfService } from '../parts/service-icon.ts';
 import { Strokes } from '../parts/strokes.tsx';
@@ -192,10 +193,10 @@ interface TableProps {
 }
 
 export function ServiceTable({ services, shown, gone, problems, query }: TableProps) {
-  const sorted = useMemo<readonly Row[]>(
-    () => [...gone, ...inOrder(services, problems, query.sort)],
-    [gone, services, problems, query.sort],
-  );
+  const sorted = useMemo<readonly Row[]>(() => {
+    const registered = services.map((service) => withLostDependents(service, problems.get(service.name)));
+    return [...gone, ...inOrder(registered, problems, query.sort)];
+  }, [gone, services, problems, query.sort]);
   const [rows, events, removed] = useHeldOrder(sorted, nameOf, shown);
   const names = useMemo(() => rows.map(nameOf), [rows]);
   const { body, begin, end, isFilled, abovePx, belowPx } = useVisibleRows(names);

@@ -14,6 +14,7 @@ import { Commands } from '../parts/commands.tsx';
 import { Icon } from '../parts/icon.tsx';
 import { Loading } from '../parts/loading.tsx';
 import { LostSince } from '../parts/lost-bar.tsx';
+import { withLostDependents } from '../parts/lost-dependents.ts';
 import { iconOfService } from '../parts/service-icon.ts';
 import { count, counted, Since } from '../parts/time.tsx';
 import { useWholeList } from '../parts/whole-list.ts';
@@ -100,7 +101,7 @@ export function Service({ name, query }: ServiceProps) {
         </div>
         <div>
           <Commands title="Connect" programs={commandsFor(respondingUrl.value, name, instances)} />
-          <Dependencies name={name} isKnown />
+          <Dependencies name={name} isKnown broken={problem ? [problem] : []} />
           <Watchers name={name} />
         </div>
       </div>
@@ -116,7 +117,7 @@ interface HeadlineProps {
 }
 
 function Headline({ summary, problem, problems }: HeadlineProps) {
-  const { name, versions, dependents } = summary;
+  const { name, versions, dependents } = withLostDependents(summary, problem);
   const needed = new Set(summary.dependencies);
   const [cause, ...otherCauses] = problems.filter(
     (each) => each !== problem && needed.has(each.service) && breaksDependents(each),
@@ -236,10 +237,10 @@ interface DependenciesProps {
   /** Otherwise nobody knows what it needs. */
   readonly isKnown: boolean;
   /** Services that are gone are not in the graph of the registry. */
-  readonly broken?: readonly Broken[];
+  readonly broken: readonly Broken[];
 }
 
-function Dependencies({ name, isKnown, broken = [] }: DependenciesProps) {
+function Dependencies({ name, isKnown, broken }: DependenciesProps) {
   const { value: registered } = useView('dependencies', []);
   if (!registered) return null;
   const graph = withMissing(registered, broken);
