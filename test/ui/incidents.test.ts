@@ -111,6 +111,18 @@ describeInBrowser('an incident on all pages', () => {
     },
   );
 
+  it('does not hide a new problem behind those that have ended while the focus is in the list', async () => {
+    const dependencies = Array.from({ length: 12 }, (_, i) => `store-${i}`);
+    await using registry = await startWith(instancesOf('web', 1, { metadata: { dependencies } }));
+    await using page = await openUi(registry.url);
+    const problems = page.locator('.problems');
+    await problems.getByRole('link', { name: 'store-0', exact: true }).focus();
+    await registry.deregister({ name: 'web', id: 'web-1' });
+    for (const instance of billing) await registry.register(instance);
+    await problems.getByText('Worst: database.').waitFor();
+    expect(await problems.getByRole('link', { name: 'database', exact: true }).count()).toBe(1);
+  });
+
   it('does not hide a failure in production behind instances in staging', async () => {
     const ttl = { heartbeat_interval: 10, unhealthy_after: 30, remove_after: 600 };
     await using registry = await startWith([

@@ -57,7 +57,11 @@ export function Problems({ status, overview, history }: ProblemsProps) {
   const silent = status.members.filter(({ reachable }) => !reachable).map(({ id }) => id);
   const services = problems.map((problem) => <ProblemText key={problem.service} problem={problem} />);
   const [rows, events, removed] = useHeldOrder([...causes, ...services], ({ key }) => String(key));
-  const shown = rows.filter((row, i) => i < causes.length + maxShown || causes.includes(row));
+  // Problems that have ended keep their places, but must not hide new ones. Rows that were not shown stay hidden.
+  const ended = rows.slice(0, causes.length + maxShown).filter((row) => removed.has(row)).length;
+  const next = rows.slice(causes.length + maxShown).filter((row) => !removed.has(row));
+  const added = next.slice(0, ended);
+  const shown = rows.filter((row, i) => i < causes.length + maxShown || causes.includes(row) || added.includes(row));
   return (
     <section class="problems">
       <div class="heading">
