@@ -56,4 +56,20 @@ describeInBrowser('the action of a problem', () => {
     await open(page, 'Drain them', 'job');
     await page.getByText('chora-manifest history job').waitFor();
   });
+
+  it('drains no instance if the only other one is drained, or in another environment', async () => {
+    const pay = instancesOf('pay', 2).map((each, i) => ({
+      ...each,
+      metadata: { environment: i === 0 ? 'production' : 'staging' } as const,
+    }));
+    await using registry = await startWith([...pay, ...instancesOf('web', 2)]);
+    await run(`MANIFEST_URL=${registry.url} npx chora-manifest drain web web-2`);
+    for (let i = 0; i < 3; i++) {
+      for (const each of [...pay.slice(0, 1), ...instancesOf('web', 1)]) await registry.register(each);
+    }
+    await using page = await openUi(registry.url);
+    expect(await open(page, 'Drain it', 'pay')).toContain('chora-manifest history pay');
+    expect(await open(page, 'Drain it', 'web')).toContain('chora-manifest history web');
+    expect(await page.getByText('Draining does not help').count()).toBe(2);
+  });
 });

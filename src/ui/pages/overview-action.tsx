@@ -1,7 +1,9 @@
 import type { Problem } from '../../registry/overview.ts';
+import type { InstanceRecord } from '../../registry/records.ts';
 import { respondingUrl } from '../live/freshness.ts';
 import { useView } from '../live/use-view.ts';
 import { CopyButton } from '../parts/copy.tsx';
+import { Loading } from '../parts/loading.tsx';
 import { cliProgram } from './service-commands.ts';
 
 interface Action {
@@ -11,7 +13,7 @@ interface Action {
   readonly commands: readonly string[];
 }
 
-/** What somebody can do about a problem. @param failing ids of the affected instances that are still registered */
+/** What somebody can do about a problem. @param failing ids of the affected instances that can be drained */
 export function actionFor(problem: Problem, failing = problem.affected): Action {
   const { service, kind, instances, instances_up: up, affected_total: total } = problem;
   const them = total === 1 ? 'it' : 'them';
@@ -27,7 +29,11 @@ export function actionFor(problem: Problem, failing = problem.affected): Action 
   }
   // Draining helps only if clients have another instance to call. They skip an unhealthy one anyway, and its removal ends the drain.
   if (kind === 'unhealthy' || up === 0 || failing.length === 0 || total >= instances) {
-    const advice = 'Read the logs of the instances. This command shows when they stopped, and their versions.';
+    const noDrain =
+      kind === 'flapping'
+        ? 'Draining does not help: the failing instances are gone or drained already, or no other one in their environment can take their requests. '
+        : '';
+    const advice = `${noDrain}Read the logs of the instances. This command shows when they stopped, and their versions.`;
     return { title: 'Find out why', advice, commands: [`history ${service}`] };
   }
   const advice =
@@ -35,13 +41,31 @@ export function actionFor(problem: Problem, failing = problem.affected): Action 
   return { title: `Drain ${them}`, advice, commands: failing.map((id) => `drain ${service} ${id}`) };
 }
 
+/**
+ * Those whose requests another instance can take: not one that is drained itself, or in another environment. A process that gets a
+ * new id at each start leaves ids behind that cannot be drained.
+ */
+function drainable(affected: readonly string[], registered: readonly InstanceRecord[]): readonly string[] {
+  const inService = registered.filter(({ draining }) => !draining);
+  const others = inService.filter(({ id, status }) => status === 'up' && !affected.includes(id));
+  const environments = new Set(others.map(({ metadata }) => metadata.environment));
+  return inService
+    .filter(({ id, metadata }) => affected.includes(id) && environments.has(metadata.environment))
+    .map(({ id }) => id);
+}
+
 /** The action for a problem, ready to copy. The page itself changes nothing in the registry. */
 export function ActionCommands({ problem }: { readonly problem: Problem }) {
   const { service, kind, affected, affected_total: total } = problem;
-  // A process that gets a new id at each start leaves ids behind that cannot be drained.
   const { value: registered } = useView('getInstances', kind === 'flapping' ? [service, {}] : null);
-  const failing = affected.filter((id) => registered?.some((each) => each.id === id) ?? true);
-  const { title, advice, commands } = actionFor(problem, failing);
+  if (kind === 'flapping' && !registered) {
+    return (
+      <div class="problem-action">
+        <Loading />
+      </div>
+    );
+  }
+  const { title, advice, commands } = actionFor(problem, drainable(affected, registered ?? []));
   const program = cliProgram(respondingUrl.value, commands);
   return (
     <div class="problem-action">
