@@ -9,6 +9,7 @@ export interface Fitting extends Pick<SearchHit, 'kind'> {
 
 const digitAtEnd = /\d$/;
 const digitAtStart = /^\d/;
+const dottedNumber = /^\d+\./;
 const endOfAddress = /^$|^[/?#]/;
 
 /**
@@ -21,8 +22,11 @@ export function fitOf(match: string, text: string): number {
   if (wanted.startsWith(found) && (found.endsWith('/') || endOfAddress.test(wanted.slice(found.length)))) {
     return found.length;
   }
-  const [, ...ends] = found.split(wanted);
-  return ends.some((end) => !digitAtEnd.test(wanted) || !digitAtStart.test(end)) ? 1 : 0;
+  const parts = found.split(wanted);
+  // `110.0.0.1` is another host than `10.0.0.1`.
+  const isCut = (before = '') => dottedNumber.test(wanted) && digitAtEnd.test(before);
+  const goesOn = (after: string) => digitAtEnd.test(wanted) && digitAtStart.test(after);
+  return parts.slice(1).some((after, i) => !isCut(parts[i]) && !goesOn(after)) ? 1 : 0;
 }
 
 function plain(text: string): string {
