@@ -4,7 +4,9 @@ import { RegistryError } from '../registry/errors.ts';
 import { heapGuard } from './heap-guard.ts';
 
 /** A fifth of the places is kept for heartbeats: when there is not enough for all, nobody shall lose its lease. */
-const keptForHeartbeats = 0.2;
+export function placesBesideHeartbeats(places: number): number {
+  return Math.max(1, Math.floor(places * 0.8));
+}
 
 /** Memory of URL and headers, or of a parsed body, that is not counted. Those of most requests take less. */
 const usualBytes = 4 * 1024;
@@ -30,7 +32,7 @@ export class AdmissionGate {
     const memory = () => new SharedLimit(bytes);
     this.#memory = { heartbeat: memory(), watch: memory(), other: memory(), monitoring: memory() };
     this.#places = new SharedLimit(limit);
-    this.#limits = { heartbeat: limit, other: Math.max(1, Math.floor(limit * (1 - keptForHeartbeats))) };
+    this.#limits = { heartbeat: limit, other: placesBesideHeartbeats(limit) };
   }
 
   /**

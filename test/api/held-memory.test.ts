@@ -254,6 +254,22 @@ test.each([{ ':authority': 'a'.repeat(15_000) }, { 'x-long': 'a'.repeat(15_000) 
   },
 );
 
+test('heartbeats have places for calls when their address has taken all others', async () => {
+  const face = await startGrpc({ limits: { grpcCalls: 20 } });
+  const client = new RawClient(face.address);
+  closers.push(
+    () => face.close(),
+    () => client.close(),
+  );
+  const session = await deafSession(face.address);
+  const calls = Array.from({ length: 20 }, () => requestBeside(session, 'grpc.health.v1.Health/Watch', {}));
+  for (const call of calls) call.end(Buffer.alloc(5));
+  const statuses = await Promise.all(calls.map(async (call) => (await once(call, 'response'))[0]['grpc-status']));
+  expect(statuses).toContain(String(status.UNAVAILABLE));
+  expect(await client.call('manifest.v1.Registry/Heartbeats', { instances: [] })).toHaveProperty('response');
+  for (const call of calls) call.close();
+});
+
 describe('a REST body that is not complete', () => {
   const begin = (url: string) => {
     const { hostname, port } = new URL(url);

@@ -1,5 +1,6 @@
 import { RegistryError } from '../../registry/errors.ts';
 import { adminServiceName, clusterServiceName, registryServiceName } from '../../wire/protocol.ts';
+import { placesBesideHeartbeats } from '../admission.ts';
 import { adminGuard } from '../auth.ts';
 import { ChangingMemory } from '../held-memory.ts';
 import { requestIdFrom, requestIdHeader } from '../request-id.ts';
@@ -84,7 +85,7 @@ class Arrival implements CallObserver {
         adminGuard(clusterSecrets)(this.#call.header('authorization'), socket.remoteAddress);
       }
       refuseCompressed(this.#call.header('grpc-encoding'));
-      this.#leave = enter(this.#context, name, Math.ceil(headBytes(this.#call.head) / bytesPerPlace));
+      this.#leave = enter(this.#context, name, Math.ceil(headBytes(this.#call.head) / bytesPerPlace), isHeartbeat);
     });
   }
 
@@ -125,8 +126,9 @@ function refuseCompressed(encoding: string | undefined): void {
   });
 }
 
-function enter({ calls }: CallContext, client: string, places: number): () => void {
-  if (calls.hasRoom(client, places)) return calls.take(client, places);
+function enter({ calls }: CallContext, client: string, places: number, isHeartbeat: boolean): () => void {
+  const total = isHeartbeat ? calls.total : placesBesideHeartbeats(calls.total);
+  if (calls.hasRoom(client, places, total)) return calls.take(client, places);
   throw new RegistryError(
     'service_unavailable',
     `This member has few places left for calls, and ${client} has ${calls.heldBy(client)} of them. Use another member, or retry later.`,

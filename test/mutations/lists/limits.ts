@@ -105,7 +105,7 @@ export const limitMutations: readonly Mutation[] = [
     problem: null,
     title: 'One client can take all places for open gRPC calls',
     file: 'src/api/grpc/arrival.ts',
-    search: 'if (calls.hasRoom(client, places)) return calls.take(client, places);',
+    search: 'if (calls.hasRoom(client, places, total)) return calls.take(client, places);',
     replacement: 'if (calls.taken < calls.total) return calls.take(client, places);',
     caughtBy: [{ test: 'test/api/held-memory.test.ts', named: 'leaves room for calls of other clients' }],
   },
