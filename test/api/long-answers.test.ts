@@ -1,7 +1,8 @@
 import { get } from 'node:http';
 import { connect } from 'node:net';
-import { afterEach, expect, test } from 'vitest';
+import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
 import { HeldMemory } from '../../src/api/held-memory.ts';
+import { recordsJson } from '../../src/api/rest/record-json.ts';
 import { type FaceSettings, type RestFace, startInFront, startInside } from './faces.ts';
 import { FakeRegistry } from './fake-registry.ts';
 import { sendRaw } from './http.ts';
@@ -86,6 +87,22 @@ test('HEAD has the headers of a long answer and nothing else', async () => {
   expect(response.status).toBe(200);
   expect(response.headers.get('etag')).toMatch(/^W\//);
   expect(await response.text()).toBe('');
+});
+
+test.each(['identity', 'gzip'])('HEAD does not encode a long answer that nobody gets (%s)', async (encoding) => {
+  const { url } = await started(startInside);
+  const encoded = vi.spyOn(recordsJson, 'some');
+  onTestFinished(() => encoded.mockRestore());
+  const encodingsAfter = async (...methods: readonly string[]) => {
+    encoded.mockClear();
+    for (const method of methods) {
+      await (await fetch(`${url}/v1/services/web`, { method, headers: { 'accept-encoding': encoding } })).text();
+    }
+    return encoded.mock.calls.length;
+  };
+  const ofGet = await encodingsAfter('GET');
+  expect(ofGet).toBeGreaterThan(0);
+  expect(await encodingsAfter('HEAD', 'GET')).toBe(ofGet);
 });
 
 test('a client of HTTP/1.0 gets a long answer up to the end of its connection', async () => {

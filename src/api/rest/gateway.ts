@@ -84,6 +84,7 @@ export function createRestGateway(options: ApiOptions): FastifyInstance {
   const connections = new Connections(limits.connections, 'REST', options.logger);
   connections.watch(app.server);
   observeRequests(app, options, connections);
+  skipStreamsOfHead(app);
   // Before the memory is counted: what is held until the client has read it is the compressed response.
   compressResponses(app);
   countMemory(app, options);
@@ -229,6 +230,15 @@ function observeRequests(app: FastifyInstance, options: ApiOptions, connections:
       );
     });
     done();
+  });
+}
+
+/** Fastify would read such a body to its end after the response, when no limit counts the request any more. */
+function skipStreamsOfHead(app: FastifyInstance): void {
+  app.addHook('onSend', ({ method }, _reply, payload, done) => {
+    if (method !== 'HEAD' || !(payload instanceof Readable)) return done(null, payload);
+    payload.destroy();
+    done(null, Readable.from([]));
   });
 }
 
