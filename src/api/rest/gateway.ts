@@ -211,7 +211,6 @@ function observeRequests(app: FastifyInstance, options: ApiOptions, connections:
     reply.raw.on('close', () => {
       const { kind, account, work, body, response, room } = exchange;
       connectionUsed();
-      if (kind === 'heartbeat') connections.hasHeartbeats(request.raw.socket);
       room?.release();
       body?.release();
       response?.release();
@@ -221,6 +220,8 @@ function observeRequests(app: FastifyInstance, options: ApiOptions, connections:
       else end();
       const durationMs = performance.now() - arrivedMs;
       const status = reply.raw.writableFinished ? reply.statusCode : clientWentAway;
+      // A gateway learns only from the member's response whether the client may write.
+      if (kind === 'heartbeat' && (!options.passTokenOn || status < 400)) connections.hasHeartbeats(request.raw.socket);
       const endpoint = request.routeOptions.url ?? 'unmatched';
       metrics?.httpServed(endpoint, request.method, status, durationMs / 1_000);
       if (!logger.isLevelEnabled('debug')) return;

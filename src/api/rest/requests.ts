@@ -114,8 +114,25 @@ export function callOptions(request: FastifyRequest, passTokenOn: boolean): Serv
     requestId: request.id,
     idempotencyKey: idempotencyKeyOf(request),
     arrivedMs: request.exchange.arrivedMs,
-    authToken: passTokenOn ? (bearerToken(request.headers.authorization) ?? undefined) : undefined,
+    authToken: passTokenOn ? tokenForMember(request) : undefined,
   };
+}
+
+/** Members accept 16 KiB of headers. If one rejected more, the gateway would take that for a failure of the member. */
+const maxForwardedCharacters = 4 * 1024;
+
+/**
+ * Reads need no token. Long ones would let a few watches take all places that the gateway has at a member.
+ * @throws RegistryError `validation_error` for a header that is too long to send to a member
+ */
+function tokenForMember({ method, headers }: FastifyRequest): string | undefined {
+  const isRead = method === 'GET' || method === 'HEAD';
+  for (const field of isRead ? [idempotencyKeyHeader] : [idempotencyKeyHeader, 'authorization']) {
+    if ((headers[field]?.length ?? 0) <= maxForwardedCharacters) continue;
+    const message = `The header "${field}" must have at most ${maxForwardedCharacters} characters.`;
+    throw new RegistryError('validation_error', message, { field });
+  }
+  return isRead ? undefined : (bearerToken(headers.authorization) ?? undefined);
 }
 
 /** @throws RegistryError `validation_error` for characters that the gateway could not send to a member in gRPC metadata */
