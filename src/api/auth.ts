@@ -38,19 +38,26 @@ export function adminTokenOf(clusterSecret: string): string {
   return Buffer.from(hkdfSync('sha256', clusterSecret, '', 'manifest admin token v1', 32)).toString('base64url');
 }
 
-/** @param clusterSecrets `null`: only processes on the machine of the member are operators */
+/**
+ * @param clusterSecrets `null`: operators are the processes on the machine of the member that may write. Others would get the
+ *   token for writes with an invitation
+ */
 export function adminGuard(
   clusterSecrets: readonly string[] | null,
+  checkWrite: WriteGuard,
 ): (authorization: string | undefined, address?: string) => void {
   const expected = clusterSecrets?.map((secret) => digest(adminTokenOf(secret)));
   // A connection that was closed has no address.
   return (authorization, address = '') => {
     if (!expected) {
-      if (isLoopback(address.replace(/^::ffff:/i, ''))) return;
-      throw new RegistryError(
-        'forbidden',
-        'Without a cluster secret, this request is only allowed from the machine of the member.',
-      );
+      if (!isLoopback(address.replace(/^::ffff:/i, ''))) {
+        throw new RegistryError(
+          'forbidden',
+          'Without a cluster secret, this request is only allowed from the machine of the member.',
+        );
+      }
+      checkWrite(authorization);
+      return;
     }
     const token = bearerToken(authorization);
     if (expected.some((each) => timingSafeEqual(each, digest(token ?? '')))) return;

@@ -33,8 +33,8 @@ export function addOperatorOptions(command: Command): Command {
 
 /** The body of the first successful response of a member. @throws RegistryError, CommandError */
 export async function callAsOperator(flags: OperatorFlags, request: RestRequest): Promise<AsyncIterable<Uint8Array>> {
-  const secret = secretOf(flags);
-  const options = secret === undefined ? {} : { authToken: adminTokenOf(secret) };
+  const authToken = operatorTokenOf(flags);
+  const options = authToken === undefined ? {} : { authToken };
   let failure: RegistryError | undefined;
   for (const address of await workingFirst(flags)) {
     const url = address.replace(/\/+$/, '').replace(/\/v1$/, '');
@@ -46,7 +46,7 @@ export async function callAsOperator(flags: OperatorFlags, request: RestRequest)
     } catch (error) {
       const found = error instanceof RegistryError ? error : failureOf(url, error, responseMs);
       // The usual hints would name the token for writes, and another address.
-      if (found.code === 'unauthorized') throw new CommandError(found.message, exitCodes.unauthorized);
+      if (found.code === 'unauthorized') throw new CommandError(found.message, exitCodes.unauthorized, hintFor(found));
       if (found.code === 'not_found' && !found.details?.url) throw new CommandError(found.message, exitCodes.notFound);
       failure ??= found;
     } finally {
@@ -78,9 +78,15 @@ async function workingFirst(flags: OperatorFlags): Promise<readonly string[]> {
   return [...new Set([...working, ...responding, ...views])].map(({ address }) => address);
 }
 
-/** In the folder of `chora-manifest dev`, its own. */
-function secretOf({ config, clusterSecretFile }: OperatorFlags): string | undefined {
+const hintFor = ({ message }: RegistryError) =>
+  message.includes('admin token')
+    ? undefined
+    : 'set MANIFEST_AUTH_TOKEN to the auth-token of the member, or use --config';
+
+/** From the cluster secret; in the folder of `chora-manifest dev`, from its own. Without a secret, the token for writes. */
+function operatorTokenOf({ config, clusterSecretFile }: OperatorFlags): string | undefined {
   const secretOfDev = secretFileIn('.manifest/dev');
-  const { clusterSecrets } = memberOptionsFrom({ ...(config && { config }), clusterSecretFile });
-  return (clusterSecrets ?? (existsSync(secretOfDev) ? readClusterSecretFile(secretOfDev) : []))[0];
+  const { clusterSecrets, authTokens } = memberOptionsFrom({ ...(config && { config }), clusterSecretFile });
+  const [secret] = clusterSecrets ?? (existsSync(secretOfDev) ? readClusterSecretFile(secretOfDev) : []);
+  return secret === undefined ? authTokens?.[0] : adminTokenOf(secret);
 }

@@ -1,5 +1,5 @@
 import { afterEach, expect, test } from 'vitest';
-import { adminGuard, adminTokenOf } from '../../src/api/auth.ts';
+import { adminGuard, adminTokenOf, writeGuard } from '../../src/api/auth.ts';
 import { operationsFor, type RestFace, startGrpc, startInFront, startInside } from './faces.ts';
 import { FakeRegistry } from './fake-registry.ts';
 import { RawClient } from './grpc-calls.ts';
@@ -83,17 +83,24 @@ test('operators change the members over gRPC, and clients do not', async () => {
 });
 
 test('says whether the cluster secret is missing or another one', () => {
-  const check = adminGuard(['secret']);
+  const check = adminGuard(['secret'], writeGuard(null));
   expect(() => check(undefined, '10.0.0.1')).toThrow(/requires the admin token.* Name the file/);
   expect(() => check(`Bearer ${adminTokenOf('old')}`, '10.0.0.1')).toThrow(/^The admin token is wrong/);
 });
 
 test('without a cluster secret, operators are those on the machine of the member', () => {
-  const check = adminGuard(null);
+  const check = adminGuard(null, writeGuard(null));
   for (const address of ['127.0.0.1', '::1', '::ffff:127.0.0.1']) expect(() => check(undefined, address)).not.toThrow();
   for (const address of ['10.0.0.1', '::ffff:10.0.0.1', 'fe80::1']) {
     expect(() => check(undefined, address)).toThrow(/only allowed from the machine of the member/);
   }
+});
+
+test('without a cluster secret, a local program needs the token for writes, which an invitation would reveal', async () => {
+  face = await startInside({ authToken: 'of-clients', operations: operationsFor(null) });
+  const request = { method: 'POST', path: '/v1/cluster/invitations', json: {} } as const;
+  expect(await send(face.url, request)).toMatchObject({ status: 401 });
+  expect((await send(face.url, { ...request, headers: bearer('of-clients') })).status).toBeLessThan(300);
 });
 
 test('without a cluster secret, a page in a browser on that machine is no operator under a host name of its own', async () => {

@@ -82,7 +82,7 @@ class Arrival implements CallObserver {
       if (isHeartbeat) this.#context.connections.hasHeartbeats(socket);
       if (this.#rules.isAdmin) {
         const clusterSecrets = this.#context.operations?.clusterSecrets ?? null;
-        adminGuard(clusterSecrets)(this.#call.header('authorization'), socket.remoteAddress);
+        adminGuard(clusterSecrets, this.#context.guard)(this.#call.header('authorization'), socket.remoteAddress);
       }
       refuseCompressed(this.#call.header('grpc-encoding'));
       this.#leave = enter(this.#context, name, Math.ceil(headBytes(this.#call.head) / bytesPerPlace), isHeartbeat);

@@ -105,7 +105,7 @@ export function createRestGateway(options: ApiOptions): FastifyInstance {
     admin: ({ headers, ip }) => {
       const clusterSecrets = options.operations?.clusterSecrets ?? null;
       if (clusterSecrets === null) hosts.refuseForeign(headers);
-      adminGuard(clusterSecrets)(headers.authorization, ip);
+      adminGuard(clusterSecrets, guards.write)(headers.authorization, ip);
     },
   };
   for (const route of routes) serve(app, route, gate, guards);

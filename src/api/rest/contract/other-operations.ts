@@ -9,7 +9,7 @@ const looks = {
 } as const satisfies Partial<Operation>;
 
 const adminOnly =
-  'Requires the admin token, which is derived from the cluster secret. Without a cluster secret, the request must come from the machine of the member.';
+  'Requires the admin token, which is derived from the cluster secret. Without a cluster secret, the request must come from the machine of the member, with the token for writes if there is one.';
 
 const textOrJson = (status: 'alive' | 'ready' | 'not ready') =>
   ({
