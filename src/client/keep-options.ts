@@ -1,4 +1,4 @@
-import type { RegistryError } from '../registry/errors.ts';
+import { RegistryError } from '../registry/errors.ts';
 import type { RegistrationResult } from '../registry/records.ts';
 import { warn } from './warnings.ts';
 
@@ -41,15 +41,23 @@ interface InstanceName {
   readonly id: string;
 }
 
+/** A rejection needs an operator. An earlier failure with another reason, such as an outage, must not hide it. */
+export function isNewRejection(error: unknown, errorBefore: unknown): boolean {
+  if (!(error instanceof RegistryError) || error.retryable) return false;
+  return !(errorBefore instanceof RegistryError) || errorBefore.code !== error.code;
+}
+
 /** The instance can disappear from the registry, so a program without a hook gets a warning. */
 export function reportFailure(
   instance: InstanceName,
   { onFailure }: KeepOptions,
   error: unknown,
   failuresInARow: number,
+  errorBefore: unknown = error,
 ): void {
   if (onFailure) callHook(instance, onFailure, error, failuresInARow);
-  if (onFailure || failuresInARow !== alarmingFailures) return;
+  if (onFailure || failuresInARow < alarmingFailures) return;
+  if (failuresInARow > alarmingFailures && !isNewRejection(error, errorBefore)) return;
   const reason = error instanceof Error ? error.message : String(error);
   const problem = `${failuresInARow} attempts in a row to keep ${labelOf(instance)} registered failed`;
   warn(`${problem}: ${reason}`, 'ManifestHeartbeatWarning');

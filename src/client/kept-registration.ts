@@ -369,7 +369,8 @@ export class KeptRegistration implements AsyncDisposable {
     if (this.state !== 'kept') return;
     this.#failures++;
     this.#failuresInARow++;
+    const errorBefore = this.#lastError;
     this.#lastError = error;
-    reportFailure(this, this.#options, error, this.#failuresInARow);
+    reportFailure(this, this.#options, error, this.#failuresInARow, errorBefore);
   }
 }

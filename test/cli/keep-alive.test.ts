@@ -290,6 +290,23 @@ describe('register --keep-alive', () => {
     expect(err).not.toContain('not registered');
   });
 
+  it('reports once that the token is rejected after an outage', async () => {
+    let rejections = 0;
+    let hasFailed = false;
+    const registry = await member(({ url }) => {
+      if (url.pathname !== '/v1/heartbeats' || rejections === 3) return undefined;
+      if (hasFailed) rejections++;
+      return hasFailed ? refused(401, 'unauthorized') : refused(503, 'service_unavailable');
+    });
+    const signals = new EventEmitter();
+    const onError = (err: string) => {
+      hasFailed = err.includes('Trying again');
+      if (err.includes('succeed again')) signals.emit('SIGTERM');
+    };
+    const line = [...flags, '--timeout', '1', '--url', registry.url, '--', ...command('setInterval(() => {}, 1000)')];
+    expect((await run(line, { signals, onError })).err.match(/Trying again/g)).toHaveLength(2);
+  });
+
   it('registers again if the registry has lost the instance', async () => {
     let isLost = true;
     const registry = await member(({ url }) => {

@@ -414,13 +414,17 @@ describe.each(protocols)('over %s', (protocol) => {
       const kept = await clientOf([there]).keepRegistered(registration, soon);
       there.fake.failure = noLeader;
       await until('four failures', () => kept.failuresInARow > 3);
+      there.fake.failure = new RegistryError('unauthorized', 'The token is wrong.');
+      const failures = kept.failuresInARow;
+      await until('more failures', () => kept.failuresInARow > failures + 2);
       there.fake.failure = null;
-      await until('the end of the failures', () => warnings.length > 1);
+      await until('the end of the failures', () => warnings.length > 2);
       await clientOf([there]).register(registration);
-      await until('all warnings', () => warnings.length > 2);
+      await until('all warnings', () => warnings.length > 3);
       process.off('warning', warned);
       expect(warnings).toEqual([
         expect.stringMatching(/^3 attempts in a row .*billing\/billing-1 registered failed: .*There is no leader/),
+        expect.stringContaining('The token is wrong.'),
         expect.stringMatching(/^An attempt to keep .*billing\/billing-1 registered succeeded after \d+ failures\.$/),
         expect.stringContaining('Another process registered the instance billing/billing-1.'),
       ]);

@@ -2,7 +2,7 @@ import { constants } from 'node:os';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Command } from 'commander';
 import type { ManifestClient } from '../../client/index.ts';
-import type { KeepOptions } from '../../client/keep-options.ts';
+import { isNewRejection, type KeepOptions } from '../../client/keep-options.ts';
 import type { KeptRegistration } from '../../client/kept-registration.ts';
 import { RegistryError } from '../../registry/errors.ts';
 import type { RegistrationBody } from '../../registry/records.ts';
@@ -263,12 +263,14 @@ async function startRegistration(
   const firstFailure = new Promise<void>((resolve) => {
     failedOnce = resolve;
   });
+  let errorBefore: unknown;
   const options: KeepOptions = {
     keepTrying: true,
     keepDeregistering: true,
     signal: stopping,
     onFailure(error, failures) {
-      if (failures === 1) report(`${messageOf(error)} Trying again.`);
+      if (failures === 1 || isNewRejection(error, errorBefore)) report(`${messageOf(error)} Trying again.`);
+      errorBefore = error;
       failedOnce();
     },
     onRecovered: () => report('heartbeats succeed again'),
