@@ -29,14 +29,28 @@ const optionMeant = [
   ['timeout', 'timeoutMs'],
   ['token', 'authToken'],
   ['auth_token', 'authToken'],
+  ['keep_trying', 'keepTrying'],
 ] as const;
 
 /** JavaScript would ignore such an option, and use the default. @throws RegistryError `invalid_parameter` */
 export function checkOptionNames(options: object): void {
+  // The error omits the value, which can be a token.
+  if (typeof options !== 'object') {
+    throw new RegistryError('invalid_parameter', 'The options must be an object such as { timeoutMs: 5000 }.');
+  }
   for (const [field, meant] of optionMeant) {
     if (!Object.hasOwn(options, field)) continue;
     throw new RegistryError('invalid_parameter', `"${field}" is not an option. Use "${meant}".`, { field });
   }
+}
+
+/** In Python, these parts of a registration are keyword arguments. @throws RegistryError `invalid_parameter` */
+export function checkRegistrationOptions(options: object = {}): void {
+  checkOptionNames(options);
+  const field = ['id', 'instance_id', 'metadata', 'ttl'].find((each) => Object.hasOwn(options, each));
+  if (field === undefined) return;
+  const message = `"${field}" is not an option. Put "${field === 'instance_id' ? 'id' : field}" in the registration.`;
+  throw new RegistryError('invalid_parameter', message, { field });
 }
 
 /** @throws RegistryError `invalid_parameter` for anything but a number from `least` on */

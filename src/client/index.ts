@@ -1,5 +1,6 @@
 /** Entry point of `chora-manifest-client`: the registry over REST, in Node.js, browsers and other runtimes. */
 
+import { checkOptionNames } from './arguments.ts';
 import type { CallSettings } from './attempts.ts';
 import { ManifestClient as Client, type MemberAddresses } from './manifest-client.ts';
 import { restTransport } from './rest/rest-member.ts';
@@ -12,6 +13,7 @@ export class ManifestClient extends Client {
    * @throws RegistryError `invalid_parameter`
    */
   constructor(members: MemberAddresses = fromEnvironment('MANIFEST_URL') ?? defaultUrl(), settings: CallSettings = {}) {
+    checkOptionNames(settings);
     const { authToken = fromEnvironment('MANIFEST_AUTH_TOKEN') } = settings;
     super(restTransport, members, { ...settings, authToken });
   }

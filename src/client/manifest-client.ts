@@ -16,7 +16,7 @@ import type {
   WatchEvent,
 } from '../registry/records.ts';
 import type { CatalogQuery, InstanceFilter, ReadResponse, ServiceSummary, WatchQuery } from '../registry/service.ts';
-import { checkAddresses, checkObject, queryCopy, targetIn } from './arguments.ts';
+import { checkAddresses, checkObject, checkRegistrationOptions, queryCopy, targetIn } from './arguments.ts';
 import type { CallSettings } from './attempts.ts';
 import { keepRegistered } from './first-registration.ts';
 import { HeartbeatBatches } from './heartbeat-batches.ts';
@@ -83,6 +83,7 @@ export class ManifestClient {
    */
   async keepRegistered(registration: RegistrationBody, options: KeepOptions = {}): Promise<KeptRegistration> {
     checkObject('registration', registration);
+    checkRegistrationOptions(options);
     const keeping = {
       calls: this.calls,
       renew: (target: HeartbeatTarget, timeoutMs: number) => this.#heartbeats.renew(target, timeoutMs),
@@ -106,6 +107,7 @@ export class ManifestClient {
    */
   async register(registration: RegistrationBody, options?: RequestOptions): Promise<RegistrationResult> {
     checkObject('registration', registration);
+    checkRegistrationOptions(options);
     const kept = this.#keptAs(registration);
     const result = await (kept ? kept.replace(registration, options) : this.calls.register(registration, options));
     warnOnce(result);

@@ -50,3 +50,23 @@ test('the options "timeout" and "token" are rejected with their correct names', 
   await expect(client.waitFor(['web'], timeout)).rejects.toThrow('Use "timeoutMs".');
   await expect(client.follow().ready(timeout)).rejects.toThrow('Use "timeoutMs".');
 });
+
+test('a token or a time limit in place of the options is rejected', async () => {
+  const message = 'The options must be an object';
+  expect(() => new RestClient('http://127.0.0.1:1', 'secret' as never)).toThrow(message);
+  expect(() => new ManifestClient('127.0.0.1:1', 'secret' as never)).toThrow(message);
+  using client = new RestClient('http://127.0.0.1:1');
+  await expect(client.waitFor(['web'], 500 as never)).rejects.toThrow(message);
+  await expect(client.follow().ready(500 as never)).rejects.toThrow(message);
+});
+
+test.each([
+  [{ ttl: { remove_after: 600 } }, 'Put "ttl" in the registration'],
+  [{ instance_id: 'web-1' }, 'Put "id" in the registration'],
+  [{ keep_trying: true }, 'Use "keepTrying".'],
+])('a registration rejects the options %j of Python', async (options: object, message) => {
+  using client = new RestClient('http://127.0.0.1:1');
+  const web = { name: 'web', version: '1.0.0', interfaces: { REST: 'http://web' } };
+  await expect(client.register(web, options)).rejects.toThrow(message);
+  await expect(client.keepRegistered(web, options)).rejects.toThrow(message);
+});

@@ -1,5 +1,6 @@
 /** Entry point of `chora-manifest` and `chora-manifest-client/grpc`: the same client over gRPC. */
 
+import { checkOptionNames } from '../arguments.ts';
 import type { CallSettings } from '../attempts.ts';
 import { ManifestClient as Client, type MemberAddresses } from '../manifest-client.ts';
 import { warnFirst } from '../warnings.ts';
@@ -13,6 +14,7 @@ export class ManifestClient extends Client {
    * @throws RegistryError `invalid_parameter`
    */
   constructor(members: MemberAddresses = defaultAddresses(), settings: CallSettings = {}) {
+    checkOptionNames(settings);
     const { authToken = process.env.MANIFEST_AUTH_TOKEN } = settings;
     super(grpcTransport, members, { ...settings, authToken });
   }
