@@ -18,7 +18,7 @@ interface MemberView {
   leadsInTerm: number | null;
   answeredMs: number;
   /** What the member advises the operator to do, and since when. */
-  advice: { readonly text: string | null; readonly sinceMs: number; readonly isReported: boolean };
+  advice: { readonly pattern: string | null; readonly sinceMs: number; readonly isReported: boolean };
 }
 
 /** Shorter interruptions are normal on a busy machine and are not reported. */
@@ -43,7 +43,7 @@ export class DevJournal {
           newProcessId: null,
           leadsInTerm: null,
           answeredMs: nowMs,
-          advice: { text: null, sinceMs: nowMs, isReported: false },
+          advice: { pattern: null, sinceMs: nowMs, isReported: false },
         },
       ]),
     );
@@ -120,12 +120,15 @@ function answered(
     lines.push({ kind: 'good', text: `${id} restarted (process ${member.newProcessId})` });
     member.newProcessId = null;
   }
-  if (status.advice !== member.advice.text) member.advice = { text: status.advice, sinceMs: nowMs, isReported: false };
-  const { text, sinceMs, isReported } = member.advice;
+  const text = status.advice;
+  // Counts and times in the advice change while the problem stays the same.
+  const pattern = text?.replace(/ \d+/g, '') ?? null;
+  if (pattern !== member.advice.pattern) member.advice = { pattern, sinceMs: nowMs, isReported: false };
+  const { sinceMs, isReported } = member.advice;
   // Members of a new cluster wait for each other for a moment.
   if (text !== null && !isReported && nowMs - sinceMs >= reportAfterMs) {
-    member.advice = { text, sinceMs, isReported: true };
-    lines.push({ kind: 'bad', text: `${id}: ${text}` });
+    member.advice = { pattern, sinceMs, isReported: true };
+    lines.push({ kind: 'bad', text: text.startsWith(`${id}: `) ? text : `${id}: ${text}` });
   }
   return lines;
 }

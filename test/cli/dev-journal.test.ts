@@ -41,6 +41,18 @@ describe('the journal of a cluster', () => {
     expect(texts(journal.observed('node-1', waits, 9_000))).toEqual([]);
   });
 
+  it('names a member once, and does not repeat advice in which only a number has changed', () => {
+    const journal = journalOfThree();
+    const advised = (advice: string, nowMs: number) => {
+      const status = statusOf(null, { advice }) as ClusterStatus;
+      return texts(journal.observed('node-1', { type: 'answer', status, serves: false }, nowMs));
+    };
+    advised('node-1: Rejected 4 heartbeats.', 1_100);
+    expect(advised('node-1: Rejected 5 heartbeats.', 3_100)).toEqual(['node-1: Rejected 5 heartbeats.']);
+    advised('node-1: Rejected 6 heartbeats.', 4_000);
+    expect(advised('node-1: Rejected 6 heartbeats.', 9_000)).toEqual([]);
+  });
+
   it('takes a leader that answers no reads for none', () => {
     const journal = journalOfThree();
     expect(texts(journal.observed('node-2', says('node-2', 1, false), 2_000))).toEqual([]);
