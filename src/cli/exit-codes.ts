@@ -93,5 +93,5 @@ export function commandErrorOf(error: RegistryError, url: string, isGiven: boole
 /** The end of a hint. If the members are on other machines, a new registry on this one does not help. */
 export function orStart(url: string): string {
   const isHere = (address: string) => URL.canParse(address) && isLoopback(new URL(address).hostname);
-  return url.split(',').every(isHere) ? ', or "chora-manifest dev" to start a registry on this machine' : '';
+  return url.split(',').every(isHere) ? ', or run "chora-manifest dev" to start a registry on this machine' : '';
 }

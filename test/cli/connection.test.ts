@@ -101,8 +101,9 @@ describe('the exit code', () => {
     const { code, err } = await run(['list', '--url', url]);
     expect(code).toBe(4);
     expect(err).toContain(
-      `\nhint: run "chora-manifest status --url ${url}" to see the members, or "chora-manifest dev"`,
+      `\nhint: run "chora-manifest status --url ${url}" to see the members, or run "chora-manifest dev"`,
     );
+    expect((await run(['status', '--url', url])).err).toContain('addresses, or run "chora-manifest dev"');
     const withVariable = await run(['list'], { environment: { MANIFEST_URL: url } });
     expect(withVariable.err).toContain('\nhint: run "chora-manifest status" to see the members');
   });
