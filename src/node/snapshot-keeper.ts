@@ -1,6 +1,6 @@
 import { checksum } from '../codec/checksum.ts';
 import { memberIds } from '../raft/membership.ts';
-import { SnapshotReceiver, SnapshotSender } from '../raft/snapshot-transfer.ts';
+import { type ChunkVerdict, SnapshotReceiver, SnapshotSender } from '../raft/snapshot-transfer.ts';
 import type { Entry, NodeId, RaftCore, SnapshotMeta } from '../raft/types.ts';
 import { latestLevel } from '../registry/levels.ts';
 import { RegistryState } from '../registry/registry-state.ts';
@@ -38,6 +38,7 @@ interface Transfer {
 }
 
 interface Reception {
+  readonly from: NodeId;
   readonly index: number;
   readonly writer: SnapshotWriter;
 }
@@ -117,10 +118,19 @@ export class SnapshotKeeper {
     return progress.some(({ recentlyActive, matchIndex }) => recentlyActive && matchIndex < keepAfterIndex);
   }
 
-  /** An interrupted transfer ends when the log has passed its snapshot. */
+  /** An interrupted transfer ends when the log has passed its snapshot, or another member leads. */
   #isReceiving(): boolean {
-    if (this.#reception && this.#reception.index <= this.#host.raft.status().commitIndex) this.#reception = null;
+    if (this.#reception && this.#isObsolete(this.#reception)) this.#reception = null;
     return this.#reception !== null;
+  }
+
+  #isObsolete({ from, index }: Reception): boolean {
+    return index <= this.#host.raft.status().commitIndex || !this.#mayLead(from);
+  }
+
+  /** On a slow link, heartbeats wait behind the chunks, so this member may have lost sight of its leader. */
+  #mayLead(peer: NodeId): boolean {
+    return (this.#host.raft.standing().leaderId ?? peer) === peer;
   }
 
   async #take(): Promise<void> {
@@ -263,15 +273,19 @@ export class SnapshotKeeper {
     // While the disk hangs, the leader sends the same chunks again and again.
     if (this.#waitingChunks >= 2 * windowChunks) return;
     this.#waitingChunks++;
+    // A leader sends a snapshot only to a member that has responded in its term.
+    const isOfLeader = chunk.term === this.#host.raft.standing().term && this.#mayLead(from);
     this.#inTurn(() => {
       this.#waitingChunks--;
-      return this.#receive(from, chunk);
+      return this.#receive(from, chunk, isOfLeader);
     });
   }
 
-  async #receive(from: NodeId, chunk: SnapshotChunk): Promise<void> {
+  async #receive(from: NodeId, chunk: SnapshotChunk, isOfLeader: boolean): Promise<void> {
     const { raft } = this.#host;
-    const verdict = this.#receiver.receive(chunk, raft.status().commitIndex);
+    const verdict: ChunkVerdict = isOfLeader
+      ? this.#receiver.receive(chunk, raft.status().commitIndex)
+      : { action: 'refuse', reason: 'old' };
     const answer = (nextChunkIndex: number, rejected: boolean) =>
       this.#host.send(from, {
         type: 'snapshot-ack',
@@ -295,7 +309,8 @@ export class SnapshotKeeper {
     if (verdict.startsOver) {
       // A member that could not read it would lose its own data for it.
       headerOf(chunk.data, this.#host.settings.featureLevel);
-      this.#reception = { index: chunk.snapshot.index, writer: await this.#storage.stageSnapshot(chunk.snapshot) };
+      const writer = await this.#storage.stageSnapshot(chunk.snapshot);
+      this.#reception = { from, index: chunk.snapshot.index, writer };
     }
     if (!this.#reception) {
       this.#receiver.reset();

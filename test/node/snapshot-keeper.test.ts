@@ -85,9 +85,10 @@ async function emptyMember() {
 
 test('a received snapshot that the core has no use for does not stand in the way of the next', async () => {
   const { keeper, raft, acks, failures } = await emptyMember();
-  // This member is in term 5 by now, so what the leader of term 4 sends is of no use.
-  raft.step(from.heartbeat({ from: 'c', term: 5 }));
+  raft.step(from.heartbeat({ from: 'b', term: 4 }));
   keeper.receiveChunk('b', chunkOf(20, 4));
+  // This member is in term 5 before the chunk is stored, so the snapshot is of no use.
+  raft.step(from.heartbeat({ from: 'c', term: 5 }));
   await vi.waitFor(() => expect(acks(20)).toHaveLength(1), { timeout: 10_000 });
   expect(raft.status().commitIndex).toBe(0);
   keeper.receiveChunk('c', chunkOf(30, 5));
@@ -118,5 +119,23 @@ test('keeps only a few chunks in memory while they wait for the disk', async () 
   keeper.receiveChunk('c', chunkOf(30, 5, 1, 2));
   await vi.waitFor(() => expect(raft.status().commitIndex).toBe(30), { timeout: 10_000 });
   expect(acks(30)).toHaveLength(17);
+  await keeper.close();
+});
+
+test.each([
+  ['a member that does not lead', 'b', 5],
+  ['an earlier term', 'c', 4],
+  ['a later term', 'c', 2 ** 50],
+])('a chunk of %s neither stops the member nor blocks the transfer of its leader', async (_, sender, term) => {
+  const { keeper, raft, acks, failures } = await emptyMember();
+  raft.step(from.heartbeat({ from: 'c', term: 5 }));
+  const garbage = Buffer.from('garbage\n');
+  keeper.receiveChunk(sender, { ...chunkOf(20, term, 0, 2), data: garbage, chunkChecksum: checksum(garbage) });
+  keeper.receiveChunk(sender, chunkOf(21, term, 0, 2));
+  keeper.receiveChunk('c', chunkOf(30, 5));
+  await vi.waitFor(() => expect(acks(30)).toHaveLength(1), { timeout: 10_000 });
+  expect(failures).toEqual([]);
+  expect([...acks(20), ...acks(21)]).toMatchObject([{ rejected: true }, { rejected: true }]);
+  expect(raft.status().commitIndex).toBe(30);
   await keeper.close();
 });

@@ -70,6 +70,27 @@ test('takes its own snapshots again after a transfer to it was interrupted by a 
   expect(logLength(behind)).toBeLessThan(3 * snapshotEveryEntries);
 });
 
+test('takes its own snapshots under a new leader, whatever index the transfer of the old one had', async () => {
+  await clock.during(cluster.stop(follower), 'a stop');
+  cluster.settingsOf.set(follower, { snapshotEveryEntries: 1e6 });
+  await clock.during(cluster.start(follower), 'a start');
+  await disconnect(behind);
+  await write(200);
+  let chunks = 0;
+  const deliver = cluster.network.deliver.bind(cluster.network);
+  cluster.network.deliver = (sender, to, message) => {
+    if (message.type !== 'snapshot-chunk') deliver(sender, to, message);
+    else if (++chunks === 1) deliver(sender, to, { ...message, snapshot: { ...message.snapshot, index: 1e9 } });
+  };
+  cluster.network.heal();
+  await clock.until(() => chunks > 1, 'the beginning of a transfer');
+  await disconnect(leader);
+  await clock.until(() => cluster.member(follower).status().termOpened, 'another leader');
+  await clock.during(cluster.stop(leader), 'the stop of the old leader');
+  await write(400);
+  expect(logLength(behind)).toBeLessThan(3 * snapshotEveryEntries);
+});
+
 test('keeps a snapshot while it is being sent, however fast the log grows, and then the log behind it', async () => {
   await disconnect(behind);
   await write(200);

@@ -403,8 +403,7 @@ export const memberMutations: readonly Mutation[] = [
     problem: null,
     title: 'After an interrupted snapshot transfer the receiver takes no more snapshots',
     file: 'src/node/snapshot-keeper.ts',
-    search:
-      '    if (this.#reception && this.#reception.index <= this.#host.raft.status().commitIndex) this.#reception = null;\n',
+    search: '    if (this.#reception && this.#isObsolete(this.#reception)) this.#reception = null;\n',
     replacement: '',
     caughtBy: [
       { test: 'test/node/snapshot-transfers.test.ts', named: 'takes its own snapshots again' },
