@@ -80,7 +80,8 @@ export class MembershipKeeper {
     this.#change(membership, { learners, joined }, `${known ? 'new address of' : 'adding'} ${id} at ${address}`);
   }
 
-  #problemWith({ address, role }: JoinedMember, rejoins: boolean): string | null {
+  #problemWith({ id, address, role }: JoinedMember, rejoins: boolean): string | null {
+    if (id === '') return 'it has no name';
     if (!isAddress(address)) return 'its address in its --peers is not a HOST:PORT';
     if (role !== undefined && role !== 'standby' && role !== 'replica') return 'its role is unknown';
     return (rejoins || role) && !this.#host.hasRoles()

@@ -26,6 +26,16 @@ test('refusing a member under many names does not fill the log', () => {
   expect(core.changeMembership).not.toHaveBeenCalled();
 });
 
+test('a request to add a member without a name is refused, because the core would stop the leader', () => {
+  const membership = { voters: ['a'], votersOutgoing: [], learners: [], learnersNext: [], joined: [] };
+  const status = { role: 'leader', membership } as unknown as RaftStatus;
+  const core = { status: () => status, changeMembership: vi.fn(), transferLeadership: vi.fn() };
+  const host = { hasRoles: () => true, canApplyLog: () => true, replacedBy: () => '', writeEntry: vi.fn() };
+  const keeper = new MembershipKeeper({ ...host, core, founders: () => [] }, pino({ level: 'silent' }));
+  keeper.join({ id: '', incarnation: 'new', address: 'b:8503' });
+  expect(core.changeMembership).not.toHaveBeenCalled();
+});
+
 test('members that join and fail one after another never outvote those that work', () => {
   const working = ['a', 'b', 'c'];
   const voters = [...working];
