@@ -84,6 +84,8 @@ export class Proposals {
   #keptBytes = 0;
   /** Of the latest entry that this member proposed, applied, or found in its log. */
   #lastIndex = 0;
+  /** Of the last command that this leader found in its log; 0 once it is applied. */
+  #inheritedIndex = 0;
   /** Received and not yet proposed. */
   readonly #received: { readonly from: NodeId; readonly message: ForwardCommands }[] = [];
 
@@ -138,7 +140,9 @@ export class Proposals {
         const [command, size] = this.#check(forwarded);
         // The registry may have applied and forgotten this write. The sender knows when it has caught up.
         const isTooFarBehind = this.#lastIndex - appliedIndex > maxEntriesMissed && command.type !== 'heartbeats';
-        const refusal = isTooFarBehind ? 'too-far-behind' : this.#append(forwarded.requestId, command, size);
+        // The quotas do not know yet what the inherited commands add.
+        const isTooEarly = this.#inheritedIndex > 0 && size.bytes > 0;
+        const refusal = isTooFarBehind || isTooEarly ? 'later' : this.#append(forwarded.requestId, command, size);
         if (refusal !== null) (refusal === 'too-much-uncommitted' ? tooMany : sentBack).push(forwarded);
       } catch (error) {
         rejections.push(rejection([forwarded], errorFor(error)));
@@ -191,6 +195,7 @@ export class Proposals {
     // Once an entry of a later term is committed, nothing older is left that could still be applied.
     if (term > this.#term) this.#beginTerm(term, []);
     this.#lastIndex = Math.max(this.#lastIndex, index);
+    if (index >= this.#inheritedIndex) this.#inheritedIndex = 0;
     const kept = this.#kept.get(index);
     const decoded = kept?.data === data ? kept.decoded : decodeEntry(index, data);
     if (this.#kept.delete(index)) this.#keptBytes -= kept?.bytes ?? 0;
@@ -236,6 +241,7 @@ export class Proposals {
       // To decode all of them would block the new leader. Their sizes count as soon as they are applied.
       if (kind === 'command') this.#enter(requestIdOf(data), { index, size: nothing, replaces: null });
     }
+    this.#inheritedIndex = unapplied.findLast(({ kind }) => kind === 'command')?.index ?? 0;
     this.#lastIndex = unapplied.at(-1)?.index ?? 0;
   }
 }

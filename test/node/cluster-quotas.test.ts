@@ -86,3 +86,35 @@ test('the status names the quota for a minute after a registration was rejected'
   clock.pause(60_000);
   expect(member.quotas.advice).toBeNull();
 });
+
+/** A cluster with room for ten instances, on a clock that the test moves. */
+async function smallCluster() {
+  const clock = new HandClock();
+  cluster = new MemoryCluster({ maxInstances: 10 }, clock);
+  await clock.during(cluster.start(), 'the start');
+  await clock.until(() => cluster.leading !== undefined, 'a leader');
+  await clock.pass(100);
+  const leader = cluster.leading ?? '';
+  const fill = (id: string) =>
+    Promise.allSettled(names.slice(0, 10).map((name) => cluster.member(id).registry.register(record(id + name, 10))));
+  const disconnect = (id: string) => {
+    for (const other of ids) {
+      cluster.network.cut(id, other);
+      cluster.network.cut(other, id);
+    }
+  };
+  return { clock, leader, follower: ids.find((id) => id !== leader) ?? '', fill, disconnect };
+}
+
+test('a new leader counts the registrations of its predecessor that it has not applied yet', async () => {
+  const { clock, leader, follower, fill, disconnect } = await smallCluster();
+  cluster.network.fate = (_from, _to, { type }) => (type === 'append-response' ? [] : [2]);
+  void fill(leader);
+  await clock.pass(20);
+  disconnect(leader);
+  cluster.network.fate = () => [2];
+  await clock.during(fill(follower), 'the registrations');
+  const { instances } = cluster.member(follower).quotas.used;
+  await clock.during(cluster.stop(), 'the stop');
+  expect(instances).toBe(10);
+});

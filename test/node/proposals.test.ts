@@ -309,7 +309,7 @@ describe('a repeated write', () => {
     successor.term = 2;
     successor.log = [...core.log];
     successor.appliedIndex = 1;
-    successor.propose(write('r2'), write('r3'));
+    successor.propose(write('r2'), write('r3', { type: 'heartbeats', leaseIds: [1] }));
     expect(successor.requestIds).toEqual(['r1', 'r2', 'r3']);
   });
 
