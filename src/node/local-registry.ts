@@ -57,7 +57,7 @@ import { type Requester, Turns } from './turns.ts';
 import { Updates } from './updates.ts';
 import type { WatchHub } from './watch-hub.ts';
 import { Watching } from './watching.ts';
-import { requestIdOf, type WriteQueue } from './write-queue.ts';
+import { refusal, requestIdOf, type WriteQueue } from './write-queue.ts';
 
 /** Draws of an instance id before this member takes one that is in use after all. */
 const maxIdDraws = 8;
@@ -182,7 +182,15 @@ export class LocalRegistry implements RegistryService {
   async register(input: unknown, options: WriteOptions = {}): Promise<RegistrationResult> {
     const registration = parseRegistration(input, this.#settings.ttlPolicy, (name) => this.#makeId(name));
     checkWriter(registration.name, options);
-    const end = this.#beginRegistration(registration, options);
+    let end: (leaseId: number | null) => void;
+    try {
+      end = this.#beginRegistration(registration, options);
+    } catch (error) {
+      if (this.#readiness.isUpToDate) throw error;
+      // An old state can be full although the registry is not, and clients do not try another member after 429.
+      await this.#readiness.level(options);
+      end = this.#beginRegistration(registration, options);
+    }
     const endWithLease = () => end(this.#host.state().leaseIdOf(registration.name, registration.id));
     try {
       const { lease_id: leaseId } = input as RegistrationBody;
@@ -488,9 +496,4 @@ export class LocalRegistry implements RegistryService {
     const { revision, leader } = this.position();
     return { value, revision, leader, staleness_ms };
   }
-}
-
-function refusal(result: CommandResult): RegistryError {
-  if (result.type === 'refused') return new RegistryError(result.code, result.message, result);
-  throw new Error(`A command was answered with '${result.type}', which is another command's result.`);
 }

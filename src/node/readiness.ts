@@ -1,7 +1,7 @@
 import { RegistryError } from '../registry/errors.ts';
 import type { CallOptions, ServedOptions } from '../registry/service.ts';
 import type { Clock } from './environment.ts';
-import type { ReadGate } from './read-gate.ts';
+import { isUpToDate, type ReadGate } from './read-gate.ts';
 import type { Turns } from './turns.ts';
 
 /** Between two checks whether the cluster is founded. */
@@ -37,6 +37,10 @@ export class Readiness {
 
   get isServing(): boolean {
     return this.#founding().isServing;
+  }
+
+  get isUpToDate(): boolean {
+    return isUpToDate(this.#reads.levelAtMs, this.#clock.monotonicMs());
   }
 
   /** @throws RegistryError with what an operator has to do, if this member still belongs to no cluster */

@@ -289,6 +289,11 @@ function errorFrom({ code, message, field, retryAfterSeconds }: ForwardedError):
   });
 }
 
+export function refusal(result: CommandResult): RegistryError {
+  if (result.type === 'refused') return new RegistryError(result.code, result.message, result);
+  throw new Error(`A command was answered with '${result.type}', which is another command's result.`);
+}
+
 /** The certain failure: the write reached no leader. */
 export function noLeader(): RegistryError {
   return new RegistryError(

@@ -118,3 +118,18 @@ test('a new leader counts the registrations of its predecessor that it has not a
   await clock.during(cluster.stop(), 'the stop');
   expect(instances).toBe(10);
 });
+
+test('a member that is cut off sends clients to the others, although its old state is full', async () => {
+  const { clock, leader, follower, fill, disconnect } = await smallCluster();
+  await clock.during(fill(follower), 'the registrations');
+  disconnect(follower);
+  const id = `${follower}i-0`;
+  await clock.during(cluster.member(leader).registry.deregister({ name: 'web', id }), 'a deregistration');
+  await clock.pass(5_000);
+  const results = await clock.during(fill(leader), 'further registrations');
+  const registering = cluster.member(follower).registry.register(record(`${leader}i-0`, 10));
+  const [again] = await clock.during(Promise.allSettled([registering]), 'a re-registration');
+  await clock.during(cluster.stop(), 'the stop');
+  expect(results[0]?.status).toBe('fulfilled');
+  expect(again).toMatchObject({ reason: { code: 'service_unavailable' } });
+});
