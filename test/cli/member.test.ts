@@ -147,3 +147,25 @@ test('a member without a leader is asked after those that have one', async () =>
   await waiting.stop();
   expect([code, waiting.requests.map(({ method }) => method)]).toEqual([0, ['GET']]);
 });
+
+test.each([
+  [1, 1, 'error: the cluster needs node-2, because node-1 is drained or not ready'],
+  [2, 0, 'node-2 is drained. You can stop it now.'],
+])(
+  'with %i failures tolerated, a drained member counts as stopped for the next drain',
+  async (tolerated, code, text) => {
+    const members = statusOf().members.map((each) => ({ ...each, reachable: true, rest_address: '' }));
+    const start = (node: string, status: string) =>
+      ScriptedMember.start(({ url }) => ({
+        body:
+          url.pathname === '/v1/health'
+            ? { node, status }
+            : statusOf('node-3', { node, members, failures_tolerated: tolerated }),
+      }));
+    const [first, second] = await Promise.all([start('node-1', 'unhealthy'), start('node-2', 'healthy')]);
+    const result = await member(secret, 'drain', 'node-2', '--url', `${first.url},${second.url}`);
+    await Promise.all([first.stop(), second.stop()]);
+    expect([result.code, result.out + result.err]).toEqual([code, expect.stringContaining(text)]);
+    expect(second.requests.some(({ method }) => method === 'PUT')).toBe(code === 0);
+  },
+);
