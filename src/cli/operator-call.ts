@@ -31,12 +31,20 @@ export function addOperatorOptions(command: Command): Command {
     .option('--config <FILE>', 'options of the member, as in "chora-manifest serve --config"');
 }
 
-/** The body of the first successful response of a member. @throws RegistryError, CommandError */
-export async function callAsOperator(flags: OperatorFlags, request: RestRequest): Promise<AsyncIterable<Uint8Array>> {
+/**
+ * The body of the first successful response of a member.
+ * @param leaving a member that is asked after the other working ones
+ * @throws RegistryError, CommandError
+ */
+export async function callAsOperator(
+  flags: OperatorFlags,
+  request: RestRequest,
+  leaving?: string,
+): Promise<AsyncIterable<Uint8Array>> {
   const authToken = operatorTokenOf(flags);
   const options = authToken === undefined ? {} : { authToken };
   let failure: RegistryError | undefined;
-  for (const address of await workingFirst(flags)) {
+  for (const address of await workingFirst(flags, leaving)) {
     const url = address.replace(/\/+$/, '').replace(/\/v1$/, '');
     const ending = new Ending([], responseMs);
     try {
@@ -58,7 +66,7 @@ export async function callAsOperator(flags: OperatorFlags, request: RestRequest)
 }
 
 /** Members with a leader come first, and addresses that do not respond last. @throws CommandError */
-async function workingFirst(flags: OperatorFlags): Promise<readonly string[]> {
+async function workingFirst(flags: OperatorFlags, leaving?: string): Promise<readonly string[]> {
   const members = [...membersIn(flags)];
   if (members.length === 1) return members.map(([address]) => address);
   const views = await Promise.all(members.map(([address, member]) => viewOf(address, member, { timeoutMs: aliveMs })));
@@ -75,7 +83,8 @@ async function workingFirst(flags: OperatorFlags): Promise<readonly string[]> {
     );
   }
   const responding = views.filter(({ status }) => status !== null);
-  return [...new Set([...working, ...responding, ...views])].map(({ address }) => address);
+  const staying = working.filter(({ status }) => status?.node !== leaving);
+  return [...new Set([...staying, ...working, ...responding, ...views])].map(({ address }) => address);
 }
 
 const hintFor = ({ message }: RegistryError) =>

@@ -169,3 +169,14 @@ test.each([
     expect(second.requests.some(({ method }) => method === 'PUT')).toBe(code === 0);
   },
 );
+
+test('the member that is to be replaced does not issue the invitation, which would end when it stops', async () => {
+  const invitation = { token: 'mjt_token', address: '10.0.0.2:8503', node: 'node-4' };
+  const start = (node: string) =>
+    ScriptedMember.start(({ method }) => ({ body: method === 'GET' ? statusOf('node-1', { node }) : invitation }));
+  const members = await Promise.all([start('node-1'), start('node-2')]);
+  const { err } = await member(secret, 'replace', 'node-1', '--url', members.map(({ url }) => url).join(','));
+  await Promise.all(members.map((each) => each.stop()));
+  expect(members.map(({ last }) => last.method)).toEqual(['GET', 'POST']);
+  expect(err).toContain('while the member at 10.0.0.2:8503 keeps running');
+});

@@ -124,7 +124,8 @@ async function invite(replaces: string | undefined, flags: InviteFlags, io: Comm
     throw new CommandError(`--valid-minutes must be from 1 to 1440, not "${flags.validMinutes}"`, exitCodes.usage);
   }
   const body = { replaces, role: flags.role, valid_seconds: minutes * 60 };
-  const response = await callAsOperator(flags, { method: 'POST', path: '/v1/cluster/invitations', body });
+  // An invitation ends with the process that issued it, and the old member is about to be stopped.
+  const response = await callAsOperator(flags, { method: 'POST', path: '/v1/cluster/invitations', body }, replaces);
   const { token, address, node, expires_at, secret_file } = (await json(response)) as Invitation;
   const isLocal = isLoopback(parseAddress(address).host);
   const where = isLocal ? 'in another terminal on the machine of the cluster' : 'on the new machine';
@@ -132,7 +133,9 @@ async function invite(replaces: string | undefined, flags: InviteFlags, io: Comm
   // Shells expand the brackets of an IPv6 address.
   const target = address.startsWith('[') ? `'${address}'` : address;
   io.write(`chora-manifest join ${target} ${token}${isLocal ? optionsOnSameMachine(node) : ''}\n`);
-  io.writeError(`\nIt works once, until ${expires_at}. Keep it secret: whoever runs it gets the cluster secret.\n`);
+  io.writeError(
+    `\nIt works once, until ${expires_at}, while the member at ${address} keeps running.\nKeep it secret: whoever runs it gets the cluster secret.\n`,
+  );
   if (isLocal)
     io.writeError('Other machines can join only if the members listen beyond loopback: see --host and --peer-host.\n');
   if (secret_file) {
