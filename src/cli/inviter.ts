@@ -163,19 +163,25 @@ export class Inviter {
   }
 }
 
-/** The options that members need to have alike, except for the secret ones. */
+/** The options that members need to have alike, except for the secret ones, and those that must not end with the last founder. */
 function commonOptionsOf(options: MemberOptions): Admission['options'] {
   const names = [
     'cluster-id',
     ...sharedOptions,
     'replace-after',
+    'rejoin',
+    'backup-dir',
+    'backup-every',
+    'backup-keep',
     'tick-ms',
     'raft-heartbeat-ms',
     'election-timeout-ms',
   ];
   const specs: readonly OptionSpec[] = optionTable;
   const common = specs.flatMap(({ name, key, secret }) =>
-    key && !secret && names.includes(name) && options[key] !== null ? [[name, options[key]]] : [],
+    key && !secret && names.includes(name) && options[key] !== null && options[key] !== ''
+      ? [[name, options[key]]]
+      : [],
   );
   return Object.fromEntries(common);
 }

@@ -1,6 +1,6 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, rmSync, statSync } from 'node:fs';
+import { mkdtempSync, readdirSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
@@ -59,7 +59,16 @@ async function hasVoters(member: { readonly url: string }, ...numbers: readonly 
 }
 
 test('a single member grows to three and five members with invitations, replaces a lost one, and shrinks to one', async () => {
-  const first = await startMember('1', 'serve', '--auth-token', authToken, '--ttl-max', '3000');
+  const first = await startMember(
+    '1',
+    'serve',
+    '--auth-token',
+    authToken,
+    '--ttl-max',
+    '3000',
+    '--backup-dir',
+    'backups',
+  );
   await hasVoters(first, 1);
   const ttl = { heartbeat_interval: 600, unhealthy_after: 1_200, remove_after: 2_400 };
   const body = JSON.stringify({ name: 'billing', id: 'one', version: '1.0.0', interfaces: { REST: 'http://a/' }, ttl });
@@ -86,6 +95,8 @@ test('a single member grows to three and five members with invitations, replaces
   // Without advice, the members have the same options.
   await hasVoters(third, 1, 2, 3);
   expect(await register(third.url, 'wrong')).toBe(401);
+  // Otherwise, backups would end when the last founder is replaced.
+  await expect.poll(() => readdirSync(join(folder, 'backups')).join(), { timeout: 60_000 }).toContain('_node-3_');
   expect(statSync(join(folder, '2', 'cluster-secret')).mode & 0o077).toBe(0);
   expect((await fetch(`${first.url}/v1/snapshot`)).status).toBe(401);
 
