@@ -2,6 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { MemberOptions } from '../config/options.ts';
 import type { Member } from '../node/member.ts';
 import { memberInstance } from '../node/members-service.ts';
+import { memberRoleOf } from '../node/membership-keeper.ts';
 import { isJoint, isMember } from '../raft/membership.ts';
 import type { ClusterStatus } from '../registry/service.ts';
 import { renderRemoval } from './member-views.ts';
@@ -14,7 +15,7 @@ const repeatMs = 5_000;
 /** Reports each step of a new member until it has joined. It does not keep the process running. */
 export async function showJoining(
   member: Member,
-  { nodeId, role, replaces }: MemberOptions,
+  { nodeId, peers, replaces }: MemberOptions,
   show: (line: string) => void,
 ): Promise<void> {
   let last = { step: '', atMs: 0 };
@@ -23,6 +24,7 @@ export async function showJoining(
     const { membership, appliedIndex, lastIndex } = member.status();
     const status = await member.cluster.status();
     const isUpToDate = status.members.some(({ id, lag }) => id === nodeId && lag === 0);
+    const role = memberRoleOf(membership, nodeId);
     const hasJoined =
       role === 'voter'
         ? membership.voters.includes(nodeId) && !isJoint(membership)
@@ -40,9 +42,15 @@ export async function showJoining(
     const isNew = step !== last.step;
     if (!isNew && performance.now() - last.atMs < repeatMs) continue;
     last = { step, atMs: performance.now() };
-    show(`${step}${detail}.${isNew || !status.advice ? '' : ` ${status.advice}`}`);
+    const advice = status.cluster_identity === null ? silenceAdvice(peers.get(nodeId)) : status.advice;
+    show(`${step}${detail}.${isNew || !advice ? '' : ` ${advice}`}`);
   }
 }
+
+/** The advice of the member would be about --peers, which its operator has not written. */
+const silenceAdvice = (address = '') =>
+  `Check that the members can connect to ${address}. To correct this address, repeat the command with --peer-address. ` +
+  '"chora-manifest status" on another member names other causes.';
 
 function stepOf({ node, leader, members, state }: ClusterStatus): readonly [step: string, detail?: string] {
   if (leader === null) return [`Waiting for the leader to add ${node}`];

@@ -199,6 +199,14 @@ export class ClusterAdvice {
   #adviceOnLearners({ membership }: RaftStatus): string | null {
     const { voters, learners } = membership;
     if (this.#isStarting) return null;
+    for (const id of learners) {
+      const problem = this.#host.founding().isWaiting(id) ? this.#host.problemWith(id) : null;
+      if (problem === null) continue;
+      return (
+        `${id} runs and waits to join, but ${this.#settings.nodeId} cannot connect to it: ${problem.message}. Open this port in the firewall, ` +
+        `or restart ${id} with its correct address: --peer-address of "join", or --peers of "serve".`
+      );
+    }
     const running = voters.filter((id) => this.#reports.hears(id));
     const added = learners.filter((id) => votesSoon(membership, id) && this.#reports.hears(id));
     if (added.length === 0 || canLoseNewVoter(voters, running, added)) return null;

@@ -837,3 +837,11 @@ test('a member that is cut off from a working leader names the network, not an e
   cluster.heard('c', reportOf({ role: 'follower', cutOff: true }));
   expect(cluster.advice).toBe('the leader a does not confirm reads');
 });
+
+test('a new member that the others cannot connect to is named while it runs', () => {
+  nowMs = levelAtMs = 10_000;
+  unconnected = 'd';
+  expect(cluster.advice).toBeNull();
+  founding = { ...founding, isWaiting: (id) => id === 'd' };
+  expect(cluster.advice).toMatch(/^d runs and waits to join, but b cannot connect to it: it does not answer.*firewall/);
+});

@@ -145,4 +145,13 @@ test('a single member grows to three and five members with invitations, replaces
   await replica.prints('node-7 has joined the cluster. It is a replica.');
   const nextReplica = await invite('8', second, 'replace', 'node-7');
   await nextReplica.prints('It is a replica.\nnode-7 has left the cluster');
+
+  const { out } = await run('member', 'invite', '--role', 'replica', '--url', second.url, ...operator);
+  const lost = await startMember('9', ...out.split(' ').slice(1, 4), '--peer-address', '127.0.0.1:1');
+  await lost.prints('Check that the members can connect to 127.0.0.1:1.');
+  await expect.poll(async () => (await statusOf(second)).advice, { timeout: 60_000 }).toMatch(/^node-9 runs and waits/);
+  await kill(lost.child);
+  start([...lost.words, '--peer-address', `127.0.0.1:${lost.flags.at(-1)}`]);
+  const isReady = () => fetch(`${lost.url}/readyz`).then(({ ok }) => ok);
+  await expect.poll(isReady, { timeout: 60_000 }).toBe(true);
 }, 240_000);

@@ -32,6 +32,7 @@ const ofCluster = [
   'cluster-secret-file',
 ];
 const specs = (optionTable as readonly OptionSpec[]).filter(({ name }) => !ofCluster.includes(name));
+const listenFlags = ['host', 'peer-host', 'peer-port'];
 const commonFlags = ['node-id', 'data-dir', 'host', 'rest-port', 'grpc-port', 'peer-port'];
 
 type JoinFlags = ServeFlags & { readonly peerAddress?: string };
@@ -92,7 +93,10 @@ async function joinAndServe(address: string, invitation: string, flags: JoinFlag
   const config = resolve(options.dataDir, 'options.json');
   const usedFile = join(options.dataDir, 'invitation.sha256');
   const used = createHash('sha256').update(invitation).digest('hex');
-  if (existsSync(usedFile) && readFileSync(usedFile, 'utf8').trim() === used) return serve({ ...flags, config });
+  if (existsSync(usedFile) && readFileSync(usedFile, 'utf8').trim() === used) {
+    storeNewAddress(flags, config);
+    return serve({ ...flags, config });
+  }
   try {
     await prepare(options);
     await enrol(address, invitation, flags, options, config);
@@ -106,6 +110,26 @@ async function joinAndServe(address: string, invitation: string, flags: JoinFlag
     `The invitation was accepted. To restart this member, repeat this command, or run: chora-manifest serve --config ${config}`,
   );
   await serve({ ...flags, config }, ({ member }, stored) => void showJoining(member, stored, show));
+}
+
+/** The invitation is used up, so a wrong address has to be corrected without it. @throws CommandError */
+function storeNewAddress(flags: JoinFlags, config: string): void {
+  const before = memberOptionsFrom({ config }, {});
+  const { nodeId, peers, peerHost, peerPort } = memberOptionsFrom({ ...flags, config });
+  const stored = peers.get(nodeId) ?? '';
+  // Another address is that of a NAT, or a host name.
+  const isDirect = stored === addressOf(before.peerHost, before.peerPort) && !isEveryInterface(peerHost);
+  const address = flags.peerAddress ?? (isDirect ? addressOf(peerHost, peerPort) : stored);
+  if (address === stored) return;
+  const listening = Object.entries(givenFlags(flags)).filter(([name]) => listenFlags.includes(name));
+  const changed = {
+    ...JSON.parse(readFileSync(config, 'utf8')),
+    ...Object.fromEntries(listening),
+    peers: renderPeers(new Map([...peers, [nodeId, address]])),
+  };
+  // Otherwise, a mistake would prevent all later starts.
+  memberOptionsFrom({ ...flags, config, peers: changed.peers });
+  writeSecretFile(config, [JSON.stringify(changed, null, 2)]);
 }
 
 /** Finds mistakes before the invitation is used up. @throws CommandError, Error */
