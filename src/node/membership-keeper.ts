@@ -187,6 +187,13 @@ export class MembershipKeeper {
       this.#remove(old, membership);
       return true;
     }
+    const role = memberRoleOf(membership, old);
+    if (role !== 'voter') {
+      // A standby may have replaced the old member since the invitation. One more voter would make their number even.
+      const next = { learners: without(membership.learners, old), joined: this.#joinedWith(membership, id, { role }) };
+      this.#change(membership, next, `${id} replaces the ${role} ${old}`);
+      return true;
+    }
     const others = without(membership.voters, old);
     const working = this.#working(others, status);
     // As for any new voter: while another one is missing, the majority must not depend on the new member.

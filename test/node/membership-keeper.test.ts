@@ -1,6 +1,6 @@
 import { pino } from 'pino';
 import { expect, test, vi } from 'vitest';
-import { canLoseNewVoter, MembershipKeeper } from '../../src/node/membership-keeper.ts';
+import { canLoseNewVoter, MembershipKeeper, memberRoleOf } from '../../src/node/membership-keeper.ts';
 import type { RaftStatus } from '../../src/raft/types.ts';
 
 test('refusing a member under many names does not fill the log', () => {
@@ -149,7 +149,10 @@ test('a leader whose own disk hangs does not remove a member that the cluster ne
 
 /** What the leader `a` does when the learner `n` has caught up. */
 function afterTick(voters: readonly string[], replaces: string | null, stopped: readonly string[] = []) {
-  const membership = { voters, votersOutgoing: [], learners: ['n'], learnersNext: [], joined: [] };
+  // `s` is a standby.
+  const joined = replaces === 's' ? [{ id: 's', role: 'standby' }] : [];
+  const learners = ['n', ...joined.map(({ id }) => id)];
+  const membership = { voters, votersOutgoing: [], learners, learnersNext: [], joined };
   const progress = [...voters.slice(1), 'n'].map((id) => {
     return { id, mode: 'replicate', recentlyActive: !stopped.includes(id), learner: id === 'n', matchIndex: 9 };
   });
@@ -172,7 +175,10 @@ function afterTick(voters: readonly string[], replaces: string | null, stopped: 
     writeEntry: vi.fn(),
   };
   new MembershipKeeper(host, pino({ level: 'silent' })).tick();
-  const changes = core.changeMembership.mock.calls.map(([next]) => `voters ${next.voters.join('')}${next.learners}`);
+  const changes = core.changeMembership.mock.calls.map(
+    ([next]) =>
+      `voters ${next.voters.join('')}${next.learners.map((id: string) => ` ${memberRoleOf(next, id)} ${id}`)}`,
+  );
   return [...changes, ...core.transferLeadership.mock.calls.map(([to]) => `leader ${to}`)];
 }
 
@@ -183,6 +189,7 @@ test.each([
   ['does not wait for a member that the majority does not need', 'abcde', 'e', 'de', ['voters abcdn']],
   ['lets the leader that it replaces hand over first', 'abc', 'a', '', ['leader b']],
   ['takes the place of the only member', 'a', 'a', '', ['voters n']],
+  ['does not vote if the old member has become a standby', 'abc', 's', '', ['voters abc standby n']],
   ['is added if the old member has left', 'abc', 'x', '', ['voters abcn']],
   ['gets no vote before it has reported whom it replaces', 'abc', null, '', []],
 ])('a replacement %s', (_title, voters, replaces, stopped, expected) => {
