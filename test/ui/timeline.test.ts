@@ -36,6 +36,15 @@ describeInBrowser('the timeline', () => {
     expect(await page.locator('.change.selected').count()).toBe(1);
   });
 
+  it('shows the details of the first change that arrives in an empty list', async () => {
+    await using registry = await startWith([]);
+    await using page = await openUi(registry.url, { path: '/timeline?service=billing' });
+    await page.getByText('No matching changes.').waitFor();
+    await registry.register(instanceOf('billing', 1));
+    await page.locator('.change').waitFor();
+    expect(await page.locator('.change-details').count()).toBe(1);
+  });
+
   let registry: TestRegistry;
   let client: ManifestClient;
   const history = async (query = '') => {

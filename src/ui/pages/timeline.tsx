@@ -43,7 +43,9 @@ function Latest({ query }: { readonly query: Query }) {
   const [pointed, setPointed] = useState<Pointed>({ key: null, change: null });
   // The details are those of the first change until the pointer is on another one. They do not move when others arrive.
   const first = useRef<Pointed>({ key: null, change: null });
-  if (first.current.key !== view.key) first.current = { key: view.key, change: view.value?.changes[0] ?? null };
+  if (first.current.key !== view.key || first.current.change === null) {
+    first.current = { key: view.key, change: view.value?.changes[0] ?? null };
+  }
   const { change: shown } = pointed.key === view.key ? pointed : first.current;
   const page = view.value;
   const headline = page && (
