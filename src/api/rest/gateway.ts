@@ -109,7 +109,7 @@ export function createRestGateway(options: ApiOptions): FastifyInstance {
     },
   };
   for (const route of routes) serve(app, route, gate, guards);
-  serveWebUi(app, options.memberAddresses);
+  serveWebUi(app);
   return app;
 }
 

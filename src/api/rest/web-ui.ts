@@ -3,7 +3,6 @@ import { extname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import { RegistryError } from '../../registry/errors.ts';
-import { addressFrom } from '../../registry/loopback.ts';
 import { contentTag, namesTag } from './entity-tag.ts';
 
 /** Where `npm run build` puts the web UI, seen from `src/` and from `dist/`. */
@@ -18,6 +17,19 @@ const contentTypes: Readonly<Record<string, string>> = {
   '.woff2': 'font/woff2',
 };
 
+/**
+ * The page loads nothing but its own files. The policy cannot list the members that it reads from: they change while a page is
+ * open, and a policy has no syntax for IPv6 addresses.
+ */
+const policy = [
+  "default-src 'none'",
+  ...['script-src', 'worker-src', 'style-src', 'font-src', 'img-src'].map((directive) => `${directive} 'self'`),
+  "connect-src 'self' http: https:",
+  "base-uri 'none'",
+  "form-action 'none'",
+  "frame-ancestors 'none'",
+].join('; ');
+
 interface StaticFile {
   readonly bytes: Buffer;
   readonly tag: string;
@@ -26,15 +38,8 @@ interface StaticFile {
   readonly isVersioned: boolean;
 }
 
-/**
- * Serves the web UI at `/ui/`, and sends browsers there from `/`.
- * @param memberAddresses from which the page may read as well
- */
-export function serveWebUi(
-  app: FastifyInstance,
-  memberAddresses: () => readonly string[] = () => [],
-  directory = builtFiles,
-): void {
+/** Serves the web UI at `/ui/`, and sends browsers there from `/`. */
+export function serveWebUi(app: FastifyInstance, directory = builtFiles): void {
   let files: Promise<ReadonlyMap<string, StaticFile>> | null = null;
 
   app.get('/', async (request, reply) => {
@@ -58,7 +63,7 @@ export function serveWebUi(
     reply
       .header('etag', file.tag)
       .header('cache-control', file.isVersioned ? 'public, max-age=31536000, immutable' : 'no-cache')
-      .header('content-security-policy', policyFor(request.hostname, memberAddresses()))
+      .header('content-security-policy', policy)
       .header('x-content-type-options', 'nosniff')
       .header('referrer-policy', 'no-referrer');
     if (namesTag(request.headers['if-none-match'], file.tag)) return reply.status(304).send();
@@ -83,27 +88,9 @@ async function readFiles(directory: string): Promise<ReadonlyMap<string, StaticF
         const path = file.slice(directory.length).replaceAll('\\', '/');
         const bytes = await readFile(file);
         const contentType = contentTypes[extname(file)] ?? 'application/octet-stream';
-        // A worker has the policy of its own file, which names the members: browsers must not keep it.
-        const isVersioned = path.startsWith('assets/') && !path.startsWith('assets/worker');
+        const isVersioned = path.startsWith('assets/');
         return [path, { bytes, tag: contentTag(bytes), contentType, isVersioned }] as const;
       }),
     ),
   );
-}
-
-/**
- * The page uses nothing but its own files and the API of the members. It keeps its policy while it is open: if it could not
- * read from a member whose address is not known yet, it would be lost when this member fails.
- */
-function policyFor(hostname: string, memberAddresses: readonly string[]): string {
-  const areKnown = memberAddresses.every((address) => address !== '');
-  const members = areKnown ? memberAddresses.map((address) => addressFrom(hostname, address)) : ['http:', 'https:'];
-  return [
-    "default-src 'none'",
-    ...['script-src', 'worker-src', 'style-src', 'font-src', 'img-src'].map((directive) => `${directive} 'self'`),
-    ["connect-src 'self'", ...new Set(members)].join(' '),
-    "base-uri 'none'",
-    "form-action 'none'",
-    "frame-ancestors 'none'",
-  ].join('; ');
 }
