@@ -5,6 +5,7 @@ import { nowMs } from '../live/clock.ts';
 import { connection, isLost } from '../live/freshness.ts';
 import { isOffline } from '../live/network.ts';
 import { useView } from '../live/use-view.ts';
+import { isRemoved } from '../parts/election.ts';
 import { Loading } from '../parts/loading.tsx';
 import { LostSince } from '../parts/lost-bar.tsx';
 import { MemberName } from '../parts/member-name.tsx';
@@ -15,6 +16,7 @@ import { linkTo } from '../route.ts';
 import { Charts } from './cluster-charts.tsx';
 import { size } from './cluster-units.ts';
 import { nextStep } from './next-step.ts';
+import { OtherMembers } from './other-members.tsx';
 import './cluster.css';
 
 /** An election in the last minutes is news. */
@@ -60,7 +62,10 @@ const Cluster: Page = ({ query }) => {
           <div class="heading">
             <h2>Next step</h2>
           </div>
-          <p class="next">{isLost.value ? <Reconnect /> : nextStep(status)}</p>
+          <p class="next links">
+            {isLost.value ? <Reconnect /> : nextStep(status)}
+            {(isLost.value || isRemoved(status)) && <OtherMembers members={status.members} />}
+          </p>
         </section>
       </div>
     </div>

@@ -1,0 +1,52 @@
+import { execFile } from 'node:child_process';
+import { promisify } from 'node:util';
+import { expect, it } from 'vitest';
+import { type Cluster, clusterSecret, fastProgram, startCluster } from '../process/cluster.ts';
+import { waitFor } from '../process/wait-for.ts';
+import { describeInBrowser, openUi } from './browser.ts';
+
+function peersOf({ members }: Cluster, ...which: readonly number[]): string {
+  return which.map((i) => `${members[i]?.id}=127.0.0.1:${members[i]?.peer}`).join(',');
+}
+
+describeInBrowser('a page that stays open while the members change', () => {
+  it('continues with members that joined after it was opened', async () => {
+    const cluster = await startCluster({ manual: true });
+    try {
+      cluster.startMember(0, { MANIFEST_PEERS: peersOf(cluster, 0) });
+      await cluster.leader(60_000);
+      await using page = await openUi(cluster.url(0), { path: '/services/manifest' });
+      await page.getByText('Live from node-1').waitFor();
+      for (const i of [1, 2]) cluster.startMember(i, { MANIFEST_PEERS: peersOf(cluster, 0, i), MANIFEST_JOIN: 'true' });
+      const isTolerant = async () => (await cluster.status(0)).failures_tolerated === 1 || undefined;
+      await waitFor(isTolerant, { timeoutMs: 60_000, what: 'three voters' });
+      await page.getByRole('heading', { name: 'all 3 up' }).waitFor();
+      // The page knows all members when it has asked each of them for its watchers.
+      for (const url of cluster.urls.slice(1)) {
+        const isAsked = async () => (await (await fetch(`${url}/v1/metrics`)).text()).includes('/watchers"');
+        await expect.poll(isAsked, { timeout: 30_000, interval: 500 }).toBe(true);
+      }
+      await cluster.kill(0);
+      await page.getByText(/Live from node-[23]/).waitFor();
+    } finally {
+      await cluster.stop();
+    }
+  });
+
+  it('leads to the remaining members after its own member was removed', async () => {
+    const cluster = await startCluster();
+    try {
+      await using page = await openUi(cluster.url(0), { path: '/cluster' });
+      await page.getByText('Live from').waitFor();
+      const env = { MANIFEST_URL: cluster.url(1), MANIFEST_CLUSTER_SECRET: clusterSecret };
+      await promisify(execFile)(process.execPath, [fastProgram(), 'member', 'remove', 'node-1'], { env });
+      await cluster.kill(0);
+      await page.getByText('No member responds.').waitFor();
+      await page.locator('.next').getByRole('link', { name: 'node-2' }).click();
+      await page.getByRole('heading', { name: /^2 members, leader/ }).waitFor();
+      expect(page.url()).toBe(`${cluster.url(1)}/ui/#/cluster`);
+    } finally {
+      await cluster.stop();
+    }
+  });
+});
