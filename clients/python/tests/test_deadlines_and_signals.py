@@ -110,6 +110,14 @@ class Deadlines(unittest.TestCase):
                 with ManifestClient(f"http://two.test:{server.port}", timeout=1.0, retries=0) as client:
                     client.heartbeat("s", "s-1")
 
+    def test_an_address_of_a_family_that_the_system_lacks_is_skipped(self) -> None:
+        with ScriptedServer(Respond(204)) as server:
+            # As IPv6 on a kernel without it: already the creation of the socket fails.
+            both = [(family, socket.SOCK_STREAM, 6, "", ("127.0.0.1", server.port)) for family in (255, socket.AF_INET)]
+            with mock.patch.object(socket, "getaddrinfo", lambda *_, **__: both):
+                with ManifestClient(f"http://two.test:{server.port}", retries=0) as client:
+                    client.heartbeat("s", "s-1")
+
     def test_urls_that_no_request_can_carry_are_refused(self) -> None:
         for url in ["http://h/a b", "http://h/\u00e9", "http://h\u00e9", "http://h:0", "http://h\x00"]:
             with self.subTest(url), self.assertRaises(ValidationError) as caught:

@@ -76,7 +76,11 @@ def connect(found: List[AddressInfo], deadline: float) -> socket.socket:
     problem = OSError("the name has no address")
     for position, (family, kind, protocol, _, address) in enumerate(found):
         left_seconds = _left_seconds(deadline)
-        stream = socket.socket(family, kind, protocol)
+        try:
+            stream = socket.socket(family, kind, protocol)
+        except OSError as unsupported:  # a name can have an IPv6 address on a system without IPv6
+            problem = unsupported if position == 0 else problem
+            continue
         try:
             # An address that does not respond leaves half of the time to the next ones.
             stream.settimeout(left_seconds if position == len(found) - 1 else left_seconds / 2)
