@@ -15,7 +15,14 @@ from unittest import mock
 import support  # noqa: F401
 from support.scripted_server import REGISTERED, HangUp, Respond, ScriptedServer
 
-from chora_manifest_client import ManifestClient, ManifestError, OutcomeUnknownError, UnavailableError, ValidationError
+from chora_manifest_client import (
+    ManifestClient,
+    ManifestError,
+    OutcomeUnknownError,
+    UnavailableError,
+    ValidationError,
+    sockets,
+)
 
 PACKAGE = str(support.PROJECT / "src" / "chora_manifest_client")
 
@@ -73,6 +80,33 @@ class Deadlines(unittest.TestCase):
                 patient = ManifestClient(f"http://slow.test:{server.port}", timeout=10)
                 patient.heartbeat("s", "s-1")
                 patient.close()
+
+    def test_the_result_of_a_lookup_that_was_too_slow_for_its_call_serves_the_next_calls(self) -> None:
+        results = threading.Semaphore(0)
+        threads: List[threading.Thread] = []
+        really = socket.getaddrinfo
+
+        def look_up(host: str, port: int, *rest: Any, flags: int = 0, **more: Any) -> Any:
+            if flags & socket.AI_NUMERICHOST:
+                raise socket.gaierror(socket.EAI_NONAME, "not a number")
+            threads.append(threading.current_thread())
+            results.acquire(timeout=10)
+            return really("127.0.0.1", port, *rest, **more)
+
+        with ScriptedServer(Respond(204)) as server, mock.patch.object(socket, "getaddrinfo", look_up):
+
+            def beat(timeout: float) -> None:
+                with ManifestClient(f"http://late.test:{server.port}", timeout=timeout, retries=0) as client:
+                    client.heartbeat("s", "s-1")
+
+            self.assertRaises(UnavailableError, beat, 0.2)
+            results.release()
+            threads[0].join()
+            beat(5)
+            results.release()
+            with mock.patch.object(sockets, "LATE_RESULT_SECONDS", 0.0):
+                beat(5)
+            self.assertEqual(len(threads), 2, "an old result is not used")
 
     def test_a_name_that_cannot_be_looked_up_is_named(self) -> None:
         for host in ["no-such-host.invalid", "a" * 70]:

@@ -14,6 +14,10 @@ from . import clock
 #: What ``socket.getaddrinfo`` returns: family, type, protocol, canonical name, address.
 AddressInfo = Tuple[Any, ...]
 
+#: How long the result of a lookup is used if it came too late for a caller. If the first name server is down, each lookup
+#: takes 5 s, which is longer than any attempt.
+LATE_RESULT_SECONDS = 30.0
+
 _Key = Tuple[int, str, int]
 
 # The key contains the process id, because a forked child has no thread that finishes its parent's lookups.
@@ -119,6 +123,9 @@ def look_up(host: str, port: int, deadline: float) -> List[AddressInfo]:
     # The system's lookup has no timeout, so it runs in a thread. Calls that need the same name share one lookup: a name
     # server that does not respond must not cause many threads.
     own = _Lookup(host, port)
+    earlier = _lookups.get(own.key)
+    if earlier is not None and clock.monotonic() - earlier.ended_at >= LATE_RESULT_SECONDS:
+        _lookups.pop(own.key, None)
     lookup = _lookups.setdefault(own.key, own)
     if lookup is own:
         try:
@@ -144,6 +151,8 @@ class _Lookup:
         self.key: _Key = (os.getpid(), host, port)
         self._bells: "List[queue.SimpleQueue[None]]" = []
         self._outcome: Optional[Union[List[AddressInfo], Exception]] = None
+        self._is_late = False
+        self.ended_at = float("inf")
 
     def run(self) -> None:
         _, host, port = self.key
@@ -152,7 +161,9 @@ class _Lookup:
         except Exception as problem:  # OSError for unknown names, UnicodeError for impossible ones
             self._outcome = problem
         finally:
-            _lookups.pop(self.key, None)
+            self.ended_at = clock.monotonic()
+            if not (self._is_late and isinstance(self._outcome, list)):
+                _lookups.pop(self.key, None)
         for bell in self._bells:
             bell.put(None)
 
@@ -164,5 +175,5 @@ class _Lookup:
             try:
                 bell.get(timeout=seconds)
             except queue.Empty:
-                pass
+                self._is_late = True
         return self._outcome
