@@ -21,6 +21,7 @@ from chora_manifest_client import (
 from chora_manifest_client.address import parse_addresses
 from chora_manifest_client.member import Request
 from chora_manifest_client.registry_calls import RegistryCalls
+from chora_manifest_client.testing import TestRegistry
 
 READ = Request("GET", "/v1/services")
 WRITE = Request("POST", "/v1/services", body=b'{"name":"s"}')
@@ -290,6 +291,15 @@ class OneNameForAllMembers(unittest.TestCase):
                         self.assertEqual(client.list_services(), [])
                     self.assertLess(time.monotonic() - began, 1.9)
             self.assertEqual(len(hung.received), 1)
+
+    def test_a_watch_avoids_a_hung_member_behind_the_name(self) -> None:
+        with ScriptedServer(StaySilent()) as hung, TestRegistry() as registry:
+            ports = (hung.port, int(registry.url.rpartition(":")[2]))
+            addresses = [(socket.AF_INET, socket.SOCK_STREAM, 6, "", ("127.0.0.1", port)) for port in ports]
+            with mock.patch.object(socket, "getaddrinfo", lambda *_, **__: addresses):
+                with ManifestClient("http://localhost:8500", timeout=1.0, discover=False) as client:
+                    with client.watch(patience=5) as watch:
+                        self.assertIsNotNone(watch.revision)
 
 
 if __name__ == "__main__":

@@ -81,7 +81,7 @@ class Connections:
         self._ssl_context = ssl_context
         self._idle: Deque[Connection] = deque()
         self._is_closed = False
-        #: The peer that did not respond to the latest request, if any. The next connection goes elsewhere if it can.
+        #: The peer that did not respond to the latest request, if any.
         self._avoided: Any = None
 
     def exchange(
@@ -115,7 +115,7 @@ class Connections:
         except http.client.BadStatusLine as problem:
             raise NotHttpError(f"no response from {self._address} ({reason_of(problem)})") from problem
         except (OSError, EOFError, zlib.error, http.client.HTTPException) as problem:
-            self._avoided = connection.peer
+            self.avoid(connection)
             if kept is not None:
                 # Load balancers and firewalls forget idle connections without closing them, and often all at once.
                 self._close_idle()
@@ -160,6 +160,10 @@ class Connections:
         timed = TimedSocket(stream)
         connection.sock = timed
         return Connection(connection, timed, peer)
+
+    def avoid(self, silent: Connection) -> None:
+        """The next connection goes to another IP address of the host, if it has one."""
+        self._avoided = silent.peer
 
     def close(self) -> None:
         """Closes idle connections now, and the others when their request ends."""

@@ -108,11 +108,16 @@ class Member:
         """
         request_id = headers.get("X-Request-Id", "")
         try:
-            stream = EventStream(self.address, self.connections.open(limit_seconds))
+            connection = self.connections.open(limit_seconds)
         except NotSentError as problem:
             raise error_of("service_unavailable", f"{problem}.", request_id=request_id) from problem
+        stream = EventStream(self.address, connection)
         on_open(stream)
-        response = stream.begin(request.target, headers, limit_seconds)
+        try:
+            response = stream.begin(request.target, headers, limit_seconds)
+        except ManifestError:
+            self.connections.avoid(connection)
+            raise
         if response is not None:
             self._read(request, response, request_id)
             raise not_a_registry(str(self.address))
