@@ -134,6 +134,14 @@ describe.each(clientNames)('the %s client', { timeout: 60_000 }, (name) => {
     expect(await driver.prints('the error')).toMatchObject({ error: 'outcome_unknown' });
   });
 
+  test.each([
+    ['outcome_unknown', {}],
+    ['service_unavailable', { 'retry-after': '60' }],
+  ])('reports %s if a write gets the 503 of a proxy with the headers %j', async (error, headers) => {
+    const { driver } = await begin('register', 1, () => ({ status: 503, headers }));
+    expect(await driver.prints('the error')).toMatchObject({ error });
+  });
+
   test('asks another member if one is overloaded', async () => {
     const { members, driver } = await begin('list', 3, (_, earlier) =>
       earlier.length === 0 ? refusal(503, 'service_unavailable', { 'retry-after': '5' }) : empty,

@@ -147,15 +147,15 @@ export function read(
   const isWhole = returns.every((name) => Object.hasOwn(Object(body), name));
   if (isSuccess && isWhole && body !== undefined) return { status, headers, body };
   throw new RegistryError(
-    codeOfForeign(status),
+    codeOfForeign(status, retryAfterSeconds),
     `${url} responded with status ${status}, but not as a registry does.`,
     { details: { url, status }, retryAfterSeconds },
   );
 }
 
-/** Proxies respond with 5xx themselves when a member is away. */
-function codeOfForeign(status: number): ErrorCode {
-  if (status === 503) return 'service_unavailable';
+/** Proxies respond with 5xx themselves when a member is away. Envoy sends 503 also if the member has received the request. */
+function codeOfForeign(status: number, retryAfterSeconds: number | undefined): ErrorCode {
+  if (status === 503 && retryAfterSeconds !== undefined) return 'service_unavailable';
   if (status === 429) return 'rate_limit_exceeded';
   return status >= 500 ? 'outcome_unknown' : 'not_found';
 }

@@ -124,9 +124,6 @@ _CLASS_BY_CODE = {
     "outcome_unknown": OutcomeUnknownError,
 }
 
-# Responses of a proxy itself. With other 5xx it may have passed the request on.
-_CODE_BY_STATUS = {429: "rate_limit_exceeded", 503: "service_unavailable"}
-
 _OWN_FIELDS = frozenset(["error", "message", "field", "value", "details", "request_id", "retryable"])
 
 
@@ -151,11 +148,20 @@ def _is_own(body: Any) -> bool:
     return body["error"] in _CLASS_BY_CODE or ("request_id" in body and "retryable" in body)
 
 
+def _code_of_foreign(status: int, retry_after_seconds: Optional[float]) -> str:
+    """Proxies respond with 5xx when a member is away. Envoy sends 503 also if the member has received the request."""
+    if status == 503 and retry_after_seconds is not None:
+        return "service_unavailable"
+    if status == 429:
+        return "rate_limit_exceeded"
+    return "outcome_unknown" if status >= 500 else "not_found"
+
+
 def error_in(status: int, body: Any, request_id: str, retry_after_seconds: Optional[float], url: str) -> ManifestError:
     """The error in a response of the registry, or one that says that something else responded."""
     if not _is_own(body):
         message = f"{url} responded with status {status}, but not as a registry does. Check manifest_url and any proxy."
-        code = _CODE_BY_STATUS.get(status, "outcome_unknown" if status >= 500 else "not_found")
+        code = _code_of_foreign(status, retry_after_seconds)
         error = error_of(
             code,
             message,
