@@ -105,6 +105,7 @@ export class Members {
 
   worked(known: KnownMember): void {
     known.failures = 0;
+    known.restsUntilMs = 0;
     this.#outageEndsAtMs = Number.NEGATIVE_INFINITY;
   }
 

@@ -243,3 +243,12 @@ test('a program that only watches looks for new members once a minute', async ()
   calls.close();
   expect(looks).toBe(3);
 });
+
+test('a member that has worked since it asked for a long wait is avoided only briefly after its next failure', () => {
+  const { members } = new StatusOnly('a');
+  const known = members.choose();
+  members.failed(known, 0, new RegistryError('service_unavailable', 'Overloaded.', { retryAfterSeconds: 60 }));
+  members.worked(known);
+  members.failed(known, 0);
+  expect(members.restMs(known)).toBeLessThanOrEqual(100);
+});

@@ -63,6 +63,13 @@ class Retries(unittest.TestCase):
             self.assertEqual(first, repeated)
             self.assertNotEqual(first, other)
 
+    def test_a_long_wait_that_a_member_asked_for_ends_when_it_works_again(self) -> None:
+        overloaded = refuse(503, "service_unavailable", retryable=True, retry_after="60")
+        calls = self.calls(self.server(overloaded, Respond(200, []), UNAVAILABLE, Respond(200, [])).url)
+        self.assertRaises(UnavailableError, calls.call, READ)
+        for _ in range(2):
+            self.assertEqual(calls.call(READ).content, [])
+
     def test_a_proxy_without_its_registry_is_asked_again(self) -> None:
         server = self.server(*[Respond(status, raw=b"<html>") for status in (500, 502, 503)], Respond(200, []))
         self.assertEqual(self.calls(server.url).call(READ).content, [])

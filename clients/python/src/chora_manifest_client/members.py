@@ -116,6 +116,7 @@ class Members:
 
     def worked(self, known: KnownMember) -> None:
         known.failures = 0
+        known.rests_until = 0.0
         self._outage_ends_at = float("-inf")
 
     @property
