@@ -196,6 +196,8 @@ export class KeptRegistration implements AsyncDisposable {
   async replace(registration: RegistrationBody, options: CallOptions | undefined): Promise<RegistrationResult> {
     const body = withId(registration, this.#environment);
     return this.#inTurn(async () => {
+      // Nothing is sent then, so it must not count as a registration without response.
+      options?.signal?.throwIfAborted();
       const { intervalMs } = this;
       const result = await this.#register(body, options);
       // The new lease could expire before the heartbeat that is planned.

@@ -385,6 +385,17 @@ describe.each(protocols)('over %s', (protocol) => {
       await kept.stop();
     });
 
+    test('is not registered again with the data of a registration that was aborted before it was sent', async () => {
+      const there = await member();
+      const client = clientOf([there]);
+      const kept = await client.keepRegistered(registration, soon);
+      await failureOf(client.register({ ...registration, version: '2.0.0' }, { signal: AbortSignal.abort() }));
+      await there.fake.deregister(target);
+      await until('it to be registered again', () => kept.reregistrations === 1);
+      expect((await there.fake.list({})).value.instances).toMatchObject([{ version: '1.0.0' }]);
+      await kept.stop();
+    });
+
     test('is registered again with an update whose response was late', async () => {
       const registry = new LateRegistry();
       const client = clientOf([await member(registry)]);
