@@ -373,10 +373,10 @@ export class ServiceView implements AsyncIterable<ViewChange>, Disposable {
     // A service that registers again is up, so a view of another status would not notice.
     const isNewCluster = this.#isNewCluster && (this.#filter.status ?? 'up') === 'up';
     const confirmedAtMs = this.#staleSinceMs ?? this.#calls.environment.monotonicMs();
+    // Instances that a restored backup lists and the view does not have ended since. The others are soon `up` again.
+    for (const { name, id, status } of isNewCluster ? whole : [])
+      if (status === 'unknown' && !this.#served.find(name, id)) whole.delete(name, id);
     for (const name of this.#served.names) {
-      // Instances that a restored backup lists and the view does not have ended since. The others are soon `up` again.
-      for (const { id, status } of isNewCluster ? whole.get(name) : [])
-        if (status === 'unknown' && !this.#served.find(name, id)) whole.delete(name, id);
       if (whole.get(name).length > 0) this.#unconfirmed.delete(name);
       else if (isNewCluster || this.#unconfirmed.has(name)) {
         for (const record of this.#served.get(name)) whole.set(record);

@@ -369,6 +369,13 @@ describe.each(protocols)('over %s', (protocol) => {
       expect(ids(view)).toEqual(kept);
     });
 
+    test('does not show a service that has ended since the backup of a restored cluster', async () => {
+      const { registry, view } = await follow(stateOf(7, one));
+      registry.say(lost(900), ...current(record('ended', 'one', 1, 'unknown')), synced(900));
+      await until('the new state', () => view.revision === 900);
+      expect(view.names).toEqual(['web']);
+    });
+
     test('removes services that do not register again in the new cluster within keepMs', async () => {
       const { registry, view } = await follow(stateOf(7, one, two), {}, { keepMs: 300 });
       const changes = view.changes();

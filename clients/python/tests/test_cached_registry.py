@@ -102,6 +102,15 @@ class Base(unittest.TestCase):
 
 
 class UpToDate(Base):
+    def test_a_service_that_has_ended_since_the_backup_of_a_restored_cluster_is_not_shown(self) -> None:
+        ended = {"name": "ended", "id": "e-1", "status": "unknown"}
+        for name in ("ended", None):
+            with self.subTest(name):
+                view = service_view.ServiceView(self.client._calls, (), None if name is None else ())
+                view.load(name, [], 10**12, 0.0)
+                view.load(name, [ended], 2 * 10**12, 0.0)
+                self.assertEqual(view.get("ended"), ())
+
     def test_a_late_list_does_not_restore_a_service_that_has_ended(self) -> None:
         late = self.client._request_instances(None, ())
         self.cache.list_services()

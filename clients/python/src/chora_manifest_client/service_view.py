@@ -242,7 +242,7 @@ class ServiceView:
         service = self._services.setdefault(name, _Service())
         # A service that registers again is up, so a view of another status would not notice.
         is_lost = is_new_cluster and dict(self._filters).get("status", "up") == "up"
-        if service and is_lost:
+        if known >= 0 and is_lost:
             # Instances that a restored backup lists and the view does not have ended since. The others are soon `up` again.
             found = [record for record in found if record["status"] != "unknown" or record in service]
         found = [record for record in found if self._includes(record, service)]
