@@ -21,6 +21,12 @@ export function sentError({ metadata }: ServiceError): RegistryError | null {
   return metadata ? fromTrailer(metadata) : null;
 }
 
+/** Whether a new connection may help. It would also begin a slow name lookup again, so that none would ever end in time. */
+export function isSilence(failed: ServiceError): boolean {
+  const isLookingUp = /waiting for name resolution/.test(failed.details);
+  return failed.code === grpcStatus.DEADLINE_EXCEEDED && !isLookingUp && !sentError(failed);
+}
+
 /** The registry's own error if there is one; otherwise what the transport reports, as `Member` describes. */
 export function failureOf(thrown: unknown, address: string): RegistryError {
   const failed = thrown as ServiceError;

@@ -1,4 +1,4 @@
-import { Client, type ClientOptions, credentials, Metadata, type MethodDefinition, status } from '@grpc/grpc-js';
+import { Client, type ClientOptions, credentials, Metadata, type MethodDefinition } from '@grpc/grpc-js';
 import type { DependencyGraph } from '../../registry/dependencies.ts';
 import { RegistryError } from '../../registry/errors.ts';
 import type { FigureHistory } from '../../registry/figures.ts';
@@ -76,7 +76,7 @@ import {
 import { fromWatchResponse, toWatchRequest, type WatchRequest, type WatchResponse } from '../../wire/watch-messages.ts';
 import { longestTimerMs } from '../environment.ts';
 import type { Member, Transport } from '../member.ts';
-import { failureOf, sentError } from './failures.ts';
+import { failureOf, isSilence } from './failures.ts';
 import { checkMaintenance, checkRegistration, checkUpdate } from './registration.ts';
 
 const pageSize = 1_000;
@@ -295,7 +295,7 @@ class GrpcMember implements Member {
         timeoutMs === undefined ? {} : { deadline: Date.now() + Math.min(timeoutMs, longestTimerMs) },
         (error, response) => {
           signal?.removeEventListener('abort', cancel);
-          if (error?.code === status.DEADLINE_EXCEEDED && !sentError(error)) this.#reconnect(client);
+          if (error && isSilence(error)) this.#reconnect(client);
           if (error) reject(failureOf(error, this.#address));
           else if (response === undefined) reject(new RegistryError('internal_error', 'The response is empty.'));
           else resolve(response);
