@@ -88,9 +88,12 @@ export class Members {
     return this.#members.filter(({ failures }) => failures === 0);
   }
 
-  /** The first member that works; if none does, the one that may work again first. */
-  choose(): KnownMember {
-    const working = this.#members.find(({ failures }) => failures === 0);
+  /**
+   * The first member that works; if none does, the one that may work again first.
+   * @param asked addresses that come last: a member can pass its check and still fail this call again
+   */
+  choose(asked?: Pick<ReadonlySet<string>, 'has'>): KnownMember {
+    const working = this.working.find(({ address }) => !asked?.has(address)) ?? this.working[0];
     if (working) {
       for (const known of this.#members) if (known.failures > 0) void this.#check(known);
       return working;

@@ -1,4 +1,5 @@
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
+import { Attempts } from '../../src/client/attempts.ts';
 import { systemEnvironment } from '../../src/client/environment.ts';
 import { grpcTransport } from '../../src/client/grpc/grpc-member.ts';
 import type { Transport } from '../../src/client/member.ts';
@@ -251,4 +252,16 @@ test('a member that has worked since it asked for a long wait is avoided only br
   members.worked(known);
   members.failed(known, 0);
   expect(members.restMs(known)).toBeLessThanOrEqual(100);
+});
+
+test('a call asks the last member before it returns to one that has passed its check since', async () => {
+  const attempts = new Attempts(restTransport, ['http://a', 'http://b', 'http://c'], { discover: false });
+  onTestFinished(() => attempts.close());
+  const all = attempts.members.working;
+  const result = attempts.call({}, { isWrite: true }, async (member) => {
+    for (const known of all) attempts.members.worked(known);
+    if (member !== all[2]?.member) throw new RegistryError('unauthorized', 'This member has an old token.');
+    return 'accepted';
+  });
+  expect(await result).toBe('accepted');
 });

@@ -70,6 +70,15 @@ class Retries(unittest.TestCase):
         for _ in range(2):
             self.assertEqual(calls.call(READ).content, [])
 
+    def test_the_last_member_is_asked_before_one_that_has_passed_its_check_since(self) -> None:
+        def reject(_: Any) -> Respond:
+            for known in calls.members._members:
+                calls.members.worked(known)
+            return refuse(401, "unauthorized")
+
+        calls = self.calls(self.server(reject).url, self.server(reject).url, self.server(Respond(200, [])).url)
+        self.assertEqual(calls.call(READ).content, [])
+
     def test_a_proxy_without_its_registry_is_asked_again(self) -> None:
         server = self.server(*[Respond(status, raw=b"<html>") for status in (500, 502, 503)], Respond(200, []))
         self.assertEqual(self.calls(server.url).call(READ).content, [])

@@ -5,7 +5,7 @@ from __future__ import annotations
 import functools
 import logging
 from dataclasses import dataclass
-from typing import Any, Callable, Iterable, Mapping, Optional, Sequence
+from typing import Any, Callable, Container, Iterable, Mapping, Optional, Sequence
 
 from .address import Address, parse_addresses
 from .environment import Environment
@@ -99,10 +99,13 @@ class Members:
         """Whether no member works."""
         return all(known.failures > 0 for known in self._members)
 
-    def choose(self) -> KnownMember:
-        """The first member that works; if none does, the one that may work again first."""
+    def choose(self, asked: Container[KnownMember] = ()) -> KnownMember:
+        """The first member that works; if none does, the one that may work again first.
+
+        Those in ``asked`` come last: a member can pass its check and still fail this call again.
+        """
         members = self._members
-        working = next((known for known in members if known.failures == 0), None)
+        working = min((known for known in members if known.failures == 0), key=asked.__contains__, default=None)
         if working is None:
             return min(members, key=lambda known: known.rests_until)
         for known in members:

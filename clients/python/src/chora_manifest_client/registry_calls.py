@@ -11,7 +11,7 @@ import uuid
 import weakref
 from contextvars import ContextVar
 from dataclasses import replace
-from typing import Any, Callable, Dict, Iterable, Mapping, Optional, TypeVar, Union
+from typing import Any, Callable, Dict, Iterable, List, Mapping, Optional, TypeVar, Union
 
 from . import arguments
 from .address import Address
@@ -131,9 +131,9 @@ class RegistryCalls:
         # Not after an idle connection that was closed: that is too common to hide the reason of a rejection.
         is_unconfirmed_write = False
         last: Optional[ManifestError] = None
-        failures = 0
-        while (attempts_left := (self._retries + 1) * self.members.count - failures) > 0:
-            known = self.members.choose()
+        asked: List[KnownMember] = []
+        while (attempts_left := (self._retries + 1) * self.members.count - len(asked)) > 0:
+            known = self.members.choose(asked)
             if last is not None and not self._may_retry_at(known, last, deadline):
                 break
             self.check_open()
@@ -155,7 +155,7 @@ class RegistryCalls:
                 return Response({}, None)
             # A proxy may not know this member, or only this member has an old token.
             is_members_fault = last.error_code in ("not_found", "unauthorized")
-            if not isinstance(last, UnavailableError) and not (is_members_fault and failures + 1 < self.members.count):
+            if not isinstance(last, UnavailableError) and not (is_members_fault and len(asked) + 1 < self.members.count):
                 self.members.worked(known)
                 # These rejections say nothing about an earlier attempt.
                 if is_unconfirmed_write and (is_members_fault or last.error_code == "rate_limit_exceeded"):
@@ -164,7 +164,7 @@ class RegistryCalls:
             if isinstance(last, OutcomeUnknownError):
                 may_have_happened, is_unconfirmed_write = True, request.method != "GET"
             self.members.failed(known, sent_at, last.retry_after_seconds)
-            failures += 1
+            asked.append(known)
         raise _verdict(last, may_have_happened and request.method != "GET")
 
     def queued(self, task: Callable[[], _T]) -> Callable[[], _T]:
