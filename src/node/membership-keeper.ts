@@ -181,19 +181,15 @@ export class MembershipKeeper {
   /** Swaps two members in one change, so that the number of voters stays the same. @returns whether it began something */
   #replace(old: NodeId, id: NodeId, status: RaftStatus): boolean {
     const { membership } = status;
-    if (!votesSoon(membership, id)) {
-      // A member without a vote never takes the place of a voter.
-      if (memberRoleOf(membership, old) === 'voter') return false;
-      this.#remove(old, membership);
-      return true;
-    }
+    // The role counts that the old member has now: a standby can have swapped it since the invitation.
     const role = memberRoleOf(membership, old);
+    const isReplica = memberRoleOf(membership, id) === 'replica';
     if (role !== 'voter') {
-      // A standby may have replaced the old member since the invitation. One more voter would make their number even.
-      const next = { learners: without(membership.learners, old), joined: this.#joinedWith(membership, id, { role }) };
-      this.#change(membership, next, `${id} replaces the ${role} ${old}`);
+      const joined = this.#joinedWith(membership, id, isReplica ? {} : { role });
+      this.#change(membership, { learners: without(membership.learners, old), joined }, `${id} replaces ${old}`);
       return true;
     }
+    if (isReplica) return false;
     const others = without(membership.voters, old);
     const working = this.#working(others, status);
     // As for any new voter: while another one is missing, the majority must not depend on the new member.
@@ -202,7 +198,8 @@ export class MembershipKeeper {
     if (successor !== null) this.#host.core.transferLeadership(successor);
     else {
       const learners = without(without(membership.learners, id), old);
-      this.#change(membership, { learners, voters: [...others, id] }, `${id} replaces ${old}`);
+      const joined = this.#joinedWith(membership, id, { role: undefined });
+      this.#change(membership, { learners, voters: [...others, id], joined }, `${id} replaces ${old}`);
     }
     return true;
   }

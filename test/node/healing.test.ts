@@ -1,7 +1,7 @@
 import { pino } from 'pino';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { decodeBatch, encodeBatch } from '../../src/codec/peer-codec.ts';
-import { MembershipKeeper } from '../../src/node/membership-keeper.ts';
+import { MembershipKeeper, memberRoleOf } from '../../src/node/membership-keeper.ts';
 import { changed, completed, memberIds } from '../../src/raft/membership.ts';
 import type { JoinedMember, LearnerRole, NextMembership, RaftStatus } from '../../src/raft/types.ts';
 import { decodeMember, encodeMember, format, memberPath } from '../../src/storage/member-file.ts';
@@ -14,6 +14,7 @@ const joiner = (id: string, role?: LearnerRole): JoinedMember => ({ id, incarnat
 /** The leader a of the founders a, b and c. Its changes are complete at once. */
 function leading(...joining: readonly JoinedMember[]) {
   const state = { term: 1, hasRoles: true, silent: [] as string[], members: membership({ voters: ids }) };
+  const replaces = new Map<string, string>();
   const status = () => {
     const progress = memberIds(state.members)
       .filter((id) => id !== 'a')
@@ -41,7 +42,7 @@ function leading(...joining: readonly JoinedMember[]) {
       founders: () => ids.map((id) => ({ id, incarnation: 'old' })),
       hasRoles: () => state.hasRoles,
       canApplyLog: () => true,
-      replacedBy: () => '',
+      replacedBy: (id) => replaces.get(id) ?? '',
       writeEntry: vi.fn(),
     },
     pino({ level: 'silent' }),
@@ -52,7 +53,7 @@ function leading(...joining: readonly JoinedMember[]) {
     for (let second = 0; second < seconds; second++) keeper.tick();
     return state.members.voters.join('');
   };
-  return { state, keeper, pass };
+  return { state, keeper, pass, replaces };
 }
 
 describe('a standby', () => {
@@ -101,6 +102,20 @@ describe('a standby', () => {
     bytes[bytes.indexOf('standby') - 2] = (15 << 3) | 2;
     expect(decodeBatch(bytes).messages).toMatchObject([{ joins: false }]);
   });
+});
+
+test.each([
+  ['a voter whose place a standby has taken', 'c', undefined, 'abs', 'standby'],
+  ['a standby that votes by now', 's', 'standby', 'abn', 'voter'],
+  ['a replica, without a role of its own', 'r', undefined, 'abs', 'replica'],
+] as const)('the replacement of %s gets the present role of that member', (_, old, invitedAs, voters, role) => {
+  const { pass, keeper, state, replaces } = leading(joiner('r', 'replica'), joiner('s', 'standby'));
+  expect(pass(11, 'c')).toBe('abs');
+  replaces.set('n', old);
+  keeper.join(joiner('n', invitedAs));
+  expect(pass(3, 'c')).toBe(voters);
+  expect(memberRoleOf(state.members, 'n')).toBe(role);
+  expect(memberIds(state.members)).not.toContain(old);
 });
 
 describe('a new data directory with the name of a member', () => {
