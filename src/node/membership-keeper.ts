@@ -132,9 +132,11 @@ export class MembershipKeeper {
     const silent = progress.flatMap(({ id, recentlyActive }) => (recentlyActive ? [] : keyOf(id, status)));
     this.#silentMs = new Map(silent.map((key) => [key, (this.#silentMs.get(key) ?? -tickMs) + tickMs]));
     if (status.role !== 'leader' || membership.learners.length === 0 || isJoint(membership)) return;
-    const caughtUp = progress.flatMap(({ id, mode, recentlyActive, matchIndex }) => {
-      const isLevel = mode === 'replicate' && recentlyActive && status.lastIndex - matchIndex < maxMissingEntries;
-      return isLevel && membership.learners.includes(id) && this.#host.canApplyLog(id) ? [id] : [];
+    // In a quiet cluster, a learner with a hanging disk misses few entries for a long time.
+    const working = this.#working(membership.learners, status);
+    const caughtUp = progress.flatMap(({ id, mode, matchIndex }) => {
+      const isLevel = mode === 'replicate' && status.lastIndex - matchIndex < maxMissingEntries;
+      return isLevel && working.includes(id) && this.#host.canApplyLog(id) ? [id] : [];
     });
     const ready: NodeId[] = [];
     for (const id of caughtUp) {

@@ -13,12 +13,17 @@ const joiner = (id: string, role?: LearnerRole): JoinedMember => ({ id, incarnat
 
 /** The leader a of the founders a, b and c. Its changes are complete at once. */
 function leading(...joining: readonly JoinedMember[]) {
-  const state = { term: 1, hasRoles: true, silent: [] as string[], members: membership({ voters: ids }) };
+  const state = { term: 1, hasRoles: true, silent: [] as string[], hanging: '', members: membership({ voters: ids }) };
   const replaces = new Map<string, string>();
   const status = () => {
     const progress = memberIds(state.members)
       .filter((id) => id !== 'a')
-      .map((id) => ({ id, mode: 'replicate', matchIndex: 9, recentlyActive: !state.silent.includes(id) }));
+      .map((id) => ({
+        id,
+        mode: 'replicate',
+        matchIndex: id === state.hanging ? 1 : 9,
+        recentlyActive: !state.silent.includes(id),
+      }));
     const { term, members } = state;
     return {
       id: 'a',
@@ -116,6 +121,22 @@ test.each([
   expect(pass(3, 'c')).toBe(voters);
   expect(memberRoleOf(state.members, 'n')).toBe(role);
   expect(memberIds(state.members)).not.toContain(old);
+});
+
+test.each([
+  ['a new member', undefined, '', 'abcn'],
+  ['a replacement', undefined, 'c', 'abn'],
+  ['a standby', 'standby', '', 'abn'],
+] as const)('%s gets no vote while it responds and stores nothing', (_, role, old, voters) => {
+  const { pass, keeper, state, replaces } = leading();
+  const silent = role ? ['c'] : [];
+  pass(2);
+  state.hanging = 'n';
+  replaces.set('n', old);
+  keeper.join(joiner('n', role));
+  expect(pass(30, ...silent)).toBe('abc');
+  state.hanging = '';
+  expect(pass(1, ...silent)).toBe(voters);
 });
 
 describe('a new data directory with the name of a member', () => {
