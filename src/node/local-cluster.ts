@@ -19,7 +19,7 @@ import { ClusterAdvice } from './cluster-advice.ts';
 import { CopyDetector } from './copy-detector.ts';
 import { FigureKeeper, type LoadValues } from './figure-keeper.ts';
 import { type HeardReport, MemberReports } from './member-reports.ts';
-import { memberRoleOf } from './membership-keeper.ts';
+import { isRejoining, memberRoleOf } from './membership-keeper.ts';
 import { isUpToDate } from './read-gate.ts';
 import { SharedWork } from './shared-work.ts';
 import type { Watcher } from './subscription.ts';
@@ -297,8 +297,10 @@ export class LocalCluster implements ClusterService {
     const raft = this.#host.raft();
     const counts = this.#host.state().counts();
     const storage = this.#host.storage();
-    const reason = this.#drainAdvice ?? this.advice;
-    const isServing = this.#host.founding().isServing && !this.isDrained;
+    // Tools take the next member away when this one is ready.
+    const rejoining = isRejoining(raft.membership, this.#settings.nodeId) ? 'rejoining: does not vote yet' : null;
+    const reason = this.#drainAdvice ?? this.advice ?? rejoining;
+    const isServing = this.#host.founding().isServing && !this.isDrained && rejoining === null;
     const isHealthy = isServing && this.#advice.unhealthyReason(raft, storage.failure) === null;
     return {
       status: isHealthy ? 'healthy' : 'unhealthy',

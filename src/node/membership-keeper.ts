@@ -266,6 +266,12 @@ export function votesSoon(membership: Membership, id: NodeId): boolean {
   return membership.learners.includes(id) && memberRoleOf(membership, id) === 'voter';
 }
 
+/** Whether this member lost its data, and the cluster still depends on all the others as if it were away. */
+export function isRejoining(membership: Membership, id: NodeId): boolean {
+  if (membership.learners.includes(id)) return learnerRoleOf(membership, id) === 'returning';
+  return generationOf(membership, id) > 0 && isJoint(membership) && !membership.votersOutgoing.includes(id);
+}
+
 /** Who can lead in place of this leader; `null` if this member does not lead, or nobody else can. */
 export function successorOf({ role, progress }: RaftStatus): NodeId | null {
   if (role !== 'leader') return null;

@@ -6,6 +6,7 @@ import { changed, completed, memberIds } from '../../src/raft/membership.ts';
 import type { JoinedMember, LearnerRole, NextMembership, RaftStatus } from '../../src/raft/types.ts';
 import { decodeMember, encodeMember, format, memberPath } from '../../src/storage/member-file.ts';
 import type { Introduction, PeerMessage } from '../../src/transport/transport.ts';
+import { waitFor } from '../process/wait-for.ts';
 import { membership } from '../raft/harness/fixtures.ts';
 import { ids, MemoryCluster } from './memory-cluster.ts';
 
@@ -210,6 +211,16 @@ describe('a new data directory with the name of a member', () => {
     successor.send('a', { type: 'append-request', from: 'b', to: 'a', term: term + 5, ...append });
     await expect.poll(() => cluster.member('a').status().term, { timeout: 10_000 }).toBe(term + 5);
   });
+
+  test('is ready only when it votes, so that the next member can lose its data then', async () => {
+    const { cluster } = await stopped();
+    cluster.disks.get('c')?.empty();
+    await cluster.start();
+    const member = cluster.member('c');
+    const whenReady = async () => ((await member.cluster.health()).status === 'healthy' ? member.status() : undefined);
+    const ready = await waitFor(whenReady, { timeoutMs: 20_000, what: 'readiness', everyMs: 1 });
+    expect(ready.membership).toMatchObject({ voters: ids, votersOutgoing: [] });
+  }, 30_000);
 
   test('does not take the place of data that another release wrote', async () => {
     const { cluster, files, record } = await stopped();
