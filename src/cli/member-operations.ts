@@ -1,6 +1,5 @@
 import type { OperatorService } from '../api/api-options.ts';
 import type { Member } from '../node/member.ts';
-import { successorOf } from '../node/membership-keeper.ts';
 import { RegistryError } from '../registry/errors.ts';
 import type { Inviter } from './inviter.ts';
 
@@ -29,7 +28,7 @@ export function operationsOf({ nodeId, member, inviter, clusterSecrets, setListe
       }
       member.cluster.isDrained = isDrained;
       await setListed(!isDrained);
-      const successor = isDrained ? successorOf(member.status()) : null;
+      const successor = isDrained ? member.cluster.successor : null;
       if (successor !== null) await member.carryOut({ lead: successor });
     },
   };

@@ -19,7 +19,7 @@ import { ClusterAdvice } from './cluster-advice.ts';
 import { CopyDetector } from './copy-detector.ts';
 import { FigureKeeper, type LoadValues } from './figure-keeper.ts';
 import { type HeardReport, MemberReports } from './member-reports.ts';
-import { isRejoining, memberRoleOf } from './membership-keeper.ts';
+import { isRejoining, memberRoleOf, successorOf } from './membership-keeper.ts';
 import { isUpToDate } from './read-gate.ts';
 import { SharedWork } from './shared-work.ts';
 import type { Watcher } from './subscription.ts';
@@ -212,6 +212,7 @@ export class LocalCluster implements ClusterService {
       dataAdvice: this.#advice.onOwnData ?? '',
       clientAdvice: this.#drainAdvice ?? this.#host.rejectedClients() ?? '',
       replaces: this.#settings.replaces ?? '',
+      drained: this.isDrained,
     };
   }
 
@@ -219,6 +220,13 @@ export class LocalCluster implements ClusterService {
   featureLevelOf(id: NodeId): number | null {
     const heard = this.#reports.of(id);
     return heard?.reachable ? heard.report.featureLevel : null;
+  }
+
+  /** Who can lead in place of this leader. Drained members come last, because they may stop soon. */
+  get successor(): NodeId | null {
+    const raft = this.#host.raft();
+    const progress = raft.progress.filter(({ id }) => !this.#reports.of(id)?.report.drained);
+    return successorOf({ ...raft, progress }) ?? successorOf(raft);
   }
 
   /** The member whose place `id` takes; empty for none, and `null` if `id` has not reported. */
@@ -369,6 +377,7 @@ function memberStatus(
     role: heard?.reachable && report ? report.role : 'unreachable',
     reachable: heard?.reachable ?? false,
     ...roles,
+    drained: (heard?.reachable && report?.drained) ?? false,
     term: report?.term ?? 0,
     commit_index: report?.commitIndex ?? 0,
     applied_index: report?.appliedIndex ?? 0,

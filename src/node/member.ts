@@ -12,7 +12,6 @@ import type { MemberEnvironment } from './environment.ts';
 import type { LocalCluster } from './local-cluster.ts';
 import type { LocalRegistry } from './local-registry.ts';
 import { memberInstance } from './members-service.ts';
-import { successorOf } from './membership-keeper.ts';
 import { carryOut, type Wish } from './operator-requests.ts';
 import { Parts, type PartsHost } from './parts.ts';
 import type { Quotas } from './quotas.ts';
@@ -201,7 +200,7 @@ export class Member {
 
   async #handOver(): Promise<void> {
     const { clock, logger } = this.#environment;
-    const successor = successorOf(this.#parts.raft.status());
+    const { successor } = this.cluster;
     if (successor === null) return;
     logger.info({ to: successor }, 'handing leadership over');
     this.#guarded(() => this.#parts.raft.transferLeadership(successor));

@@ -238,6 +238,8 @@ export interface MemberStatus {
   readonly voter: boolean;
   /** `voter`, `standby` or `replica`. A `voter` that does not vote yet is a learner. */
   readonly member_role: string;
+  /** An operator has drained it, and may stop it soon. */
+  readonly drained: boolean;
   readonly term: number;
   readonly commit_index: number;
   readonly applied_index: number;

@@ -122,6 +122,7 @@ export interface MemberReport {
   readonly clientAdvice: string;
   /** The member that leaves the cluster when the sender gets its vote; empty for none. */
   readonly replaces: string;
+  readonly drained: boolean;
 }
 
 /** A leader's answer to the report of a member that applied other entries than the leader. That member must stop. */

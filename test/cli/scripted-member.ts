@@ -121,6 +121,7 @@ export function statusOf(leader: string | null = 'node-1', more: Readonly<Record
     reachable: id !== 'node-3',
     voter: true,
     member_role: 'voter',
+    drained: false,
     term: 4,
     commit_index: 120,
     applied_index: 118,

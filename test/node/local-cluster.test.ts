@@ -59,6 +59,7 @@ const reportOf = (parts: Partial<MemberReport> = {}): MemberReport => ({
   dataAdvice: '',
   clientAdvice: '',
   replaces: '',
+  drained: false,
   ...parts,
 });
 
@@ -157,6 +158,7 @@ describe('the status of the cluster', () => {
       reachable: true,
       voter: true,
       member_role: 'voter',
+      drained: false,
       term: 3,
       commit_index: 100,
       applied_index: 100,
@@ -677,6 +679,7 @@ test('what a member tells the others is where it stands and where it is reached'
     dataAdvice: '',
     clientAdvice: '',
     replaces: '',
+    drained: false,
   });
 });
 

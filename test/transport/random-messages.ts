@@ -199,6 +199,7 @@ const generators: Generators = {
     dataAdvice: random.text(),
     clientAdvice: random.text(),
     replaces: random.text(),
+    drained: random.boolean(),
   }),
   'different-history': (random) => ({ term: random.count(), appliedIndex: random.count() }),
   introduction: (random) => ({

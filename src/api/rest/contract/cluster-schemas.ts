@@ -53,6 +53,7 @@ const member = fieldsOf<MemberStatus>()({
   reachable: z.boolean(),
   voter: z.boolean().describe('Whether it votes now.'),
   member_role: z.string().describe('voter; standby: replaces a lost voter; replica: never votes.'),
+  drained: z.boolean().describe('Whether an operator has drained it, and may stop it soon.'),
   term: count,
   commit_index: count,
   applied_index: count,

@@ -224,6 +224,7 @@ const cluster: ClusterStatus = {
       reachable: true,
       voter: true,
       member_role: 'voter',
+      drained: false,
       term: 3,
       commit_index: 120,
       applied_index: 120,
