@@ -2,6 +2,7 @@ import { directoriesOf } from '../../src/node/known-members.ts';
 import { generationOf, isJoint, isVoter, learnerRoleOf } from '../../src/raft/membership.ts';
 import type { Membership } from '../../src/raft/types.ts';
 import { memberPath } from '../../src/storage/member-file.ts';
+import { Disturbances } from './disturbances.ts';
 import { type Host, Hosts } from './hosts.ts';
 import type { SimulatedRandom } from './random.ts';
 import type { Scenario } from './scenario.ts';
@@ -10,7 +11,6 @@ import type { SimulatedWorld } from './world.ts';
 const founders = ['a', 'b', 'c'];
 const everybody = [...founders, 'replica', 'standby'];
 const actions = 16;
-const faults = ['crash', 'crash', 'pause', 'isolate', 'cut', 'garble', 'hang', 'calm', 'calm'] as const;
 const losses = ['empty', 'damage', 'flip', 'mount'] as const;
 
 /**
@@ -22,6 +22,7 @@ export class HealingRun {
   readonly #world: SimulatedWorld;
   readonly #random: SimulatedRandom;
   readonly #operated: Hosts;
+  readonly #faults: Disturbances;
   readonly #hosts: Host[];
   /** The member that lost its data, until all have stored that the cluster is whole again. */
   #lost: Host | null = null;
@@ -38,6 +39,7 @@ export class HealingRun {
     this.#random = random;
     const settings = { ...scenario.settings, rejoins: true, replaceAfterMs: random.pick([1_000, 3_000, 6_000]) };
     this.#operated = new Hosts(world, random, { ...scenario, settings });
+    this.#faults = new Disturbances(world, random, this.#operated, (host) => !this.#isOver && this.#start(host));
     this.#hosts = everybody.map((id) => this.#operated.add(id));
   }
 
@@ -50,7 +52,7 @@ export class HealingRun {
     for (let action = 0; action < actions && !this.#world.violation; action++) {
       const host = this.#random.pick(this.#hosts);
       if (this.#random.chance(0.35)) this.#loseData(this.#lost ?? host);
-      else this.#fail(host);
+      else this.#faults.strike(host, this.#hosts);
       this.#operated.use(this.#hosts);
       await this.#pass(this.#random.pick([100, 1_000, 4_000]));
       this.#noticeRecovery();
@@ -73,41 +75,6 @@ export class HealingRun {
     const { id } = host;
     if (id === 'standby' || id === 'replica') this.#operated.start(host, founders, true, id);
     else this.#operated.start(host, founders);
-  }
-
-  #fail(host: Host): void {
-    const { network } = this.#operated;
-    const others = everybody.filter((id) => id !== host.id);
-    const afterwards = (end: () => void) => this.#world.after(this.#random.pick([50, 1_500, 9_000]), end);
-    switch (this.#random.pick(faults)) {
-      case 'crash':
-        this.#operated.kill(host);
-        afterwards(() => !this.#isOver && this.#start(host));
-        return;
-      case 'pause': {
-        const { process } = host;
-        process?.pause();
-        afterwards(() => process?.resume());
-        return;
-      }
-      case 'isolate':
-        for (const id of others)
-          for (const link of [network.link(host.id, id), network.link(id, host.id)]) link.loss = 1;
-        return;
-      case 'cut':
-        network.link(host.id, this.#random.pick(others)).loss = 1;
-        return;
-      case 'garble':
-        for (const id of others) Object.assign(network.link(host.id, id), { loss: 0.2, late: 0.3, maxDelayMs: 100 });
-        return;
-      case 'hang':
-        host.disk.condition.hangs = true;
-        afterwards(() => host.disk.endHang());
-        return;
-      case 'calm':
-        this.#operated.calm();
-        return;
-    }
   }
 
   #loseData(host: Host, loss = this.#random.pick(losses)): void {
@@ -188,11 +155,7 @@ export class HealingRun {
 
   /** All faults end. Then all members serve, and three of them vote. */
   async #heal(when: string): Promise<void> {
-    this.#operated.calm();
-    for (const { process, disk } of this.#hosts) {
-      process?.resume();
-      disk.endHang();
-    }
+    this.#faults.end(this.#hosts);
     const serving = new Set<Host>();
     const isHealed = () => this.#lost === null && serving.size === this.#hosts.length;
     for (let second = 0; second < 120 && !isHealed() && !this.#world.violation; second++) {

@@ -127,7 +127,7 @@ export class Hosts {
     return host;
   }
 
-  start(host: Host, configured: readonly string[], joins = false, role?: MemberRole): void {
+  start(host: Host, configured: readonly string[], joins = false, role?: MemberRole, replaces?: string): void {
     if (host.process?.isAlive) return;
     const { id } = host;
     const process = this.#begin(host);
@@ -144,6 +144,7 @@ export class Hosts {
           initialVoters,
           joins,
           role,
+          replaces,
           featureLevel: host.featureLevel,
         },
         {

@@ -1,6 +1,7 @@
 import type { Mutation } from '../mutation.ts';
 import { healingMutations } from './healing.ts';
 import { limitMutations } from './limits.ts';
+import { membershipMutations } from './membership.ts';
 import { memberMutations } from './node.ts';
 import { operationMutations } from './operation.ts';
 import { pythonClientMutations } from './python-client.ts';
@@ -14,6 +15,7 @@ const layers = [
   memberMutations,
   operationMutations,
   healingMutations,
+  membershipMutations,
   limitMutations,
   registryMutations,
   storageMutations,
