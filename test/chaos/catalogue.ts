@@ -2,6 +2,7 @@ import type { Fault } from './fault.ts';
 import { clientFaults } from './faults/clients.ts';
 import { clockFaults } from './faults/clocks.ts';
 import { diskFaults } from './faults/disks.ts';
+import { memberFaults } from './faults/members.ts';
 import { networkFaults } from './faults/networks.ts';
 import { processFaults } from './faults/processes.ts';
 
@@ -11,6 +12,7 @@ export const allFaults: readonly Fault[] = [
   ...clientFaults,
   ...diskFaults,
   ...clockFaults,
+  ...memberFaults,
 ];
 
 /** @throws Error naming what is not known */

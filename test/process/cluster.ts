@@ -1,4 +1,5 @@
 import { type ChildProcess, spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { createWriteStream, existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { createServer, type Server } from 'node:net';
 import { tmpdir } from 'node:os';
@@ -47,6 +48,8 @@ interface MemberProcess {
 export class Cluster {
   readonly directory: string;
   readonly members: readonly MemberProcess[];
+  /** Processes of `InvitedMember`. */
+  readonly invited: ChildProcess[] = [];
   readonly #env: Record<string, string>;
 
   private constructor(directory: string, members: readonly MemberProcess[], env: Readonly<Record<string, string>>) {
@@ -228,6 +231,7 @@ export class Cluster {
 
   /** Ends every process and removes the data. */
   async stop(): Promise<void> {
+    for (const child of this.invited) if (child.kill('SIGKILL')) await once(child, 'exit');
     for (const [i, member] of this.members.entries()) {
       if (!member.child) continue;
       member.child.kill('SIGCONT');
