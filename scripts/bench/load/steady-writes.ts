@@ -25,15 +25,27 @@ export class SteadyWrites {
   readonly #timer: NodeJS.Timeout;
   #underWay = 0;
 
-  /** @param everyMs between two writes to one member */
-  constructor(targets: readonly string[], request: Omit<GrpcRequest, 'answerBytes'>, everyMs: number) {
+  /**
+   * @param everyMs between two writes to one member
+   * @param numbers the numbers begin again after so many writes
+   */
+  constructor(
+    targets: readonly string[],
+    request: Omit<GrpcRequest, 'answerBytes'>,
+    everyMs: number,
+    numbers = Number.POSITIVE_INFINITY,
+  ) {
     // A member that comes back is to be used at once.
     const options = { 'grpc.initial_reconnect_backoff_ms': 100, 'grpc.max_reconnect_backoff_ms': 500 };
     this.#clients = targets.map((target) => new Client(target, credentials.createInsecure(), options));
     this.#request = request;
     this.#message = Buffer.from(request.messages[0] ?? '', 'base64').toString('latin1');
+    let dueMs = performance.now() + everyMs;
     this.#timer = setInterval(() => {
-      for (const client of this.#clients) this.#write(client);
+      // Late timers must not lower the rate.
+      for (const nowMs = performance.now(); dueMs <= nowMs; dueMs += everyMs) {
+        for (const client of this.#clients) this.#write(client, this.writes.length % numbers);
+      }
     }, everyMs);
   }
 
@@ -59,8 +71,7 @@ export class SteadyWrites {
     for (const client of this.#clients) client.close();
   }
 
-  #write(client: Client): void {
-    const number = this.writes.length;
+  #write(client: Client, number: number): void {
     const write: Write = { sentMs: performance.now(), answeredMs: Number.NaN, ok: false };
     this.writes.push(write);
     this.#underWay++;

@@ -6,6 +6,7 @@ import { heartbeatGrpcScenario, heartbeatRestScenario } from './heartbeat.ts';
 import { heartbeatStreamsScenario } from './heartbeat-streams.ts';
 import { leaderKilledScenario } from './leader-killed.ts';
 import { listScenario } from './list.ts';
+import { membershipScenario } from './membership.ts';
 import { mixedScenario } from './mixed.ts';
 import { registerGrpcScenario, registerRestScenario } from './register.ts';
 import { restartScenario } from './restart.ts';
@@ -24,6 +25,7 @@ export const allScenarios: readonly Scenario[] = [
   mixedScenario,
   leaderKilledScenario,
   restartScenario,
+  membershipScenario,
   snapshotScenario,
   growthScenario,
   floorsScenario,
