@@ -1,10 +1,12 @@
+import { useState } from 'preact/hooks';
 import { roleOf } from '../../registry/member-role.ts';
 import type { ClusterStatus, MemberStatus } from '../../registry/service.ts';
 import type { Page } from '../app.tsx';
 import { nowMs } from '../live/clock.ts';
-import { connection, isLost } from '../live/freshness.ts';
+import { connection, isLost, respondingUrl } from '../live/freshness.ts';
 import { isOffline } from '../live/network.ts';
 import { useView } from '../live/use-view.ts';
+import { Commands } from '../parts/commands.tsx';
 import { isRemoved } from '../parts/election.ts';
 import { Loading } from '../parts/loading.tsx';
 import { LostSince } from '../parts/lost-bar.tsx';
@@ -15,6 +17,7 @@ import { count, counted, duration, Since, secondsSince } from '../parts/time.tsx
 import { linkTo } from '../route.ts';
 import { Charts } from './cluster-charts.tsx';
 import { size } from './cluster-units.ts';
+import { memberCommands } from './member-commands.ts';
 import { nextStep } from './next-step.ts';
 import { OtherMembers } from './other-members.tsx';
 import './cluster.css';
@@ -68,10 +71,33 @@ const Cluster: Page = ({ query }) => {
           </p>
         </section>
       </div>
+      <ChangeMembers status={status} />
     </div>
   );
 };
 export default Cluster;
+
+function ChangeMembers({ status }: { readonly status: ClusterStatus }) {
+  const { members, leader, node } = status;
+  const [chosen, choose] = useState('');
+  const id = [chosen, unreachable(members)[0]?.id, leader].find((id) => members.some((each) => each.id === id)) ?? node;
+  return (
+    <Commands title="Change members" tabs="Command" programs={memberCommands(respondingUrl.value, status, id)}>
+      <p class="soft">
+        <label>
+          Member{' '}
+          <select value={id} onChange={(event) => choose(event.currentTarget.value)}>
+            {members.map((member) => (
+              <option key={member.id}>{member.id}</option>
+            ))}
+          </select>
+        </label>{' '}
+        Add <code>--cluster-secret-file FILE</code> with the secret of the members. With <code>npm start</code>, you do
+        not need it.
+      </p>
+    </Commands>
+  );
+}
 
 function Reconnect() {
   if (connection.value.needsLogin) return 'Reload this page to log in again. The members may be running.';

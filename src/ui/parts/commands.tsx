@@ -1,3 +1,4 @@
+import type { ComponentChildren } from 'preact';
 import { useId, useState } from 'preact/hooks';
 import { recall, remember } from '../storage.ts';
 import { CopyButton } from './copy.tsx';
@@ -10,16 +11,19 @@ interface CommandsProps {
   readonly title: string;
   /** From language to program. */
   readonly programs: Readonly<Record<string, string>>;
+  /** If the tabs are not languages: what they are. The choice is not remembered then. */
+  readonly tabs?: string;
+  readonly children?: ComponentChildren;
 }
 
 /** The same in several languages, ready to copy. */
-export function Commands({ title, programs }: CommandsProps) {
+export function Commands({ title, programs, tabs, children }: CommandsProps) {
   const id = useId();
   const names = Object.keys(programs);
   const [chosen, setChosen] = useState(recall('localStorage', chosenKey) ?? '');
   const name = names.includes(chosen) ? chosen : (names[0] ?? '');
   const choose = (next: string) => {
-    remember('localStorage', chosenKey, next);
+    if (!tabs) remember('localStorage', chosenKey, next);
     setChosen(next);
   };
   const move = (event: KeyboardEvent) => {
@@ -34,7 +38,7 @@ export function Commands({ title, programs }: CommandsProps) {
     <section class="commands">
       <div class="heading">
         <h2>{title}</h2>
-        <div role="tablist" aria-label="Language" onKeyDown={move}>
+        <div role="tablist" aria-label={tabs ?? 'Language'} onKeyDown={move}>
           {names.map((each) => (
             <button
               key={each}
@@ -56,6 +60,7 @@ export function Commands({ title, programs }: CommandsProps) {
         <pre tabIndex={0}>{program}</pre>
         <CopyButton class="button" text={program} what={`the ${name} program`} />
       </div>
+      {children}
     </section>
   );
 }

@@ -1,0 +1,36 @@
+import type { ClusterStatus, MemberStatus } from '../../registry/service.ts';
+import { cliProgram } from './service-commands.ts';
+
+/** From the name of a tab to the arguments of `member`, and what they do. */
+type Steps = Record<string, readonly [command: string, effect: string]>;
+
+/** One command for each tab, the most likely first. They need the cluster secret, which a browser must never get. */
+export function memberCommands(
+  url: string,
+  { members, leader }: Pick<ClusterStatus, 'members' | 'leader'>,
+  id: string,
+): Readonly<Record<string, string>> {
+  const member = members.find((each) => each.id === id);
+  const isOnlyVoter = members.every((each) => each.voter === (each === member));
+  // A member cannot confirm its own removal, so the commands need a second address.
+  const others = members.length > 1 ? members.flatMap((each) => (each.reachable && each.rest_address) || []) : [];
+  const urls = [...new Set([url, ...others])].join();
+  const add: Steps = { Add: ['invite', 'Prints the command that adds a member on a new machine.'] };
+  const own = member ? stepsFor(member, id === leader, isOnlyVoter) : {};
+  return Object.fromEntries(
+    Object.entries(isOnlyVoter ? { ...add, ...own } : { ...own, ...add }).map(([name, [command, effect]]) => [
+      name,
+      `# ${effect}\n${cliProgram(urls, [`member ${command}`])}`,
+    ]),
+  );
+}
+
+function stepsFor({ id, reachable, voter, role }: MemberStatus, leads: boolean, isOnlyVoter: boolean): Steps {
+  const runs = reachable && role !== 'waiting' && !isOnlyVoter;
+  return {
+    ...(runs && { Drain: [`drain ${id}`, `Prepares ${id} for maintenance. --undo ends this.`] }),
+    ...(runs && voter && !leads && { Lead: [`transfer-leader ${id}`, `Makes ${id} the leader.`] }),
+    Replace: [`replace ${id}`, `Prints the command that replaces ${id} on a new machine.`],
+    ...(!isOnlyVoter && { Remove: [`remove ${id}`, `Removes ${id} for ever. --dry-run shows the effect.`] }),
+  };
+}
