@@ -1,4 +1,4 @@
-import { DataLossError, DifferentHistoryError } from '../raft/data-loss.ts';
+import { DataLossError } from '../raft/data-loss.ts';
 import { memberIds } from '../raft/membership.ts';
 import type { Entry, NodeId, RaftMessage, RaftStanding, RaftStatus } from '../raft/types.ts';
 import { RegistryError } from '../registry/errors.ts';
@@ -6,9 +6,10 @@ import type { RegistryEvent } from '../registry/machine.ts';
 import type { RegistryState } from '../registry/registry-state.ts';
 import type { Sliced } from '../registry/slices.ts';
 import type { OpenedStorage } from '../storage/storage.ts';
-import type { DifferentHistory, MemberReport, OperatorRequest, PeerMessage } from '../transport/transport.ts';
+import type { OperatorRequest, PeerMessage } from '../transport/transport.ts';
 import { encodeBackup } from './backup.ts';
 import type { MemberEnvironment } from './environment.ts';
+import { compareHistory, stopOnDifferentHistory } from './history-comparison.ts';
 import type { LocalCluster } from './local-cluster.ts';
 import type { LocalRegistry } from './local-registry.ts';
 import { memberInstance } from './members-service.ts';
@@ -363,16 +364,18 @@ export class Member {
       case 'snapshot-ack':
         this.#parts.snapshots.receiveAck(from, message);
         break;
-      case 'member-report':
+      case 'member-report': {
         this.#parts.localCluster.heard(from, message, machine);
         this.#parts.raft.reportApplied(from, message.appliedIndex);
-        this.#compareHistory(from, message);
+        const difference = compareHistory(this.status(), this.#parts.state, message);
+        if (difference) this.#send(from, difference);
         break;
+      }
       case 'operator-request':
         this.#parts.membership.request(message);
         break;
       case 'different-history':
-        this.#historyDiffers(from, message);
+        stopOnDifferentHistory(this.status(), from, message);
         break;
       case 'pre-vote-request':
       case 'vote-request':
@@ -383,25 +386,6 @@ export class Member {
         this.#parts.raft.step(message);
     }
     this.#wake();
-  }
-
-  /**
-   * Two members can have different entries with the same index and term, after data directories were replaced by older
-   * copies. The log cannot show that, so the leader compares what its followers have applied.
-   */
-  #compareHistory(from: NodeId, { term, appliedIndex, fingerprint }: MemberReport): void {
-    const own = this.#parts.raft.status();
-    if (own.role !== 'leader' || term !== own.term) return;
-    const ownFingerprint = this.#parts.state.fingerprintAt(appliedIndex) ?? fingerprint;
-    // A leader's log holds everything that a member of its term can have applied.
-    if (appliedIndex <= own.lastIndex && fingerprint === ownFingerprint) return;
-    this.#send(from, { type: 'different-history', term, appliedIndex: own.appliedIndex });
-  }
-
-  #historyDiffers(from: NodeId, { term, appliedIndex }: DifferentHistory): void {
-    const own = this.#parts.raft.status();
-    if (own.leaderId !== from || own.term !== term) return;
-    throw new DifferentHistoryError(from, own.appliedIndex, appliedIndex);
   }
 
   #unreachable(peer: NodeId): void {

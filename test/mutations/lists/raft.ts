@@ -729,7 +729,7 @@ export const raftMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'Members with different entries in the same terms do not notice it',
-    file: 'src/node/member.ts',
+    file: 'src/node/history-comparison.ts',
     search: 'if (appliedIndex <= own.lastIndex && fingerprint === ownFingerprint) return;',
     replacement: 'if (appliedIndex <= own.lastIndex) return;',
     caughtBy: [{ test: 'test/node/different-history.test.ts' }],
@@ -737,7 +737,7 @@ export const raftMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A member that has applied more than its leader has serves another history',
-    file: 'src/node/member.ts',
+    file: 'src/node/history-comparison.ts',
     search: 'if (appliedIndex <= own.lastIndex && fingerprint === ownFingerprint) return;',
     replacement: 'if (fingerprint === ownFingerprint) return;',
     caughtBy: [{ test: 'test/node/different-history.test.ts' }],
