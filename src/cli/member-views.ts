@@ -47,7 +47,7 @@ export async function viewOf(address: string, member: Member, options: StatusOpt
 }
 
 /** Not a member that was removed or waits. */
-function takesPart({ node, members }: ClusterStatus): boolean {
+function isFromActiveMember({ node, members }: ClusterStatus): boolean {
   return members.some(({ id, role }) => id === node && role !== 'waiting');
 }
 
@@ -61,7 +61,7 @@ export function bestOf(views: readonly View[], url: string): ClusterStatus {
     .sort(
       (a, b) =>
         Number(b.leader !== null) - Number(a.leader !== null) ||
-        Number(takesPart(b)) - Number(takesPart(a)) ||
+        Number(isFromActiveMember(b)) - Number(isFromActiveMember(a)) ||
         b.term - a.term,
     );
   if (best) return best;

@@ -2,7 +2,7 @@ import { generationOf, isMember, memberIds } from '../raft/membership.ts';
 import type { Founder, Membership, NodeId } from '../raft/types.ts';
 import { rebuildAdvice } from '../storage/failures.ts';
 import type { ConnectionProblem, Introduction } from '../transport/transport.ts';
-import { names, removeCommand, replaceAdvice } from './advice-text.ts';
+import { inviteAdvice, names, removeCommand, replaceAdvice } from './advice-text.ts';
 import { areSameFounders, directoriesOf } from './known-members.ts';
 import {
   keepDataAdvice,
@@ -189,7 +189,7 @@ function otherCluster({ self, configured, heard, unconnected, displacedBy }: Sit
     const { membership, founders } = latest;
     const known = everMembers(latest);
     if (membership && !isMember(membership, self.id)) {
-      return `${self.id} was removed from the cluster of ${names(memberIds(membership))}. To add this member again, stop it, and start it with an empty data directory, --join true and a new --node-id.`;
+      return `${self.id} was removed from the cluster of ${names(memberIds(membership))}. To add this member again, stop it, ${inviteAdvice}`;
     }
     const isOldCopy = knowing.some(([, peer]) => incarnationIn(everMembers(peer), self.id) === self.incarnation);
     const found = isOldCopy
@@ -299,14 +299,14 @@ function unconfirmed({ founders, heard }: Situation): string | null {
 /** For the operator of a member that takes part: which members do not, and what to do. `null` when all is well. */
 export function adviceToMember(situation: Situation): string | null {
   const { self, configured, founders, membership, heard, unconnected, silent, active, generation = 0 } = situation;
-  const takesPart = (id: NodeId) => membership === null || isMember(membership, id);
-  if (!takesPart(self.id)) {
+  const belongs = (id: NodeId) => membership === null || isMember(membership, id);
+  if (!belongs(self.id)) {
     // After a restart, the log may not be applied up to the entry that added this member.
     if (!isFounderOrJoined(situation)) return null;
     return `${self.id} was removed from the cluster. Stop it, and delete its data directory.`;
   }
   const replaced = directoriesOf(founders, membership).filter(
-    ({ id, incarnation }) => takesPart(id) && (heard.get(id)?.incarnation ?? incarnation) !== incarnation,
+    ({ id, incarnation }) => belongs(id) && (heard.get(id)?.incarnation ?? incarnation) !== incarnation,
   );
   const outdated = directoriesOf(founders, membership).find(({ id, incarnation }) => {
     if (id === self.id) return incarnation !== self.incarnation;
@@ -412,7 +412,7 @@ function adviceOnPeers(
 function adviceOnDuplicate(id: NodeId, machine: string): string {
   return (
     `Another process, on the machine ${machine}, also uses the name ${id}. The member ${id} works, so do not remove it. Stop the other process. ` +
-    'To add that one as a new member, start it with an empty data directory, --join true, a new --node-id, and its own address in --peers.'
+    `To add that one as a new member, ${inviteAdvice}`
   );
 }
 

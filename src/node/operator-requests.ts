@@ -64,7 +64,7 @@ export async function carryOut(wish: Wish, host: OperatorHost): Promise<void> {
 }
 
 /** Whether a member can help to commit a write. */
-export function takesPart({ reachable, role, figures }: MemberStatus): boolean {
+export function canCommit({ reachable, role, figures }: MemberStatus): boolean {
   return reachable && role !== 'waiting' && (figures?.sync_ms ?? 0) < hangingDiskMs;
 }
 
@@ -84,7 +84,7 @@ function lossOfQuorum(remove: NodeId, members: readonly MemberStatus[]): string 
     );
   }
   const others = voters.filter(({ id }) => id !== remove);
-  const missing = others.filter((member) => !takesPart(member));
+  const missing = others.filter((member) => !canCommit(member));
   if (others.length === 0 || missing.length * 2 < others.length) return null;
   const remedy = missing.some(({ reachable }) => reachable)
     ? 'follow the advice of "chora-manifest status" for'

@@ -39,8 +39,8 @@ export function damage({ message, cause }: Error, place: string): StorageDamaged
       'and acknowledged writes. If this member now runs on another machine, delete this directory and do nothing else. If this ' +
       'directory replaced a newer one, put the newer one back and start this member. An older copy does not help. The cluster ' +
       'works without this member while a majority of the members runs. If there is no newer directory, replace this member, which ' +
-      'loses no data: run "chora-manifest member remove NODE-ID --cluster-secret-file FILE" on another member, and start it ' +
-      'with an empty data directory, --join true and a new --node-id. If half of the members or more lost their data, keep all data ' +
+      'loses no data: run "chora-manifest member replace NODE-ID --cluster-secret-file FILE" on another member, and use the ' +
+      'printed command here, with an empty data directory. If half of the members or more lost their data, keep all data ' +
       'directories, and restore a backup, the directory of a remaining member, or a file from a folder "snapshots": see "Back up and ' +
       `restore" in docs/operations.md. If you have none of these, ${rebuildAdvice}`,
     { cause },

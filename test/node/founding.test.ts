@@ -203,7 +203,7 @@ describe('a new data directory', () => {
     [
       'the cluster exists, with another directory of this member',
       { b1: { founders: disks('a0', 'b1', 'c1'), founded: true }, c1: { founders: disks('a0', 'b1', 'c1') } },
-      /a had another data directory in the cluster of b.*replace a, which loses no data: run "chora-manifest member remove a /,
+      /a had another data directory in the cluster of b.*replace a, which loses no data: run "chora-manifest member replace a /,
     ],
     [
       'the cluster exists and has removed this member',
@@ -215,7 +215,7 @@ describe('a new data directory', () => {
           appliedIndex: 9,
         },
       },
-      /^a was removed from the cluster of b and c\. To add this member again.*a new --node-id/,
+      /^a was removed from the cluster of b and c\. To add this member again.*member invite/,
     ],
     [
       'a member has data of the old cluster, and another one begins with a backup',
@@ -447,7 +447,7 @@ describe('a founded member', () => {
   test('blames the member with the data of an old cluster while its own cluster has a majority', () => {
     const founding = hearing(founded, { b2: { founders: disks('a2', 'b2', 'c2'), founded: true } });
     expect(founding.advice(0, new Map(), [], ['c'])).toMatch(
-      /^b started with the data of another cluster and cannot take part\..*member remove b /,
+      /^b started with the data of another cluster and cannot take part\..*member replace b /,
     );
     expect(founding.advice(0)).toMatch(/^This data directory is from another cluster than the one of b\./);
     // Only the stopped member can tell which of the two clusters continues.
@@ -478,7 +478,9 @@ describe('a founded member', () => {
     for (const id of ['b', 'c']) {
       founding.heard(id, `${id}1`, says({ ...old, membership: initialMembership(['b', 'c']), appliedIndex: 12 }), 0);
     }
-    expect(founding.advice(0)).toMatch(/^a was removed from the cluster of b and c\..* a new --node-id\.$/);
+    expect(founding.advice(0)).toMatch(
+      /^a was removed from the cluster of b and c\..*member invite.* an empty data directory\.$/,
+    );
     expect(hearing({ ...founded, self: 'b1' }, { a2: { founders: restored } }).advice(0, new Map(), [], ['c'])).toMatch(
       advice,
     );

@@ -145,7 +145,7 @@ test('node id reuse: a member that lost its disk waits and says what to do, and 
   cluster.disks.get(lost)?.empty();
   await cluster.start(lost);
   const advice = new RegExp(
-    `another data directory.*replace ${lost}, which loses no data: run "chora-manifest member remove ${lost}`,
+    `another data directory.*replace ${lost}, which loses no data: run "chora-manifest member replace ${lost}`,
   );
   await expect(cluster.member(lost).registry.list({})).rejects.toThrow(advice);
   await expect(cluster.member(lost).registry.register(record('svc', 'two'))).rejects.toThrow(advice);

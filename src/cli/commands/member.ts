@@ -3,7 +3,7 @@ import { type Command, Option } from 'commander';
 import type { Invitation } from '../../api/api-options.ts';
 import { names } from '../../node/advice-text.ts';
 import { problemWith } from '../../node/membership-keeper.ts';
-import { refuseLossOfQuorum, takesPart } from '../../node/operator-requests.ts';
+import { canCommit, refuseLossOfQuorum } from '../../node/operator-requests.ts';
 import { initialMembership } from '../../raft/membership.ts';
 import { isLoopback } from '../../registry/loopback.ts';
 import { type MemberRole, memberRoles } from '../../registry/member-role.ts';
@@ -202,7 +202,7 @@ async function effectOfRemoval(remove: string, flags: OperatorFlags): Promise<st
   if (problem !== null) throw new CommandError(problem, exitCodes.notFound);
   refuseLossOfQuorum(remove, members);
   const left = voters.filter((id) => id !== remove).length;
-  const counts = members.some((member) => member.id === remove && member.voter && takesPart(member));
+  const counts = members.some((member) => member.id === remove && member.voter && canCommit(member));
   const smallerMajority = Math.floor(voters.length / 2) - Math.floor(left / 2);
   const tolerated = Math.max(0, failures_tolerated - Number(counts) + smallerMajority);
   return `Without ${remove}: ${left} ${left === 1 ? 'voter' : 'voters'}, ${renderTolerance(tolerated)}. Nothing was changed.\n`;
