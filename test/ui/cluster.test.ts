@@ -132,13 +132,13 @@ describeInBrowser('the page of the cluster', () => {
 
       await cluster.kill(second);
       await text(`${idOf(second)} does not respond.`);
-      const command = page.locator('.commands pre');
-      expect(await command.textContent()).toMatch(new RegExp(`member replace ${idOf(second)}$`));
-      await page.getByRole('combobox', { name: 'Member' }).selectOption(idOf(leader));
       await text(`member drain ${idOf(leader)}`);
+      await page.getByRole('combobox', { name: 'Member' }).selectOption(idOf(second));
+      await text(`member replace ${idOf(second)}`);
+      await page.getByRole('tab', { name: 'Remove' }).click();
+      await text(`MANIFEST_URL=${cluster.url(first)},${cluster.url(leader)} npx chora-manifest member remove`);
       await page.getByRole('tab', { name: 'Add' }).click();
       await text('member invite');
-      expect(await command.textContent()).toContain(`MANIFEST_URL=${cluster.url(first)},`);
       await text('tolerates no more failure.');
       await text(`Restart ${idOf(second)}, or restore the connection`);
       await expectAccessible(page);

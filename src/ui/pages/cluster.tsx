@@ -79,8 +79,9 @@ export default Cluster;
 
 function ChangeMembers({ status }: { readonly status: ClusterStatus }) {
   const { members, leader, node } = status;
-  const [chosen, choose] = useState('');
-  const id = [chosen, unreachable(members)[0]?.id, leader].find((id) => members.some((each) => each.id === id)) ?? node;
+  // The choice does not follow the status: a command must not get another target just before it is copied.
+  const [chosen, choose] = useState(unreachable(members)[0]?.id ?? leader);
+  const id = members.find((member) => member.id === chosen)?.id ?? node;
   return (
     <Commands title="Change members" tabs="Command" programs={memberCommands(respondingUrl.value, status, id)}>
       <p class="soft">

@@ -12,15 +12,15 @@ export function memberCommands(
 ): Readonly<Record<string, string>> {
   const member = members.find((each) => each.id === id);
   const isOnlyVoter = members.every((each) => each.voter === (each === member));
-  // A member cannot confirm its own removal, so the commands need a second address.
-  const others = members.length > 1 ? members.flatMap((each) => (each.reachable && each.rest_address) || []) : [];
+  // A member cannot confirm its own removal, so that command needs the addresses of the others.
+  const others = members.flatMap((each) => (each.reachable && each !== member && each.rest_address) || []);
   const urls = [...new Set([url, ...others])].join();
   const add: Steps = { Add: ['invite', 'Prints the command that adds a member on a new machine.'] };
   const own = member ? stepsFor(member, id === leader, isOnlyVoter) : {};
   return Object.fromEntries(
     Object.entries(isOnlyVoter ? { ...add, ...own } : { ...own, ...add }).map(([name, [command, effect]]) => [
       name,
-      `# ${effect}\n${cliProgram(urls, [`member ${command}`])}`,
+      `# ${effect}\n${cliProgram(name === 'Remove' ? urls : url, [`member ${command}`])}`,
     ]),
   );
 }
