@@ -11,7 +11,13 @@ const withinMs = 180_000;
 /** Runs `chora-manifest member …`, and repeats it like an operator while the cluster cannot carry it out. */
 export function memberCommand(cluster: Cluster, ...words: readonly string[]) {
   const env = { MANIFEST_URL: cluster.urls.join(), MANIFEST_CLUSTER_SECRET: clusterSecret };
-  return waitFor(() => promisify(execFile)(process.execPath, [fastProgram(), 'member', ...words], { env }), {
+  const run = () =>
+    promisify(execFile)(process.execPath, [fastProgram(), 'member', ...words], { env }).catch((error) => {
+      // An earlier attempt can have succeeded without a confirmation.
+      if (words[0] === 'remove' && error.stderr?.includes('There is no member')) return { stdout: '', stderr: '' };
+      throw error;
+    });
+  return waitFor(run, {
     timeoutMs: withinMs,
     everyMs: 500,
     what: `"member ${words.join(' ')}" to succeed`,

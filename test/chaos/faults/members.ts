@@ -20,8 +20,8 @@ async function remove({ cluster: { processes, all } }: Scene, member: InvitedMem
     return states.every(({ members }) => members.every(({ id }) => id !== member.id)) || undefined;
   };
   await memberCommand(processes, 'remove', member.id);
-  await member.destroy();
   await waitFor(hasLeft, { timeoutMs: 180_000, everyMs: 200, what: `all members to forget ${member.id}` });
+  await member.destroy();
 }
 
 /** One of the first members is down while the new one votes, so that the majority depends on it. */

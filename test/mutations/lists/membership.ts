@@ -1,6 +1,6 @@
 import type { Mutation } from '../mutation.ts';
 
-const caughtBy = [{ simulatorSeeds: 20, world: 'membership' }] as const;
+const caughtBy = [{ simulatorSeeds: 40, world: 'membership' }] as const;
 
 /** Joint changes, and members that replace others. */
 export const membershipMutations: readonly Mutation[] = [
