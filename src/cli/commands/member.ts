@@ -171,7 +171,7 @@ async function drain(id: string, flags: OperatorFlags & { readonly undo?: boolea
   }
   if (known.voter && !flags.undo) {
     // A drained member still votes, but its operator was told that it can be stopped.
-    const others = status.members.filter((member) => member.id !== id && member.voter && takesPart(member));
+    const others = status.members.filter((member) => member.id !== id && member.voter && canCommit(member));
     const unready = await unreadyOf(others.flatMap((member) => viewOf(member.id) ?? []));
     if (unready.length > 0 && unready.length >= status.failures_tolerated) {
       throw new CommandError(
