@@ -7,6 +7,9 @@ import { type Amount, nothing, sum } from './quotas.ts';
 /** Index entries of a common registration. Most of its values are also those of other instances, so they cost it nothing. */
 const bytesOfCommonIndexEntries = 6_000;
 
+/** Ends a registration. @param listed what the state has under its id now: a later registration can have replaced it */
+export type EndRegistration = (listed?: Pick<Instance, 'leaseId' | 'registration'>) => void;
+
 interface Share {
   readonly client: string;
   instances: number;
@@ -34,9 +37,9 @@ export class ClientShares {
   /**
    * Counts a registration that is in progress.
    * @param added what it adds to the state
-   * @returns to be called when it has ended, with the lease that is listed
+   * @returns to be called when it has ended; without an argument if it failed
    */
-  begin(client: string, registration: Registration, added: Amount): (leaseId: number | null) => void {
+  begin(client: string, registration: Registration, added: Amount): EndRegistration {
     let share = this.#byClient.get(client);
     if (!share) {
       share = { client, instances: 0, bytes: 0 };
@@ -45,10 +48,13 @@ export class ClientShares {
     const counted = share;
     this.#count(counted, registration, 1);
     this.#inProgress = sum(this.#inProgress, added);
-    return (leaseId) => {
+    return (listed) => {
       this.#inProgress = sum(this.#inProgress, added, -1);
-      if (leaseId === null || this.#byLease.has(leaseId)) this.#count(counted, registration, -1);
-      else this.#byLease.set(leaseId, counted);
+      if (listed && !this.#byLease.has(listed.leaseId)) {
+        this.#byLease.set(listed.leaseId, counted);
+        this.#count(counted, listed.registration, 1);
+      }
+      this.#count(counted, registration, -1);
     };
   }
 

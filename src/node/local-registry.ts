@@ -36,7 +36,7 @@ import type {
 } from '../registry/service.ts';
 import { parseHeartbeatTarget, parseMaintenance, parseRegistration, parseUpdate } from '../registry/validation.ts';
 import { formatTimestamp, toRecord } from '../registry/views.ts';
-import { ClientShares } from './client-shares.ts';
+import { ClientShares, type EndRegistration } from './client-shares.ts';
 import type { Clock, Random } from './environment.ts';
 import { HeartbeatGatherer } from './heartbeat-gatherer.ts';
 import { Heartbeats } from './heartbeats.ts';
@@ -182,7 +182,7 @@ export class LocalRegistry implements RegistryService {
   async register(input: unknown, options: WriteOptions = {}): Promise<RegistrationResult> {
     const registration = parseRegistration(input, this.#settings.ttlPolicy, (name) => this.#makeId(name));
     checkWriter(registration.name, options);
-    let end: (leaseId: number | null) => void;
+    let end: EndRegistration;
     try {
       end = this.#beginRegistration(registration, options);
     } catch (error) {
@@ -191,7 +191,7 @@ export class LocalRegistry implements RegistryService {
       await this.#readiness.level(options);
       end = this.#beginRegistration(registration, options);
     }
-    const endWithLease = () => end(this.#host.state().leaseIdOf(registration.name, registration.id));
+    const endWithLease = () => end(this.#host.state().find(registration.name, registration.id));
     try {
       const { lease_id: leaseId } = input as RegistrationBody;
       // After a loss of data, services that need each other could otherwise never register again.
@@ -208,13 +208,13 @@ export class LocalRegistry implements RegistryService {
       // Otherwise a client that never waits for responses could fill the registry.
       if (error instanceof RegistryError && error.code === 'outcome_unknown')
         this.#clock.after(this.#settings.requestTimeoutMs, endWithLease);
-      else end(null);
+      else end();
       throw error;
     }
   }
 
   /** @returns as `ClientShares.begin`. @throws RegistryError when a quota is reached */
-  #beginRegistration(registration: Registration, { client }: ServedOptions): (leaseId: number | null) => void {
+  #beginRegistration(registration: Registration, { client }: ServedOptions): EndRegistration {
     const holder = client === undefined ? undefined : this.#shares.of(client);
     // The leader checks the quotas again, with the registrations of all members.
     const added = this.#quotas.check(registration, this.#shares.inProgress, holder);
@@ -272,7 +272,7 @@ export class LocalRegistry implements RegistryService {
   async #submitUpdate(command: RegisterCommand, update: InstanceUpdate, options: WriteOptions): Promise<CommandResult> {
     const end = this.#beginRegistration(command.registration, options);
     // The instance stays counted for the client that registered it.
-    const { result } = await this.#submit(command, options, { type: 'update', update }).finally(() => end(null));
+    const { result } = await this.#submit(command, options, { type: 'update', update }).finally(() => end());
     if (result.type === 'refused') throw refusal(result);
     return result;
   }

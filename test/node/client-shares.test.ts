@@ -10,8 +10,8 @@ test('a client holds what it registers until its leases end', () => {
   const ends = [one, two].map(({ registration }) => shares.begin('10.0.0.1', registration, nothing));
   expect(shares.of('10.0.0.1').instances).toBe(2);
   expect(shares.of('10.0.0.2')).toEqual({ instances: 0, bytes: 0 });
-  ends[0]?.(1);
-  ends[1]?.(null);
+  ends[0]?.(one);
+  ends[1]?.();
   expect(shares.of('10.0.0.1').instances).toBe(1);
   shares.ended(two);
   shares.ended(one);
@@ -23,7 +23,7 @@ test('a registration that a client sends twice counts once', () => {
   const shares = new ClientShares();
   const one = listed('billing', 'one', 1);
   const ends = [one, one].map(({ registration }) => shares.begin('10.0.0.1', registration, nothing));
-  for (const end of ends) end(1);
+  for (const end of ends) end(one);
   expect(shares.of('10.0.0.1').instances).toBe(1);
   shares.ended(one);
   expect(shares.of('10.0.0.1')).toEqual({ instances: 0, bytes: 0 });
@@ -32,7 +32,7 @@ test('a registration that a client sends twice counts once', () => {
 test('an update under the same lease changes only the size of what a client holds', () => {
   const shares = new ClientShares();
   const before = listed('billing', 'one', 1);
-  shares.begin('10.0.0.1', before.registration, nothing)(1);
+  shares.begin('10.0.0.1', before.registration, nothing)(before);
   const { instances, bytes } = { ...shares.of('10.0.0.1') };
   const after = { ...before, registration: { ...before.registration, metadata: { note: 'x'.repeat(1_000) } } };
   shares.updated(after, before);

@@ -73,6 +73,16 @@ test('a client whose records grow leaves room for others', async () => {
   expect(await rejected([registryAt(0).register(record('other', 8_000), { client: '10.0.0.2' })])).toBe(0);
 });
 
+test('a client that sends a short and a long record of an instance at once leaves room for others', async () => {
+  await start();
+  const client = '10.0.0.1';
+  for (const id of names) {
+    await rejected([10, 9_000].map((bytes) => registryAt(0).register(record(id, bytes), { client })));
+  }
+  expect(cluster.member('a').quotas.used.bytes).toBeLessThan(0.8 * maxStateBytes);
+  expect(await rejected([registryAt(0).register(record('other', 9_000), { client: '10.0.0.2' })])).toBe(0);
+});
+
 test('the status names the quota for a minute after a registration was rejected', async () => {
   const clock = new HandClock();
   cluster = new MemoryCluster({ maxStateBytes: 1 }, clock);
