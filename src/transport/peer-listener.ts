@@ -28,7 +28,7 @@ export interface ListenerEvents {
 /** Serves a new member, which has an invitation and no certificate; `null` for a member. */
 type Invited = ReturnType<Invitations['accept']>;
 
-/** Connections that have not finished their handshake. When more arrive, the address with the most loses its oldest one. */
+/** Connections in each stage of the handshake. When more arrive, the address with the most loses its oldest one. */
 const maxHandshakes = 64;
 
 /** Members send 2 KB, and 1 KB more with a key exchange that resists quantum computers. */
@@ -45,7 +45,8 @@ export class PeerListener {
   readonly #options: PeerListenerOptions;
   readonly #events: ListenerEvents;
   readonly #servers: Server[] = [];
-  /** Oldest first. */
+  /** Without a valid server name so far. Kept apart: a host with many addresses could otherwise replace all handshakes of members. */
+  readonly #unchecked = new Set<Socket>();
   readonly #handshakes = new Set<Socket>();
   readonly #connections = new Set<Socket>();
   /** Addresses that sent a valid server name with a wrong certificate. */
@@ -71,7 +72,7 @@ export class PeerListener {
 
   close(): void {
     for (const server of this.#servers) server.close();
-    for (const socket of [...this.#handshakes, ...this.#connections]) socket.destroy();
+    for (const socket of [...this.#unchecked, ...this.#handshakes, ...this.#connections]) socket.destroy();
   }
 
   async #listen(): Promise<void> {
@@ -97,7 +98,7 @@ export class PeerListener {
     const context = tls.createSecureContext(options);
     const contextForInvited = tls.createSecureContext({ ...options, cert: options.chain });
     return createServer({ noDelay: true }, (socket) => {
-      this.#noteHandshake(socket);
+      this.#noteHandshake(this.#unchecked, socket);
       socket.on('error', () => socket.destroy());
       socket.setTimeout(this.#options.handshakeTimeoutMs, () => socket.destroy());
       const { serverNames } = options;
@@ -117,6 +118,8 @@ export class PeerListener {
   }
 
   #authenticate(socket: Socket, { minVersion }: PeerTls, context: tls.SecureContext, invited: Invited): void {
+    this.#unchecked.delete(socket);
+    this.#noteHandshake(this.#handshakes, socket);
     const { remoteAddress, remotePort } = socket;
     const stream = new ShortHandshake(socket, mostHandshakeBytes, () => {
       this.#end(socket, otherSecret);
@@ -169,16 +172,17 @@ export class PeerListener {
     setTimeout(() => this.#suspended.delete(address), suspendedMs).unref();
   }
 
-  #noteHandshake(socket: Socket): void {
-    this.#handshakes.add(socket);
-    socket.once('close', () => this.#handshakes.delete(socket));
-    if (this.#handshakes.size > maxHandshakes) this.#replaceableHandshake()?.destroy();
+  /** @param stage oldest first */
+  #noteHandshake(stage: Set<Socket>, socket: Socket): void {
+    stage.add(socket);
+    socket.once('close', () => stage.delete(socket));
+    if (stage.size > maxHandshakes) this.#replaceableHandshake(stage)?.destroy();
   }
 
   /** Otherwise one host without the secret could keep members from connecting. */
-  #replaceableHandshake(): Socket | undefined {
+  #replaceableHandshake(stage: ReadonlySet<Socket>): Socket | undefined {
     const byAddress = new Map<string | undefined, Socket[]>();
-    for (const socket of this.#handshakes) {
+    for (const socket of stage) {
       const { remoteAddress: address } = socket;
       const ofAddress = byAddress.get(address);
       if (ofAddress) ofAddress.push(socket);

@@ -1,4 +1,5 @@
 import { once } from 'node:events';
+import { connect as connectTcp } from 'node:net';
 import { connect } from 'node:tls';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { parseAddress } from '../../src/transport/address.ts';
@@ -43,6 +44,17 @@ async function connectWith(invitation: string) {
   const closed = new Promise<string>((resolve) => socket.once('close', () => resolve(received)));
   return { socket, closed };
 }
+
+test('a host with many addresses cannot end a handshake that began with a valid server name', async () => {
+  const invitation = invite();
+  const { socket, closed } = await connectWith(invitation);
+  const others = Array.from({ length: 100 }, (_, i) =>
+    connectTcp({ ...parseAddress(address), localAddress: `127.0.1.${i + 1}` }).on('error', () => {}),
+  );
+  await vi.waitUntil(() => others.filter((other) => other.closed).length > 30, 20_000);
+  socket.write(`${invitation.slice(-32)}{}\n`);
+  expect(await closed).toContain('granted');
+});
 
 test('an invitation works once', async () => {
   const invitation = invite();
