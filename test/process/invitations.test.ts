@@ -1,6 +1,6 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, readdirSync, rmSync, statSync } from 'node:fs';
+import { mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
@@ -87,7 +87,10 @@ test('a single member grows to three and five members with invitations, replaces
     expect(code, err).toBe(0);
     return joinWith(dataDirectory, out);
   };
-  const invited = await run('member', 'invite', '--url', first.url);
+  expect((await run('member', 'invite', '--url', first.url)).err).toContain('set MANIFEST_AUTH_TOKEN');
+  const config = join(folder, 'first.json');
+  writeFileSync(config, JSON.stringify({ 'auth-token': authToken }));
+  const invited = await run('member', 'invite', '--url', first.url, '--config', config);
   expect(invited.err).toMatch(/^To add node-2, .*--cluster-secret-file .*1\/cluster-secret\n$/s);
   const second = await joinWith('2', invited.out);
   const third = await invite('3', first, 'invite');

@@ -32,15 +32,18 @@ const changes: Readonly<Record<string, readonly Change[]>> = {
     ['const { next } = this;', "$& if (this.hasNotes) this.#host.propose({ type: 'add-note', note: 'command' });"],
   ],
   'src/node/proposals.ts': [["{ type: 'open-term',", "$& note: this.#host.levels.hasNotes ? 'field' : undefined,"]],
-  'src/registry/registry-state.ts': [
-    ['export class RegistryState {', '$& notes = [];'],
+  'src/registry/command-executor.ts': [
+    ['export class CommandExecutor {', '$& notes = [];'],
     [
-      '*#execute(command: Command): Sliced<CommandResult> {',
+      '*execute(command: Command): Sliced<CommandResult> {',
       `$& if (command.note) this.notes = [...this.notes, command.note];
        if (command.type === 'add-note') return { type: 'done' };`,
     ],
+  ],
+  'src/registry/registry-state.ts': [
+    ['export class RegistryState {', '$& get notes() { return this.#executor.notes; }'],
     ['return { header,', '$& notes: this.notes,'],
-    ['const { header } = capture;', '$& state.notes = capture.notes;'],
+    ['const { header } = capture;', '$& state.#executor.notes = capture.notes;'],
   ],
   'src/registry/snapshot.ts': [
     ['of linesOf(capture)', 'of [...linesOf(capture), ...capture.notes.map((note) => note + "\\n")]'],

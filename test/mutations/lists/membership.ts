@@ -48,17 +48,16 @@ export const membershipMutations: readonly Mutation[] = [
     problem: null,
     title: 'A replacement votes, and the old member keeps its vote',
     file: 'src/node/membership-keeper.ts',
-    search: '{ learners, voters: [...others, id] }',
-    replacement: '{ learners, voters: [...membership.voters, id] }',
+    search: '{ learners, voters: [...others, id], joined }',
+    replacement: '{ learners, voters: [...membership.voters, id], joined }',
     caughtBy,
   },
   {
     problem: null,
     title: 'A replaced member leaves before its replacement votes',
     file: 'src/node/membership-keeper.ts',
-    search:
-      "if (!votesSoon(membership, id)) {\n      // A member without a vote never takes the place of a voter.\n      if (memberRoleOf(membership, old) === 'voter') return false;",
-    replacement: 'if (old !== status.id) {',
+    search: '    if (isReplica) return false;\n',
+    replacement: '    if (old !== status.id) {\n      this.#remove(old, membership);\n      return true;\n    }\n',
     caughtBy,
   },
   {
@@ -73,8 +72,8 @@ export const membershipMutations: readonly Mutation[] = [
     problem: null,
     title: 'The replacement of a replica gets a vote',
     file: 'src/node/membership-keeper.ts',
-    search: '    if (!votesSoon(membership, id)) {\n',
-    replacement: '    if (!isMember(membership, id)) {\n',
+    search: "    if (role !== 'voter') {\n      const joined",
+    replacement: "    if (role === 'standby') {\n      const joined",
     caughtBy,
   },
   {
