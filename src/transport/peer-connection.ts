@@ -189,11 +189,15 @@ export class PeerConnection {
     return sizeBytes;
   }
 
-  #probe(): State {
+  /** @param justWorked a stable stream has just broken */
+  #probe(justWorked = false): State {
     const { addresses } = this.#options;
     const address = addresses[this.#attempts % addresses.length] ?? addresses[0];
+    // Two TLS handshakes in a row can take longer than the election timeout. The risk is one socket that a stopped peer keeps open.
+    const skipsTls = justWorked && this.#tls !== null;
     const speaksFirst = !this.#tls && this.problem !== null;
-    const cancel = probe(address, this.#tls, this.#timings, speaksFirst, (problem, reached) => {
+    const kind = skipsTls ? 'connect' : speaksFirst ? 'speak' : 'listen';
+    const cancel = probe(address, skipsTls ? null : this.#tls, this.#timings, kind, (problem, reached) => {
       if (problem === null) {
         this.#state = this.#connect(reached);
         return;
@@ -291,7 +295,7 @@ export class PeerConnection {
     if (refused) this.#noteProblem({ kind: 'refused', message: error.details });
     if (!refused) this.#refusedRetries.reset();
     // The first attempt does not wait: it also finds out whether the peer's process has ended, and elections depend on that.
-    if (wasStable && !refused) this.#state = this.#probe();
+    if (wasStable && !refused) this.#state = this.#probe(true);
     else this.#state = this.#wait(refused ? this.#refusedRetries : this.#retries);
     this.#events.unreachable();
     if (refused) this.#events.refused(error.details);

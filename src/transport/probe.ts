@@ -34,7 +34,8 @@ const preface = Buffer.concat([
  * handed to grpc-js before this has succeeded.
  *
  * @param security `null` for plaintext
- * @param speaksFirst finds out whether a silent server requires TLS; only without `security`
+ * @param kind `connect` ends when the connection is accepted. `speak` finds out whether a silent server requires TLS. Both only
+ *   without `security`
  * @param settled called once: with `null` and the IP address when a server answered, else with what went wrong. Not called
  *   once cancelled
  * @returns cancels the probe
@@ -43,7 +44,7 @@ export function probe(
   address: Address,
   security: tls.ConnectionOptions | null,
   { connectTimeoutMs, handshakeTimeoutMs }: Pick<TransportTimings, 'connectTimeoutMs' | 'handshakeTimeoutMs'>,
-  speaksFirst: boolean,
+  kind: 'connect' | 'listen' | 'speak',
   settled: (problem: ProbeProblem | null, reached: Address) => void,
 ): () => void {
   let isOver = false;
@@ -65,7 +66,8 @@ export function probe(
   else socket.once('lookup', () => limit(connectTimeoutMs));
   socket.once('connect', () => {
     reached = { ...address, host: socket.remoteAddress ?? address.host };
-    limit(handshakeTimeoutMs, 'slow');
+    if (kind === 'connect') finish(null);
+    else limit(handshakeTimeoutMs, 'slow');
   });
   const cancel = () => {
     isOver = true;
@@ -89,7 +91,7 @@ export function probe(
   const answers = secure ?? socket;
   answers.on('close', () => broken('the connection was closed', 'closed'));
   answers.once('data', () => finish(null));
-  if (speaksFirst) socket.write(preface);
+  if (kind === 'speak') socket.write(preface);
   return cancel;
 }
 

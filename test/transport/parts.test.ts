@@ -113,7 +113,7 @@ describe('a probe', () => {
   const timings = (timeoutMs: number) => ({ connectTimeoutMs: 5_000, handshakeTimeoutMs: timeoutMs });
   const settled = (port: number, timeoutMs: number) =>
     new Promise<string | null>((resolve) =>
-      probe(address(port), null, timings(timeoutMs), false, (problem) => resolve(problem?.message ?? null)),
+      probe(address(port), null, timings(timeoutMs), 'listen', (problem) => resolve(problem?.message ?? null)),
     );
 
   it('succeeds where a server speaks, and leaves', async () => {
@@ -140,7 +140,7 @@ describe('a probe', () => {
     const connections: Socket[] = [];
     const server = await TcpServer.listen((socket) => connections.push(socket.resume()));
     const said: unknown[] = [];
-    const cancel = probe(address(server.port), null, timings(30), false, (problem) => said.push(problem));
+    const cancel = probe(address(server.port), null, timings(30), 'listen', (problem) => said.push(problem));
     while (connections.length === 0) await new Promise(setImmediate);
     const [connection] = connections;
     cancel();
