@@ -37,6 +37,11 @@ export interface RecentFailures {
   readonly flapping: ReadonlySet<string>;
 }
 
+/** The clock of its leader was wrong, so its age is unknown. It would count as recent until that time has come. */
+function isFarAhead({ atMs }: RegistryEvent, nowMs: number): boolean {
+  return atMs > nowMs + expiredMs;
+}
+
 /** Services of which an instance failed recently. */
 export function* findingFailures(history: EventHistory, nowMs: number): Sliced<ReadonlySet<string>> {
   const services = new Set<string>();
@@ -47,7 +52,7 @@ export function* findingFailures(history: EventHistory, nowMs: number): Sliced<R
       const hasFailed = isFailure(event)
         ? event.atMs > nowMs - expiredMs
         : isStop(event) && event.atMs > nowMs - flappingMs;
-      if (hasFailed) services.add(event.instance.registration.name);
+      if (hasFailed && !isFarAhead(event, nowMs)) services.add(event.instance.registration.name);
     }
     yield;
     // Some may have been forgotten in the meantime.
@@ -74,6 +79,7 @@ export function* findingFailuresOf(
   for (const event of history.ofService(service)) {
     if (event.atMs <= nowMs - expiredMs) break;
     if (pace.isOver()) yield;
+    if (isFarAhead(event, nowMs)) continue;
     if (event.type === 'expired') expired.push(event);
     if (event.type === 'registered' || event.type === 'deregistered') startsAndStops.push(event);
     if (event.atMs <= nowMs - flappingMs || !isStop(event)) continue;

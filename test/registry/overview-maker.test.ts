@@ -392,6 +392,18 @@ test('has no time in the future after the clock of a leader was ahead', () => {
   expect(problems).toMatchObject([{ kind: 'unhealthy', since: at }]);
 });
 
+test('does not list a failure for a year because the clock of a leader was a year ahead', () => {
+  const yearMs = 365 * 86_400_000;
+  const [earlier = 0, later = 0] = ['a', 'b'].map((id) => machine.register('web', id).lease_id);
+  machine.wallMs += yearMs;
+  machine.expire(earlier, 'removed');
+  machine.wallMs -= yearMs;
+  machine.register('other', 'a');
+  expect(problems()).toEqual([]);
+  machine.expire(later, 'removed');
+  expect(overview().problems).toMatchObject([{ service: 'web', affected: ['b'] }]);
+});
+
 test('lists a service whose only instance expired, although no other service depends on it', () => {
   const { lease_id } = machine.register('web', 'a');
   machine.expire(lease_id, 'removed');
