@@ -86,7 +86,7 @@ export function differenceOf(view: View, shown: ClusterStatus): string | null {
   }
   if (leader === shown.leader) return advice === null || advice === shown.advice ? null : `${member}: ${advice}`;
   if (leader !== null) return `${member} reports the leader ${leader} in term ${term}`;
-  return `${member} has no leader${advice === null ? '' : `: ${advice}`}`;
+  return `${member} has no leader${advice === null ? '' : `: ${advice.replace(/^no leader: /, '')}`}`;
 }
 
 export function renderTolerance(more: number): string {

@@ -368,6 +368,15 @@ hint: to reach the cluster, use --url ${working.url}`;
     ]);
   });
 
+  it('says only once that another member has no leader', async () => {
+    const electing = { ...statusOf(null), node: 'node-2', advice: 'no leader: the members are electing one' };
+    const members = await Promise.all([electing, statusOf()].map((body) => ScriptedMember.start(() => ({ body }))));
+    const urls = members.map(({ url }) => url);
+    const { err } = await run(['status', '--url', urls.join()]);
+    await Promise.all(members.map((member) => member.stop()));
+    expect(err).toBe(`warning: node-2 (${urls[0]}) has no leader: the members are electing one\n`);
+  });
+
   it('shows the response of a member that takes part when nobody leads', async () => {
     const removed = { ...statusOf(null), node: 'node-9', term: 9, advice: 'node-9 was removed from the cluster.' };
     const bodies = [removed, { ...statusOf(null), advice: 'no leader: start node-2' }];
