@@ -172,7 +172,7 @@ export const optionTable = [
     schema: schema.port,
     fallback: '8503',
     placeholder: 'PORT',
-    description: 'port for the other members; not used if there is only one member',
+    description: 'port for the other members; a single member opens it only if it has a cluster secret',
   },
   {
     name: 'peer-host',
