@@ -271,6 +271,10 @@ function requestIn(line: string): RememberedRequest {
   if (typeof requestId !== 'string' || typeof result !== 'object' || result === null) {
     throw new Error('The snapshot is damaged: a request has no id or no result.');
   }
+  const texts = result.type === 'registered' ? [result.result?.name, result.result?.id, result.result?.version] : [];
+  if ([...texts, result.type === 'refused' ? result.message : ''].some((text) => typeof text !== 'string')) {
+    throw new Error('The snapshot is damaged: the result of a request is incomplete.');
+  }
   return { requestId, atLeaseMs, result };
 }
 

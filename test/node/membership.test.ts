@@ -95,7 +95,7 @@ test('a member that was started alone and lost its disk after others had joined 
   await cluster.startWith(['a'], 'a');
   const advice = async (id: string) => (await cluster.member(id).cluster.status()).advice ?? '';
   for (const id of ['a', 'b']) {
-    await expect.poll(() => advice(id), { timeout: 10_000 }).toContain('"chora-manifest member remove a ');
+    await expect.poll(() => advice(id), { timeout: 10_000 }).toContain('"chora-manifest member replace a ');
   }
   await expect(cluster.member('a').registry.list({})).rejects.toThrow('a had another data directory in the cluster of');
   await cluster.member('b').registry.register(registration('web'));

@@ -10,9 +10,6 @@ const ids = ['1', '2', '10', 'a', 'B', 'b-1'] as const;
 
 const leaderCommands: ReadonlySet<Command['type']> = new Set(['expire', 'open-term', 'advance-clock', 'raise-level']);
 
-/** More than any sequence here gives. */
-const mostLeases = 2_000;
-
 /**
  * Commands as a cluster's log may hold them: repeated request ids, stamps that go back, expiries that were overtaken,
  * terms that are over, leases that are gone.
@@ -24,6 +21,9 @@ export class RandomLog {
   #leaseMs = 0;
   #term = 1;
   #requests = 0;
+  /** Those given so far. They cannot be guessed, because they jump at a cold start. */
+  readonly #leases: number[] = [1];
+  #registered: Registration | null = null;
 
   constructor(seed: number) {
     this.random = new SeededRandom(seed);
@@ -31,7 +31,10 @@ export class RandomLog {
 
   /** Bytes of the next entry. @param state what the proposing leader knows, so that expiries name real leases */
   next(state: RegistryState): Uint8Array {
+    const given = this.#registered && state.find(this.#registered.name, this.#registered.id)?.leaseId;
+    if (given && !this.#leases.includes(given)) this.#leases.push(given);
     const command = this.#command(state);
+    this.#registered = command.type === 'register' ? command.registration : null;
     return entry(leaderCommands.has(command.type) ? '' : this.#requestId(), command, this.#stamp());
   }
 
@@ -59,7 +62,7 @@ export class RandomLog {
       const revision = state.find(registration.name, registration.id)?.revision;
       const updatesRevision =
         revision === undefined || random.boolean() ? {} : { updatesRevision: revision - random.integer(2) };
-      const fence = random.boolean() ? {} : { leaseId: 1 + random.integer(40) };
+      const fence = random.boolean() ? {} : { leaseId: random.oneOf(this.#leases.slice(-40)) };
       const validateDependencies = random.integer(4) === 0;
       return { type: 'register', registration, validateDependencies, ...updatesRevision, ...fence };
     }
@@ -69,7 +72,7 @@ export class RandomLog {
       return { type: 'set-maintenance', name: random.oneOf(names), id: random.oneOf(ids), ...change };
     }
     if (dice < 80) {
-      const leaseId = random.boolean() ? null : 1 + random.integer(200);
+      const leaseId = random.boolean() ? null : random.oneOf(this.#leases);
       return { type: 'deregister', name: random.oneOf(names), id: random.oneOf(ids), leaseId };
     }
     if (dice < 94) {
@@ -82,8 +85,8 @@ export class RandomLog {
 
   #someLeases(state: RegistryState): number[] {
     // By looking only: what the state has handed out, it treats with more care.
-    const listed = Array.from({ length: mostLeases }, (_, i) => i + 1).filter((id) => state.deadlineOf(id) !== null);
-    const gone = Array.from({ length: this.random.integer(3) }, () => 1 + this.random.integer(300));
+    const listed = this.#leases.filter((id) => state.deadlineOf(id) !== null);
+    const gone = Array.from({ length: this.random.integer(3) }, () => this.random.oneOf(this.#leases) + 1);
     const some = [...listed, ...gone].filter(() => this.random.integer(3) === 0);
     return [...new Set(some)].sort((a, b) => a - b);
   }
