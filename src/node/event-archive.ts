@@ -295,7 +295,8 @@ function pagesOf(events: Events): { readonly key: string; readonly value: Buffer
   return pages.map((page) => ({ key: keyOf(page[0]?.revision ?? 0), value: sealed(encodeEvents(page)) }));
 }
 
-function memoryOfEvents(events: Events): number {
+/** Estimated heap of events that were read from the archive. */
+export function memoryOfEvents(events: Events): number {
   return events.reduce((sum, event) => sum + memoryOfEvent(event), 0);
 }
 

@@ -6,7 +6,7 @@ import type { InstanceFilter, ServedOptions } from '../registry/service.ts';
 import { expiredMs } from '../registry/service-past.ts';
 import { Pace, type Sliced } from '../registry/slices.ts';
 import { type Topic, topicsOf } from '../registry/watching.ts';
-import type { EventArchive } from './event-archive.ts';
+import { type EventArchive, memoryOfEvents } from './event-archive.ts';
 import { SharedLimit } from './shared-limit.ts';
 import { HubSubscription, type Subscription, type SubscriptionHub, type Watcher } from './subscription.ts';
 import type { Turns } from './turns.ts';
@@ -117,9 +117,13 @@ export class WatchHub {
    */
   async recall(start: HistoryStart): Promise<void> {
     const events: RegistryEvent[] = [];
-    for (let next = start.revision; events.length < recalledEvents; next = (events[0]?.revision ?? 0) - 1) {
+    let bytes = 0;
+    while (events.length < recalledEvents && bytes < this.#limits.historyBytes) {
+      const next = (events[0]?.revision ?? start.revision + 1) - 1;
       const page = await this.archive?.around(next);
-      events.unshift(...(page?.filter(({ revision }) => revision <= next) ?? []));
+      const earlier = page?.filter(({ revision }) => revision <= next) ?? [];
+      events.unshift(...earlier);
+      bytes += memoryOfEvents(earlier);
       if (!page || (events[0]?.atMs ?? 0) < start.wallMs - expiredMs) break;
     }
     const [first] = events;

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Level } from 'level';
 import { pino } from 'pino';
-import { afterEach, beforeEach, expect, test } from 'vitest';
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { EventArchive } from '../../src/node/event-archive.ts';
 import { HistoryReader } from '../../src/node/history-reader.ts';
 import { systemClock } from '../../src/node/system-environment.ts';
@@ -102,4 +102,21 @@ test('a member that starts with a snapshot has the latest changes before it in m
   await hub.recall(machine.state);
   expect([...hub.history.ofService('web')].map(({ revision }) => revision)).toEqual(downTo(52, 400, 2));
   expect([hub.history.startRevision, hub.history.lastRevision]).toEqual([50, 400]);
+});
+
+test('a member that starts reads no more changes from disk than its memory keeps', async () => {
+  const list = Array(3_000).fill({});
+  for (let i = 0; i < 50; i++) {
+    const large = registration('web', 'large', { list, i });
+    const { events } = machine.apply({ type: 'register', registration: large, validateDependencies: false });
+    for (const event of events) archive.add(event);
+  }
+  await archive.store();
+  const read = vi.spyOn(archive, 'around');
+  const hub = new WatchHub(machine.state, new Turns(systemClock), { historyBytes: 2 * 1024 ** 2 }, archive);
+  await hub.recall(machine.state);
+  const kept = hub.history.lastRevision - hub.history.startRevision;
+  expect(kept).toBeGreaterThan(1);
+  // Each of these events has a page of its own.
+  expect(read.mock.calls.length).toBeLessThanOrEqual(kept + 1);
 });
