@@ -44,7 +44,7 @@ export interface ProposalsHost {
   core(): Pick<RaftCore, 'standing' | 'propose' | 'unapplied'>;
   stamp(): Stamp;
   readonly levels: Pick<LevelKeeper, 'next' | 'check'>;
-  readonly quotas: Pick<Quotas, 'check' | 'checkPace'>;
+  readonly quotas: Pick<Quotas, 'check' | 'checkPace' | 'proposed'>;
   /** Estimated memory of the decoded commands that are kept. Further ones are decoded again when they are applied. */
   readonly maxKeptBytes: number;
 }
@@ -173,6 +173,7 @@ export class Proposals {
     const data = encodeCommand(requestId, command, stamp);
     const proposed = this.#host.core().propose([data], shareOf[command.type]);
     if (!proposed.ok) return proposed.reason;
+    this.#host.quotas.proposed(command, size);
     const index = proposed.firstIndex;
     const isReplacement = command.type === 'register' && size.instances === 0;
     const replaces = isReplacement

@@ -107,7 +107,7 @@ export class Quotas {
       if (listed !== null && (command.leaseId ?? listed) === listed) return;
     }
     const { requests, tombstones } = state.rememberedBytes;
-    const limit = memoryBudget(this.#host.smallestHeapBytes()).remembered;
+    const limit = this.#rememberedLimit;
     if (requests <= limit && this.#registeredAgain.size > 0) this.#registeredAgain.clear();
     if (requests > limit && !this.#mayRegisterAgain(command, added)) {
       throw this.#tooFast('service_unavailable', 'writes in the last minute');
@@ -121,11 +121,20 @@ export class Quotas {
 
   /** A service that restarts must get its lease. Once for each listed instance, so that the quotas limit the memory of the results. */
   #mayRegisterAgain(command: Command, added: Amount): boolean {
-    if (command.type !== 'register' || added.instances > 0 || command.updatesRevision !== undefined) return false;
-    const key = `${command.registration.name}/${command.registration.id}`;
-    if (this.#registeredAgain.has(key)) return false;
-    this.#registeredAgain.add(key);
-    return true;
+    const key = registeredAgainBy(command, added);
+    return key !== null && !this.#registeredAgain.has(key);
+  }
+
+  /** A command has passed `checkPace` and entered the log. One that the leader sends back does not count. */
+  proposed(command: Command, added: Amount): void {
+    const key = registeredAgainBy(command, added);
+    if (key !== null && this.#host.state().rememberedBytes.requests > this.#rememberedLimit) {
+      this.#registeredAgain.add(key);
+    }
+  }
+
+  get #rememberedLimit(): number {
+    return memoryBudget(this.#host.smallestHeapBytes()).remembered;
   }
 
   #tooFast(code: ErrorCode, what: string): RegistryError {
@@ -152,6 +161,12 @@ export class Quotas {
     const last = this.#lastRejection;
     return last && this.#host.nowMs() - last.atMs < quietMs ? last.advice : null;
   }
+}
+
+/** Name and id of the listed instance that gets a new lease; `null` for other commands. */
+function registeredAgainBy(command: Command, added: Amount): string | null {
+  if (command.type !== 'register' || added.instances > 0 || command.updatesRevision !== undefined) return null;
+  return `${command.registration.name}/${command.registration.id}`;
 }
 
 function growthOf(registration: Registration, listed: Registration): Amount {

@@ -224,6 +224,10 @@ test('writes wait while earlier ones take too much of a small heap, and heartbea
   expect(new Set(Array.from({ length: 100 }, () => register('one')))).toEqual(
     new Set(['applied', 'service_unavailable']),
   );
+  // An attempt that the leader sends back is not the one re-registration of this instance.
+  core.refuses = 'too-much-uncommitted';
+  expect(register('restarts')).toBe('service_unavailable');
+  core.refuses = null;
   expect([register('new'), register('restarts'), register('restarts')]).toEqual([
     'service_unavailable',
     'applied',
