@@ -1,4 +1,5 @@
 import type { RaftConfig } from '../raft/types.ts';
+import { flowControlWindowBytes } from '../transport/limits.ts';
 import type { Random } from './environment.ts';
 import { memoryBudget } from './memory-budget.ts';
 import { type MemberSettings, vouchMs } from './settings.ts';
@@ -20,7 +21,7 @@ export function raftConfig(
     isAlone: settings.initialVoters.length === 1 && !settings.listenMs,
     electionTicks,
     heartbeatTicks: ticks(settings.raftHeartbeatMs),
-    maxBytesPerAppend: mebibyte,
+    maxBytesPerAppend: flowControlWindowBytes,
     maxInflightAppends: 64,
     maxInflightBytes: inFlight,
     maxUncommittedBytes: uncommitted,

@@ -27,12 +27,18 @@ export interface TransportLimits {
 
 const mebibyte = 1024 * 1024;
 
+/**
+ * HTTP/2 lets a peer send this much in each round trip. A message counts as a sign of life only when it is complete, so
+ * longer ones would make a distant peer seem silent.
+ */
+export const flowControlWindowBytes = 64 * 1024;
+
 export const defaultLimits: TransportLimits = {
   queue: {
     exchange: { maxMessages: 4_096, maxBytes: 32 * mebibyte },
     snapshots: { maxMessages: 64, maxBytes: 32 * mebibyte },
   },
-  maxBatchBytes: mebibyte,
+  maxBatchBytes: flowControlWindowBytes,
   maxInflightBytes: mebibyte,
   // The largest message forwards 256 registrations of 10 KiB each.
   maxReceiveBytes: 8 * mebibyte,

@@ -126,6 +126,25 @@ test('sends each chunk once over a link that needs seconds for one', async () =>
   expect(sent).toEqual([...new Set(sent)]);
 });
 
+test('sends a backlog in short appends, because the response to each one shows that the follower runs', async () => {
+  await disconnect(behind);
+  const metadata = { notes: 'x'.repeat(9_000) };
+  const writes = Array.from({ length: 30 }, (_, i) =>
+    cluster
+      .member(leader)
+      .registry.register({ name: 'svc', id: `i${i}`, version: '1.0.0', interfaces: { CLI: 'svc' }, metadata }),
+  );
+  await clock.during(Promise.all(writes), 'the registrations');
+  let mostEntries = 0;
+  cluster.network.fate = (_from, _to, message) => {
+    if (message.type === 'append-request') mostEntries = Math.max(mostEntries, message.entries.length);
+    return [0];
+  };
+  cluster.network.heal();
+  await clock.until(() => cluster.member(behind).status().appliedIndex > 30, 'the backlog');
+  expect(mostEntries * 9_000).toBeLessThanOrEqual(64 * 1024);
+});
+
 test('postpones the next snapshot only for so long when a follower takes no chunk of the current one', async () => {
   await disconnect(behind);
   await write(200);

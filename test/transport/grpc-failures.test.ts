@@ -253,6 +253,22 @@ describe('messages that are sent in one go', () => {
     await eventually('the next ones', () => batches.slice(before).flat().length === 57);
     expect(batches.slice(before + 1).map(({ length }) => length)).toStrictEqual([2, 2, 2]);
   });
+
+  it('are delivered one flow control window at a time, so that a distant peer does not seem silent', async () => {
+    const sizes: number[] = [];
+    const server = new grpc.Server();
+    const collect = (call: grpc.ServerReadableStream<Uint8Array, Uint8Array>) => {
+      call.on('data', (bytes: Uint8Array) => sizes.push(bytes.length));
+    };
+    server.addService(peerService, { exchange: collect, snapshots: collect });
+    await listen(server, world.portOf('b'));
+    const { transport } = await members.start('a');
+    await eventually('a long batch', () => {
+      for (let count = 0; count < 30; count++) transport.send('b', command(9_000));
+      return sizes.some((size) => size > 9_000);
+    });
+    expect(Math.max(...sizes)).toBeLessThanOrEqual(64 * 1024);
+  });
 });
 
 describe('a server', () => {
