@@ -1,7 +1,7 @@
 import type { Level } from 'level';
 import type { Logger } from 'pino';
 import { checksum } from '../codec/checksum.ts';
-import type { HistoryStart } from '../registry/event-history.ts';
+import { type HistoryStart, memoryReplacedBy } from '../registry/event-history.ts';
 import { decodeEvents, encodeEvents } from '../registry/event-page.ts';
 import { memoryOf } from '../registry/logged-registration.ts';
 import type { RegistryEvent } from '../registry/machine.ts';
@@ -37,6 +37,10 @@ export interface ArchiveLimits {
   readonly maxBytes: number;
   /** Estimated heap of the pages that were read last: after a restart, thousands of watches resume and read the same ones. */
   readonly recentBytes: number;
+  /** Estimated heap of replaced and removed registrations that wait to be stored. */
+  readonly replacedBytes: number;
+  /** How long the member may wait for the archive. A disk that hangs must not stop it. */
+  readonly mostFullMs: number;
   readonly freeBytes: (folder: string) => Promise<number>;
 }
 
@@ -44,6 +48,8 @@ const defaultLimits: ArchiveLimits = {
   maxAgeMs: 30 * 24 * 3_600_000,
   maxBytes: 1024 ** 3,
   recentBytes: processBudget.archive,
+  replacedBytes: processBudget.history,
+  mostFullMs: 5_000,
   freeBytes: freeBytesIn,
 };
 
@@ -68,6 +74,9 @@ export class EventArchive {
   #storedRevision = 0;
   /** Events after that. */
   #waiting: RegistryEvent[] = [];
+  /** Of the registrations that these events replaced or removed. The state has the others. */
+  #replacedBytes = 0;
+  #fullTimer: NodeJS.Timeout | undefined;
   /** All events in the database are outdated. They are deleted before the next ones are stored. */
   #isOutdated = false;
   #timer: NodeJS.Timeout | null = null;
@@ -97,6 +106,11 @@ export class EventArchive {
 
   get lastRevision(): number {
     return this.#storedRevision + this.#waiting.length;
+  }
+
+  /** Whether further events have to wait. A member that catches up makes them faster than they are stored. */
+  get isFull(): boolean {
+    return this.#database !== null && this.#replacedBytes > this.#limits.replacedBytes;
   }
 
   /** Why nothing is stored any more; `null` while all is well. */
@@ -134,6 +148,7 @@ export class EventArchive {
     this.#lastMs = wallMs;
     this.#storedRevision = revision;
     this.#waiting = [];
+    this.#replacedBytes = 0;
     this.#isOutdated = true;
   }
 
@@ -147,6 +162,12 @@ export class EventArchive {
     this.#waiting.push(event);
     this.#lastMs = event.atMs;
     this.#timer ??= setTimeout(() => void this.store(), storeEveryMs).unref();
+    const wasFull = this.isFull;
+    this.#replacedBytes += memoryReplacedBy(event);
+    if (wasFull || !this.isFull) return;
+    void this.store();
+    clearTimeout(this.#fullTimer);
+    this.#fullTimer = setTimeout(() => this.isFull && this.#dropWaiting(), this.#limits.mostFullMs).unref();
   }
 
   /** @param sync the events so far survive a power failure when it resolves */
@@ -171,6 +192,7 @@ export class EventArchive {
         if (this.#waiting[0] !== first) return;
         this.#waiting.splice(0, events.length);
         this.#storedRevision += events.length;
+        for (const event of events) this.#replacedBytes -= memoryReplacedBy(event);
       }
       // A synced write makes those before it durable, too.
       if (sync) await database.del('none', { sync: true } as object);
@@ -182,8 +204,11 @@ export class EventArchive {
 
   /** Needs no message: the advice of the member says that its disk is almost full. */
   #limitWaiting(): void {
-    if (memoryOfEvents(this.#waiting) > maxWaitingBytes)
-      this.#beginAnew({ revision: this.lastRevision, wallMs: this.#lastMs });
+    if (this.isFull || memoryOfEvents(this.#waiting) > maxWaitingBytes) this.#dropWaiting();
+  }
+
+  #dropWaiting(): void {
+    this.#beginAnew({ revision: this.lastRevision, wallMs: this.#lastMs });
   }
 
   /** One after the other. A failure ends the archive, and not the member. */

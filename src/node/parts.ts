@@ -231,6 +231,7 @@ export class Parts {
         wake,
         failed,
         send: (message) => host.send(message.to, message),
+        mayApply: () => !environment.archive?.isFull,
         applying: (entry) => host.applying(entry),
         restore: async () => {
           this.state = await this.snapshots.restored();

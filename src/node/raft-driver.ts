@@ -11,6 +11,8 @@ const maxApplyMs = 5;
 
 export interface DriverHost {
   send(message: RaftMessage): void;
+  /** While it is false, committed entries wait for a later tick. */
+  mayApply(): boolean;
   /** Applies one committed entry, in slices. */
   applying(entry: Entry): Sliced<void>;
   /** Replaces the state machine by the current snapshot. */
@@ -55,7 +57,8 @@ export class RaftDriver {
       this.#handle(this.#core.takeReady());
     }
     this.#apply();
-    if (!this.#closed && (this.#applying || this.#core.hasReady())) this.#host.wake();
+    const appliesMore = this.#applying !== null && this.#host.mayApply();
+    if (!this.#closed && (appliesMore || this.#core.hasReady())) this.#host.wake();
   }
 
   #handle(ready: Ready): void {
@@ -104,7 +107,11 @@ export class RaftDriver {
   #apply(): void {
     if (!this.#applying) return;
     const untilMs = this.#host.nowMs() + maxApplyMs;
-    while (!this.#closed && !this.#applying.next().done) if (this.#host.nowMs() >= untilMs) return;
+    while (!this.#closed) {
+      if (!this.#host.mayApply()) return;
+      if (this.#applying.next().done) break;
+      if (this.#host.nowMs() >= untilMs) return;
+    }
     this.#applying = null;
   }
 

@@ -1,6 +1,5 @@
 import { RegistryError } from '../registry/errors.ts';
-import { EventHistory, type HistoryStart } from '../registry/event-history.ts';
-import { memoryOf } from '../registry/logged-registration.ts';
+import { EventHistory, type HistoryStart, memoryReplacedBy } from '../registry/event-history.ts';
 import type { RegistryEvent } from '../registry/machine.ts';
 import type { InstanceFilter, ServedOptions } from '../registry/service.ts';
 import { expiredMs } from '../registry/service-past.ts';
@@ -163,10 +162,9 @@ export class WatchHub {
     if (!this.#isOffering) void this.#turns.inSlices(this.#offering());
   }
 
-  #countReplaced({ type, instance, previous }: RegistryEvent): void {
+  #countReplaced(event: RegistryEvent): void {
     if (this.#deliveries.size === 0) return;
-    const replaced = type === 'deregistered' || type === 'expired' ? instance : type === 'updated' ? previous : null;
-    if (replaced) this.#replacedBytes += memoryOf(replaced.registration);
+    this.#replacedBytes += memoryReplacedBy(event);
     for (const delivery of this.#deliveries) {
       if (this.#replacedBytes - delivery.replacedBytes <= this.#limits.historyBytes) return;
       this.#deliveries.delete(delivery);

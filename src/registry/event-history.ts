@@ -120,6 +120,11 @@ function bytesOf({ type, instance, previous }: RegistryEvent): number {
   return memoryOf(instance.registration) + replaced;
 }
 
+/** Estimated memory of the registration that the state no longer has after this event. */
+export function memoryReplacedBy({ type, previous }: RegistryEvent): number {
+  return previous && type !== 'status' ? memoryOf(previous.registration) : 0;
+}
+
 /** Whether an instance became unhealthy or expired. */
 export function isFailure({ type, instance }: RegistryEvent): boolean {
   return type === 'expired' || (type === 'status' && instance.status === 'unhealthy');

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Level } from 'level';
 import { pino } from 'pino';
-import { afterEach, beforeEach, expect, test } from 'vitest';
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { type ArchiveLimits, EventArchive, maxPageBytes, reservedDiskBytes } from '../../src/node/event-archive.ts';
 import type { RegistryEvent } from '../../src/registry/machine.ts';
 import { listed } from '../registry/instances.ts';
@@ -212,6 +212,38 @@ test('the archive begins anew if too many events wait for space, so that they do
   await restart();
   expect(archive.startRevision).toBe(200);
   expect(await readAll(201)).toEqual(events(201, 210));
+});
+
+/** Adds changes that replace a large registration until the archive is full. @returns the last revision */
+function fill(): number {
+  const metadata = { list: Array(3_000).fill({}) };
+  const large = () => ({ ...listed('billing', 'i', 1), registration: registration('billing', 'i', metadata) });
+  for (let revision = 1; revision <= 100; revision++) {
+    archive.add({ type: 'updated', instance: large(), previous: large(), revision, atMs: revision * minutes });
+    if (archive.isFull) return revision;
+  }
+  throw new Error('The archive never became full.');
+}
+
+test('replaced registrations are stored at once when they take too much memory', async () => {
+  await restart({ replacedBytes: 1024 ** 2 });
+  const store = vi.spyOn(archive, 'store');
+  const last = fill();
+  expect(store).toHaveBeenCalledOnce();
+  await store.mock.results[0]?.value;
+  expect(archive.isFull).toBe(false);
+  expect(await readAll(1)).toHaveLength(last);
+});
+
+test.each<[string, Partial<ArchiveLimits>]>([
+  ['is full', { freeBytes: async () => 0 }],
+  ['hangs', { freeBytes: () => new Promise<number>(() => {}), mostFullMs: 1 }],
+])('the archive begins anew instead of staying full if its disk %s', async (_state, limits) => {
+  await restart({ replacedBytes: 1024 ** 2, ...limits });
+  const last = fill();
+  await expect.poll(() => archive.isFull).toBe(false);
+  expect(archive.startRevision).toBe(last);
+  await restart();
 });
 
 test('a damaged page is not returned, and a damaged end begins the archive anew', async () => {

@@ -9,7 +9,7 @@ import { entriesOf, testConfig } from '../raft/harness/fixtures.ts';
 
 /** A member that starts with 100 committed entries. Each is applied in three slices of 1 ms. */
 function memberBehind() {
-  const world = { nowMs: 0, awake: false, sent: [] as RaftMessage[] };
+  const world = { nowMs: 0, awake: false, mayApply: true, sent: [] as RaftMessage[] };
   const raft = new Raft(
     { ...testConfig, id: 'a' },
     {
@@ -28,6 +28,7 @@ function memberBehind() {
         world.awake = true;
       },
       send: (message) => world.sent.push(message),
+      mayApply: () => world.mayApply,
       *applying() {
         for (let slice = 0; slice < 3; slice++) {
           world.nowMs++;
@@ -78,4 +79,14 @@ test('answers its leader while it applies a long backlog', () => {
   driver.pump();
   expect(world.sent).toMatchObject([{ type: 'heartbeat-response', to: 'b', readRound: 7 }]);
   expect(raft.status().appliedIndex).toBeLessThan(10);
+});
+
+test('applies nothing and plans no turn while the history is full', () => {
+  const { world, raft, driver } = memberBehind();
+  world.mayApply = false;
+  driver.pump();
+  expect([raft.status().appliedIndex, world.awake]).toEqual([0, false]);
+  world.mayApply = true;
+  driver.pump();
+  expect(raft.status().appliedIndex).toBeGreaterThan(0);
 });
