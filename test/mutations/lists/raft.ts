@@ -689,7 +689,7 @@ export const raftMutations: readonly Mutation[] = [
     file: 'src/raft/leader-messages.ts',
     search: '    if (!this.#hasCaughtUp || this.#host.isOnlyVoter()) throw new DataLossError(loss);\n',
     replacement: '',
-    caughtBy: [{ test: 'test/raft/data-loss.test.ts' }, { simulatorSeeds: 30, from: 100_000 }],
+    caughtBy: [{ test: 'test/raft/data-loss.test.ts' }, { simulatorSeeds: 100, from: 100_000, world: 'faults' }],
   },
   {
     problem: null,
