@@ -5,7 +5,7 @@ import { isElecting } from '../../src/ui/parts/election.ts';
 /** The first one responds. */
 function statusOf(uptime_seconds: number, ...reachable: readonly boolean[]) {
   const members = reachable.map(
-    (each, i) => ({ id: `node-${i + 1}`, reachable: each, uptime_seconds }) as MemberStatus,
+    (each, i) => ({ id: `node-${i + 1}`, voter: true, reachable: each, uptime_seconds }) as MemberStatus,
   );
   return { node: 'node-1', members };
 }
