@@ -60,6 +60,14 @@ test('join does not use an invitation for a data directory that has data', async
   expect([code, err]).toEqual([1, expect.stringContaining('is not empty')]);
 });
 
+test('join accepts --rejoin, although it does not know the peers yet', async () => {
+  writeFileSync(join(folder, 'data'), '');
+  const invitation = `mjt_${'a'.repeat(43)}.${'b'.repeat(32)}`;
+  const { code, err } = await run(['join', '127.0.0.1:1', invitation, '--data-dir', folder, '--rejoin', 'true']);
+  // The data directory is checked after the options.
+  expect([code, err]).toEqual([1, expect.stringContaining('is not empty')]);
+});
+
 test.each([
   [5, 0, 'n1', 0, 'Without n1: 4 voters, one more failure tolerated. Nothing was changed.'],
   [4, 0, 'n1', 0, 'Without n1: 3 voters, one more failure tolerated.'],

@@ -87,7 +87,8 @@ async function joinAndServe(address: string, invitation: string, flags: JoinFlag
   if (!isInvitation(invitation)) {
     throw new CommandError('this is not a complete invitation', exitCodes.usage, 'copy the whole command again');
   }
-  const options = memberOptionsFrom(flags);
+  // `rejoin` needs the peers, which come with the invitation. `enrol` stores the given value.
+  const options = memberOptionsFrom({ ...flags, rejoin: 'false' });
   // The member reads the token from the file that it stores, and must not have both.
   delete process.env[variableOf('auth-token')];
   const config = resolve(options.dataDir, 'options.json');
