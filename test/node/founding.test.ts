@@ -228,7 +228,7 @@ describe('a new data directory', () => {
     [
       'a majority lost its directories',
       { b1: { founders: disks('a0', 'b1', 'c0'), founded: true }, c1: {} },
-      /latest data directories of a and c.*stop all members, empty all.*move the data directory of b away instead of emptying it, and run "chora-manifest snapshot restore /,
+      /latest data directories of a and c.*stop all members, empty all.*move the data directory of b away instead of emptying it, and run "chora-manifest recover --from /,
     ],
     [
       'a member was not stopped for a rebuild',
