@@ -216,7 +216,7 @@ const cluster: ClusterStatus = {
   leader_since: '2026-01-01T00:00:00.000Z',
   term: 3,
   failures_tolerated: 0,
-  feature_level: 5,
+  feature_level: 6,
   members: [
     {
       id: 'node-1',
