@@ -22,7 +22,7 @@ export class RandomLog {
   #term = 1;
   #requests = 0;
   /** Those given so far. They cannot be guessed, because they jump at a cold start. */
-  readonly #leases: number[] = [1];
+  readonly #leases: [number, ...number[]] = [1];
   #registered: Registration | null = null;
 
   constructor(seed: number) {
@@ -62,7 +62,7 @@ export class RandomLog {
       const revision = state.find(registration.name, registration.id)?.revision;
       const updatesRevision =
         revision === undefined || random.boolean() ? {} : { updatesRevision: revision - random.integer(2) };
-      const fence = random.boolean() ? {} : { leaseId: random.oneOf(this.#leases.slice(-40)) };
+      const fence = random.boolean() ? {} : { leaseId: random.oneOf(this.#leases.slice(-40) as [number, ...number[]]) };
       const validateDependencies = random.integer(4) === 0;
       return { type: 'register', registration, validateDependencies, ...updatesRevision, ...fence };
     }
