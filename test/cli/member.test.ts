@@ -39,7 +39,9 @@ function member(knownSecret: string, ...words: readonly string[]) {
 test('operators change the members with the cluster secret', async () => {
   expect(await member(secret, 'remove', 'node-2')).toEqual({
     code: 0,
-    out: expect.stringMatching(/^node-2 has left the cluster\. You can stop it now\.\n.*"Replace the secret".*\n$/),
+    out: expect.stringMatching(
+      /^node-2 has left the cluster\. You can stop it now\.\n.*"Replace the secret".*\n.*tolerate.*\n$/,
+    ),
     err: '',
   });
   expect((await member(secret, 'transfer-leader', 'node-3')).out).toBe('node-3 leads the cluster.\n');
@@ -86,6 +88,16 @@ test.each([
   await scripted.stop();
   expect([result.code, result.out + result.err]).toEqual([code, expect.stringContaining(text)]);
   expect(scripted.requests.map(({ method }) => method)).toEqual(['GET']);
+});
+
+test('a removal states how many failures the cluster tolerates afterwards', async () => {
+  const [template] = statusOf().members;
+  const members = [1, 2, 3].map((i) => ({ ...template, id: `n${i}`, reachable: true }));
+  const scripted = await ScriptedMember.start(() => ({ body: statusOf('n1', { members, failures_tolerated: 1 }) }));
+  const { code, out } = await member(secret, 'remove', 'n3', '--url', scripted.url);
+  await scripted.stop();
+  expect([code, out]).toEqual([0, expect.stringMatching(/\nWithout n3: 2 voters, no more failures tolerated\.\n$/)]);
+  expect(scripted.requests.map(({ method }) => method)).toEqual(['GET', 'DELETE']);
 });
 
 test('a member that does not respond delays its own removal only briefly', async () => {
@@ -135,7 +147,10 @@ test.each(['-', 'pipe'])('a backup is not written to "%s", which it would replac
   ]);
 });
 
-test.each(['snapshot save', 'member remove'])('%s refuses addresses of different clusters', async (command) => {
+test.each([
+  ['snapshot save', 2],
+  ['member remove', 4],
+])('%s refuses addresses of different clusters', async (command, reads) => {
   const members = await Promise.all(
     ['d00d', 'beef'].map((id) => ScriptedMember.start(() => ({ body: statusOf('node-1', { cluster_identity: id }) }))),
   );
@@ -143,17 +158,16 @@ test.each(['snapshot save', 'member remove'])('%s refuses addresses of different
   const { code, err } = await run([...command.split(' '), join(folder, 'target'), '--url', url]);
   await Promise.all(members.map((each) => each.stop()));
   expect([code, err]).toEqual([1, expect.stringMatching(/different clusters\n.*d00d\n.*beef\n/)]);
-  expect(members.flatMap(({ requests }) => requests.map(({ url }) => url.pathname))).toEqual([
-    '/v1/cluster',
-    '/v1/cluster',
-  ]);
+  expect(members.flatMap(({ requests }) => requests.map(({ url }) => url.pathname))).toEqual(
+    Array(reads).fill('/v1/cluster'),
+  );
 });
 
 test('a member without a leader is asked after those that have one', async () => {
   const waiting = await ScriptedMember.start(() => ({ body: statusOf(null, { cluster_identity: null }) }));
   const { code } = await member(secret, 'remove', 'node-2', '--url', `${waiting.url},${face.url}`);
   await waiting.stop();
-  expect([code, waiting.requests.map(({ method }) => method)]).toEqual([0, ['GET']]);
+  expect([code, waiting.requests.map(({ method }) => method)]).toEqual([0, ['GET', 'GET']]);
 });
 
 test.each([

@@ -31,6 +31,8 @@ const secretHelp = `The secret can also come from the variables of a member, or 
 With "chora-manifest dev", you need no options in its folder.
 ${exitCodesHelp}`;
 
+const unknownEffect = '"chora-manifest status" shows how many failures the cluster tolerates now.';
+
 const memberArgument = ['<NODE-ID>', 'the member, as in "chora-manifest status"'] as const;
 const validOption = ['--valid-minutes <MINUTES>', 'how long the invitation can be used, at most a day', '60'] as const;
 
@@ -93,9 +95,11 @@ ${secretHelp}`,
     .argument(...memberArgument)
     .option('--dry-run', 'change nothing, and show how many failures the cluster would tolerate')
     .action(async (id: string, flags: OperatorFlags & { readonly dryRun?: boolean }) => {
-      if (flags.dryRun) return io.write(await effectOfRemoval(id, flags));
+      if (flags.dryRun) return io.write(`${await effectOfRemoval(id, flags)} Nothing was changed.\n`);
+      // Afterwards, the only address can be that of the removed member. Whether the removal is allowed, the leader decides.
+      const effect = await effectOfRemoval(id, flags).catch(() => unknownEffect);
       await callAsOperator(flags, { method: 'DELETE', path: `/v1/cluster/members/${encodeURIComponent(id)}` });
-      io.write(`${renderRemoval(id)}\n`);
+      io.write(`${renderRemoval(id)}\n${effect}\n`);
     });
 
   add(
@@ -205,5 +209,5 @@ async function effectOfRemoval(remove: string, flags: OperatorFlags): Promise<st
   const counts = members.some((member) => member.id === remove && member.voter && canCommit(member));
   const smallerMajority = Math.floor(voters.length / 2) - Math.floor(left / 2);
   const tolerated = Math.max(0, failures_tolerated - Number(counts) + smallerMajority);
-  return `Without ${remove}: ${left} ${left === 1 ? 'voter' : 'voters'}, ${renderTolerance(tolerated)}. Nothing was changed.\n`;
+  return `Without ${remove}: ${left} ${left === 1 ? 'voter' : 'voters'}, ${renderTolerance(tolerated)}.`;
 }
