@@ -98,6 +98,8 @@ describe('the command line', () => {
     [['list', '--tga', 'x'], 'Did you mean --tag?'],
     [['dev', '--members', '5'], '--members does not exist. Use --nodes 5'],
     [['get'], "missing required argument 'NAME'"],
+    [['snapshot', 'list'], "unknown action 'list'. Allowed choices are save, inspect, restore."],
+    [['snapshot', 'save'], "missing required argument 'FILE'"],
     [['status', 'extra'], 'too many arguments'],
   ])('refuses %j with 2 and a helping word', async (args, message) => {
     const { code, err } = await run(args);

@@ -27,9 +27,17 @@ interface SnapshotFlags extends OperatorFlags {
 }
 
 export function addSnapshotCommand(program: Command, io: CommandIo): void {
+  const command = program.command('snapshot');
+  // Commander counts the arguments before it checks them, and would ask for the FILE of "snapshot list".
+  command.configureOutput({
+    outputError(text, write) {
+      const [action] = command.args;
+      const isUnknown = text.includes("argument 'FILE'") && !actions.some((each) => each === action);
+      write(isUnknown ? `error: unknown action '${action}'. Allowed choices are ${actions.join(', ')}.\n` : text);
+    },
+  });
   addOperatorOptions(
-    program
-      .command('snapshot')
+    command
       .addArgument(new Argument('<ACTION>', 'what to do').choices(actions))
       .argument('<FILE>', 'the backup; inspect and restore also accept the data directory of a stopped member')
       .summary('back up the registry, check a backup, or restore it')
