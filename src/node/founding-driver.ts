@@ -233,7 +233,8 @@ export class FoundingDriver {
   /** Peers learn of each step at once. */
   #advance(): void {
     if (this.isFounded) {
-      this.#logger.info({ identity: this.clusterIdentity }, 'the cluster is founded');
+      const message = this.#founding.isFounderDirectory ? 'the cluster is founded' : 'joining an existing cluster';
+      this.#logger.info({ identity: this.clusterIdentity }, message);
       this.#introduceToAll();
       this.#silentSinceMs.clear();
       this.#host.founded();

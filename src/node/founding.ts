@@ -102,12 +102,12 @@ export class Founding {
   #isWrongDirectory(nowMs: number): boolean {
     const { joins } = this.#settings;
     // If the cluster had others, this directory can have its only data.
-    const isLeftOver = joins && this.#isFounderDirectory && !this.#members.hadOthers;
+    const isLeftOver = joins && this.isFounderDirectory && !this.#members.hadOthers;
     if (!this.#members.isAlone) return false;
     return isLeftOver || this.#members.hasMissedOthers || this.#displacement.by(nowMs).length > 0;
   }
 
-  get #isFounderDirectory(): boolean {
+  get isFounderDirectory(): boolean {
     return this.#members.founders.some((founder) => isSameDirectory(founder, this.#settings.self));
   }
 
@@ -222,7 +222,7 @@ export class Founding {
     const { self, address, joins } = this.#settings;
     if (this.#members.founders.length === 0) return joins;
     // A founder has its address from the configuration of the others.
-    if (this.#isFounderDirectory) return false;
+    if (this.isFounderDirectory) return false;
     const { membership } = this.#members.own ?? {};
     return !membership?.joined.some((member) => member.id === self.id && member.address === address);
   }
@@ -324,7 +324,7 @@ export class Founding {
     const { founders } = this.#members;
     if (founders.length === 0) return;
     // It joined a cluster that had been founded.
-    if (!this.#isFounderDirectory) this.#isFounded = true;
+    if (!this.isFounderDirectory) this.#isFounded = true;
     if (founders.every(({ id }) => id === self || this.#ready.has(id))) this.#isFounded = true;
   }
 

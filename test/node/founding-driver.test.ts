@@ -1,4 +1,4 @@
-import { pino } from 'pino';
+import { type Logger, pino } from 'pino';
 import { expect, test, vi } from 'vitest';
 import { FoundingDriver, type FoundingHost } from '../../src/node/founding-driver.ts';
 import type { MemberSettings } from '../../src/node/settings.ts';
@@ -116,4 +116,23 @@ test('remembers a member with other data until it introduces itself again, howev
   expect(advice).toMatch(/^b started with a new data directory/);
   nowMs = 1_000;
   expect(driver.advice).toBe(advice);
+});
+
+test('a member that joins does not log that the cluster is founded', async () => {
+  const info = vi.fn();
+  const founded = vi.fn();
+  const host = { nowMs: () => 0, send: () => {}, connect: () => {}, isLed: () => false, founding: () => {}, founded };
+  const driver = new FoundingDriver(
+    host as unknown as FoundingHost,
+    { nodeId: 'd', initialVoters: ['a', 'd'], joins: true, raftHeartbeatMs: 100 } as unknown as MemberSettings,
+    { identity: { incarnation: 'd1' }, founders: [], restored: { hardState: { term: 0 } } } as unknown as OpenedStorage,
+    { found: async () => {} } as unknown as Storage,
+    { info } as unknown as Logger,
+  );
+  const joined = [{ id: 'd', incarnation: 'd1', address: 'd:1' }];
+  const membership = { ...initialMembership(['a', 'b']), learners: ['d'], joined };
+  const introduction = { type: 'introduction', configured: ['a', 'b'], founders, founded: true, joins: false } as const;
+  driver.receive('a', 'a1', { ...introduction, address: 'a:1', membership, appliedIndex: 9 }, '');
+  await vi.waitFor(() => expect(founded).toHaveBeenCalled());
+  expect(info.mock.calls.map(([, message]) => message)).toEqual(['joining an existing cluster']);
 });
