@@ -133,7 +133,9 @@ export function checkFilters(query: Query): void {
       throw new RegistryError('invalid_parameter', 'A filter must be an object such as { services: ["billing"] }.');
     }
     const [meant] = [...parameterOf].find(([, parameter]) => parameter === field) ?? [];
-    const other = meant ? `Use "${meant}".` : `Filters are ${[...parameterOf.keys()].join(', ')}.`;
+    // Not `offset` and the like, which only some calls accept.
+    const filters = new Set(Object.values(filterParameters).map((each) => each.field));
+    const other = meant ? `Use "${meant}".` : `Filters are ${[...filters].join(', ')}.`;
     const hint = isParameter(field) ? `Use { metadata: { ${field}: … } }.` : other;
     throw new RegistryError('invalid_parameter', `"${field}" is not a filter. ${hint}`, { field });
   }
