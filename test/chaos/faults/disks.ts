@@ -93,7 +93,6 @@ async function wipedDirectory(scene: Scene): Promise<ActiveFault> {
   await cluster.processes.kill(member, 'SIGKILL');
   const copy = DataCopy.of(cluster.dataDirectory(member));
   copy.wipe();
-  cluster.startMember(member);
   await waitsForOperator(scene, member, /another data directory/);
   return {
     what: nameOf(member),
