@@ -1,5 +1,5 @@
 import { constants, type NodeGCPerformanceDetail, type PerformanceEntry, PerformanceObserver } from 'node:perf_hooks';
-import { getHeapSpaceStatistics, getHeapStatistics } from 'node:v8';
+import { getHeapSpaceStatistics, getHeapStatistics, setFlagsFromString } from 'node:v8';
 
 const mebibyte = 1024 * 1024;
 
@@ -19,7 +19,7 @@ export const heapLimitBytes = Math.min(reportedBytes, longLivedBytes + 48 * mebi
 const nearlyFull = 0.85;
 const almostNothingLeft = 0.95;
 
-/** V8 ends a process after four complete collections in a row that leave more than this, if it has little time for anything else. */
+/** A process whose complete collections leave more than this, one after another, has little time for anything else. */
 const ineffective = 0.8;
 const rowMs = 1_000;
 
@@ -28,6 +28,8 @@ const rowMs = 1_000;
  * @returns ends this
  */
 export function whenHeapIsNearlyFull(relieve: (isUrgent: boolean) => void): () => void {
+  // V8 would end the process after four such collections. Memory that is released now may not be free before that.
+  setFlagsFromString('--no-detect-ineffective-gcs-near-heap-limit');
   let inRow = 0;
   let lastMs = Number.NEGATIVE_INFINITY;
   const observer = new PerformanceObserver((collections) => {

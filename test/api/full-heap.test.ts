@@ -30,9 +30,11 @@ it('a process whose heap is nearly full closes the connections of its clients, a
   const port = await new Promise((resolve) => lines.once('line', resolve));
   const url = `http://127.0.0.1:${port}`;
   // Twice the heap. A connection that is closed during its request ends it.
+  const responses = [];
   for (let i = 0; i < 500; i++) {
-    await fetch(`${url}/fill`).catch(() => {});
-    // Time for more collections. V8 ends a process after a few that free almost nothing.
+    // A response that is collected closes its connection.
+    responses.push(await fetch(`${url}/fill`).catch(() => {}));
+    // Time for more collections. By default, V8 ends a process after a few that free almost nothing.
     await setTimeout(5);
   }
   // Connections may be closed once more.
@@ -43,4 +45,5 @@ it('a process whose heap is nearly full closes the connections of its clients, a
     );
   await expect.poll(response, { timeout: 30_000 }).toBe('ok');
   expect([child.exitCode, child.signalCode]).toEqual([null, null]);
+  await expect(responses[0]?.text()).rejects.toThrow('terminated');
 });
