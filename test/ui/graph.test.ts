@@ -319,8 +319,10 @@ describeInBrowser('the graph', () => {
     // "Back" changes what is below the pointer.
     await page.locator('.sheet [data-name=service-117]').click();
     await page.getByText('Without service-117: service-127 breaks').waitFor();
+    await expect.poll(() => page.locator('.sheet [data-name]').count(), patience).toBe(30);
     await page.goBack();
     await page.getByText('Without service-107: ').waitFor();
+    await expect.poll(() => page.locator('.sheet [data-name]').count(), patience).toBe(31);
     await page.locator('.sheet [data-name=service-117]').hover();
     await page.getByText('Without service-117: ').waitFor();
     await page.goBack();

@@ -361,8 +361,8 @@ interface ToolsProps {
 function Tools({ names, subject, selected, shows }: ToolsProps) {
   const field = useRef<HTMLInputElement>(null);
   const options = useMemo(() => names.map((name) => <option key={name} value={name} />), [names]);
-  // Only then: while the graph changes, the field keeps what somebody types.
-  useEffect(() => {
+  // Only then: while the graph changes, the field keeps what somebody types. A later effect could overwrite that.
+  useLayoutEffect(() => {
     if (field.current) field.current.value = subject ?? '';
   }, [subject]);
   // The page says so if there is no such service.
