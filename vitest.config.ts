@@ -8,9 +8,12 @@ import { v8Flags } from './test/v8-flags.ts';
 const searches = ['test/simulation/**', 'test/storage/{crash,every-byte}.test.ts'];
 
 /** They replace modules of Node.js. In the other files, all tests of a worker share their modules, which halves the time. */
-const isolated = ['test/api/stuck-clients', 'test/storage/disk-files', 'test/transport/listen-address'].map(
-  (path) => `${path}.test.ts`,
-);
+const isolated = [
+  'test/api/stuck-clients',
+  'test/client/grpc-lookup',
+  'test/storage/disk-files',
+  'test/transport/listen-address',
+].map((path) => `${path}.test.ts`);
 
 /** More than there are cores: most tests wait most of the time. `test/process/cluster.ts` has ports for 24 workers. */
 const maxWorkers = Math.min(3 * availableParallelism() + 1, 20);

@@ -363,7 +363,7 @@ describeInBrowser('the page of a service', () => {
 
   it('shows the few instances first that a deployment has left behind', async () => {
     const old = instancesOf('mail', 30).slice(27, 29);
-    await using registry = await startWith([...instancesOf('mail', 30, { version: '1.1.0' }), ...old]);
+    await using registry = await startWith(instancesOf('mail', 30, { version: '1.1.0' }).toSpliced(27, 2, ...old));
     await using page = await openUi(registry.url, { path: '/services/mail' });
     await page.getByRole('heading', { name: 'mail 1.1.0 and 1.0.0, all 30 up' }).waitFor();
     const ids = await page.locator('tbody button').allTextContents();
