@@ -5,23 +5,33 @@ import { systemClock } from '../node/system-environment.ts';
 /** Turns of the event loop that are enough to write, commit and apply what a timer started. */
 const turnsPerTimer = 8;
 
+/** A timer is never later than this. */
+const maxLateMs = 50;
+
 const nextTurn = () => new Promise((resolve) => setImmediate(resolve));
 
 interface Timer {
   readonly atMs: number;
   readonly callback: () => void;
-  readonly cancel: () => void;
+  cancel: () => void;
 }
 
-/** The system's clock, which can also be moved forward. */
+/**
+ * The system's clock, which can also be moved forward. It stops while the process is paused, as at a breakpoint: a member would
+ * reject writes afterwards, and not count the time for leases although `advance` does.
+ */
 export class MovableClock implements Clock {
   readonly #timers = new Set<Timer>();
   #aheadMs = 0;
+  #pausedMs = 0;
   /** Whether work was scheduled for the next turn of the event loop. */
   #isBusy = false;
 
   monotonicMs(): number {
-    return systemClock.monotonicMs() + this.#aheadMs;
+    const nowMs = systemClock.monotonicMs() + this.#aheadMs - this.#pausedMs;
+    const excessMs = Math.max(0, nowMs - maxLateMs - (this.#next()?.atMs ?? nowMs));
+    this.#pausedMs += excessMs;
+    return nowMs - excessMs;
   }
 
   wallMs(): number {
@@ -36,8 +46,9 @@ export class MovableClock implements Clock {
     const timer: Timer = {
       atMs: this.monotonicMs() + delayMs,
       callback,
-      cancel: systemClock.after(delayMs, () => this.#run(timer)),
+      cancel: () => {},
     };
+    this.#runIn(delayMs, timer);
     this.#timers.add(timer);
     return () => {
       timer.cancel();
@@ -68,6 +79,14 @@ export class MovableClock implements Clock {
 
   #moveTo(ms: number): void {
     this.#aheadMs += Math.max(0, ms - this.monotonicMs());
+  }
+
+  #runIn(delayMs: number, timer: Timer): void {
+    timer.cancel = systemClock.after(delayMs, () => {
+      const leftMs = timer.atMs - this.monotonicMs();
+      if (leftMs > maxLateMs) this.#runIn(leftMs, timer);
+      else this.#run(timer);
+    });
   }
 
   #run(timer: Timer): void {

@@ -40,6 +40,15 @@ test('a test registry expires leases when its clock is moved forward', async () 
   expect(await status()).toEqual([]);
 });
 
+test('a test registry accepts writes after its process was paused, as at a breakpoint', async () => {
+  await using registry = await startTestRegistry();
+  using client = new ManifestClient(registry.url, { retries: 0 });
+  await registry.advance(60_000);
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 2_100);
+  const registered = await client.register({ name: 'billing', version: '1.0.0', interfaces: { CLI: 'billing' } });
+  expect(registered).toMatchObject({ status: 'up' });
+});
+
 test('a client registers an instance again after it expired in a test registry', async () => {
   await using registry = await startTestRegistry();
   using client = new GrpcClient(registry.grpcAddress);
