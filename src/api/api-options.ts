@@ -28,6 +28,8 @@ export interface ApiOptions {
   readonly logger: Logger;
   readonly metrics?: ApiMetrics | undefined;
   readonly limits?: Partial<ApiLimits> | undefined;
+  /** `false`: Fastify serves all REST requests. Tests compare the two. */
+  readonly hasFastPath?: boolean | undefined;
   /** One for all APIs of the process when absent. */
   readonly heldMemory?: HeldMemory | undefined;
 }

@@ -3,9 +3,10 @@ import { isIPv6 } from 'node:net';
 /**
  * What one client is for per-client limits: an IPv4 address, or the first 64 bits of an IPv6 address, as every host may
  * have all addresses that begin with them.
- * @param address without a port
+ * @param address without a port. A connection that was closed has none
  */
-export function clientOf(address: string): string {
+export function clientOf(address = ''): string {
+  if (!address.includes(':')) return address;
   const mapped = /^::ffff:(\d+\.\d+\.\d+\.\d+)$/i.exec(address)?.[1];
   if (mapped !== undefined) return mapped;
   if (!isIPv6(address)) return address;

@@ -6,8 +6,8 @@ import fastify, { type FastifyBaseLogger } from 'fastify';
 import { pino } from 'pino';
 import { request } from 'undici';
 import { afterEach, describe, expect, test } from 'vitest';
-import { compressResponses } from '../../src/api/rest/compression.ts';
-import { sendError } from '../../src/api/rest/error-responses.ts';
+import { Compression } from '../../src/api/rest/compression.ts';
+import { sendFastifyError } from '../../src/api/rest/error-responses.ts';
 import { SharedLimit } from '../../src/node/shared-limit.ts';
 import { openEvents } from '../event-source.ts';
 import { registrationWith } from './bad-input-cases.ts';
@@ -71,7 +71,7 @@ describe('responses to reads', () => {
 
   test('are valid errors if a list fails before its first bytes are sent', async () => {
     const app = fastify();
-    compressResponses(app);
+    new Compression().addTo(app);
     app.get('/', () =>
       Readable.from(
         (async function* () {
@@ -89,8 +89,8 @@ describe('responses to reads', () => {
     const lines: string[] = [];
     const logger = pino({ level: 'error' }, { write: (line) => lines.push(line) });
     const app = fastify({ loggerInstance: logger as FastifyBaseLogger });
-    compressResponses(app);
-    app.setErrorHandler(sendError);
+    new Compression().addTo(app);
+    app.setErrorHandler(sendFastifyError);
     const silent = new Readable({ read() {} });
     const closed = new Promise((resolve) => silent.once('close', resolve));
     app.get('/', ({ raw }) => {
@@ -113,7 +113,7 @@ describe('responses to reads', () => {
   test('are sent uncompressed while too many others are being compressed', async () => {
     const places = new SharedLimit(2);
     const app = fastify();
-    compressResponses(app, places);
+    new Compression(places).addTo(app);
     app.get('/', () => 'x'.repeat(10_000));
     const encoding = async () => {
       const { headers } = await app.inject({ url: '/', headers: { 'accept-encoding': 'gzip' } });

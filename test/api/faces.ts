@@ -14,6 +14,7 @@ export type FaceSettings = Partial<
     ApiOptions,
     | 'allowedHosts'
     | 'authToken'
+    | 'hasFastPath'
     | 'heartbeatRejected'
     | 'heldMemory'
     | 'limits'

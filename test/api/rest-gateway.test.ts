@@ -5,6 +5,7 @@ import { send } from './http.ts';
 import { restConformance } from './rest-conformance.ts';
 
 restConformance('inside a member', startInside);
+restConformance('without the fast path', (settings) => startInside({ ...settings, hasFastPath: false }));
 // A gateway knows the revision and the leader only from the results of reads.
 restConformance('alone in front of a member', startInFront, [
   'with the revision and the leader, and an error without a state with revision 0',

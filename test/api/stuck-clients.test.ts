@@ -56,12 +56,17 @@ test('a watch over REST ends when its client does not read', async () => {
   await expect.poll(() => ended.mock.calls.length, { timeout: 10_000 }).toBe(1);
 });
 
+/** A connection without the buffers of a real one. */
+function neverReading(): Duplex {
+  const connection = new Duplex({ read() {}, write() {} }).on('error', () => {});
+  return Object.assign(connection, { setTimeout: () => connection });
+}
+
 test('a watch over REST ends when its client leaves a little unread', async () => {
   const { fake, ended } = await registryWithLongWatch(10);
   const face = await startInside({ heldMemory: new HeldMemory(2 ** 24, 200) }, fake);
   closers.push(() => face.close());
-  // The buffers of a real connection would take it.
-  const connection = new Duplex({ read() {}, write() {} }).on('error', () => {});
+  const connection = neverReading();
   closers.push(() => connection.destroy());
   face.server.emit('connection', connection);
   connection.push('GET /v1/watch?initial=true HTTP/1.1\r\nHost: localhost\r\n\r\n');
@@ -77,7 +82,7 @@ test('a watch that has ended writes nothing more, although its client has not re
   closers.push(() => face.close());
   const errors: Error[] = [];
   face.server.on('request', (_request, response) => response.on('error', (error: Error) => errors.push(error)));
-  const connection = new Duplex({ read() {}, write() {} }).on('error', () => {});
+  const connection = neverReading();
   closers.push(() => connection.destroy());
   face.server.emit('connection', connection);
   connection.push('GET /v1/watch?initial=true HTTP/1.1\r\nHost: localhost\r\n\r\n');

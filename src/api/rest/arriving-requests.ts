@@ -65,12 +65,21 @@ export function parseInTurns(server: Server, memory: HeldMemory): void {
       return true;
     };
     socket.once('close', () => waiting.set(0));
-    // Without a listener from outside, the parser of Node takes the bytes before there is an event.
-    socket.on('data', () => {});
+    keepDataEvents(socket);
   });
+}
+
+/** Without a listener that is added after the parser of Node, it takes the bytes before there is an event. */
+export function keepDataEvents(socket: Socket): void {
+  socket.on('data', () => {});
+}
+
+/** When the packet was read that is being parsed. */
+export function arrivalOn(socket: Socket): number {
+  return packets.get(socket) ?? performance.now();
 }
 
 /** When a request was read. To be called when it begins. */
 export function arrivalOf(request: IncomingMessage): number {
-  return arrivals.get(request) ?? packets.get(request.socket) ?? performance.now();
+  return arrivals.get(request) ?? arrivalOn(request.socket);
 }

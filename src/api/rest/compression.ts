@@ -3,6 +3,7 @@ import { createGzip, gzip } from 'node:zlib';
 import type { FastifyInstance } from 'fastify';
 import { SharedLimit } from '../../node/shared-limit.ts';
 import { clientOf } from '../client-address.ts';
+import type { RestReply, RestRequest } from './route.ts';
 
 /** Shorter responses fit into one or two packets anyway. */
 const minBytes = 2_048;
@@ -17,32 +18,50 @@ const maxAtOnce = 4;
  * Compresses responses to reads for clients that accept gzip. Under load some responses are sent uncompressed, so that
  * compression takes a limited part of the CPU and one client cannot use all of it.
  */
-export function compressResponses(app: FastifyInstance, places = new SharedLimit(maxAtOnce)): void {
-  app.addHook('onSend', (request, reply, payload, done) => {
-    if (request.method !== 'GET' && request.method !== 'HEAD') return done(null, payload);
+export class Compression {
+  readonly #places: SharedLimit;
+
+  constructor(places = new SharedLimit(maxAtOnce)) {
+    this.#places = places;
+  }
+
+  addTo(app: FastifyInstance): void {
+    app.addHook('onSend', (request, reply, payload, done) => {
+      if (!this.isFor(request, reply, payload)) return done(null, payload);
+      if (payload instanceof Readable) {
+        reply.header('content-encoding', 'gzip');
+        done(null, pipeline(payload, createGzip(gzipOptions), this.#places.take(clientOf(request.ip))));
+      } else {
+        void this.compress(request, reply, payload as string | Buffer).then((body) => done(null, body));
+      }
+    });
+  }
+
+  /** Whether this body is to be compressed. Tells caches that it depends on the request. */
+  isFor({ method, headers, ip }: RestRequest, reply: RestReply, body: unknown): boolean {
+    if (method !== 'GET' && method !== 'HEAD') return false;
     // If a stream fails before its first bytes, the error response comes through here with the same headers.
     reply.removeHeader('content-encoding');
     const vary = String(reply.getHeader('vary') ?? '');
     if (!vary.includes('accept-encoding'))
       reply.header('vary', vary === '' ? 'accept-encoding' : `${vary}, accept-encoding`);
-    const client = clientOf(request.ip);
-    const isWanted = isLong(payload) && acceptsGzip(request.headers['accept-encoding']);
-    if (!isWanted || !places.hasRoom(client)) return done(null, payload);
-    const leave = places.take(client);
-    if (payload instanceof Readable) {
-      reply.header('content-encoding', 'gzip');
-      done(null, pipeline(payload, createGzip(gzipOptions), leave));
-      return;
-    }
-    gzip(payload, gzipOptions, (error, compressed) => {
-      leave();
-      if (!error) reply.header('content-encoding', 'gzip');
-      done(null, error ? payload : compressed);
-    });
-  });
+    return isLong(body) && acceptsGzip(headers['accept-encoding']) && this.#places.hasRoom(clientOf(ip));
+  }
+
+  /** @returns the body itself if that fails */
+  compress({ ip }: RestRequest, reply: RestReply, body: string | Buffer): Promise<string | Buffer> {
+    const leave = this.#places.take(clientOf(ip));
+    return new Promise((resolve) =>
+      gzip(body, gzipOptions, (error, compressed) => {
+        leave();
+        if (!error) reply.header('content-encoding', 'gzip');
+        resolve(error ? body : compressed);
+      }),
+    );
+  }
 }
 
-function isLong(payload: unknown): payload is string | Buffer | Readable {
+function isLong(payload: unknown): boolean {
   if (typeof payload === 'string' || Buffer.isBuffer(payload)) return payload.length >= minBytes;
   return payload instanceof Readable;
 }

@@ -1,4 +1,3 @@
-import type { FastifyReply, FastifyRequest } from 'fastify';
 import { findingRelated } from '../../registry/dependencies.ts';
 import { flag } from '../../registry/queries.ts';
 import { parseName } from '../../registry/validation.ts';
@@ -9,11 +8,11 @@ import type { Operation } from './contract/operation.ts';
 import { getDependencies, getDependencyGraph, getDependents } from './contract/read-operations.ts';
 import { notRegistered, show } from './reads.ts';
 import { pathParameter, queryOf, readOptions, refuseOtherParameters } from './requests.ts';
-import type { Route } from './route.ts';
+import type { RestReply, RestRequest, Route } from './route.ts';
 
 /** Who depends on whom: the whole graph, and a service's own relations with the health of each. */
 export function dependencyRoutes({ registry, passTokenOn }: ApiOptions): Route[] {
-  const graphFor = (request: FastifyRequest, reply: FastifyReply) =>
+  const graphFor = (request: RestRequest, reply: RestReply) =>
     registry.dependencies(readOptions(request, reply, passTokenOn));
   const row = (operation: Operation, handle: Route['handle']): Route => ({
     operation,
@@ -22,10 +21,10 @@ export function dependencyRoutes({ registry, passTokenOn }: ApiOptions): Route[]
   });
 
   const relations = async (
-    request: FastifyRequest,
-    reply: FastifyReply,
+    request: RestRequest,
+    reply: RestReply,
     direction: 'dependencies' | 'dependents',
-  ): Promise<FastifyReply> => {
+  ): Promise<RestReply> => {
     const name = parseName(pathParameter(request, 'name'));
     refuseOtherParameters(request, getDependencies.query);
     const transitive = flag(queryOf(request), 'transitive') ?? false;

@@ -1,10 +1,9 @@
-import type { FastifyReply, FastifyRequest } from 'fastify';
 import type { OpenApiDocument } from './contract/openapi.ts';
 import type { Operation } from './contract/operation.ts';
 import { getDescription, getDocs } from './contract/other-operations.ts';
 import { contentSecurityPolicy, docsPage, type Theme } from './docs-page.ts';
 import { contentTag, namesTag } from './entity-tag.ts';
-import type { Route } from './route.ts';
+import type { RestReply, RestRequest, Route } from './route.ts';
 
 /** The OpenAPI document and the API reference. @param describe called once, by the first request */
 export function descriptionRoutes(describe: () => OpenApiDocument): Route[] {
@@ -12,12 +11,15 @@ export function descriptionRoutes(describe: () => OpenApiDocument): Route[] {
     operation: Operation,
     type: string,
     headers: Record<string, string>,
-    text: (request: FastifyRequest) => Tagged,
+    text: (request: RestRequest) => Tagged,
   ): Route => ({
     operation,
     // Costs no more than rejecting the request.
     admission: null,
-    handle: async (request, reply) => say(request, reply.headers(headers), type, text(request)),
+    async handle(request, reply) {
+      for (const [name, value] of Object.entries(headers)) reply.header(name, value);
+      return say(request, reply, type, text(request));
+    },
   });
   const document = remembered(describe);
   const page = (theme: Theme | null) => remembered(() => withTag(docsPage(document(), theme)));
@@ -60,7 +62,7 @@ function withTag(text: string): Tagged {
   return { text, tag: contentTag(text) };
 }
 
-function say(request: FastifyRequest, reply: FastifyReply, type: string, { text, tag }: Tagged): FastifyReply {
+function say(request: RestRequest, reply: RestReply, type: string, { text, tag }: Tagged): RestReply {
   reply.header('etag', tag).header('cache-control', 'no-cache');
   if (namesTag(request.headers['if-none-match'], tag)) return reply.status(304).send();
   return reply.type(type).send(text);

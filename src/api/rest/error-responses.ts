@@ -7,12 +7,22 @@ import { type ErrorCode, RegistryError } from '../../registry/errors.ts';
 import { asRegistryError, errorBody, retryAfterSeconds, statusOf } from '../error-table.ts';
 import { requestIdFrom } from '../request-id.ts';
 import type { OpenResponses } from './open-responses.ts';
+import type { RestReply, RestRequest } from './route.ts';
 
-/** Sends an error response. */
-export function sendError(thrown: unknown, request: FastifyRequest, reply: FastifyReply): FastifyReply {
-  const error = thrown instanceof RegistryError ? thrown : translate(thrown, request);
+/** Sends the response for an error of Fastify, or of a route that it serves. */
+export function sendFastifyError(thrown: unknown, request: FastifyRequest, reply: FastifyReply): RestReply {
+  return sendError(translate(thrown, request), request, reply, request.log);
+}
+
+export function sendError(
+  thrown: unknown,
+  request: RestRequest,
+  reply: RestReply,
+  logger: Pick<Logger, 'error'>,
+): RestReply {
+  const error = asRegistryError(thrown);
   if (error.code === 'internal_error' && !isOfLostClient(thrown, reply))
-    request.log.error({ requestId: request.id, err: thrown }, 'a request failed with an unexpected error');
+    logger.error({ requestId: request.id, err: thrown }, 'a request failed with an unexpected error');
   const waitSeconds = retryAfterSeconds(error);
   if (waitSeconds !== null) reply.header('retry-after', waitSeconds);
   // A client could take another revision for its position, and miss the changes before it.
@@ -26,12 +36,13 @@ export function sendError(thrown: unknown, request: FastifyRequest, reply: Fasti
 }
 
 /** Fastify destroys the stream of a response whose client has disconnected. Anybody could fill the log with that. */
-function isOfLostClient(thrown: unknown, { raw }: FastifyReply): boolean {
+function isOfLostClient(thrown: unknown, { raw }: RestReply): boolean {
   return raw.destroyed && (thrown as { readonly code?: unknown }).code === 'ERR_STREAM_PREMATURE_CLOSE';
 }
 
 /** Translates errors of the framework. */
-function translate(thrown: unknown, request: FastifyRequest): RegistryError {
+function translate(thrown: unknown, request: FastifyRequest): unknown {
+  if (thrown instanceof RegistryError) return thrown;
   const { code, statusCode } = thrown as { readonly code?: unknown; readonly statusCode?: unknown };
   switch (code) {
     case 'FST_ERR_CTP_INVALID_MEDIA_TYPE': {
@@ -64,9 +75,7 @@ function translate(thrown: unknown, request: FastifyRequest): RegistryError {
       });
     default: {
       const isCallers = typeof statusCode === 'number' && statusCode >= 400 && statusCode < 500;
-      return isCallers
-        ? new RegistryError('validation_error', 'The request cannot be parsed.')
-        : asRegistryError(thrown);
+      return isCallers ? new RegistryError('validation_error', 'The request cannot be parsed.') : thrown;
     }
   }
 }

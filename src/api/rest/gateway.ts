@@ -9,34 +9,31 @@ import fastify, {
 } from 'fastify';
 import { RegistryError } from '../../registry/errors.ts';
 import { asSparse } from '../../registry/sparse-objects.ts';
-import { type Account, AdmissionGate, type RequestKind } from '../admission.ts';
+import { AdmissionGate } from '../admission.ts';
 import { type ApiLimits, type ApiOptions, completeLimits } from '../api-options.ts';
-import { adminGuard, type WriteGuard, writeGuard } from '../auth.ts';
-import { memoryOfBody } from '../body-memory.ts';
 import { clientOf } from '../client-address.ts';
 import { Closing } from '../closing.ts';
 import { Connections } from '../connections.ts';
-import { type Held, heldMemory } from '../held-memory.ts';
-import type { ResponseRoom } from '../long-responses.ts';
+import { type HeldMemory, heldMemory } from '../held-memory.ts';
 import { receiveTurns } from '../receive-turns.ts';
 import { requestIdFrom, requestIdHeader } from '../request-id.ts';
 import { turnToBegin } from '../request-turns.ts';
 import { stuckMs } from '../stopping.ts';
 import { arrivalOf, beginInTurns, parseInTurns } from './arriving-requests.ts';
-import { compressResponses } from './compression.ts';
 import { describeApi } from './contract/openapi.ts';
 import { allowPagesOfMembers } from './cross-origin.ts';
 import { dependencyRoutes } from './dependencies.ts';
 import { descriptionRoutes } from './description-routes.ts';
 import { discoveryRoutes } from './discovery.ts';
-import { rejectBrokenRequest, rejectConnect, sendError } from './error-responses.ts';
+import { rejectBrokenRequest, rejectConnect, sendFastifyError } from './error-responses.ts';
+import { type Exchange, Exchanges } from './exchange.ts';
+import { addFastPath } from './fast-path/connection.ts';
 import { HostCheck } from './host-check.ts';
-import { parseJsonBody } from './json-body.ts';
 import { OpenResponses } from './open-responses.ts';
 import { operationRoutes } from './operations.ts';
 import { readRoutes } from './reads.ts';
 import { maxHeaders, memoryOfHead, refuseEncodings, refuseOddHeaders } from './requests.ts';
-import { MethodTable, pathsOf, type Route } from './route.ts';
+import { pathsOf, type RestReply, type Route, RouteTable } from './route.ts';
 import { watchRoute } from './watch.ts';
 import { serveWebUi } from './web-ui.ts';
 import { writeRoutes } from './writes.ts';
@@ -55,9 +52,6 @@ const closeGraceMs = 2_000;
 /** Every path segment that fits into the header limit reaches the validation, which says what is wrong with it. */
 const maxPathParameterCharacters = 16 * 1024;
 
-/** Nginx's status for a client that disconnected before the response. */
-const clientWentAway = 499;
-
 /**
  * The REST API. The caller calls `listen` and `close`. `close` ends watches and long polls, and rejects new requests.
  */
@@ -73,23 +67,25 @@ export function createRestGateway(options: ApiOptions): FastifyInstance {
     ...discoveryRoutes(options),
     ...descriptionRoutes(() => describeApi(routes)),
   ];
-  const gate = new AdmissionGate(limits.requestsInFlight);
+  const table = new RouteTable(routes);
+  const connections = new Connections(limits.connections, 'REST', options.logger);
+  const hosts = new HostCheck(options.allowedHosts ?? []);
+  const exchanges = new Exchanges(options, new AdmissionGate(limits.requestsInFlight), connections, hosts);
   const app = createServer(options, limits);
+  const { server } = app;
+  const memory = options.heldMemory ?? heldMemory;
+  if (options.hasFastPath ?? true) addFastPath(server, { table, exchanges, hosts, memory, logger: options.logger });
+  parseInTurns(server, memory);
+  connections.watch(server);
+  hosts.watch(server);
   app.addHook('preClose', async () => {
     // Open watches and long polls would keep the server from closing.
     closing.abort();
     // So would an incomplete request: Node has no timeout for it from now on.
-    setTimeout(() => app.server.closeAllConnections(), closeGraceMs).unref();
+    setTimeout(() => server.closeAllConnections(), closeGraceMs).unref();
   });
-  const connections = new Connections(limits.connections, 'REST', options.logger);
-  connections.watch(app.server);
-  observeRequests(app, options, connections);
   skipStreamsOfHead(app);
-  // Before the memory is counted: what is held until the client has read it is the compressed response.
-  compressResponses(app);
-  countMemory(app, options);
-  const hosts = new HostCheck(options.allowedHosts ?? []);
-  hosts.watch(app.server);
+  followExchanges(app, exchanges, memory);
   app.addHook('onRequest', ({ raw }, _reply, done) => {
     refuseOddHeaders(raw);
     hosts.check(raw);
@@ -98,17 +94,9 @@ export function createRestGateway(options: ApiOptions): FastifyInstance {
     done();
   });
   if (options.memberAddresses) allowPagesOfMembers(app, options.memberAddresses, options.allowedHosts);
-  refuseUnmatched(app, new MethodTable(routes));
-  app.setErrorHandler(sendError);
-  const guards: Guards = {
-    write: writeGuard(options.authToken, options.heartbeatRejected),
-    admin: ({ headers, ip }) => {
-      const clusterSecrets = options.operations?.clusterSecrets ?? null;
-      if (clusterSecrets === null) hosts.refuseForeign(headers);
-      adminGuard(clusterSecrets, guards.write)(headers.authorization, ip);
-    },
-  };
-  for (const route of routes) serve(app, route, gate, guards);
+  refuseUnmatched(app, table);
+  app.setErrorHandler(sendFastifyError);
+  for (const route of routes) serve(app, route, exchanges);
   serveWebUi(app);
   return app;
 }
@@ -145,7 +133,7 @@ function createServer({ logger, heldMemory: memory = heldMemory }: ApiOptions, l
     clientErrorHandler: (error, socket) =>
       receiveTurns.run(clientOf(socket.remoteAddress ?? ''), () => rejectBrokenRequest(error, socket, logger, answers)),
     frameworkErrors: (error, request, reply) => {
-      sendError(error, request, reply);
+      sendFastifyError(error, request, reply);
     },
   });
   const { server } = app;
@@ -153,7 +141,6 @@ function createServer({ logger, heldMemory: memory = heldMemory }: ApiOptions, l
   server.headersTimeout = limits.receiveTimeoutMs;
   // One more, so that a request with too many headers can be recognised.
   server.maxHeadersCount = maxHeaders + 1;
-  parseInTurns(server, memory);
   beginInTurns(server);
   answers.watch(server);
   server.on('connect', (_request, socket) => rejectConnect(socket));
@@ -166,71 +153,40 @@ function createServer({ logger, heldMemory: memory = heldMemory }: ApiOptions, l
     { parseAs: 'buffer' },
     async (request: FastifyRequest, body: string | Buffer) => {
       refuseEncodings(request.raw);
-      const { socket } = request.raw;
-      // Bodies can arrive faster than they are parsed.
-      const waiting = memory.hold(body.length, () => socket);
-      await turnToBegin(request.exchange.kind, clientOf(request.ip), body.length);
-      waiting.release();
-      if (socket.destroyed) throw new RegistryError('service_unavailable', 'The connection is closed.');
-      const parsed = parseJsonBody(body as Buffer);
-      request.exchange.account?.keep(memoryOfBody(parsed));
-      return parsed;
+      return request.exchange.parse(body as Buffer);
     },
   );
   return app;
 }
 
-/**
- * Gives each response the id of the request, the revision and the leader, which reads replace by those of their result. When
- * the response is sent or the client is gone, the request is counted and logged. Its place becomes free when the work for it
- * is done.
- */
-function observeRequests(app: FastifyInstance, options: ApiOptions, connections: Connections): void {
-  const { registry, metrics, logger } = options;
+function followExchanges(app: FastifyInstance, exchanges: Exchanges, memory: HeldMemory): void {
   // Declared, so that all requests have the same hidden class.
   app.decorateRequest('exchange');
   app.addHook('onRequest', (request, reply, done) => {
     // In the first hook: also a rejected request is kept until its response is sent.
     request.query = asSparse(request.query ?? {});
-    reply.header(requestIdHeader, request.id);
-    const position = registry.position?.();
-    reply.header('x-manifest-index', position?.revision ?? 0);
-    if (position?.leader) reply.header('x-manifest-leader', position.leader);
-    const arrivedMs = arrivalOf(request.raw);
-    const exchange: Exchange = {
-      arrivedMs,
-      kind: null,
-      account: null,
-      work: null,
-      body: null,
-      response: null,
-      room: null,
-    };
-    request.exchange = exchange;
-    const connectionUsed = connections.begin(request.raw.socket);
+    request.exchange = exchanges.begin(request.raw.socket, request.id, reply, arrivalOf(request.raw));
     reply.raw.on('close', () => {
-      const { kind, account, work, body, response, room } = exchange;
-      connectionUsed();
-      room?.release();
-      body?.release();
-      response?.release();
-      if (!reply.raw.writableFinished) account?.abandon();
-      const end = () => account?.close();
-      if (work) work.then(end, end);
-      else end();
-      const durationMs = performance.now() - arrivedMs;
-      const status = reply.raw.writableFinished ? reply.statusCode : clientWentAway;
-      // A gateway learns only from the member's response whether the client may write.
-      if (kind === 'heartbeat' && (!options.passTokenOn || status < 400)) connections.hasHeartbeats(request.raw.socket);
-      const endpoint = request.routeOptions.url ?? 'unmatched';
-      metrics?.httpServed(endpoint, request.method, status, durationMs / 1_000);
-      if (!logger.isLevelEnabled('debug')) return;
-      logger.debug(
-        { requestId: request.id, method: request.method, endpoint, status, durationMs: Math.round(durationMs) },
-        'answered',
-      );
+      const status = reply.raw.writableFinished ? reply.statusCode : null;
+      exchanges.end(request, request.routeOptions.url ?? 'unmatched', status);
     });
     done();
+  });
+  app.addHook('preParsing', ({ raw: { headers, socket }, exchange }, _reply, payload, done) => {
+    if (headers['content-length'] !== undefined || headers['transfer-encoding'] !== undefined) {
+      const body = memory.hold(0, () => socket);
+      exchange.body = body;
+      payload.on('data', (bytes: Buffer) => body.grow(bytes.length + bytesPerPart)).once('end', () => body.release());
+    }
+    done(null, payload);
+  });
+  // Before the memory is counted: what is held until the client has read it is the compressed response.
+  exchanges.compression.addTo(app);
+  app.addHook('onSend', ({ exchange }, reply, payload, done) => {
+    // Its length is not known, and it may take as long as it keeps moving. The timeout closes the connection.
+    if (payload instanceof Readable) reply.raw.setTimeout(stuckMs);
+    exchange.holdResponse(payload);
+    done(null, payload);
   });
 }
 
@@ -243,41 +199,14 @@ function skipStreamsOfHead(app: FastifyInstance): void {
   });
 }
 
-/** Counts the memory for bodies that are arriving and for responses that are not read yet. */
-function countMemory(app: FastifyInstance, { heldMemory: memory = heldMemory }: ApiOptions): void {
-  app.addHook('preParsing', (request, _reply, payload, done) => {
-    const { headers, socket } = request.raw;
-    if (headers['content-length'] !== undefined || headers['transfer-encoding'] !== undefined) {
-      const body = memory.hold(0, () => socket);
-      request.exchange.body = body;
-      payload.on('data', (bytes: Buffer) => body.grow(bytes.length + bytesPerPart)).once('end', () => body.release());
-    }
-    done(null, payload);
-  });
-  app.addHook('onSend', (request, reply, payload, done) => {
-    const { socket } = request.raw;
-    const { room } = request.exchange;
-    // From now on, it depends on the client how long it takes memory. That must not delay the responses to others.
-    room?.release();
-    const isStream = payload instanceof Readable;
-    const length = typeof payload === 'string' || Buffer.isBuffer(payload) ? payload.length : 0;
-    // Its length is not known, and it may take as long as it keeps moving. The timeout closes the connection.
-    if (isStream) reply.raw.setTimeout(stuckMs);
-    const bytes = isStream ? (room?.bytes ?? 0) : length;
-    // Otherwise the response was closed before, and nothing would release it.
-    if (!socket.destroyed) request.exchange.response = memory.hold(bytes, () => socket, isStream);
-    done(null, payload);
-  });
-}
-
 /** Rejects unknown paths and methods before the body is read. */
-function refuseUnmatched(app: FastifyInstance, methods: MethodTable): void {
+function refuseUnmatched(app: FastifyInstance, routes: RouteTable): void {
   const refuse = (request: FastifyRequest, reply: FastifyReply): never => {
     const [path = ''] = request.url.split('?', 1);
-    const allowed = methods.allowed(path);
+    const allowed = routes.allowed(path);
     if (allowed.length === 0) {
       // Tools ask for paths such as /health and /metrics by default.
-      const isUnversioned = methods.allowed(`/v1${path}`).length > 0;
+      const isUnversioned = routes.allowed(`/v1${path}`).length > 0;
       const advice = isUnversioned ? `Use /v1${path.slice(0, 100)}.` : 'See /docs for the API reference.';
       throw new RegistryError('not_found', `No such path. ${advice}`, {
         field: 'path',
@@ -301,35 +230,14 @@ function refuseUnmatched(app: FastifyInstance, methods: MethodTable): void {
   app.setNotFoundHandler(refuse);
 }
 
-/** State of a request until it is over. */
-interface Exchange {
-  /** When its headers were read. */
-  readonly arrivedMs: number;
-  kind: RequestKind | null;
-  account: Account | null;
-  /** Continues if the client disconnects. */
-  work: Promise<unknown> | null;
-  /** While it arrives. */
-  body: Held | null;
-  /** Until the client has read it. */
-  response: Held | null;
-  /** For building the response. */
-  room: ResponseRoom | null;
-}
-
 declare module 'fastify' {
   interface FastifyRequest {
     exchange: Exchange;
   }
 }
 
-interface Guards {
-  readonly write: WriteGuard;
-  readonly admin: (request: FastifyRequest) => void;
-}
-
-function serve(app: FastifyInstance, route: Route, gate: AdmissionGate, guards: Guards): void {
-  const { operation, admission, bodyBytes } = route;
+function serve(app: FastifyInstance, route: Route, exchanges: Exchanges): void {
+  const { operation, bodyBytes } = route;
   for (const url of pathsOf(route)) {
     app.route({
       method: operation.method,
@@ -337,11 +245,7 @@ function serve(app: FastifyInstance, route: Route, gate: AdmissionGate, guards: 
       ...(bodyBytes === undefined ? {} : { bodyLimit: bodyBytes }),
       onRequest: (request, _reply, done) => {
         // Before the body is read.
-        if (operation.admin) guards.admin(request);
-        else if (operation.method !== 'GET') {
-          guards.write(request.headers.authorization, admission === 'heartbeat' ? clientOf(request.ip) : undefined);
-        }
-        admit(gate, admission, request);
+        exchanges.admit(route, request, memoryOfHead(request.raw));
         done();
       },
       handler: (request, reply) => {
@@ -353,7 +257,7 @@ function serve(app: FastifyInstance, route: Route, gate: AdmissionGate, guards: 
   }
 }
 
-async function begin(route: Route, request: FastifyRequest, reply: FastifyReply): Promise<FastifyReply> {
+async function begin(route: Route, request: FastifyRequest, reply: FastifyReply): Promise<RestReply> {
   // A request with a body has waited before its body was parsed.
   if ((request.body ?? null) === null) {
     await turnToRespond(reply.raw);
@@ -369,12 +273,4 @@ async function begin(route: Route, request: FastifyRequest, reply: FastifyReply)
 async function turnToRespond(response: ServerResponse): Promise<void> {
   if (response.socket || response.destroyed) return;
   await new Promise((resolve) => response.once('socket', resolve).once('close', resolve));
-}
-
-/** Takes a place among the requests in progress. */
-function admit(gate: AdmissionGate, admission: Route['admission'], request: FastifyRequest): void {
-  const kind = typeof admission === 'function' ? admission(request) : admission;
-  const { exchange } = request;
-  exchange.kind = kind;
-  exchange.account = gate.enter(kind, clientOf(request.ip), memoryOfHead(request.raw));
 }

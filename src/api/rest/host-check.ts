@@ -31,7 +31,7 @@ export class HostCheck {
   }
 
   /** @throws RegistryError `forbidden` */
-  check({ method, headers }: IncomingMessage): void {
+  check({ method, headers }: Pick<IncomingMessage, 'method' | 'headers'>): void {
     // `Origin: null` is a page too, for instance one in a sandbox.
     const isWriteOfPage = headers.origin !== undefined && !safeMethods.has(method);
     if (isWriteOfPage || this.#isOnLoopback) this.refuseForeign(headers);

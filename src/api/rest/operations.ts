@@ -1,5 +1,4 @@
 import { Readable } from 'node:stream';
-import type { FastifyReply, FastifyRequest } from 'fastify';
 import { RegistryError } from '../../registry/errors.ts';
 import { flag } from '../../registry/queries.ts';
 import type { ClusterService, HealthReport } from '../../registry/service.ts';
@@ -24,7 +23,7 @@ import {
   undrainMember,
 } from './contract/other-operations.ts';
 import { callOptions, pathParameter, queryOf, readOptions, refuseOtherParameters } from './requests.ts';
-import type { Route } from './route.ts';
+import type { RestReply, RestRequest, Route } from './route.ts';
 import { jsonInSlices } from './sliced-json.ts';
 
 /** For monitoring. Served under any load, except for hashing the state. */
@@ -120,7 +119,7 @@ export function operationRoutes({ cluster, metrics, operations, passTokenOn }: A
 /** A gateway that cannot reach a member reports only that. */
 async function healthOf(
   cluster: ClusterService,
-  request: FastifyRequest,
+  request: RestRequest,
   passTokenOn: boolean,
 ): Promise<HealthReport | { readonly status: 'unhealthy'; readonly reason: string }> {
   try {
@@ -133,11 +132,11 @@ async function healthOf(
 
 /** Responds with JSON if the request accepts it, otherwise with text. */
 function respond(
-  request: FastifyRequest,
-  reply: FastifyReply,
+  request: RestRequest,
+  reply: RestReply,
   httpStatus: number,
   facts: { readonly status: string; readonly reason?: string },
-): FastifyReply {
+): RestReply {
   reply.status(httpStatus).header('vary', 'accept');
   if (request.headers.accept?.includes('json')) return reply.send(facts);
   return reply.type('text/plain; charset=utf-8').send(`${facts.status}${facts.reason ? `: ${facts.reason}` : ''}\n`);

@@ -1,4 +1,3 @@
-import type { FastifyReply, FastifyRequest } from 'fastify';
 import { RegistryError } from '../../registry/errors.ts';
 import { parseHistoryQuery, parseSearchQuery } from '../../registry/history-queries.ts';
 import { parseCatalogQuery, parseInstanceFilter, parseListQuery } from '../../registry/queries.ts';
@@ -23,7 +22,7 @@ import {
 import { entityTag, namesTag } from './entity-tag.ts';
 import { jsonWith, parseFields } from './fields.ts';
 import { endSignal, pathParameter, queryOf, readOptions, refuseOtherParameters } from './requests.ts';
-import type { Route } from './route.ts';
+import type { RestReply, RestRequest, Route } from './route.ts';
 import { type ElementJson, jsonInSlices, type ListInPieces } from './sliced-json.ts';
 
 const recordParameters = ['consistency', 'fields'] as const;
@@ -33,12 +32,12 @@ const readParameters = [...recordParameters, ...holdParameters] as const;
 /** @param closing ends long polls, which then respond with the current state */
 export function readRoutes({ registry, passTokenOn }: ApiOptions, closing: Closing): Route[] {
   /** The options of a read, with long polling if the query requests it. Ends when the client disconnects. */
-  const heldCallOf = (request: FastifyRequest, reply: FastifyReply): ServedOptions => {
+  const heldCallOf = (request: RestRequest, reply: RestReply): ServedOptions => {
     const hold = parseHold(queryOf(request));
     const options = readOptions(request, reply, passTokenOn);
     return hold ? { ...options, hold: { ...hold, signal: endSignal(reply, closing) } } : options;
   };
-  const instancesOf = async (request: FastifyRequest, reply: FastifyReply) => {
+  const instancesOf = async (request: RestRequest, reply: RestReply) => {
     const name = parseName(pathParameter(request, 'name'));
     const filter = parseInstanceFilter(queryOf(request), readParameters);
     const fields = parseFields(queryOf(request));
@@ -128,13 +127,13 @@ export function readRoutes({ registry, passTokenOn }: ApiOptions, closing: Closi
  * @param json of the body, or of its elements where it is a list
  */
 export async function show<T extends object>(
-  request: FastifyRequest,
-  reply: FastifyReply,
+  request: RestRequest,
+  reply: RestReply,
   result: ReadResponse<unknown>,
   question: readonly unknown[],
   body: T | readonly T[] | ListInPieces,
   json?: ElementJson<T>,
-): Promise<FastifyReply> {
+): Promise<RestReply> {
   const client = clientOf(request.ip);
   await turnToSend(client);
   const tag = entityTag(result.revision, question);
@@ -145,14 +144,14 @@ export async function show<T extends object>(
   return reply.type('application/json; charset=utf-8').send(await jsonInSlices(body, client, json));
 }
 
-function sayHowFresh(reply: FastifyReply, { revision, leader, staleness_ms }: ReadResponse<unknown>): void {
+function sayHowFresh(reply: RestReply, { revision, leader, staleness_ms }: ReadResponse<unknown>): void {
   reply.header('x-manifest-index', revision);
   if (leader !== null) reply.header('x-manifest-leader', leader);
   if (staleness_ms !== null) reply.header('x-manifest-staleness-ms', staleness_ms);
 }
 
 /** An empty result has the same headers as any other. */
-export function notRegistered(reply: FastifyReply, result: ReadResponse<unknown>, message: string): RegistryError {
+export function notRegistered(reply: RestReply, result: ReadResponse<unknown>, message: string): RegistryError {
   sayHowFresh(reply, result);
   return new RegistryError('service_not_found', message);
 }
@@ -170,7 +169,7 @@ export function conditions(query: object): [string, unknown][] {
     .sort(([a], [b]) => (a < b ? -1 : 1));
 }
 
-function nextPage(request: FastifyRequest, page: Readonly<Record<string, string>>): string {
+function nextPage(request: RestRequest, page: Readonly<Record<string, string>>): string {
   const [path = ''] = request.url.split('?', 1);
   const parameters = new URLSearchParams(request.url.slice(path.length + 1));
   // Otherwise each page of a long poll would wait again.

@@ -1,5 +1,4 @@
 import type { IncomingMessage } from 'node:http';
-import type { FastifyReply, FastifyRequest } from 'fastify';
 import { RegistryError } from '../../registry/errors.ts';
 import { parseConsistency, wholeNumber } from '../../registry/queries.ts';
 import { leaseId } from '../../registry/registration-schemas.ts';
@@ -10,19 +9,20 @@ import type { Closing } from '../closing.ts';
 import { ResponseRoom } from '../long-responses.ts';
 import { idempotencyKeyHeader } from '../request-id.ts';
 import { turnToSearch } from '../request-turns.ts';
+import type { RestReply, RestRequest } from './route.ts';
 
 /** The query string: a string, or an array where a parameter was repeated. */
-export function queryOf(request: FastifyRequest): Readonly<Record<string, unknown>> {
+export function queryOf(request: RestRequest): Readonly<Record<string, unknown>> {
   return request.query as Record<string, unknown>;
 }
 
 /** A parameter of the route's path, decoded and not validated. */
-export function pathParameter(request: FastifyRequest, name: 'name' | 'id' | 'member'): string {
+export function pathParameter(request: RestRequest, name: 'name' | 'id' | 'member'): string {
   return (request.params as Record<string, string | undefined>)[name] ?? '';
 }
 
 /** @throws RegistryError `invalid_parameter` naming a parameter that is not among `known` */
-export function refuseOtherParameters(request: FastifyRequest, known: readonly string[]): void {
+export function refuseOtherParameters(request: RestRequest, known: readonly string[]): void {
   const other = Object.keys(queryOf(request)).find((parameter) => !known.includes(parameter));
   if (other === undefined) return;
   const hint = known.length === 0 ? 'This request has no parameters.' : `Use ${known.join(', ')}.`;
@@ -30,7 +30,7 @@ export function refuseOtherParameters(request: FastifyRequest, known: readonly s
 }
 
 /** Writes must not ignore a condition (RFC 9110, 13.1). @throws RegistryError `validation_error` */
-export function refuseConditions({ headers }: FastifyRequest): void {
+export function refuseConditions({ headers }: RestRequest): void {
   const field = ['if-match', 'if-none-match'].find((name) => headers[name] !== undefined);
   if (field === undefined) return;
   const message = `Writes do not support the header "${field}". To protect a newer registration, send lease_id.`;
@@ -38,7 +38,7 @@ export function refuseConditions({ headers }: FastifyRequest): void {
 }
 
 /** Whether the client prefers a response with the result (RFC 7240, 4.2). The first of several values counts. */
-export function wantsRepresentation({ headers }: Pick<FastifyRequest, 'headers'>): boolean {
+export function wantsRepresentation({ headers }: Pick<RestRequest, 'headers'>): boolean {
   // Without a regular expression: it took seconds for a long header with many spaces.
   const preferences = String(headers.prefer)
     .split(',')
@@ -109,7 +109,7 @@ export function refuseEncodings({ headers }: IncomingMessage): void {
   });
 }
 
-export function callOptions(request: FastifyRequest, passTokenOn: boolean): ServedOptions {
+export function callOptions(request: RestRequest, passTokenOn: boolean): ServedOptions {
   return {
     requestId: request.id,
     idempotencyKey: idempotencyKeyOf(request),
@@ -125,7 +125,7 @@ const maxForwardedCharacters = 4 * 1024;
  * Reads need no token. Long ones would let a few watches take all places that the gateway has at a member.
  * @throws RegistryError `validation_error` for a header that is too long to send to a member
  */
-function tokenForMember({ method, headers }: FastifyRequest): string | undefined {
+function tokenForMember({ method, headers }: RestRequest): string | undefined {
   const isRead = method === 'GET' || method === 'HEAD';
   for (const field of isRead ? [idempotencyKeyHeader] : [idempotencyKeyHeader, 'authorization']) {
     if ((headers[field]?.length ?? 0) <= maxForwardedCharacters) continue;
@@ -136,7 +136,7 @@ function tokenForMember({ method, headers }: FastifyRequest): string | undefined
 }
 
 /** @throws RegistryError `validation_error` for characters that the gateway could not send to a member in gRPC metadata */
-function idempotencyKeyOf({ headers }: FastifyRequest): string | undefined {
+function idempotencyKeyOf({ headers }: RestRequest): string | undefined {
   const key = headers[idempotencyKeyHeader]?.toString() || undefined;
   if (key === undefined || /^[ -~]*$/.test(key)) return key;
   throw new RegistryError(
@@ -147,7 +147,7 @@ function idempotencyKeyOf({ headers }: FastifyRequest): string | undefined {
 }
 
 /** As `callOptions`, for reads, whose response may be long. */
-export function readOptions(request: FastifyRequest, reply: FastifyReply, passTokenOn: boolean): ServedOptions {
+export function readOptions(request: RestRequest, reply: RestReply, passTokenOn: boolean): ServedOptions {
   const client = clientOf(request.ip);
   const room = new ResponseRoom(client);
   request.exchange.room = room;
@@ -166,7 +166,7 @@ export function readOptions(request: FastifyRequest, reply: FastifyReply, passTo
  * drop the body of a DELETE request (RFC 9110, 9.3.5).
  * @throws RegistryError `validation_error` or `invalid_parameter`
  */
-export function targetOf(request: FastifyRequest): Record<string, unknown> {
+export function targetOf(request: RestRequest): Record<string, unknown> {
   const lease_id = wholeNumber(queryOf(request), 'lease_id', leaseId);
   const target = {
     name: pathParameter(request, 'name'),
@@ -191,7 +191,7 @@ export function targetOf(request: FastifyRequest): Record<string, unknown> {
 }
 
 /** Aborted when the client disconnects, the response is sent, or `closing` is aborted. */
-export function endSignal(reply: FastifyReply, closing: Closing): AbortSignal {
+export function endSignal(reply: RestReply, closing: Closing): AbortSignal {
   const end = new AbortController();
   const abort = () => {
     closing.forget(abort);

@@ -1,6 +1,33 @@
-import type { FastifyReply, FastifyRequest } from 'fastify';
+import type { IncomingHttpHeaders } from 'node:http';
 import type { RequestKind } from '../admission.ts';
 import type { Operation } from './contract/operation.ts';
+import type { Exchange } from './exchange.ts';
+
+/** What routes need of a request. Fastify and the fast path both provide it. */
+export interface RestRequest {
+  readonly method: string;
+  readonly url: string;
+  readonly headers: IncomingHttpHeaders;
+  readonly query: unknown;
+  readonly params: unknown;
+  readonly body: unknown;
+  readonly ip: string;
+  readonly id: string;
+  readonly exchange: Exchange;
+}
+
+/** What routes need of a response. Names of headers are in lower case. */
+export interface RestReply {
+  /** Closed when the client is gone. */
+  readonly raw: { readonly destroyed: boolean; once(event: 'close', listener: () => void): unknown };
+  status(status: number): RestReply;
+  header(name: string, value: string | number): RestReply;
+  getHeader(name: string): unknown;
+  removeHeader(name: string): RestReply;
+  type(contentType: string): RestReply;
+  /** Strings, buffers and streams are sent as they are, and other values as JSON. */
+  send(body?: unknown): RestReply;
+}
 
 /** An operation and its implementation. */
 export interface Route {
@@ -8,9 +35,9 @@ export interface Route {
   /**
    * The limit that a request counts against. `null`: none, because the request is cheap and must succeed under any load.
    */
-  readonly admission: RequestKind | null | ((request: FastifyRequest) => RequestKind | null);
+  readonly admission: RequestKind | null | ((request: RestRequest) => RequestKind | null);
   readonly bodyBytes?: number;
-  handle(request: FastifyRequest, reply: FastifyReply): Promise<FastifyReply>;
+  handle(request: RestRequest, reply: RestReply): Promise<RestReply>;
 }
 
 /** Where it is served; parameters as `:name`. */
@@ -18,29 +45,40 @@ export function pathsOf({ operation: { path, prefixes } }: Route): string[] {
   return prefixes.map((prefix) => prefix + path.replace(/\{(\w+)\}/g, ':$1'));
 }
 
-/** Finds the methods that a path supports. The router only matches a path together with a method. */
-export class MethodTable {
-  readonly #rows: { readonly segments: readonly string[]; readonly methods: readonly string[] }[] = [];
+export interface RoutePath {
+  readonly route: Route;
+  /** As `pathsOf` returns it. */
+  readonly path: string;
+  readonly segments: readonly string[];
+}
+
+/** Finds routes by their paths. */
+export class RouteTable {
+  /** By the number of segments. As in Fastify, a fixed segment comes before a parameter. */
+  readonly #paths: RoutePath[][] = [];
 
   constructor(routes: readonly Route[]) {
-    for (const route of routes) {
-      const { method } = route.operation;
-      const methods = method === 'GET' ? ['GET', 'HEAD'] : [method];
-      for (const path of pathsOf(route)) this.#rows.push({ segments: path.split('/'), methods });
+    const paths = routes.flatMap((route) => pathsOf(route).map((path) => ({ route, path, segments: path.split('/') })));
+    const orderOf = ({ segments }: RoutePath) => segments.map((part) => (part.startsWith(':') ? 1 : 0)).join('');
+    for (const each of paths.sort((a, b) => orderOf(a).localeCompare(orderOf(b)))) {
+      this.#paths[each.segments.length] = [...(this.#paths[each.segments.length] ?? []), each];
     }
   }
 
-  /** @param path without query; empty when no route has this path */
+  find(method: string, segments: readonly string[]): RoutePath | undefined {
+    return this.#paths[segments.length]?.find(
+      (each) => each.route.operation.method === method && matchSegments(each.segments, segments),
+    );
+  }
+
+  /** @param path without query @returns its methods; none when no route has this path */
   allowed(path: string): string[] {
     const segments = path.replace(/(.)\/$/, '$1').split('/');
-    const matching = this.#rows.filter((row) => matchSegments(row.segments, segments));
-    return [...new Set(matching.flatMap(({ methods }) => methods))].sort();
+    const methods = ['DELETE', 'GET', 'HEAD', 'PATCH', 'POST', 'PUT'];
+    return methods.filter((method) => this.find(method === 'HEAD' ? 'GET' : method, segments));
   }
 }
 
 function matchSegments(pattern: readonly string[], segments: readonly string[]): boolean {
-  return (
-    pattern.length === segments.length &&
-    pattern.every((part, i) => (part.startsWith(':') ? segments[i] !== '' : part === segments[i]))
-  );
+  return pattern.every((part, i) => (part.startsWith(':') ? segments[i] !== '' : part === segments[i]));
 }

@@ -31,7 +31,8 @@ export function watchRoute(
   return {
     operation: watch,
     admission: 'watch',
-    async handle(request, reply) {
+    // The fast path leaves watches to Fastify.
+    async handle(request: FastifyRequest, reply: FastifyReply) {
       const raw = queryOf(request);
       const query = resumed(parseWatchQuery(raw, ['consistency']), request);
       const consistency = parseConsistency(raw.consistency);

@@ -1,4 +1,3 @@
-import type { FastifyReply, FastifyRequest } from 'fastify';
 import type { RegistrationBody } from '../../registry/records.ts';
 import type { ApiLimits, ApiOptions } from '../api-options.ts';
 import { clientOf } from '../client-address.ts';
@@ -15,13 +14,13 @@ import {
   updateInstance,
 } from './contract/write-operations.ts';
 import { callOptions, refuseConditions, refuseOtherParameters, targetOf, wantsRepresentation } from './requests.ts';
-import type { Route } from './route.ts';
+import type { RestReply, RestRequest, Route } from './route.ts';
 
 export function writeRoutes(options: ApiOptions, limits: ApiLimits): Route[] {
   const { registry, passTokenOn } = options;
   const leases = countHeartbeats(registry, options.metrics);
-  const callOf = (request: FastifyRequest) => callOptions(request, passTokenOn);
-  const renew = async (request: FastifyRequest, reply: FastifyReply, target: unknown) =>
+  const callOf = (request: RestRequest) => callOptions(request, passTokenOn);
+  const renew = async (request: RestRequest, reply: RestReply, target: unknown) =>
     acknowledge(request, reply, await leases.heartbeat(target, { ...callOf(request), client: clientOf(request.ip) }));
   const { bodyBytes } = limits;
 
@@ -103,7 +102,7 @@ export function writeRoutes(options: ApiOptions, limits: ApiLimits): Route[] {
   }));
 }
 
-function acknowledge(request: FastifyRequest, reply: FastifyReply, result: object): FastifyReply {
+function acknowledge(request: RestRequest, reply: RestReply, result: object): RestReply {
   if (!wantsRepresentation(request)) return reply.status(204).send();
   return reply.header('preference-applied', 'return=representation').send(result);
 }

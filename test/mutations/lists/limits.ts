@@ -145,7 +145,7 @@ export const limitMutations: readonly Mutation[] = [
     problem: null,
     title: 'A REST response in parts whose client does not read stays open',
     file: 'src/api/rest/gateway.ts',
-    search: '    if (isStream) reply.raw.setTimeout(stuckMs);\n',
+    search: '    if (payload instanceof Readable) reply.raw.setTimeout(stuckMs);\n',
     replacement: '',
     caughtBy: [{ test: 'test/api/stuck-clients.test.ts', named: 'the connection of a long REST response' }],
   },
