@@ -163,10 +163,12 @@ function narrowed(filter: InstanceFilter): string {
 
 /** The conditions that were given, in one order whatever the order of the query string. */
 export function conditions(query: object): [string, unknown][] {
-  return Object.entries(query)
-    .filter(([, value]) => value !== undefined)
-    .map(([name, value]): [string, unknown] => [name, Array.isArray(value) ? [...new Set(value)].sort() : value])
-    .sort(([a], [b]) => (a < b ? -1 : 1));
+  const given: [string, unknown][] = [];
+  for (const name in query) {
+    const value = (query as Record<string, unknown>)[name];
+    if (value !== undefined) given.push([name, Array.isArray(value) ? [...new Set(value)].sort() : value]);
+  }
+  return given.sort(([a], [b]) => (a < b ? -1 : 1));
 }
 
 function nextPage(request: RestRequest, page: Readonly<Record<string, string>>): string {

@@ -39,6 +39,7 @@ export function refuseConditions({ headers }: RestRequest): void {
 
 /** Whether the client prefers a response with the result (RFC 7240, 4.2). The first of several values counts. */
 export function wantsRepresentation({ headers }: Pick<RestRequest, 'headers'>): boolean {
+  if (headers.prefer === undefined) return false;
   // Without a regular expression: it took seconds for a long header with many spaces.
   const preferences = String(headers.prefer)
     .split(',')
@@ -112,6 +113,7 @@ export function refuseEncodings({ headers }: IncomingMessage): void {
 export function callOptions(request: RestRequest, passTokenOn: boolean): ServedOptions {
   return {
     requestId: request.id,
+    client: clientOf(request.ip),
     idempotencyKey: idempotencyKeyOf(request),
     arrivedMs: request.exchange.arrivedMs,
     authToken: passTokenOn ? tokenForMember(request) : undefined,
@@ -151,8 +153,11 @@ export function readOptions(request: RestRequest, reply: RestReply, passTokenOn:
   const client = clientOf(request.ip);
   const room = new ResponseRoom(client);
   request.exchange.room = room;
+  // Not with a spread, which would take a tenth of the time of a lookup.
   return {
-    ...callOptions(request, passTokenOn),
+    requestId: request.id,
+    idempotencyKey: idempotencyKeyOf(request),
+    authToken: passTokenOn ? tokenForMember(request) : undefined,
     consistency: parseConsistency(queryOf(request).consistency),
     client,
     isGone: () => reply.raw.destroyed,
@@ -168,12 +173,11 @@ export function readOptions(request: RestRequest, reply: RestReply, passTokenOn:
  */
 export function targetOf(request: RestRequest): Record<string, unknown> {
   const lease_id = wholeNumber(queryOf(request), 'lease_id', leaseId);
-  const target = {
-    name: pathParameter(request, 'name'),
-    id: pathParameter(request, 'id'),
-    ...(lease_id === undefined ? {} : { lease_id }),
-  };
-  const body = request.body ?? {};
+  const name = pathParameter(request, 'name');
+  const id = pathParameter(request, 'id');
+  const target = lease_id === undefined ? { name, id } : { name, id, lease_id };
+  const { body } = request;
+  if (body === undefined || body === null) return target;
   if (typeof body !== 'object' || Array.isArray(body)) {
     throw new RegistryError(
       'validation_error',

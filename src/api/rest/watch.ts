@@ -41,7 +41,7 @@ export function watchRoute(
       const signal = endSignal(reply, closing);
       const client = clientOf(request.ip);
       const turn = () => turnToSearch(client);
-      const options = { ...callOptions(request, passTokenOn), client, turn, consistency, signal };
+      const options = { ...callOptions(request, passTokenOn), turn, consistency, signal };
       const events = registry.watch(query, options)[Symbol.asyncIterator]();
       // Until the first event, the watch can fail with an error response.
       const first = await events.next();

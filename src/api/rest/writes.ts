@@ -21,7 +21,7 @@ export function writeRoutes(options: ApiOptions, limits: ApiLimits): Route[] {
   const leases = countHeartbeats(registry, options.metrics);
   const callOf = (request: RestRequest) => callOptions(request, passTokenOn);
   const renew = async (request: RestRequest, reply: RestReply, target: unknown) =>
-    acknowledge(request, reply, await leases.heartbeat(target, { ...callOf(request), client: clientOf(request.ip) }));
+    acknowledge(request, reply, await leases.heartbeat(target, callOf(request)));
   const { bodyBytes } = limits;
 
   const routes: Route[] = [
@@ -30,11 +30,10 @@ export function writeRoutes(options: ApiOptions, limits: ApiLimits): Route[] {
       bodyBytes,
       admission: 'other',
       async handle(request, reply) {
-        const client = clientOf(request.ip);
-        const { created, ...result } = await registry.register(request.body, { ...callOf(request), client });
+        const { created, ...result } = await registry.register(request.body, callOf(request));
         reply.header('x-manifest-index', result.revision);
         if (created) reply.header('location', `/v1/services/${result.name}/${result.id}`);
-        const warnings = warningsFor(request.body as RegistrationBody, client);
+        const warnings = warningsFor(request.body as RegistrationBody, clientOf(request.ip));
         return reply.status(created ? 201 : 200).send(warnings.length > 0 ? { ...result, warnings } : result);
       },
     },
@@ -43,7 +42,7 @@ export function writeRoutes(options: ApiOptions, limits: ApiLimits): Route[] {
       bodyBytes,
       admission: 'other',
       async handle(request, reply) {
-        const record = await registry.update(targetOf(request), { ...callOf(request), client: clientOf(request.ip) });
+        const record = await registry.update(targetOf(request), callOf(request));
         return reply.header('x-manifest-index', record.revision).send(record);
       },
     },
@@ -75,7 +74,7 @@ export function writeRoutes(options: ApiOptions, limits: ApiLimits): Route[] {
       async handle(request, reply) {
         const call = callOf(request);
         const instances = parseHeartbeatBatch(request.body, limits.heartbeatsPerRequest);
-        return reply.send(await leases.heartbeats(instances, { ...call, client: clientOf(request.ip) }));
+        return reply.send(await leases.heartbeats(instances, call));
       },
     },
     {

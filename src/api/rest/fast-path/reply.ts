@@ -35,8 +35,7 @@ export class FastReply implements RestReply {
   }
 
   type(contentType: string): this {
-    this.#headers.set('content-type', contentType);
-    return this;
+    return this.header('content-type', contentType);
   }
 
   send(body: unknown = ''): this {
