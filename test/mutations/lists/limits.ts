@@ -432,4 +432,28 @@ export const limitMutations: readonly Mutation[] = [
       { test: 'test/registry/snapshot.test.ts', named: 'in smaller slices when its instances have many tags' },
     ],
   },
+  {
+    problem: null,
+    title: 'The fast path takes the last of two lengths',
+    file: 'src/api/rest/fast-path/recognize.ts',
+    search: ' || headers[known.name] !== undefined',
+    replacement: '',
+    caughtBy: [{ test: 'test/api/fast-path.test.ts', named: 'two different lengths' }],
+  },
+  {
+    problem: null,
+    title: 'The fast path skips the check against DNS rebinding',
+    file: 'src/api/rest/fast-path/connection.ts',
+    search: 'hosts.check(request);',
+    replacement: '',
+    caughtBy: [{ test: 'test/api/fast-path.test.ts', named: 'a foreign host' }],
+  },
+  {
+    problem: null,
+    title: 'The fast path keeps responses that are not read',
+    file: 'src/api/rest/fast-path/connection.ts',
+    search: 'this.#current?.request.exchange.holdResponse(body);',
+    replacement: '',
+    caughtBy: [{ test: 'test/api/fast-path.test.ts', named: 'if its client does not read' }],
+  },
 ];
