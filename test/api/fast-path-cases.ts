@@ -35,7 +35,7 @@ export const hotRequests: Readonly<Record<string, string>> = {
   'an invalid parameter': request('GET /v1/services/billing?consistency=none'),
   'the instances of a service': request('GET /v1/services/billing/instances'),
   'an instance': request(`GET ${instance}?fields=status,version`),
-  'a page of a list': request('GET /v1/services?limit=1&tag=a'),
+  'a page of a list': request('GET /v1/services?limit=1&tag=a&cursor='),
   'the health': request('GET /v1/health', ['Connection: Keep-Alive', 'X-Request-Id: mine']),
   'a foreign host': 'GET /v1/services HTTP/1.1\r\nHost: evil.example\r\n\r\n',
   'a request in the body of a heartbeat': withBody(beat, request(`DELETE ${instance}`)),

@@ -31,7 +31,7 @@ const maxHeadBytes = 2_048;
 const requestLine = /^(GET|PUT|POST|DELETE) (([\w.:@~/-]+)(?:\?([\w.:,~*%=&-]+))?) HTTP\/1\.1\r\n/;
 
 /** Escapes only for ASCII, which has no invalid sequences. */
-const parameter = /^([a-z_]+)=((?:[^%=]|%[2-7][\dA-F])+)$/;
+const parameter = /^([a-z_]+)=((?:[^%=]|%[2-7][\dA-F])*)$/;
 
 /** One space, and a value of printable ASCII without spaces at its ends. */
 const headerLine = /([A-Za-z-]+): ([!-~](?:[ -~]*[!-~])?)\r\n/y;
