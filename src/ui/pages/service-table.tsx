@@ -5,7 +5,6 @@ import type { ServiceSummary } from '../../registry/service.ts';
 import { useHeldOrder } from '../parts/held-order.ts';
 import { Icon, type IconName } from '../parts/icon.tsx';
 import { InstanceId } from '../parts/instance-id.tsx';
-import { withLostDependents } from '../parts/lost-dependents.ts';
 import { compareNaturally } from '../parts/natural-order.ts';
 import { iconOfService } from '../parts/service-icon.ts';
 import { Strokes } from '../parts/strokes.tsx';
@@ -190,6 +189,12 @@ interface TableProps {
   /** By service. */
   readonly problems: ReadonlyMap<string, Problem>;
   readonly query: Route['query'];
+}
+
+/** Only the overview counts dependents whose last instances expired, maybe because this service failed. */
+export function withLostDependents(service: ServiceSummary, problem: Problem | undefined): ServiceSummary {
+  const dependents = problem?.dependents_total ?? 0;
+  return dependents > service.dependents ? { ...service, dependents } : service;
 }
 
 export function ServiceTable({ services, shown, gone, problems, query }: TableProps) {

@@ -14,7 +14,6 @@ import { Commands } from '../parts/commands.tsx';
 import { Icon } from '../parts/icon.tsx';
 import { Loading } from '../parts/loading.tsx';
 import { LostSince } from '../parts/lost-bar.tsx';
-import { withLostDependents } from '../parts/lost-dependents.ts';
 import { iconOfService } from '../parts/service-icon.ts';
 import { count, counted, Since } from '../parts/time.tsx';
 import { useWholeList } from '../parts/whole-list.ts';
@@ -23,6 +22,7 @@ import { GoneInstance } from './gone-instance.tsx';
 import { breaksDependents, summaryOf } from './overview-problems.tsx';
 import { commandsFor } from './service-commands.ts';
 import { Instances } from './service-instances.tsx';
+import { withLostDependents } from './service-table.tsx';
 import './service.css';
 
 /** Heartbeats change no revision, so the instances are read again after this time. */
