@@ -1,5 +1,5 @@
 import type { FunctionComponent } from 'preact';
-import { useEffect, useRef, useState } from 'preact/hooks';
+import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { isLost, isStatusOnly } from './live/freshness.ts';
 import { replacedClusters } from './live/use-view.ts';
 import './kept-focus.ts';
@@ -75,14 +75,15 @@ export function App() {
     const title = pageTitles.get(page);
     document.title = [subject, title, 'Manifest'].filter(Boolean).join(' – ');
   }, [page, subject]);
-  // The link that was followed can disappear, and the search closes.
-  useEffect(() => {
+  // The link that was followed can disappear, and the search closes. A deferred effect would take the focus from
+  // what somebody has begun to type.
+  useLayoutEffect(() => {
     if (!isFirst.current && document.activeElement === document.body) main.current?.focus({ preventScroll: true });
   }, [route.value]);
   // The graph stays when another service is selected in it.
   const shown = page === 'graph' ? null : subject;
   // Otherwise the keyboard and screen readers would stay at the link that was followed.
-  useEffect(() => {
+  useLayoutEffect(() => {
     if (!isFirst.current) main.current?.focus({ preventScroll: true });
     isFirst.current = false;
     return restoreScrollPosition();

@@ -56,6 +56,19 @@ describeInBrowser('the web UI', () => {
     await expect.poll(() => page.title()).toBe('billing – Services – Manifest');
   });
 
+  it('does not take the focus from a field that gets it just after a link was followed', async () => {
+    await using registry = await startTestRegistry();
+    await using page = await openUi(registry.url);
+    await page.getByText('Live from node-1').waitFor();
+    await page.evaluate(`(async () => {
+      location.hash = '#/cluster';
+      await new Promise((resolve) => addEventListener('hashchange', resolve));
+      document.querySelector('search input').focus();
+    })()`);
+    await page.getByRole('heading', { name: 'Log and snapshots' }).waitFor();
+    expect(await page.evaluate('document.activeElement.ariaLabel')).toBe('Search');
+  });
+
   it('opens links with mistakes', async () => {
     await using registry = await startTestRegistry();
     await using page = await openUi(registry.url, { path: '/constructor' });

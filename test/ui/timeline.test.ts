@@ -275,6 +275,7 @@ describeInBrowser('the timeline', () => {
     await expect.poll(() => page.locator('.change').count(), patience).toBe(100);
     // A page has no more, so nobody knows how many are new.
     await page.getByRole('button', { name: 'Pause' }).click();
+    await page.getByRole('button', { name: 'Resume' }).waitFor();
     for (let number = 1; number <= 101; number++) await other.register(instanceOf(`new-${number}`, 1));
     other.close();
     await page.getByRole('button', { name: 'Resume, 100+ new' }).waitFor();

@@ -1,4 +1,4 @@
-import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
+import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import type { Line } from './drawing.ts';
 import { LinePaths } from './lines.ts';
 import { ServiceLink } from './service-link.tsx';
@@ -41,7 +41,7 @@ export function Diagram({ drawn, services, selected, outage, query, onPoint }: D
   const shownWidth = (name: string) => Math.min(widthOfName(name), widthIn(layout.places[name]?.column));
   const paths = new LinePaths(layout, columnWidth, shownWidth);
 
-  useEffect(() => {
+  useLayoutEffect(() => {
     const place = selected === null ? undefined : layout.places[selected];
     if (place) reveal(area.current, place.column * columnWidth * zoom, place.y * zoom, lastColumnWidth * zoom);
   }, [selected, drawn]);
@@ -170,7 +170,7 @@ function useZoom(area: Area) {
     if (scrollTo.current) area.current?.scrollTo(scrollTo.current);
   }, [zoom]);
   // Preact would add a listener that cannot keep the browser from zooming the page.
-  useEffect(() => {
+  useLayoutEffect(() => {
     const onWheel = (event: WheelEvent) => {
       if (!event.ctrlKey || !area.current) return;
       event.preventDefault();

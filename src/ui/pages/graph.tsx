@@ -1,5 +1,5 @@
 import { Fragment } from 'preact';
-import { useEffect, useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
+import { useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
 import type { DependencyGraph, RelatedService } from '../../registry/dependencies.ts';
 import type { HistoryPage, HistoryQuery } from '../../registry/history.ts';
 import type { Problem } from '../../registry/overview.ts';
@@ -105,7 +105,7 @@ function Graph({ graph, problems, subject, query }: GraphProps) {
   // Nothing says that the pointer has left a diagram that was replaced.
   useLayoutEffect(() => point(null), [subject, drawn === null]);
   const text = useRef<HTMLParagraphElement>(null);
-  useEffect(() => {
+  useLayoutEffect(() => {
     // The list of steps can be far below it.
     text.current?.scrollIntoView({ block: 'nearest' });
     // The keyboard continues from the selected service, which has to stay visible.

@@ -1,5 +1,5 @@
 import { Fragment } from 'preact';
-import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
+import { useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
 import { fieldsOf } from '../../registry/differences.ts';
 import type { InstanceRecord, Ttl } from '../../registry/records.ts';
 import type { ServiceSummary } from '../../registry/service.ts';
@@ -44,11 +44,11 @@ export function Instances({ service, instances, versionCounts, nextRemovalAt, fa
   const [limit, setLimit] = useState(shownFirst);
   const table = useRef<HTMLTableElement>(null);
   // The button that showed more rows may be gone, and the first of them is what its user wants to read.
-  useEffect(() => {
+  useLayoutEffect(() => {
     if (limit > shownFirst) table.current?.querySelectorAll<HTMLElement>('[aria-expanded]')[limit - shownMore]?.focus();
   }, [limit]);
   // A link can open one that is far below.
-  useEffect(() => table.current?.querySelector('.details')?.scrollIntoView({ block: 'nearest' }), [open]);
+  useLayoutEffect(() => table.current?.querySelector('.details')?.scrollIntoView({ block: 'nearest' }), [open]);
   const orderOf = (instance: InstanceRecord) => rankOf(instance) - (failing.includes(instance.id) ? 0.5 : 0);
   const countOf = ({ version }: InstanceRecord) => versionCounts[version] ?? 0;
   const byId = useMemo(() => instances.toSorted((one, other) => compareNaturally(one.id, other.id)), [instances]);

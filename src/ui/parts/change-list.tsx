@@ -1,5 +1,5 @@
 import type { ComponentChildren } from 'preact';
-import { useEffect, useRef, useState } from 'preact/hooks';
+import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import type { HistoryPage } from '../../registry/history.ts';
 import type { ShownView } from '../live/use-view.ts';
 import { ChangeRow, type ChangeRowProps } from './change-row.tsx';
@@ -35,7 +35,7 @@ export function ChangeList({ view, limit, isLive = true, selected, children, foo
   const [hasFocus, setFocus] = useState(false);
   const isHeld = isPaused || isPointed || hasFocus;
   const resumedAtMs = useRef(Number.NEGATIVE_INFINITY);
-  useEffect(() => {
+  useLayoutEffect(() => {
     if (!isPointed) return undefined;
     const sinceMs = performance.now();
     return () => {

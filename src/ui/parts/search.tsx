@@ -1,5 +1,5 @@
 import type { HTMLAttributes } from 'preact';
-import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
+import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import type { Problem } from '../../registry/overview.ts';
 import type { ServiceSummary } from '../../registry/service.ts';
 import { isLost } from '../live/freshness.ts';
@@ -164,7 +164,7 @@ function HitList({ hits, removed, selected, onOpen, ...events }: HitListProps) {
   const { value: overview } = useView('overview', names.length > 0 ? [] : null);
   const problems = new Map(overview?.problems.map((problem) => [problem.service, problem]));
   const list = useRef<HTMLDivElement>(null);
-  useEffect(() => {
+  useLayoutEffect(() => {
     const option = list.current?.querySelector<HTMLElement>('[aria-selected=true]');
     if (!list.current || !option) return;
     const { offsetTop, offsetHeight } = option;

@@ -61,7 +61,7 @@ export function useVisibleRows(keys: readonly string[]): VisibleRows {
 /** Paper does not scroll. */
 function useIsPrinting(): boolean {
   const [isPrinting, setPrinting] = useState(false);
-  useEffect(() => {
+  useLayoutEffect(() => {
     const change = ({ type }: Event) => setPrinting(type === 'beforeprint');
     addEventListener('beforeprint', change);
     addEventListener('afterprint', change);

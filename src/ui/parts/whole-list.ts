@@ -1,5 +1,5 @@
 import type { RefObject } from 'preact';
-import { useEffect, useState } from 'preact/hooks';
+import { useLayoutEffect, useState } from 'preact/hooks';
 
 /**
  * For a list that shows all its links only on request.
@@ -9,7 +9,7 @@ import { useEffect, useState } from 'preact/hooks';
 export function useWholeList(list: RefObject<HTMLElement | null>, firstHidden: number) {
   const [isWhole, setWhole] = useState(false);
   // The button is gone, and the first of the other links is what its user wants to read.
-  useEffect(() => {
+  useLayoutEffect(() => {
     if (isWhole) list.current?.querySelectorAll('a')[firstHidden]?.focus();
   }, [isWhole]);
   return [isWhole, () => setWhole(true)] as const;
