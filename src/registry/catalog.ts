@@ -164,6 +164,11 @@ export class Catalog {
     return this.#services.get(name);
   }
 
+  /** In no order. May be read on after a change. */
+  allServices(): Iterable<ListedService> {
+    return this.#services.values();
+  }
+
   /** Services with an unhealthy instance. May be read on after a change: new ones come last. */
   get unhealthy(): ReadonlySet<ListedService> {
     return this.#unhealthy;

@@ -1,13 +1,15 @@
 import type { ServiceNode } from './dependencies.ts';
 import type { Dependents } from './dependents.ts';
 import type { Instance } from './machine.ts';
-import type { Status } from './records.ts';
+import type { Environment, Status } from './records.ts';
 import { type Renewal, renewed } from './renewal.ts';
 import type { CatalogConditions, ServiceSummary } from './service.ts';
 import { lowerBound } from './sorted-keys.ts';
 import { newestFirst } from './sorted-versions.ts';
 import { ValueCounts } from './value-counts.ts';
 import { formatTimestamp } from './views.ts';
+
+const noInstances = { up: 0, unknown: 0, unhealthy: 0 };
 
 /** Interface types, owners and tags in the summary of a service, of each kind. */
 const maxValues = 20;
@@ -78,7 +80,7 @@ export class ListedService {
   readonly #interfaces = new ValueCounts();
   readonly #owners = new ValueCounts();
   readonly #regions = new ValueCounts();
-  readonly #environments = new ValueCounts();
+  readonly #environments: Partial<Record<string, Record<Status, number>>> = {};
   readonly #tags = new ValueCounts();
   readonly #dependents: Dependents;
   /** Wall clock of the leader; `null` until a change is applied here. */
@@ -100,6 +102,16 @@ export class ListedService {
   /** Instances in each status. */
   get counts(): Readonly<Record<Status, number>> {
     return this.#counts;
+  }
+
+  /** Its instances of one environment, in each status. */
+  countsIn(environment: Environment): Readonly<Record<Status, number>> {
+    return this.#environments[environment] ?? noInstances;
+  }
+
+  sizeIn(environment: string): number {
+    const { up, unknown, unhealthy } = this.#environments[environment] ?? noInstances;
+    return up + unknown + unhealthy;
   }
 
   get status(): Status {
@@ -151,8 +163,8 @@ export class ListedService {
       this.#count(after, 1);
       this.#count(before, -1);
     } else if (before.status !== after.status) {
-      this.#countStatus(after.status, 1);
-      this.#countStatus(before.status, -1);
+      this.#countStatus(after, 1);
+      this.#countStatus(before, -1);
     }
     if (this.#sorted === null) return;
     if (this.#isShared) this.#sorted = [...this.#sorted];
@@ -177,9 +189,9 @@ export class ListedService {
     if (outdated >= Math.max(sweepFrom, this.size * sweepShare)) this.putInOrder();
   }
 
-  #count({ status, registration }: Instance, change: 1 | -1): void {
-    this.#countStatus(status, change);
-    const { version, interfaces, metadata } = registration;
+  #count(instance: Instance, change: 1 | -1): void {
+    this.#countStatus(instance, change);
+    const { version, interfaces, metadata } = instance.registration;
     this.#versions.change([version], change);
     this.#interfaces.change(Object.keys(interfaces), change);
     for (const service of this.#dependencies.change(metadata.dependencies ?? [], change)) {
@@ -187,12 +199,16 @@ export class ListedService {
     }
     if (metadata.owner !== undefined) this.#owners.change([metadata.owner], change);
     if (metadata.region !== undefined) this.#regions.change([metadata.region], change);
-    if (metadata.environment !== undefined) this.#environments.change([metadata.environment], change);
     if (metadata.tags) this.#tags.change(metadata.tags, change);
   }
 
-  #countStatus(status: Status, change: 1 | -1): void {
+  #countStatus({ status, registration }: Instance, change: 1 | -1): void {
     this.#counts[status] += change;
+    const { environment } = registration.metadata;
+    if (environment !== undefined) {
+      this.#environments[environment] ??= { ...noInstances };
+      this.#environments[environment][status] += change;
+    }
     this.#node = null;
     this.#summary = null;
   }
@@ -296,7 +312,7 @@ export class ListedService {
   /** As `summary`, with the status, the versions and the numbers of its instances in one environment. */
   summaryIn(environment: string | undefined): ServiceSummary {
     const whole = this.summary();
-    if (environment === undefined || this.#environments.countOf(environment) === this.size) return whole;
+    if (environment === undefined || this.sizeIn(environment) === this.size) return whole;
     if (this.#part?.of === whole && this.#part.environment === environment) return this.#part.summary;
     const counts = { up: 0, unknown: 0, unhealthy: 0 };
     const versions = new Map<string, number>();
@@ -323,7 +339,7 @@ export class ListedService {
     return (
       tags.every((tag) => this.#tags.countOf(tag) > 0) &&
       (type === undefined || this.#interfaces.countOf(type) > 0) &&
-      (environment === undefined || this.#environments.countOf(environment) > 0) &&
+      (environment === undefined || this.sizeIn(environment) > 0) &&
       (metadata?.owner === undefined || this.#owners.countOf(metadata.owner) > 0) &&
       (status === undefined || status === (environment === undefined ? this : this.summaryIn(environment)).status)
     );

@@ -1,4 +1,5 @@
 import type { Catalog } from './catalog.ts';
+import { countsOfEnvironments, findingAbsentFromProduction } from './environments.ts';
 import type { EventHistory } from './event-history.ts';
 import { FailedRegions } from './failed-regions.ts';
 import { Leading, leadingNames } from './leading.ts';
@@ -50,7 +51,14 @@ export interface Moment {
 
 type ProblemSummary = Pick<
   Problem,
-  'service' | 'kind' | 'instances' | 'instances_up' | 'instances_expired' | 'affected_total' | 'dependents_total'
+  | 'service'
+  | 'kind'
+  | 'instances'
+  | 'instances_up'
+  | 'instances_expired'
+  | 'environments'
+  | 'affected_total'
+  | 'dependents_total'
 >;
 
 const noDetails = { affected: [], since: null, removal_at: null, dependents: [], last_seen: null, up_history: [] };
@@ -60,10 +68,21 @@ export interface OverviewOfRevision {
   readonly revision: number;
 }
 
+/** What the catalog does not know of the dependents of services. */
+interface Needs {
+  readonly lost: LostDependents;
+  /** Services that production needs, and that run only elsewhere. */
+  readonly absent: ReadonlySet<string>;
+}
+
 interface Candidate {
   readonly summary: ProblemSummary;
-  /** It has an instance that may respond. */
+  /** It has an instance that may respond, also in production if it belongs there. */
   readonly canBeCalled: boolean;
+  /** Set if it has instances to call only in other environments. */
+  readonly downIn: 'production' | undefined;
+  /** All instances that failed are in staging or development. */
+  readonly sparesProduction: boolean;
   readonly failures: RecentFailures;
   /** Something that it depends on has failed as well. */
   readonly hasCause: boolean;
@@ -83,6 +102,8 @@ export function* makingOverview(catalog: Catalog, now: Moment, history: EventHis
   const worst = new Leading<Candidate>(maxDetailedProblems, isWorse);
   const failing = yield* findingFailures(history, now.wallMs);
   const lost = yield* findingLostDependents(catalog, failing, history);
+  const absent = yield* findingAbsentFromProduction(catalog);
+  const needs = { lost, absent };
   const pace = new Pace(sliceLooks);
   // A service can move from one group to another during a pause.
   const checked = new Set<string>();
@@ -90,7 +111,7 @@ export function* makingOverview(catalog: Catalog, now: Moment, history: EventHis
   const regions = new FailedRegions();
   const others = Math.max(0, catalog.dependents.missing.size - maxMissing);
   let missing = others;
-  for (const service of servicesToCheck(catalog, failing, lost)) {
+  for (const service of servicesToCheck(catalog, failing, needs)) {
     if (checked.has(service)) continue;
     checked.add(service);
     const hasFailed = failing.has(service);
@@ -100,7 +121,7 @@ export function* makingOverview(catalog: Catalog, now: Moment, history: EventHis
       ? yield* findingFailuresOf(service, catalog.service(service), history, now.wallMs, pace)
       : noFailures;
     const hasCause = dependencies.some((name) => name !== service && isGone(catalog, name, history));
-    const candidate = candidateOf(catalog, service, failures, lost, hasCause, history);
+    const candidate = candidateOf(catalog, service, failures, needs, hasCause, history);
     if (!candidate) continue;
     yield* regions.add(catalog.service(service), failures.expired);
     worst.take(candidate);
@@ -111,13 +132,25 @@ export function* makingOverview(catalog: Catalog, now: Moment, history: EventHis
   const { revision, wallMs, leaseMs } = now;
   const { total, up, unhealthy, unknown } = catalog.counts();
   const found = worst.items.flatMap(
-    ({ summary, failures, hasCause }) => candidateOf(catalog, summary.service, failures, lost, hasCause, history) ?? [],
+    ({ summary, failures, hasCause }) =>
+      candidateOf(catalog, summary.service, failures, needs, hasCause, history) ?? [],
   );
   const parts = found
     .sort((one, other) => (isWorse(one, other) ? -1 : 1))
     .map((candidate) => partsOf(catalog, candidate, lost, history));
   const problems: Problem[] = [];
-  for (const { instances, failed, flapping, expiredMs, last, canBeCalled, dependents, gone, problem } of parts) {
+  for (const {
+    instances,
+    failed,
+    flapping,
+    expiredMs,
+    last,
+    canBeCalled,
+    downIn,
+    dependents,
+    gone,
+    problem,
+  } of parts) {
     if (pace.isOver(looksAtHistory)) yield;
     const ids = new Leading<string>(maxNames, (one, other) => one < other);
     let unhealthyMs = expiredMs;
@@ -133,14 +166,15 @@ export function* makingOverview(catalog: Catalog, now: Moment, history: EventHis
       problem.service,
       history,
       { revision, wallMs },
-      problem.instances_up,
+      downIn ? 0 : problem.instances_up,
       pace,
+      downIn,
     );
     let change: RegistryEvent | null = null;
     if (problem.kind === 'flapping') {
       change = yield* findingFirstStop(problem.service, flapping, history, revision, pace);
     } else if (!canBeCalled) {
-      change = (yield* findingLastUpChange(problem.service, history, revision, pace)) ?? last ?? null;
+      change = (yield* findingLastUpChange(problem.service, history, revision, pace, downIn)) ?? last ?? null;
     }
     problems.push({
       ...problem,
@@ -177,7 +211,7 @@ export function* makingOverview(catalog: Catalog, now: Moment, history: EventHis
   return { value: overview, revision: firstRevision };
 }
 
-function* servicesToCheck(catalog: Catalog, failing: ReadonlySet<string>, lost: LostDependents): Iterable<string> {
+function* servicesToCheck(catalog: Catalog, failing: ReadonlySet<string>, needs: Needs): Iterable<string> {
   let left = maxMissing;
   for (const name of catalog.dependents.missing) {
     if (left-- === 0) break;
@@ -185,7 +219,8 @@ function* servicesToCheck(catalog: Catalog, failing: ReadonlySet<string>, lost: 
   }
   for (const { name } of catalog.unhealthy) yield name;
   yield* failing;
-  yield* lost.keys();
+  yield* needs.lost.keys();
+  yield* needs.absent;
 }
 
 /** Services that depended on it until their last instance expired. */
@@ -213,13 +248,19 @@ function dependenciesOf(catalog: Catalog, service: string, history: EventHistory
 /** Whether it was there and has no instance to call any more. What was never registered explains no failure. */
 function isGone(catalog: Catalog, service: string, history: EventHistory): boolean {
   const listed = catalog.service(service);
-  if (listed) return !hasInstanceToCall(listed);
+  if (listed) return !hasInstanceToCall(listed.counts);
   const [last] = history.ofService(service);
   return last !== undefined;
 }
 
-function hasInstanceToCall({ counts: { up, unknown } }: ListedService): boolean {
+function hasInstanceToCall({ up, unknown }: ListedService['counts']): boolean {
   return up + unknown > 0;
+}
+
+/** Whether all instances to call are in staging or development. One without an environment may serve production. */
+function isDownInProduction(service: ListedService): boolean {
+  const toCall = ({ up, unknown }: ListedService['counts']) => up + unknown;
+  return toCall(service.counts) === toCall(service.countsIn('staging')) + toCall(service.countsIn('development'));
 }
 
 /** `null` if the service has no problem. */
@@ -227,14 +268,18 @@ function candidateOf(
   catalog: Catalog,
   service: string,
   failures: RecentFailures,
-  lost: LostDependents,
+  { lost, absent }: Needs,
   hasCause: boolean,
   history: EventHistory,
 ): Candidate | null {
   const listed = catalog.service(service);
   const dependents_total = catalog.dependents.countOf(service) + lostOf(catalog, service, lost).length;
   const { expired, flapping } = failures;
-  const kind = listed ? kindOf(listed, failures) : kindOfUnlisted(failures, dependents_total > 0);
+  const environments = countsOfEnvironments(listed, expired, absent.has(service));
+  const isInProduction = environments[0]?.environment === 'production';
+  const isCalled = listed !== undefined && hasInstanceToCall(listed.counts);
+  const isDown = isCalled && isInProduction && isDownInProduction(listed);
+  const kind = isDown ? 'down' : listed ? kindOf(listed, failures) : kindOfUnlisted(failures, dependents_total > 0);
   if (kind === null) return null;
   const { up = 0, unhealthy = 0 } = listed?.counts ?? {};
   const affected: Partial<Record<ProblemKind, number>> = { expired: expired.length, flapping: flapping.size };
@@ -244,12 +289,20 @@ function candidateOf(
     instances: listed?.size ?? 0,
     instances_up: up,
     instances_expired: expired.length,
+    environments,
     affected_total: affected[kind] ?? unhealthy,
     dependents_total,
   };
-  const canBeCalled = listed !== undefined && hasInstanceToCall(listed);
+  const elsewhere = environments.filter(({ environment }) => environment !== 'production');
+  const failedElsewhere = elsewhere.reduce(
+    (sum, each) => sum + each.instances_expired + (listed?.countsIn(each.environment).unhealthy ?? 0),
+    0,
+  );
+  const isNeededThere = isInProduction && (isDown || !isCalled);
+  const sparesProduction = failedElsewhere > 0 && failedElsewhere === unhealthy + expired.length && !isNeededThere;
   const isUnheardOf = !listed && !isGone(catalog, service, history);
-  return { summary, canBeCalled, failures, hasCause, isUnheardOf };
+  const downIn = isDown ? 'production' : undefined;
+  return { summary, canBeCalled: isCalled && !isDown, downIn, sparesProduction, failures, hasCause, isUnheardOf };
 }
 
 function kindOfUnlisted(failures: RecentFailures, isNeeded: boolean): ProblemKind | null {
@@ -260,7 +313,7 @@ function kindOfUnlisted(failures: RecentFailures, isNeeded: boolean): ProblemKin
 
 function kindOf(service: ListedService, failures: RecentFailures): ProblemKind | null {
   const { flapping } = failures;
-  if (!hasInstanceToCall(service)) return 'down';
+  if (!hasInstanceToCall(service.counts)) return 'down';
   // Flapping instances are unhealthy now and then. The kind must not change each time.
   const flappingNow = [...flapping].filter((id) => service.find(id)?.instance.status === 'unhealthy');
   if (service.counts.unhealthy > flappingNow.length) return 'unhealthy';
@@ -275,7 +328,7 @@ function hasLost({ expired, flapping }: RecentFailures): boolean {
 
 /**
  * First what breaks other services, then what is down or almost, then what has fewer instances than it should. A database can have a
- * single dependent that takes down all others: it comes before them.
+ * single dependent that takes down all others: it comes before them. Failures in staging and development follow these.
  */
 function isWorse(one: Candidate, other: Candidate): boolean {
   const difference =
@@ -283,7 +336,12 @@ function isWorse(one: Candidate, other: Candidate): boolean {
   return difference === 0 ? one.summary.service < other.summary.service : difference < 0;
 }
 
-function severityOf({ summary, canBeCalled, hasCause, isUnheardOf }: Candidate): number {
+function severityOf(candidate: Candidate): number {
+  const severity = severityInItsEnvironment(candidate);
+  return candidate.sparesProduction ? severity / 10 : severity;
+}
+
+function severityInItsEnvironment({ summary, canBeCalled, hasCause, isUnheardOf }: Candidate): number {
   if (isUnheardOf) return 0;
   if (canBeCalled && hasMostlyFailed(summary)) return 2;
   if (canBeCalled) return summary.kind === 'flapping' ? 0 : 1;
@@ -292,15 +350,16 @@ function severityOf({ summary, canBeCalled, hasCause, isUnheardOf }: Candidate):
 }
 
 /** A bad deployment must not disappear among hundreds of services that lost a third of their instances with a region. */
-function hasMostlyFailed({ kind, affected_total, ...summary }: ProblemSummary): boolean {
-  const all = summary.instances + summary.instances_expired;
-  const failed = kind === 'flapping' ? affected_total : all - summary.instances_up;
+function hasMostlyFailed({ kind, affected_total, environments: [first], ...summary }: ProblemSummary): boolean {
+  const counts = kind !== 'flapping' && first?.environment === 'production' ? first : summary;
+  const all = counts.instances + counts.instances_expired;
+  const failed = kind === 'flapping' ? affected_total : all - counts.instances_up;
   return failed * 2 > all;
 }
 
 /** What is known without a look at each instance, and the instances of this moment. */
 function partsOf(catalog: Catalog, candidate: Candidate, lost: LostDependents, history: EventHistory) {
-  const { summary, canBeCalled, failures } = candidate;
+  const { summary, canBeCalled, downIn, failures } = candidate;
   const { service: name, kind } = summary;
   const service = catalog.service(name);
   const [last] = service ? [] : history.ofService(name);
@@ -319,6 +378,7 @@ function partsOf(catalog: Catalog, candidate: Candidate, lost: LostDependents, h
     expiredMs: longestExpired ? unhealthySince(longestExpired.instance) : Number.POSITIVE_INFINITY,
     last,
     canBeCalled,
+    downIn,
     dependents: catalog.dependents.of(name)?.slice(0, maxNames),
     gone: lostOf(catalog, name, lost),
     problem: {

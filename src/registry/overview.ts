@@ -1,8 +1,8 @@
-import type { Status } from './records.ts';
+import type { Environment, Status } from './records.ts';
 
 /**
  * - `missing`: other services depend on it, or did until they expired, and it has no instance
- * - `down`: it has instances, and none is up
+ * - `down`: it has instances, and none is up, or none in production although it runs there, did so lately, or is needed there
  * - `unhealthy`: some instances are unhealthy
  * - `expired`: in the last hour, instances were removed because they sent no heartbeat, and were not replaced
  * - `flapping`: in the last 10 minutes, an instance became unhealthy or was registered again with the same version at least 3 times,
@@ -10,6 +10,11 @@ import type { Status } from './records.ts';
  *   The problem ends when no other one followed the latest three for twice the time between them, at least a minute
  */
 export type ProblemKind = 'missing' | 'down' | 'unhealthy' | 'expired' | 'flapping';
+
+/** The instances of a service in one environment. */
+export interface EnvironmentCounts extends Pick<Problem, 'instances' | 'instances_up' | 'instances_expired'> {
+  readonly environment: Environment;
+}
 
 /** A service that needs attention. */
 export interface Problem {
@@ -19,6 +24,8 @@ export interface Problem {
   readonly instances_up: number;
   /** Instances that were removed in the last hour because they sent no heartbeat, and were not replaced. */
   readonly instances_expired: number;
+  /** The same numbers for each environment, production first. Instances without an environment are in none of them. */
+  readonly environments: readonly EnvironmentCounts[];
   /** Ids of the instances with the problem, at most 10. */
   readonly affected: readonly string[];
   readonly affected_total: number;
@@ -34,7 +41,7 @@ export interface Problem {
   readonly dependents_total: number;
   /** The last instance of a service that has none; `null` if it is not known. */
   readonly last_seen: { readonly id: string; readonly version: string; readonly at: string } | null;
-  /** Number of instances that were up: the first value, and the latest 60 changes in the last 30 minutes. */
+  /** Number of instances that were up: the first value, and the latest 60 changes in the last 30 minutes. Only those in production if it is down only there. */
   readonly up_history: readonly { readonly at: string; readonly up: number }[];
 }
 

@@ -2,6 +2,7 @@ import { type EventHistory, isFailure } from './event-history.ts';
 import type { ListedService } from './listed-service.ts';
 import type { Instance, RegistryEvent } from './machine.ts';
 import type { Problem } from './overview.ts';
+import type { Environment } from './records.ts';
 import { type Pace, type Sliced, sorting } from './slices.ts';
 import { formatTimestamp } from './views.ts';
 
@@ -331,10 +332,11 @@ export function* findingLastUpChange(
   history: EventHistory,
   revision: number,
   pace: Pace,
+  environment?: Environment,
 ): Sliced<RegistryEvent | null> {
   for (const event of history.ofService(service)) {
     if (pace.isOver()) yield;
-    if (event.revision <= revision && upChangeOf(event) !== 0) return event;
+    if (event.revision <= revision && upChangeOf(event, environment) !== 0) return event;
   }
   return null;
 }
@@ -346,6 +348,7 @@ export function* findingUpHistory(
   now: { readonly revision: number; readonly wallMs: number },
   up: number,
   pace: Pace,
+  environment?: Environment,
 ): Sliced<Problem['up_history']> {
   const beginMs = Math.max(now.wallMs - upHistoryMs, history.startMs);
   const changes: { readonly atMs: number; readonly up: number }[] = [];
@@ -354,7 +357,7 @@ export function* findingUpHistory(
     if (pace.isOver()) yield;
     if (event.revision > now.revision) continue;
     if (event.atMs <= beginMs || changes.length > maxUpChanges) break;
-    const change = upChangeOf(event);
+    const change = upChangeOf(event, environment);
     if (change !== 0 && changes.at(-1)?.atMs !== event.atMs) changes.push({ atMs: event.atMs, up: upThen });
     upThen -= change;
   }
@@ -362,7 +365,9 @@ export function* findingUpHistory(
   return changes.reverse().map((change) => ({ at: formatTimestamp(change.atMs), up: change.up }));
 }
 
-function upChangeOf({ type, instance, previous }: RegistryEvent): number {
-  const isUp = type !== 'expired' && type !== 'deregistered' && instance.status === 'up';
-  return Number(isUp) - Number(previous?.status === 'up');
+/** @param environment only its instances count */
+function upChangeOf({ type, instance, previous }: RegistryEvent, environment: Environment | undefined): number {
+  const isUp = (each: Instance | null) =>
+    each?.status === 'up' && (environment === undefined || each.registration.metadata.environment === environment);
+  return Number(type !== 'expired' && type !== 'deregistered' && isUp(instance)) - Number(isUp(previous));
 }

@@ -1,19 +1,9 @@
 import { beforeEach, expect, test, vi } from 'vitest';
 import { EventHistory } from '../../src/registry/event-history.ts';
-import type { ApplyOutcome } from '../../src/registry/machine.ts';
 import type { Overview } from '../../src/registry/overview.ts';
 import { inOneGo } from '../../src/registry/slices.ts';
-import { MachineDriver, registration } from './machine-driver.ts';
-
-class RecordedMachine extends MachineDriver {
-  history = new EventHistory(this.state, 1_000, 1e9);
-
-  override apply(...command: Parameters<MachineDriver['apply']>): ApplyOutcome {
-    const outcome = super.apply(...command);
-    for (const event of outcome.events) this.history.add(event);
-    return outcome;
-  }
-}
+import { registration } from './machine-driver.ts';
+import { RecordedMachine } from './recorded-machine.ts';
 
 let machine: RecordedMachine;
 const overview = (): Overview => inOneGo(machine.state.describing(machine.history)).value;

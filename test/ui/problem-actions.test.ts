@@ -21,6 +21,23 @@ function run(program: string) {
 }
 
 describeInBrowser('the action of a problem', () => {
+  it('is about production if a service is up only in staging', async () => {
+    await using registry = await startWith([
+      ...instancesOf('billing', 1, { metadata: { environment: 'production', dependencies: ['ledger'] } }),
+      ...instancesOf('ledger', 2, { metadata: { environment: 'staging' } }),
+    ]);
+    await using page = await openUi(registry.url);
+    expect(await open(page, 'Start it', 'ledger')).toContain('wait ledger --environment production');
+    expect(await page.locator('.problems li').textContent()).toMatch(
+      /^ledger no instance up in production\s+None registered in production, 2 of 2 up in staging\.\s+Breaks billing in production\./,
+    );
+    expect(await page.locator('.strip .bad').textContent()).toBe('ledger');
+    await page.goto(`${registry.url}/ui/#/services/billing`);
+    await page.getByRole('heading', { name: 'broken without ledger in production' }).waitFor();
+    await page.goto(`${registry.url}/ui/#/services/ledger`);
+    await page.getByRole('heading', { name: 'no instance up in production' }).waitFor();
+  });
+
   it('has commands that show the history of unhealthy instances, or wait for a service', async () => {
     await using registry = await startWith([
       ...instancesOf('billing', 3, { metadata: { dependencies: ['pdf'] } }).map((each, i) =>

@@ -69,8 +69,8 @@ function problemColumns({ at }: Overview): readonly Column<Problem>[] {
     { title: 'SERVICE', value: ({ service }) => service },
     {
       title: 'PROBLEM',
-      value: ({ kind }) => kind,
-      colour: ({ instances_up }) => (instances_up === 0 ? 'red' : 'yellow'),
+      value: ({ kind, instances_up }) => (kind === 'down' && instances_up > 0 ? 'down in production' : kind),
+      colour: ({ kind, instances_up }) => (kind === 'down' || instances_up === 0 ? 'red' : 'yellow'),
     },
     {
       title: 'UP',

@@ -13,14 +13,22 @@ interface Action {
   readonly commands: readonly string[];
 }
 
+/** Whether it is down only there: instances in other environments are up. */
+export function isDownInProduction({ kind, instances_up }: Pick<Problem, 'kind' | 'instances_up'>): boolean {
+  return kind === 'down' && instances_up > 0;
+}
+
 /** What somebody can do about a problem. @param failing ids of the affected instances that can be drained */
 export function actionFor(problem: Problem, failing = problem.affected): Action {
   const { service, kind, instances, instances_up: up, affected_total: total } = problem;
   const them = total === 1 ? 'it' : 'them';
   if (instances === 0 || kind === 'down') {
-    const verb = instances === 0 ? 'Start' : 'Restart';
-    const advice = `${verb} ${service}. This command waits until an instance is up.`;
-    return { title: `${verb} it`, advice, commands: [`wait ${service} --timeout 10m`] };
+    // Otherwise an instance in another environment would end the wait.
+    const only = isDownInProduction(problem) || problem.environments.length > 1 ? problem.environments[0] : undefined;
+    const verb = (only ?? problem).instances === 0 ? 'Start' : 'Restart';
+    const advice = `${verb} ${service}${only ? ` in ${only.environment}` : ''}. This command waits until an instance is up.`;
+    const filter = only ? ` --environment ${only.environment}` : '';
+    return { title: `${verb} it`, advice, commands: [`wait ${service}${filter} --timeout 10m`] };
   }
   if (kind === 'expired') {
     const advice =

@@ -22,7 +22,7 @@ import {
 } from '../parts/time.tsx';
 import { linkTo } from '../route.ts';
 import { nextStep } from './next-step.ts';
-import { ActionCommands, actionFor } from './overview-action.tsx';
+import { ActionCommands, actionFor, isDownInProduction } from './overview-action.tsx';
 import { Unreported } from './overview-unreported.tsx';
 
 const maxShown = 12;
@@ -183,6 +183,7 @@ function ProblemText({ problem }: { readonly problem: Problem }) {
           </a>{' '}
           {summaryOf(problem)}
         </p>
+        <Environments problem={problem} />
         <p class="soft links">
           {service === 'manifest' ? (
             // They stay members of the cluster when they are removed from the list of instances.
@@ -226,6 +227,7 @@ export function summaryOf({
   ...problem
 }: Problem): string {
   if (kind === 'missing') return 'no instances registered';
+  if (isDownInProduction({ kind, instances_up: up })) return 'no instance up in production';
   const removed = `${counted(expired, 'instance')} removed without a heartbeat`;
   if (kind === 'expired') return `${removed}, ${count(up)} up`;
   if (kind === 'flapping') {
@@ -241,6 +243,16 @@ export function summaryOf({
         ? 'its only instance is unhealthy'
         : `none of ${count(instances)} up`;
   return expired > 0 ? `${registered}, ${removed}` : registered;
+}
+
+/** The sum of all environments does not say whether production is affected. */
+function Environments({ problem: { environments } }: { readonly problem: Problem }) {
+  if (environments.every(({ environment }) => environment === 'production')) return null;
+  const parts = environments.map(({ environment, instances, instances_up: up, instances_expired: expired }) => {
+    const all = instances + expired;
+    return `${all === 0 ? 'none registered' : `${count(up)} of ${count(all)} up`} in ${environment}`;
+  });
+  return <p class="soft by-environment">{parts.join(', ').replace(/^none/, 'None')}.</p>;
 }
 
 /** Whether no instance is left to call. After a restart of the cluster none is known to be up, but clients still call them. */
@@ -262,7 +274,8 @@ function Impact({ problem }: { readonly problem: Problem }) {
           <a href={linkTo('services', name)}>{name}</a>
         </Fragment>
       ))}
-      {others > 0 && ` and ${count(others)} more`}.
+      {others > 0 && ` and ${count(others)} more`}
+      {isDownInProduction(problem) && ' in production'}.
     </>
   );
 }
@@ -295,7 +308,8 @@ function Outlook({ problem }: { readonly problem: Problem }) {
 
 /** How many instances were up in the last 30 minutes. Only what happened since the problem began has its colour. */
 function UpHistory({ problem }: { readonly problem: Problem }) {
-  const { up_history: history, instances, kind, since } = problem;
+  const { up_history: history, kind, since } = problem;
+  const { instances } = (isDownInProduction(problem) && problem.environments[0]) || problem;
   const width = 112;
   const height = 16;
   const highest = Math.max(1, instances, ...history.map(({ up }) => up));

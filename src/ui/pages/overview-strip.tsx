@@ -3,6 +3,7 @@ import type { Overview } from '../../registry/overview.ts';
 import type { ServiceSummary } from '../../registry/service.ts';
 import { Strokes } from '../parts/strokes.tsx';
 import { linkTo } from '../route.ts';
+import { isDownInProduction } from './overview-action.tsx';
 
 /** With more instances, a stroke is a service. With more services, only those with a problem are there. */
 const maxInstancesInStrip = 600;
@@ -16,6 +17,8 @@ const maxGaps = 20;
 
 /** Strokes that are not divided between two lines. */
 const strokesInPart = 20;
+
+const noneInProduction = ', none in production';
 
 const statuses = ['up', 'unknown', 'unhealthy', 'missing'] as const;
 
@@ -80,11 +83,13 @@ function partsOf(counts: Counts): Counts[] {
 function servicesOf(services: readonly ServiceSummary[], overview: Overview): Shown[] {
   const isEachInstance = overview.instances <= maxInstancesInStrip;
   const removedFrom = new Map(overview.problems.map(({ service, instances_expired }) => [service, instances_expired]));
+  const down = new Set(overview.problems.filter(isDownInProduction).map(({ service }) => service));
   const shown = services.map(({ name, instances_up: up, instances_unhealthy, instances_unknown, instances }) => {
     const missing = removedFrom.get(name) ?? 0;
-    const title = `${name}: ${up} of ${instances + missing} up`;
+    const title = `${name}: ${up} of ${instances + missing} up${down.has(name) ? noneInProduction : ''}`;
     if (isEachInstance) {
-      const gaps = Math.min(maxGaps, missing);
+      // Production can need a service that has no instance there.
+      const gaps = Math.min(maxGaps, missing || Number(down.has(name) && instances_unhealthy === 0));
       return { name, title, up, unhealthy: instances_unhealthy, unknown: instances_unknown, missing: gaps };
     }
     // A service whose failed instances are removed still has too few.
@@ -107,7 +112,7 @@ function problemsOf({ problems }: Overview): Shown[] {
       const isGone = instances === 0;
       const state =
         kind === 'missing' ? 'missing' : isGone ? 'removed' : `${instances_up} of ${instances + expired} up`;
-      const title = `${name}: ${state}`;
+      const title = `${name}: ${state}${isDownInProduction({ kind, instances_up }) ? noneInProduction : ''}`;
       return { name, title, up: 0, unhealthy: isGone ? 0 : 1, unknown: 0, missing: isGone ? 2 : 0 };
     });
 }

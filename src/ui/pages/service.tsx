@@ -19,6 +19,7 @@ import { count, counted, Since } from '../parts/time.tsx';
 import { useWholeList } from '../parts/whole-list.ts';
 import { linkTo, type Route } from '../route.ts';
 import { GoneInstance } from './gone-instance.tsx';
+import { isDownInProduction } from './overview-action.tsx';
 import { breaksDependents, summaryOf } from './overview-problems.tsx';
 import { commandsFor } from './service-commands.ts';
 import { Instances } from './service-instances.tsx';
@@ -130,7 +131,7 @@ function Headline({ summary, problem, problems }: HeadlineProps) {
         {versions.length > 2 ? `${versions.slice(0, 2).join(', ')} and others` : versions.join(' and ')},{' '}
       </span>
       {/* The instances that are left can all be up, although others have failed. */}
-      {problem && (problem.instances_expired > 0 || problem.kind === 'flapping') ? (
+      {problem && (problem.instances_expired > 0 || problem.kind === 'flapping' || isDownInProduction(problem)) ? (
         <span class="warn">{summaryOf(problem)}</span>
       ) : (
         <Up summary={summary} />
@@ -140,6 +141,7 @@ function Headline({ summary, problem, problems }: HeadlineProps) {
       {cause && (
         <span class="warn">
           ; broken without <a href={linkTo('services', cause.service)}>{cause.service}</a>
+          {isDownInProduction(cause) && ' in production'}
           {otherCauses.length > 0 && ` and ${count(otherCauses.length)} more`}
         </span>
       )}

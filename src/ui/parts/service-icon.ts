@@ -14,6 +14,6 @@ export function iconOfService(
 ): IconName {
   if (status === 'missing') return 'missing';
   if (problem?.kind === 'expired') return 'expired';
-  if (instances_unhealthy > 0 || problem?.kind === 'flapping') return 'unhealthy';
+  if (instances_unhealthy > 0 || problem?.kind === 'flapping' || problem?.kind === 'down') return 'unhealthy';
   return instances_up < instances ? 'unknown' : 'up';
 }

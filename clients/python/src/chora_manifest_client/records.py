@@ -85,6 +85,13 @@ class UpCount(TypedDict):
     up: int
 
 
+class EnvironmentCounts(TypedDict):
+    environment: str
+    instances: int
+    instances_up: int
+    instances_expired: int
+
+
 class Problem(TypedDict):
     """A service that needs attention. ``kind`` is ``missing``, ``down``, ``unhealthy``, ``expired`` or ``flapping``."""
 
@@ -94,6 +101,8 @@ class Problem(TypedDict):
     instances_up: int
     #: Removed in the last hour because they sent no heartbeat, and not replaced.
     instances_expired: int
+    #: The same numbers for each environment, production first.
+    environments: List[EnvironmentCounts]
     #: Ids of the instances with the problem. At most 10.
     affected: List[str]
     affected_total: int

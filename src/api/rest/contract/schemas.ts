@@ -17,6 +17,7 @@ import type {
   WatchedRecord,
 } from '../../../registry/records.ts';
 import {
+  environments,
   instanceId,
   maintenanceBody,
   metadata,
@@ -101,13 +102,20 @@ const problem = fieldsOf<Problem>()({
   kind: z
     .enum(['missing', 'down', 'unhealthy', 'expired', 'flapping'])
     .describe(
-      'missing: others depend on it, and it has no instance. down: no instance is up. unhealthy: some instances are unhealthy. expired: in the last hour, instances were removed because they sent no heartbeat, and were not replaced. flapping: in the last 10 minutes, an instance became unhealthy or was registered again with the same version at least 3 times, or 3 instances, one after another, stopped within a minute of their registration. The problem ends when no other one followed the latest three for twice the time between them, at least a minute.',
+      'missing: others depend on it, and it has no instance. down: no instance is up, or none in production. unhealthy: some instances are unhealthy. expired: in the last hour, instances were removed because they sent no heartbeat, and were not replaced. flapping: in the last 10 minutes, an instance became unhealthy or was registered again with the same version at least 3 times, or 3 instances, one after another, stopped within a minute of their registration. The problem ends when no other one followed the latest three for twice the time between them, at least a minute.',
     ),
   instances: count,
   instances_up: count,
   instances_expired: count.describe(
     'Instances that were removed in the last hour because they sent no heartbeat, and were not replaced.',
   ),
+  environments: z
+    .array(
+      z.object({ environment: z.enum(environments), instances: count, instances_up: count, instances_expired: count }),
+    )
+    .describe(
+      'The same numbers for each environment, production first. Instances without an environment are in none of them.',
+    ),
   affected: z.array(instanceId).describe('Ids of the instances with the problem. At most 10.'),
   affected_total: count,
   since: timestamp.nullable().describe('When it began. null if unknown.'),

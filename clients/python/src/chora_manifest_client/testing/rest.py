@@ -488,12 +488,12 @@ class RestApi:
         })  # fmt: skip
 
     def _problem(self, name: str, kind: str, counts: Record, needs: Mapping[str, Sequence[str]]) -> Record:
-        """A real registry also knows when it began, and what happened before."""
+        """A real registry also knows when it began, what happened before, and the numbers of each environment."""
         affected = [record["id"] for record in self.state.find(Filter(services=(name,), status="unhealthy"))]
         dependents = _dependents(name, needs)
         return {
             "service": name, "kind": kind, **_only(counts, ("instances", "instances_up")), "instances_expired": 0,
-            "affected": affected[:10], "affected_total": len(affected), "since": None, "removal_at": None,
+            "environments": [], "affected": affected[:10], "affected_total": len(affected), "since": None, "removal_at": None,
             "dependents": dependents[:10], "dependents_total": len(dependents), "last_seen": None, "up_history": [],
         }  # fmt: skip
 
