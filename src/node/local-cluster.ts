@@ -376,6 +376,7 @@ function memberStatus(
     id,
     role: heard?.reachable && report ? report.role : 'unreachable',
     reachable: heard?.reachable ?? false,
+    last_contact_ms: heard?.ageMs ?? null,
     ...roles,
     drained: (heard?.reachable && report?.drained) ?? false,
     term: report?.term ?? 0,

@@ -9,6 +9,8 @@ const keptRestarts = 10;
 export interface HeardReport {
   readonly report: MemberReport;
   readonly atMs: number;
+  /** Time since the report arrived; `null` for the own one. */
+  readonly ageMs: number | null;
   /** How far the sender's clock was ahead of this member's when the report arrived. */
   readonly clockAheadMs: number;
   /** IP address of the sender. */
@@ -29,7 +31,7 @@ interface Own {
 export class MemberReports {
   readonly #nodeId: NodeId;
   readonly #own: Own;
-  readonly #others = new Map<NodeId, Omit<HeardReport, 'reachable'>>();
+  readonly #others = new Map<NodeId, Omit<HeardReport, 'reachable' | 'ageMs'> & { readonly arrivedMs: number }>();
 
   constructor(nodeId: NodeId, own: Own) {
     this.#nodeId = nodeId;
@@ -52,7 +54,7 @@ export class MemberReports {
     const atMs = this.#own.nowMs();
     const hasRestarted = last !== null && report.uptimeSeconds < last.report.uptimeSeconds;
     const restartsAtMs = [...(last?.restartsAtMs ?? []), ...(hasRestarted ? [atMs] : [])].slice(-keptRestarts);
-    this.#others.set(from, { report, atMs, clockAheadMs, machine, restartsAtMs });
+    this.#others.set(from, { report, atMs, arrivedMs: atMs, clockAheadMs, machine, restartsAtMs });
   }
 
   /** The process has ended. It is reachable again when the next one reports. */
@@ -70,7 +72,15 @@ export class MemberReports {
   of(id: NodeId): HeardReport | null {
     const atMs = this.#own.nowMs();
     if (id === this.#nodeId) {
-      return { report: this.#own.report(), atMs, clockAheadMs: 0, machine: '', restartsAtMs: [], reachable: true };
+      return {
+        report: this.#own.report(),
+        atMs,
+        ageMs: null,
+        clockAheadMs: 0,
+        machine: '',
+        restartsAtMs: [],
+        reachable: true,
+      };
     }
     const heard = this.#others.get(id);
     if (!heard) return null;
@@ -79,6 +89,7 @@ export class MemberReports {
     return {
       report,
       atMs: heard.atMs,
+      ageMs: Math.round(atMs - heard.arrivedMs),
       clockAheadMs,
       machine,
       restartsAtMs,

@@ -235,6 +235,8 @@ export interface MemberStatus {
   readonly role: string;
   /** This member heard from it within the last few seconds, or is it. */
   readonly reachable: boolean;
+  /** Time since this member received its last report; `null` for this member, and if there was none. */
+  readonly last_contact_ms: number | null;
   readonly voter: boolean;
   /** `voter`, `standby` or `replica`. A `voter` that does not vote yet is a learner. */
   readonly member_role: string;

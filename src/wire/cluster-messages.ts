@@ -11,9 +11,10 @@ export interface StatusRequest {
 /** Without the fields that are `null` in `MemberFigures`. */
 type FiguresMessage = Partial<Load> & Omit<MemberFigures, keyof Load>;
 
-interface MemberMessage extends Omit<MemberStatus, 'figures' | 'lag' | 'uptime_seconds'> {
+interface MemberMessage extends Omit<MemberStatus, 'figures' | 'lag' | 'last_contact_ms' | 'uptime_seconds'> {
   readonly figures?: FiguresMessage | null | undefined;
   readonly lag?: number | null | undefined;
+  readonly last_contact_ms?: number | null | undefined;
   readonly uptime: number;
 }
 
@@ -38,9 +39,10 @@ export function fromStatusResponse({ members, state, ...status }: StatusResponse
     advice: advice || null,
     leader: leader || null,
     leader_since,
-    members: members.map(({ figures, lag = null, uptime: uptime_seconds, ...member }) => ({
+    members: members.map(({ figures, lag = null, last_contact_ms = null, uptime: uptime_seconds, ...member }) => ({
       ...member,
       lag,
+      last_contact_ms,
       uptime_seconds,
       figures: figures ? fromFigures(figures) : null,
     })),

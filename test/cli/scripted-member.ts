@@ -119,6 +119,7 @@ export function statusOf(leader: string | null = 'node-1', more: Readonly<Record
     id,
     role: id === leader ? 'leader' : 'follower',
     reachable: id !== 'node-3',
+    last_contact_ms: null,
     voter: true,
     member_role: 'voter',
     drained: false,

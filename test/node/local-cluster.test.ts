@@ -156,6 +156,7 @@ describe('the status of the cluster', () => {
       id: 'a',
       role: 'leader',
       reachable: true,
+      last_contact_ms: 0,
       voter: true,
       member_role: 'voter',
       drained: false,
@@ -171,6 +172,14 @@ describe('the status of the cluster', () => {
     });
     expect(members[1]).toMatchObject({ version: '2.0.0', uptime_seconds: 4, rest_address: 'http://b' });
     expect(members[2]).toMatchObject({ term: 0, lag: null, version: '' });
+  });
+
+  test('has the time since the last report of each other member, also after its process has ended', async () => {
+    cluster.heard('a', reportOf());
+    nowMs += 700;
+    cluster.exited('a');
+    const { members } = await cluster.status();
+    expect(members.map(({ last_contact_ms }) => last_contact_ms)).toEqual([700, null, null, null]);
   });
 
   test("tells how far each member is behind the leader's commit, and nothing where nobody knows it", async () => {

@@ -29,7 +29,7 @@ describeInBrowser('the page of the cluster', () => {
       const [member] = (await get<ClusterStatus>(registry.url, '/v1/cluster')).members;
       return [member?.applied_index ?? 0, member?.figures?.log_entries ?? 0] as const;
     };
-    const shown = async () => [await numberIn(page, 0, 3), await numberIn(page, 1, 1)] as const;
+    const shown = async () => [await numberIn(page, 0, 4), await numberIn(page, 1, 1)] as const;
     const [applied, entries] = await read();
     await expect.poll(async () => (await shown())[0], { timeout: shownMs }).toBeGreaterThanOrEqual(applied);
     await expect.poll(async () => (await shown())[1], { timeout: shownMs }).toBeGreaterThanOrEqual(entries);

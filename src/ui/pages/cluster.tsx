@@ -10,7 +10,7 @@ import { Commands } from '../parts/commands.tsx';
 import { isRemoved } from '../parts/election.ts';
 import { Loading } from '../parts/loading.tsx';
 import { LostSince } from '../parts/lost-bar.tsx';
-import { MemberName } from '../parts/member-name.tsx';
+import { lastContactOf, MemberName } from '../parts/member-name.tsx';
 import { NoLeader } from '../parts/no-leader.tsx';
 import { NamesOf } from '../parts/short-name.tsx';
 import { count, counted, duration, Since, secondsSince } from '../parts/time.tsx';
@@ -154,6 +154,7 @@ function Members({ members }: { readonly members: readonly MemberStatus[] }) {
         <tr>
           <th>Member</th>
           <th>Role</th>
+          <th class="number wide">Last contact</th>
           <th class="number">Lag</th>
           <th class="number">Applied</th>
           <th class="number wide">Disk sync p99</th>
@@ -169,6 +170,7 @@ function Members({ members }: { readonly members: readonly MemberStatus[] }) {
               <MemberName member={member} />
             </td>
             <td class={member.reachable ? '' : 'bad'}>{roleOf(member)}</td>
+            <td class="number wide">{lastContactOf(member)}</td>
             <td class="number">{member.lag === null ? '–' : count(member.lag)}</td>
             <td class="number">{member.applied_index === 0 ? '–' : count(member.applied_index)}</td>
             <td class="number wide">{member.figures?.sync_ms ? `${member.figures.sync_ms} ms` : '–'}</td>

@@ -9,7 +9,7 @@ import { ChangeList } from '../parts/change-list.tsx';
 import { countedServices } from '../parts/counted-services.ts';
 import { Loading } from '../parts/loading.tsx';
 import { LostSince } from '../parts/lost-bar.tsx';
-import { MemberName } from '../parts/member-name.tsx';
+import { lastContactOf, MemberName } from '../parts/member-name.tsx';
 import { NoLeader } from '../parts/no-leader.tsx';
 import { classOfName, NamesOf } from '../parts/short-name.tsx';
 import { count, counted } from '../parts/time.tsx';
@@ -150,8 +150,9 @@ function Members({ status }: { readonly status: ClusterStatus }) {
           <tr>
             <th>Member</th>
             <th>Role</th>
+            <th class="number">Last contact</th>
             <th class="number">Lag</th>
-            <th class="number">Version</th>
+            <th class="number wide">Version</th>
           </tr>
         </thead>
         <tbody>
@@ -161,8 +162,9 @@ function Members({ status }: { readonly status: ClusterStatus }) {
                 <MemberName member={member} />
               </td>
               <td class={member.reachable ? '' : 'bad'}>{roleOf(member)}</td>
+              <td class="number">{lastContactOf(member)}</td>
               <td class="number">{member.lag === null ? '–' : count(member.lag)}</td>
-              <td class="number">{member.version}</td>
+              <td class="number wide">{member.version}</td>
             </tr>
           ))}
         </tbody>

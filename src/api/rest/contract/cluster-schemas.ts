@@ -51,6 +51,11 @@ const member = fieldsOf<MemberStatus>()({
       'leader, follower, pre-candidate or candidate; waiting: runs, but takes part in no cluster yet; unreachable.',
     ),
   reachable: z.boolean(),
+  last_contact_ms: count
+    .nullable()
+    .describe(
+      'Time since the member that responds received its last report. null for that member, and if there was none.',
+    ),
   voter: z.boolean().describe('Whether it votes now.'),
   member_role: z.string().describe('voter; standby: replaces a lost voter; replica: never votes.'),
   drained: z.boolean().describe('Whether an operator has drained it, and may stop it soon.'),

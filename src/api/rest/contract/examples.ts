@@ -224,6 +224,7 @@ const cluster: ClusterStatus = {
       id: 'node-1',
       role: 'leader',
       reachable: true,
+      last_contact_ms: null,
       voter: true,
       member_role: 'voter',
       drained: false,
