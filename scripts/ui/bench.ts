@@ -155,13 +155,14 @@ try {
   const pages = [overview, list];
   // With the members themselves.
   const before = (await client.overview()).instances;
+  // Before the measurement, because Playwright loads a large script of its own into the page for this.
+  await list.page.getByRole('searchbox', { name: 'Name starts with' }).focus();
   // What loading the page blocked is measured apart.
   const loading = await Promise.all(pages.map(({ page }) => page.evaluate('globalThis.tasks.splice(0)')));
 
   await browser.startTracing(undefined, { categories: ['toplevel', 'blink.user_timing'] });
   await Promise.all(pages.map(({ page }) => page.evaluate(`performance.mark('${markOfPages}')`)));
   const sentMs: number[] = [];
-  await list.page.getByRole('searchbox', { name: 'Name starts with' }).focus();
   for (let i = 0; i < changes; i++) {
     sentMs.push(Date.now());
     await client.register({ name: markerService, id: `marker-${i}`, version: '1.0.0', interfaces: { CLI: 'x' }, ttl });

@@ -10,17 +10,20 @@ import './held-order.css';
  */
 export function useHeldOrder<Row>(sorted: readonly Row[], keyOf: (row: Row) => string, order?: string) {
   const { isPointed, onPointerMove, onPointerLeave } = usePointer();
-  const held = useRef<{ readonly order: string | undefined; readonly rows: ReadonlyMap<string, Row> }>({
-    order,
-    rows: new Map(),
-  });
+  const held = useRef({ order, rows: [] as readonly Row[] });
   const [rows, removed] = useMemo(() => {
-    const current = new Map(sorted.map((row) => [keyOf(row), row]));
-    const before = isPointed && held.current.order === order ? [...held.current.rows] : [];
-    const all = new Map([...before, ...current]);
+    const isHeld = isPointed && held.current.order === order;
+    const [all, gone] = isHeld ? inPlacesOf(held.current.rows, sorted, keyOf) : [sorted, new Set<Row>()];
     held.current = { order, rows: all };
-    return [[...all.values()], new Set(before.flatMap(([key, row]) => (current.has(key) ? [] : row)))] as const;
+    return [all, gone] as const;
   }, [sorted, order, isPointed]);
   const events = { onPointerMove, onPointerLeave, onFocusIn: onPointerMove, onFocusOut: onPointerLeave };
   return [rows, events, removed] as const;
+}
+
+/** @returns the rows in the order from before, and those that are gone */
+function inPlacesOf<Row>(before: readonly Row[], sorted: readonly Row[], keyOf: (row: Row) => string) {
+  const current = new Map(sorted.map((row) => [keyOf(row), row]));
+  const all = new Map([...before, ...sorted].map((row) => [keyOf(row), row]));
+  return [[...all.values()], new Set(before.filter((row) => !current.has(keyOf(row))))] as const;
 }

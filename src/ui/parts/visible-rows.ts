@@ -82,8 +82,15 @@ function useFilledRows(keys: readonly string[]): ReadonlySet<string> {
     if (kept.length < filled.size) return fill(new Set(kept));
     if (kept.length === keys.length) return;
     const added = keys.filter((key) => !filled.has(key)).slice(0, rowsInFrame);
-    const frame = requestAnimationFrame(() => fill(new Set([...kept, ...added])));
-    return () => cancelAnimationFrame(frame);
+    let timer = 0;
+    // After the frame: within it, making the cells and drawing them would be one long task.
+    const frame = requestAnimationFrame(() => {
+      timer = window.setTimeout(() => fill(new Set([...kept, ...added])));
+    });
+    return () => {
+      cancelAnimationFrame(frame);
+      clearTimeout(timer);
+    };
   });
   return filled;
 }
