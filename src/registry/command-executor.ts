@@ -280,8 +280,10 @@ export class CommandExecutor {
 
   /** The change that made the current revision. */
   #announce(type: ChangeType, instance: Instance, previous: Instance | null): void {
-    this.events.push({ type, revision: this.revision, atMs: this.wallMs, instance, previous });
-    this.#catalog.service(instance.registration.name)?.changed(this.wallMs);
+    const service = this.#catalog.service(instance.registration.name);
+    const serviceSize = service?.size ?? 0;
+    this.events.push({ type, revision: this.revision, atMs: this.wallMs, instance, previous, serviceSize });
+    service?.changed(this.wallMs);
   }
 }
 

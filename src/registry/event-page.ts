@@ -6,13 +6,19 @@ import { instanceIn, lineOf } from './snapshot.ts';
  * the change unless there was none, or it is the same one.
  */
 
-type Own = readonly [type: RegistryEvent['type'], revision: number, atMs: number, previous: 'none' | 'same' | 'other'];
+type Own = readonly [
+  type: RegistryEvent['type'],
+  revision: number,
+  atMs: number,
+  previous: 'none' | 'same' | 'other',
+  serviceSize?: number | null,
+];
 
 export function encodeEvents(events: readonly RegistryEvent[]): string {
   let text = '';
-  for (const { type, revision, atMs, instance, previous } of events) {
+  for (const { type, revision, atMs, instance, previous, serviceSize = null } of events) {
     const kind = previous === null ? 'none' : previous === instance ? 'same' : 'other';
-    text += `${JSON.stringify([type, revision, atMs, kind] satisfies Own)}\n${lineOf(instance)}`;
+    text += `${JSON.stringify([type, revision, atMs, kind, serviceSize] satisfies Own)}\n${lineOf(instance)}`;
     if (previous && kind === 'other') text += lineOf(previous);
   }
   return text;
@@ -23,10 +29,10 @@ export function decodeEvents(text: string): readonly RegistryEvent[] {
   const lines = text.split('\n');
   const events: RegistryEvent[] = [];
   for (let at = 0; at < lines.length - 1; ) {
-    const [type, revision, atMs, kind] = JSON.parse(lines[at++] ?? '') as Own;
+    const [type, revision, atMs, kind, serviceSize] = JSON.parse(lines[at++] ?? '') as Own;
     const instance = instanceIn(lines[at++] ?? '');
     const previous = kind === 'none' ? null : kind === 'same' ? instance : instanceIn(lines[at++] ?? '');
-    events.push({ type, revision, atMs, instance, previous });
+    events.push({ type, revision, atMs, instance, previous, serviceSize: serviceSize ?? undefined });
   }
   return events;
 }

@@ -132,6 +132,7 @@ export function toPastChange({ latest, earliest, count, ids }: ChangeGroup, filt
     before: latest.previous && earlierValues(latest.previous, changed),
     count,
     instances: ids.size,
+    service_instances: latest.serviceSize ?? null,
     first_revision: earliest.revision,
     first_at: formatTimestamp(earliest.atMs),
   };

@@ -28,6 +28,8 @@ export interface PastChange {
   readonly count: number;
   /** Number of instances that changed. */
   readonly instances: number;
+  /** Number of instances that the service had after the latest of them; `null` if unknown. */
+  readonly service_instances: number | null;
   /** Revision and time of the earliest of them. */
   readonly first_revision: number;
   readonly first_at: string;

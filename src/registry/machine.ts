@@ -133,6 +133,8 @@ export interface RegistryEvent {
   readonly instance: Instance;
   /** The instance before the change; `null` where it was not listed. */
   readonly previous: Instance | null;
+  /** Instances of its service after the change. Events that earlier releases have archived lack it. */
+  readonly serviceSize?: number | undefined;
 }
 
 /** What applying one entry did. */

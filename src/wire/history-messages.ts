@@ -20,7 +20,8 @@ export interface GetHistoryRequest extends QueryRequest {
   readonly limit?: number | undefined;
 }
 
-interface PastChangeMessage extends Omit<PastChange, 'type' | 'record'> {
+interface PastChangeMessage extends Omit<PastChange, 'type' | 'record' | 'service_instances'> {
+  readonly service_instances?: number | null | undefined;
   readonly change: ChangeMessage;
 }
 
@@ -88,9 +89,18 @@ export function fromGetHistoryResponse(response: GetHistoryResponse): ReadRespon
   });
 }
 
-function fromPastChange({ change, before, revision, at, ...earliest }: PastChangeMessage): PastChange {
+function fromPastChange(message: PastChangeMessage): PastChange {
+  const { change, before, revision, at, service_instances = null, ...earliest } = message;
   const earlier = before ? only(change.changed, before) : null;
-  return { type: change.type, revision, at, record: fromChange(change), before: earlier, ...earliest };
+  return {
+    type: change.type,
+    revision,
+    at,
+    record: fromChange(change),
+    before: earlier,
+    service_instances,
+    ...earliest,
+  };
 }
 
 /** A message also has the fields that are not set. */

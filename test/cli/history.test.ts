@@ -14,7 +14,7 @@ function change(revision: number, more: Partial<PastChange> = {}): PastChange {
   const at = new Date(Date.parse(beginsAt) + revision * 1_000).toISOString();
   const record = { ...instance, version: '2.1.0', changed: ['version'] };
   const before = { version: '2.0.3' };
-  const group = { count: 1, instances: 1, first_revision: revision, first_at: at };
+  const group = { count: 1, instances: 1, service_instances: 1, first_revision: revision, first_at: at };
   return { type: 'updated', revision, at, record, before, ...group, ...more };
 }
 

@@ -26,6 +26,7 @@ function changeOf(changed: readonly string[] | undefined, before: PastChange['be
     record: { ...record, changed },
     before,
     count: 1,
+    service_instances: 1,
     first_revision: 7,
     instances: 1,
     first_at: at,

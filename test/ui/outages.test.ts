@@ -28,7 +28,10 @@ describeInBrowser('a page that stays open', () => {
       await cluster.kill(leader);
       await page.getByRole('heading', { name: `${id(leader)} not reachable, tolerates no failure.` }).waitFor();
       await page.getByText('Live from').waitFor();
-      const lastContact = page.locator('.members tr', { hasText: id(leader) }).locator('td').nth(2);
+      const lastContact = page
+        .locator('.members tr', { hasText: id(leader) })
+        .locator('td')
+        .nth(2);
       await lastContact.getByText(/^\d+ s$/).waitFor();
 
       await page.getByRole('link', { name: 'Cluster', exact: true }).first().click();

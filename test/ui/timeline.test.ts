@@ -36,6 +36,14 @@ describeInBrowser('the timeline', () => {
     expect(await page.locator('.change.selected').count()).toBe(1);
   });
 
+  it('says how many of the instances of a service changed, also after it has grown', async () => {
+    await using registry = await startWith(instancesOf('gateway', 8));
+    for (const instance of instancesOf('gateway', 5, { version: '2.0.0' })) await registry.register(instance);
+    await registry.register(instanceOf('gateway', 9));
+    await using page = await openUi(registry.url, { path: '/timeline' });
+    await page.locator('.change', { hasText: 'gateway 5 of 8 instances 1.0.0 → 2.0.0' }).waitFor();
+  });
+
   it('shows the details of the first change that arrives in an empty list', async () => {
     await using registry = await startWith([]);
     await using page = await openUi(registry.url, { path: '/timeline?service=billing' });

@@ -64,7 +64,7 @@ export function ChangeRow({ change, service, isNew = false, isSelected = false, 
 /** The instance, or the service and how many of its instances changed. */
 function Subject({ change, service }: Pick<ChangeRowProps, 'change' | 'service'>) {
   const { name, id } = change.record;
-  const instances = change.instances > 1 && counted(change.instances, 'instance');
+  const instances = change.instances > 1 && instancesOf(change);
   if (name === service) return <b>{instances || <InstanceId id={id} />}</b>;
   // Most ids begin with the name of their service.
   const title = instances ? name : id.startsWith(name) ? id : `${name} ${id}`;
@@ -79,6 +79,12 @@ function Subject({ change, service }: Pick<ChangeRowProps, 'change' | 'service'>
       {instances && ` ${instances}`}
     </>
   );
+}
+
+/** "5 of 8 instances", if the service has others that did not change. */
+function instancesOf({ type, instances, service_instances: all }: PastChange): string {
+  const isPart = (type === 'updated' || type === 'status') && all !== null && all > instances;
+  return isPart ? `${count(instances)} of ${count(all)} instances` : counted(instances, 'instance');
 }
 
 function What({ change }: { readonly change: PastChange }) {

@@ -229,6 +229,8 @@ class PastChange(TypedDict):
     count: int
     #: Number of instances that changed.
     instances: int
+    #: Number of instances that the service had afterwards. ``None`` if it is not known.
+    service_instances: Optional[int]
     first_revision: int
     first_at: str
 

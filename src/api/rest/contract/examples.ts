@@ -95,6 +95,7 @@ const changes: HistoryPage = {
       before: { version: '2.0.3', lease_id: 3 },
       count: 2,
       instances: 2,
+      service_instances: 3,
       first_revision: 40,
       first_at: '2026-01-01T12:00:00.000Z',
     },

@@ -259,6 +259,9 @@ export const schemas = {
           'Number of changes that were combined into this one. The other fields are those of the latest.',
         ),
         instances: count.describe('Number of instances that changed.'),
+        service_instances: count
+          .nullable()
+          .describe('Number of instances that the service had after the latest of them. null if unknown.'),
         first_revision: count.describe('Revision of the earliest of them.'),
         first_at: timestamp,
       }).describe('A change.'),

@@ -68,7 +68,7 @@ def _change(group: Sequence[Event], conditions: Filter) -> Record:
     return {
         "type": kind, "revision": revision, "at": time_text(latest.seconds), "record": record,
         "before": previous and {name: previous[name] for name in record["changed"] if name in previous},
-        "count": len(group), "instances": len({event.record["id"] for event in group}),
+        "count": len(group), "instances": len({event.record["id"] for event in group}), "service_instances": None,
         "first_revision": first.revision, "first_at": time_text(first.seconds),
     }  # fmt: skip
 
