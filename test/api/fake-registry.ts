@@ -203,7 +203,8 @@ export class FakeRegistry implements RegistryService, ClusterService {
   #happened(type: ChangeType, after: InstanceRecord, before: InstanceRecord | undefined): void {
     const atMs = startMs + this.#seconds * 1_000;
     const previous = before ? instanceOf(before) : null;
-    this.#events.add({ type, revision: this.#revision, atMs, instance: instanceOf(after), previous });
+    const serviceSize = [...this.#instances.values()].filter(({ name }) => name === after.name).length;
+    this.#events.add({ type, revision: this.#revision, atMs, instance: instanceOf(after), previous, serviceSize });
   }
 
   #absent(name: string, id: string): RegistryError {

@@ -554,6 +554,7 @@ export function restConformance(where: string, start: Start, skipped: readonly s
           before: { version: '1.0.0' },
           count: 1,
           instances: 1,
+          service_instances: 2,
           first_revision: updated?.revision,
           first_at: updated?.at,
         });

@@ -23,7 +23,7 @@ def history_page(
     taken = sum(map(len, groups))
     last = earlier[taken - 1] if taken < len(earlier) else None
     return {
-        "changes": [_change(group, conditions) for group in groups],
+        "changes": [_change(state, group, conditions) for group in groups],
         "total": len(matching),
         "failures": len(_failures(matching)),
         "begins_after": state.first_revision,
@@ -61,14 +61,23 @@ def _kind(event: Event) -> str:
     return json.dumps([event.type, record["name"], values], sort_keys=True)
 
 
-def _change(group: Sequence[Event], conditions: Filter) -> Record:
+def _size_after(state: State, latest: Event) -> int:
+    """Number of instances that the service had after an event."""
+    name = latest.record["name"]
+    later = [event.type for event in state.history if event.revision > latest.revision and event.record["name"] == name]
+    added = later.count("registered") - later.count("deregistered") - later.count("expired")
+    return sum(service == name for service, _ in state.instances) - added
+
+
+def _change(state: State, group: Sequence[Event], conditions: Filter) -> Record:
     latest, first = group[0], group[-1]
     kind, revision, record = shown(latest, conditions)
     previous = latest.previous
     return {
         "type": kind, "revision": revision, "at": time_text(latest.seconds), "record": record,
         "before": previous and {name: previous[name] for name in record["changed"] if name in previous},
-        "count": len(group), "instances": len({event.record["id"] for event in group}), "service_instances": None,
+        "count": len(group), "instances": len({event.record["id"] for event in group}),
+        "service_instances": _size_after(state, latest),
         "first_revision": first.revision, "first_at": time_text(first.seconds),
     }  # fmt: skip
 
