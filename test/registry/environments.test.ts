@@ -26,14 +26,16 @@ test('reports a service as down if it is down in production, also after its inst
       kind: 'down',
       since,
       environments: [{ ...production, instances: 1, instances_up: 0, instances_expired: 0 }, inStaging],
-      up_history: [{ up: 1 }, { at: since, up: 0 }],
+      up_history: [{ up: 0 }, { up: 1 }, { at: since, up: 0 }],
     },
   ]);
   machine.expire(lease_id, 'removed');
   expect(problems()).toMatchObject([
     { kind: 'down', since, environments: [{ ...production, instances: 0, instances_expired: 1 }, inStaging] },
   ]);
-  machine.register('ledger', 'd', production);
+  const replacing = machine.register('ledger', 'd', production);
+  machine.pass(1_000);
+  machine.heartbeat(replacing.lease_id);
   expect(problems()).toEqual([]);
 });
 

@@ -284,7 +284,7 @@ test('an instance in another environment replaces no failed one', () => {
   machine.pass(60_000);
   machine.expire(lease_id, 'removed');
   machine.register('web', 'test', { environment: 'staging' });
-  expect(overview().problems).toMatchObject([{ kind: 'expired', affected: ['failed'] }]);
+  expect(overview().problems).toMatchObject([{ kind: 'down', instances_expired: 1 }]);
   machine.register('web', 'new', { environment: 'production' });
   // This is no deployment, which would replace nothing.
   machine.deregister('web', 'test');

@@ -28,7 +28,7 @@ describeInBrowser('the action of a problem', () => {
     ]);
     await using page = await openUi(registry.url);
     expect(await open(page, 'Start it', 'ledger')).toContain('wait ledger --environment production');
-    expect(await page.locator('.problems li').textContent()).toMatch(
+    expect((await page.locator('.problems li').allInnerTexts()).join()).toMatch(
       /^ledger no instance up in production\s+None registered in production, 2 of 2 up in staging\.\s+Breaks billing in production\./,
     );
     expect(await page.locator('.strip .bad').textContent()).toBe('ledger');
@@ -36,6 +36,8 @@ describeInBrowser('the action of a problem', () => {
     await page.getByRole('heading', { name: 'broken without ledger in production' }).waitFor();
     await page.goto(`${registry.url}/ui/#/services/ledger`);
     await page.getByRole('heading', { name: 'no instance up in production' }).waitFor();
+    await page.goto(`${registry.url}/ui/#/graph`);
+    await page.locator('.startup').getByRole('link', { name: '2 of 2 up, none in production' }).waitFor();
   });
 
   it('has commands that show the history of unhealthy instances, or wait for a service', async () => {

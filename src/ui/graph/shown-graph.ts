@@ -4,7 +4,7 @@ import type { Problem } from '../../registry/overview.ts';
 import type { WatchedRecord } from '../../registry/records.ts';
 import { inOneGo } from '../../registry/slices.ts';
 import type { IconName } from '../parts/icon.tsx';
-import { iconOfService } from '../parts/service-icon.ts';
+import { iconOfService, isDownInProduction } from '../parts/service-icon.ts';
 import type { Drawing } from './drawing.ts';
 
 export interface ShownService {
@@ -63,7 +63,8 @@ export function servicesOf(
       const problem = problemOf.get(name);
       const icon = iconOfService(service, problem);
       const all = instances + (problem?.instances_expired ?? 0);
-      const upText = `${up} of ${all} up${problem?.kind === 'flapping' ? ', keeps failing' : ''}`;
+      const where = problem && isDownInProduction(problem) ? ', none in production' : '';
+      const upText = `${up} of ${all} up${where}${problem?.kind === 'flapping' ? ', keeps failing' : ''}`;
       const state = icon === 'unknown' ? `${instances - up} of ${instances} unknown` : upText;
       const isDown = service.status === 'unhealthy';
       return [name, { icon, state: icon === 'missing' ? icon : state, isDown, step: steps.get(name) ?? 1 }];

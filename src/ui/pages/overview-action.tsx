@@ -4,6 +4,7 @@ import { respondingUrl } from '../live/freshness.ts';
 import { useView } from '../live/use-view.ts';
 import { CopyButton } from '../parts/copy.tsx';
 import { Loading } from '../parts/loading.tsx';
+import { isDownInProduction } from '../parts/service-icon.ts';
 import { cliProgram } from './service-commands.ts';
 
 interface Action {
@@ -11,11 +12,6 @@ interface Action {
   readonly advice: string;
   /** Of the CLI. */
   readonly commands: readonly string[];
-}
-
-/** Whether it is down only there: instances in other environments are up. */
-export function isDownInProduction({ kind, instances_up }: Pick<Problem, 'kind' | 'instances_up'>): boolean {
-  return kind === 'down' && instances_up > 0;
 }
 
 /** What somebody can do about a problem. @param failing ids of the affected instances that can be drained */

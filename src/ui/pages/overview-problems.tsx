@@ -8,6 +8,7 @@ import { hasLeader, isLost } from '../live/freshness.ts';
 import { useView } from '../live/use-view.ts';
 import { useHeldOrder } from '../parts/held-order.ts';
 import { Icon, type IconName } from '../parts/icon.tsx';
+import { isDownInProduction } from '../parts/service-icon.ts';
 import { Skippable } from '../parts/skippable.tsx';
 import {
   clockOffsetMs,
@@ -22,7 +23,7 @@ import {
 } from '../parts/time.tsx';
 import { linkTo } from '../route.ts';
 import { nextStep } from './next-step.ts';
-import { ActionCommands, actionFor, isDownInProduction } from './overview-action.tsx';
+import { ActionCommands, actionFor } from './overview-action.tsx';
 import { Unreported } from './overview-unreported.tsx';
 
 const maxShown = 12;

@@ -1,9 +1,9 @@
 import { useLayoutEffect, useMemo, useRef } from 'preact/hooks';
 import type { Overview } from '../../registry/overview.ts';
 import type { ServiceSummary } from '../../registry/service.ts';
+import { isDownInProduction } from '../parts/service-icon.ts';
 import { Strokes } from '../parts/strokes.tsx';
 import { linkTo } from '../route.ts';
-import { isDownInProduction } from './overview-action.tsx';
 
 /** With more instances, a stroke is a service. With more services, only those with a problem are there. */
 const maxInstancesInStrip = 600;

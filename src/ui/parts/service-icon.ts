@@ -17,3 +17,8 @@ export function iconOfService(
   if (instances_unhealthy > 0 || problem?.kind === 'flapping' || problem?.kind === 'down') return 'unhealthy';
   return instances_up < instances ? 'unknown' : 'up';
 }
+
+/** Whether it is down only there: instances in other environments are up. */
+export function isDownInProduction({ kind, instances_up }: Pick<Problem, 'kind' | 'instances_up'>): boolean {
+  return kind === 'down' && instances_up > 0;
+}
