@@ -33,6 +33,8 @@ const processOptions = {
   ...workerOptions,
   testTimeout: 300_000,
   hookTimeout: 120_000,
+  // The default of one second is too short for a browser on a busy machine.
+  expect: { poll: { timeout: 30_000 } },
 };
 
 const isolatedProject = { test: { name: 'isolated', include: isolated, ...unitOptions } };

@@ -66,15 +66,13 @@ export function restoreScrollPosition(): () => void {
     if (found && document.activeElement?.matches('main')) found.focus({ preventScroll: true });
     if (found) rows.disconnect();
   });
-  const stop = () => {
-    observer.disconnect();
-    rows.disconnect();
-  };
-  const timer = setTimeout(stop, waitForDataMs);
+  // The focus can wait longer: it moves only if nobody has moved it meanwhile.
+  const timer = setTimeout(() => observer.disconnect(), waitForDataMs);
   observer.observe(document.body);
   if (link) rows.observe(document.body, { childList: true, subtree: true });
   return () => {
     clearTimeout(timer);
-    stop();
+    observer.disconnect();
+    rows.disconnect();
   };
 }

@@ -125,6 +125,8 @@ describeInBrowser('the overview', () => {
     }
     await using page = await openUi(registry.url);
     await page.getByRole('heading', { name: '30 need attention' }).waitFor();
+    // The changes are another request.
+    await page.locator('.change').first().waitFor();
     const pressed: string[] = [];
     const focused = () => page.evaluate('document.activeElement.textContent.trim()') as Promise<string>;
     while (pressed.at(-1) !== 'Cluster' && pressed.length < 20) {
@@ -183,7 +185,7 @@ describeInBrowser('the overview', () => {
     await using registry = await startWith(instancesOf('billing', 1));
     const overview = await registry.overview();
     const removal_at = new Date(Date.parse(overview.at) + 600_000).toISOString();
-    const counts = { instances: 3, instances_up: 2, affected_total: 1, dependents_total: 0 };
+    const counts = { instances: 3, instances_up: 2, environments: [], affected_total: 1, dependents_total: 0 };
     const rest = { affected: ['manifest-node-2'], dependents: [], since: null, last_seen: null, up_history: [] };
     const member = { service: 'manifest', kind: 'unhealthy', ...counts, ...rest, removal_at };
     await using page = await openUi(registry.url);
@@ -400,7 +402,8 @@ describeInBrowser('the overview', () => {
     await page.getByRole('heading', { name: 'accounts and vault are missing.' }).waitFor();
     await page.getByText('Without vault: accounts breaks, and 1 other indirectly.').waitFor();
     // The order in which they have to start again.
-    expect(await page.locator('.startup dd .name').allTextContents()).toEqual(['vault', 'accounts', 'gateway']);
+    const steps = () => page.locator('.startup dd .name').allTextContents();
+    await expect.poll(steps, { timeout: 30_000 }).toEqual(['vault', 'accounts', 'gateway']);
     expect(page.errors).toEqual([]);
   });
 

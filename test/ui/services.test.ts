@@ -342,7 +342,7 @@ describeInBrowser('the services page', () => {
     await page.getByRole('link', { name: 'GET /v1/overview' }).waitFor();
   });
 
-  it('draws a few rows of a new list in each frame and none in between, so that nothing blocks input', async () => {
+  it('makes a few rows of a new list after each frame, and none within it, so that nothing blocks input', async () => {
     const names = Array.from({ length: 60 }, (_, i) => `service-${i + 10}`);
     await using registry = await startWith(names.flatMap((name) => instancesOf(name, 1)));
     await using page = await openUi(registry.url, { path: '/services?name=none' });
@@ -361,8 +361,13 @@ describeInBrowser('the services page', () => {
     await page.getByRole('heading', { name: '61 instances' }).waitFor();
     expect(await drawn()).toBe(0);
     for (let frame = 1; frame <= 12; frame++) {
-      await page.evaluate('drawFrame()');
-      expect(await drawn()).toBe(5 * frame);
+      const inFrame = await page.evaluate(`(async () => {
+        drawFrame();
+        await new Promise(queueMicrotask);
+        return document.querySelectorAll('table.services td:first-child a').length;
+      })()`);
+      expect(inFrame).toBe(5 * (frame - 1));
+      await expect.poll(drawn, { timeout: 30_000 }).toBe(5 * frame);
     }
   });
 
