@@ -438,7 +438,7 @@ export const limitMutations: readonly Mutation[] = [
     file: 'src/api/rest/fast-path/recognize.ts',
     search: ' || headers[known.name] !== undefined',
     replacement: '',
-    caughtBy: [{ test: 'test/api/fast-path.test.ts', named: 'two different lengths' }],
+    caughtBy: [{ test: 'test/api/fast-path.test.ts', named: 'the fast path leaves to Fastify' }],
   },
   {
     problem: null,
@@ -446,7 +446,7 @@ export const limitMutations: readonly Mutation[] = [
     file: 'src/api/rest/fast-path/connection.ts',
     search: 'hosts.check(request);',
     replacement: '',
-    caughtBy: [{ test: 'test/api/fast-path.test.ts', named: 'a foreign host' }],
+    caughtBy: [{ test: 'test/api/fast-path.test.ts', named: 'the fast path responds like Fastify' }],
   },
   {
     problem: null,
