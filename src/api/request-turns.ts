@@ -7,6 +7,8 @@ import type { RequestKind } from './admission.ts';
 /** Time in one turn of the event loop in which requests may begin. */
 const defaultTurnMs = 5;
 
+const resolved = Promise.resolve();
+
 /**
  * Limits how many requests begin in one turn of the event loop. Hundreds can arrive in one turn, and parsing and
  * validating one can take a millisecond. Consensus must not wait for all of them.
@@ -30,20 +32,21 @@ export class RequestTurns {
   next(client: string): Promise<void> {
     return new Promise((resolve) => {
       this.#waiting.push(client, resolve);
-      if (!this.#isBeginning) void this.#beginAll();
+      if (!this.#isBeginning) this.#beginNext();
     });
   }
 
-  async #beginAll(): Promise<void> {
-    this.#isBeginning = true;
-    while (!this.#waiting.isEmpty) {
-      while (!this.#hasTime()) await this.#turns.end();
+  readonly #beginNext = (): void => {
+    this.#isBeginning = !this.#waiting.isEmpty;
+    if (!this.#isBeginning) return;
+    if (this.#hasTime()) {
       this.#waiting.shift()?.();
-      // The request runs until it waits for something, so that its time counts.
-      await new Promise<void>((resolve) => process.nextTick(resolve));
-    }
-    this.#isBeginning = false;
-  }
+      void resolved.then(this.#afterPromises);
+    } else void this.#turns.end().then(this.#beginNext);
+  };
+
+  /** The request runs until it waits for something, so that its time counts. */
+  readonly #afterPromises = (): void => process.nextTick(this.#beginNext);
 
   #hasTime(): boolean {
     const nowMs = this.#clock.monotonicMs();
@@ -76,9 +79,9 @@ const turnsOf: Readonly<Record<RequestKind | 'heartbeats' | 'monitoring', Reques
  * Waits until a request may be parsed and validated. For all APIs of this process together.
  * @param bodyBytes that have to be parsed
  */
-export async function turnToBegin(kind: RequestKind | null, client: string, bodyBytes = 0): Promise<void> {
+export function turnToBegin(kind: RequestKind | null, client: string, bodyBytes = 0): Promise<void> {
   const isBatch = kind === 'heartbeat' && bodyBytes > mostBytesOfHeartbeat;
-  await turnsOf[isBatch ? 'heartbeats' : (kind ?? 'monitoring')]?.next(client);
+  return turnsOf[isBatch ? 'heartbeats' : (kind ?? 'monitoring')]?.next(client) ?? resolved;
 }
 
 const searches = new RequestTurns(systemClock);

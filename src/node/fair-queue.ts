@@ -33,9 +33,12 @@ export class FairQueue<T> {
       const item = line.items[line.next];
       line.items[line.next++] = undefined;
       const isEmpty = line.next === line.items.length;
-      if (isEmpty || !keepsTurn) this.#byClient.delete(client);
-      // A map keeps the order of insertion, so this client is now behind all others.
-      if (!isEmpty && !keepsTurn) this.#byClient.set(client, line);
+      if (isEmpty) this.#byClient.delete(client);
+      else if (!keepsTurn && this.#byClient.size > 1) {
+        // A map keeps the order of insertion, so this client is now behind all others.
+        this.#byClient.delete(client);
+        this.#byClient.set(client, line);
+      }
       if (line.next > mostFree && line.next > line.items.length / 2) {
         line.items = line.items.slice(line.next);
         line.next = 0;
