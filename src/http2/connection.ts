@@ -385,7 +385,10 @@ export class ServerConnection implements StreamOwner {
     stream.content.length = 0;
     if (!this.#isClosed) this.#consumeConnection(stream.unconsumedBytes);
     stream.unconsumedBytes = 0;
-    stream.listener?.onClose();
+    const { listener } = stream;
+    // Former tables of the map still refer to the stream. They would move the whole request to the old generation.
+    stream.listener = null;
+    listener?.onClose();
     if (this.isOver) this.#listener.onOutput();
   }
 

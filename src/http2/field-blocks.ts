@@ -33,7 +33,7 @@ export class FieldBlocks {
     // Priorities are ignored (section 5.3.2).
     const priorityBytes = frame.flags & frameFlag.priority ? 5 : 0;
     if (payload.length < priorityBytes) throw frameSizeError('HEADERS has an invalid length');
-    const part = payload.subarray(priorityBytes);
+    const part = priorityBytes === 0 ? payload : payload.subarray(priorityBytes);
     if (frame.flags & frameFlag.endHeaders) return blockOf(frame, part);
     this.#first = { ...frame, payload: Buffer.alloc(0) };
     this.#add(part);

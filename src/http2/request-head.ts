@@ -21,7 +21,7 @@ export function requestHead(fields: readonly Field[]): RequestHead | null {
   let path = '';
   let authority: string | undefined;
   let regular = 0;
-  for (; fields[regular]?.name.startsWith(':'); regular++) {
+  for (; fields[regular]?.name[0] === ':'; regular++) {
     const { name, value } = fields[regular] as Field;
     if (!isValidValue(value)) return null;
     if (name === ':method' && !method) method = value;
@@ -48,11 +48,26 @@ export function areValidTrailers(fields: readonly Field[]): boolean {
 }
 
 function isValidField({ name, value }: Field): boolean {
-  if (!/^[!-9;-@[-~]+$/.test(name) || !isValidValue(value) || connectionFields.has(name)) return false;
+  if (!isValidName(name) || !isValidValue(value) || connectionFields.has(name)) return false;
   return name !== 'te' || value === 'trailers';
 }
 
-/** Section 8.2.1. */
+/** Section 8.2.1: visible ASCII characters, without capital letters and colons. Regular expressions take much longer. */
+function isValidName(name: string): boolean {
+  for (let at = 0; at < name.length; at++) {
+    const code = name.charCodeAt(at);
+    if (code <= 0x20 || code >= 0x7f || code === 0x3a || (code >= 0x41 && code <= 0x5a)) return false;
+  }
+  return name.length > 0;
+}
+
+/** Section 8.2.1: no NUL, LF or CR, and no space or tab at either end. */
 function isValidValue(value: string): boolean {
-  return !/[\0\n\r]|^[ \t]|[ \t]$/.test(value);
+  for (let at = 0; at < value.length; at++) {
+    const code = value.charCodeAt(at);
+    if (code > 0x20) continue;
+    if (code === 0x00 || code === 0x0a || code === 0x0d) return false;
+    if ((code === 0x20 || code === 0x09) && (at === 0 || at === value.length - 1)) return false;
+  }
+  return true;
 }

@@ -70,8 +70,10 @@ export class HpackEncoder {
     const length = this.#huffman ? huffmanLength(text) : text.length;
     writeInteger(out, this.#huffman ? 0x80 : 0x00, 7, length);
     const at = out.append(length);
-    if (this.#huffman) huffmanWrite(text, out.bytes, at);
-    else out.bytes.write(text, at, length, 'latin1');
+    const { bytes } = out;
+    if (this.#huffman) huffmanWrite(text, bytes, at);
+    // For short strings, this is faster than `Buffer.write`.
+    else for (let position = 0; position < length; position++) bytes[at + position] = text.charCodeAt(position);
   }
 }
 
