@@ -18,7 +18,8 @@ export class PrometheusMetrics implements MemberMetrics, ApiMetrics {
   readonly #registry = new Registry();
   readonly #httpRequests: Counter;
   readonly #httpDuration: Histogram;
-  readonly #grpcRequests: Counter;
+  /** Calls since the last scrape, by method and status code. A counter with labels is too slow for each call. */
+  readonly #grpcCalls = new Map<string, number[]>();
   readonly #writeDuration: Histogram;
   readonly #entriesPerWrite: Histogram;
   readonly #bytesPerWrite: Histogram;
@@ -58,11 +59,17 @@ export class PrometheusMetrics implements MemberMetrics, ApiMetrics {
       buckets: seconds,
       registers,
     });
-    this.#grpcRequests = new Counter({
+    const grpcRequests: Counter = new Counter({
       name: 'manifest_grpc_requests_total',
       help: 'gRPC calls',
       labelNames: ['method', 'code'],
       registers,
+      collect: () => {
+        for (const [method, counts] of this.#grpcCalls) {
+          for (const [code, count] of Object.entries(counts)) grpcRequests.inc({ method, code }, count);
+        }
+        this.#grpcCalls.clear();
+      },
     });
     this.#writeDuration = new Histogram({
       name: 'manifest_storage_write_duration_seconds',
@@ -170,7 +177,9 @@ export class PrometheusMetrics implements MemberMetrics, ApiMetrics {
   }
 
   grpcServed(method: string, code: number): void {
-    this.#grpcRequests.inc({ method, code: String(code) });
+    const counts = this.#grpcCalls.get(method) ?? [];
+    if (counts.length === 0) this.#grpcCalls.set(method, counts);
+    counts[code] = (counts[code] ?? 0) + 1;
   }
 
   heartbeatsServed(succeeded: number, failed: number): void {

@@ -138,3 +138,15 @@ describe('the share of heartbeats that succeed', () => {
     expect(window.share()).toBe(1);
   });
 });
+
+test('each gRPC call is counted once, however often the metrics are read', async () => {
+  const metrics = new PrometheusMetrics();
+  for (const scrapes of [1, 2]) {
+    for (const code of [0, 5, 0]) metrics.grpcServed('GetService', code);
+    const { samples } = parse(await metrics.render());
+    expect(samples.filter(({ name }) => name === 'manifest_grpc_requests_total')).toMatchObject([
+      { labels: { method: 'GetService', code: '0' }, value: 2 * scrapes },
+      { labels: { method: 'GetService', code: '5' }, value: scrapes },
+    ]);
+  }
+});
