@@ -312,9 +312,10 @@ export class LocalRegistry implements RegistryService {
     };
     const inService = () => ({ ...filter, services: [name] });
     const { staleness, requester } = await this.#readyToAnswer(inService, options, reserveIfLarge);
-    const answer = this.#answer(null, staleness);
+    const { revision, leader } = this.position();
     const instances = await this.#turns.inSlices(this.#host.state().queryingOf(name, filter), requester);
-    return { ...answer, value: await this.#recordsOf(instances, isReserved ? {} : options, requester) };
+    const value = await this.#recordsOf(instances, isReserved ? {} : options, requester);
+    return { value, revision, leader, staleness_ms: staleness };
   }
 
   async list(query: ListQuery, options: ServedOptions = {}): Promise<ReadResponse<InstancePage>> {
@@ -437,14 +438,17 @@ export class LocalRegistry implements RegistryService {
     options: ServedOptions,
     reserveInOneService?: () => Promise<void> | undefined,
   ): Promise<{ readonly staleness: number | null; readonly requester: Requester }> {
-    await this.#hold(filter, options);
+    // Each `await` costs a few percent of a read.
+    if (options.hold) await this.#hold(filter, options);
     this.#complete();
     const requester = this.#requesterOf(options);
-    await this.#turns.inSlices(this.#host.state().tidying(), requester);
+    if (!this.#host.state().isTidy) await this.#turns.inSlices(this.#host.state().tidying(), requester);
     const staleness = await this.#readiness.ready(options);
     const readyMs = this.#host.nowMs();
-    if (reserveInOneService) await reserveInOneService();
-    else await options.reserve?.(bytesPerSearchedService * this.#host.state().serviceCount);
+    const reserving = reserveInOneService
+      ? reserveInOneService()
+      : options.reserve?.(bytesPerSearchedService * this.#host.state().serviceCount);
+    if (reserving) await reserving;
     await options.turn?.(reserveInOneService !== undefined);
     requester.check?.();
     const waitedMs = this.#host.nowMs() - readyMs;

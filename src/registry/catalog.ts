@@ -292,6 +292,10 @@ export class Catalog {
     }
   }
 
+  get isTidy(): boolean {
+    return this.#untidy.size === 0;
+  }
+
   /** Whether the members of all values that few have are known. Searches for the others go in order. */
   get isComplete(): boolean {
     return this.#incomplete.size === 0;

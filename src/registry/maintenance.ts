@@ -28,13 +28,16 @@ const rankOf: Readonly<Record<Status, number>> = { up: 0, unknown: 1, unhealthy:
 
 /** The instances of a service: healthy ones first, draining ones last, and otherwise in the order in which they came. */
 export class HealthyFirst<T> {
-  readonly #groups: readonly T[][] = Array.from({ length: 6 }, () => []);
+  readonly #groups: readonly T[][] = [[], [], [], [], [], []];
 
   add(instance: T, status: Status, draining: boolean | undefined): void {
     this.#groups[rankOf[status] + (draining ? 3 : 0)]?.push(instance);
   }
 
   all(): T[] {
-    return this.#groups.flat();
+    // Several times faster than `flat`.
+    const all: T[] = [];
+    for (const group of this.#groups) for (const instance of group) all.push(instance);
+    return all;
   }
 }

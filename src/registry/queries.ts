@@ -171,6 +171,7 @@ export function repeated<T extends string>(
 
 /** @throws RegistryError `invalid_parameter` */
 export function parseConsistency(value: unknown): Consistency {
+  if (value === 'stale' || value === 'linearizable') return value;
   return value === undefined ? 'linearizable' : parseWith(consistency, value, 'invalid_parameter', 'consistency');
 }
 

@@ -171,6 +171,11 @@ export class RegistryState {
     return this.#catalog.tidying();
   }
 
+  /** Whether `tidying` has nothing to do. */
+  get isTidy(): boolean {
+    return this.#catalog.isTidy;
+  }
+
   /** Whether every index knows what it should; a search that finds one that does not takes longer. */
   get isComplete(): boolean {
     return this.#catalog.isComplete;

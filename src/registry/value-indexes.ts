@@ -36,6 +36,7 @@ export class ValueIndexes {
     interface: new ShardedMap(),
     version: new ShardedMap(),
   };
+  readonly #all = Object.values(this.#indexes);
   readonly #newPostings: () => Postings<number>;
 
   constructor(newPostings: () => Postings<number>) {
@@ -64,7 +65,7 @@ export class ValueIndexes {
   /** Distinct values of all kinds. */
   get size(): number {
     let size = 0;
-    for (const index of Object.values(this.#indexes)) size += index.size;
+    for (const index of this.#all) size += index.size;
     return size;
   }
 
