@@ -75,14 +75,14 @@ export class AdmissionGate {
 export class Account {
   readonly #client: string;
   readonly #memory: SharedLimit;
-  readonly #hasPlace: boolean;
+  readonly hasPlace: boolean;
   /** Each gives something back. `null` when the account is closed. */
   #taken: (() => void)[] | null;
 
   constructor(client: string, memory: SharedLimit, places: SharedLimit | null) {
     this.#client = client;
     this.#memory = memory;
-    this.#hasPlace = places !== null;
+    this.hasPlace = places !== null;
     this.#taken = places ? [places.take(client)] : [];
   }
 
@@ -96,7 +96,7 @@ export class Account {
 
   /** The client is gone, and the work continues. Without a place, nothing else would limit such requests. */
   abandon(): void {
-    if (!this.#hasPlace) this.#taken?.push(this.#memory.take(this.#client, abandonedBytes));
+    if (!this.hasPlace) this.#taken?.push(this.#memory.take(this.#client, abandonedBytes));
   }
 
   close(): void {

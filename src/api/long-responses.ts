@@ -2,7 +2,7 @@ import { processBudget } from '../node/memory-budget.ts';
 import { SharedLimit } from '../node/shared-limit.ts';
 
 /** Shorter responses do not wait. */
-const longBytes = 16 * 1024;
+export const longBytes = 16 * 1024;
 
 /** A response that is longer than this share of the budget counts as this share, so that it can be built at all. */
 const mostOfBudget = 0.25;

@@ -237,6 +237,10 @@ describe('when each request takes longer than a turn of the event loop has for t
       (i: number) =>
         client.call('manifest.v1.Registry/ListServices', { filter: { version: `^${i}` }, after_revision: 0 }),
     ],
+    [
+      'queries in one service',
+      (i: number) => client.call('manifest.v1.Registry/GetService', { name: 'web', filter: { version: `^${i}` } }),
+    ],
     ['registrations', (i: number) => client.call('manifest.v1.Registry/Register', registration(i))],
     ['REST queries', (i: number) => fetch(`${rest.url}/v1/services?version=^${i}`)],
     ['REST long polls', (i: number) => fetch(`${rest.url}/v1/services?version=^${i}&index=0`)],

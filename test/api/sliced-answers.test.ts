@@ -1,8 +1,8 @@
 import { Readable } from 'node:stream';
 import { expect, test, vi } from 'vitest';
 import type { UnaryCall } from '../../src/api/grpc/calls.ts';
-import { Encoded, encodedInSlices, takingEncoded } from '../../src/api/grpc/encoded.ts';
-import { pageOfBytes, recordBytes } from '../../src/api/grpc/record-bytes.ts';
+import { Encoded, takingEncoded } from '../../src/api/grpc/encoded.ts';
+import { encodedPage, recordBytes } from '../../src/api/grpc/record-bytes.ts';
 import { RegistrationMemory } from '../../src/api/registration-memory.ts';
 import { recordsJson } from '../../src/api/rest/record-json.ts';
 import { jsonInSlices, ListInPieces } from '../../src/api/rest/sliced-json.ts';
@@ -78,6 +78,8 @@ interface Response {
 const response = messageOf<Response>('manifest.v1.ListServicesResponse');
 
 const call: UnaryCall = {
+  turnToSearch: async () => {},
+  turnToSend: () => undefined,
   client: () => 'client',
   isGone: () => false,
   reserve: async () => {},
@@ -85,14 +87,14 @@ const call: UnaryCall = {
 };
 
 test('a gRPC response is not encoded to its end for a client that is gone', async () => {
-  const work = encodedInSlices(pageOfBytes, { instances: records }, recordBytes, { ...call, isGone: () => true });
+  const work = encodedPage({}, records, { ...call, isGone: () => true });
   await expect(work).rejects.toThrow('The client is gone.');
 });
 
 test.each([0, 1, 100, 101, 1_234])('a gRPC response of %d instances in slices is one message', async (count) => {
   const instances = records.slice(0, count);
   const facts = { total: 9_999, revision: 77, leader: 'a', next_cursor: 'c' };
-  const { result, turns } = await turnsDuring(encodedInSlices(pageOfBytes, { ...facts, instances }, recordBytes, call));
+  const { result, turns } = await turnsDuring(encodedPage(facts, instances, call));
   const inOneGo = response.serialize({ ...facts, instances });
   expect(response.deserialize(result.bytes)).toEqual(response.deserialize(inOneGo));
   expect(response.deserialize(result.bytes)).toMatchObject({ total: 9_999, revision: 77 });
@@ -101,9 +103,7 @@ test.each([0, 1, 100, 101, 1_234])('a gRPC response of %d instances in slices is
 });
 
 test('long records leave turns to others while they are encoded for gRPC', async () => {
-  const { result, turns } = await turnsDuring(
-    encodedInSlices(pageOfBytes, { instances: longRecords }, recordBytes, call),
-  );
+  const { result, turns } = await turnsDuring(encodedPage({}, longRecords, call));
   expect(turns).toBeGreaterThanOrEqual(Math.floor(result.bytes.length / 50_000));
 });
 

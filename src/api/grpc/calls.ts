@@ -1,5 +1,5 @@
 import type { MethodDefinition, sendUnaryData } from '@grpc/grpc-js';
-import { status as grpcStatus, Metadata as MetadataClass } from '@grpc/grpc-js';
+import { status as grpcStatus } from '@grpc/grpc-js';
 import type { SharedLimit } from '../../node/shared-limit.ts';
 import { RegistryError } from '../../registry/errors.ts';
 import { maxServices } from '../../registry/queries.ts';
@@ -14,9 +14,9 @@ import type { Closing } from '../closing.ts';
 import type { Connections } from '../connections.ts';
 import { asRegistryError, statusOf } from '../error-table.ts';
 import type { HeldMemory } from '../held-memory.ts';
-import { ResponseRoom } from '../long-responses.ts';
+import { longBytes, ResponseRoom } from '../long-responses.ts';
 import { idempotencyKeyHeader, requestIdFrom, requestIdHeader } from '../request-id.ts';
-import { turnToBegin } from '../request-turns.ts';
+import { turnToBegin, turnToSearch, turnToSend } from '../request-turns.ts';
 import { inTermsOfMessages } from './field-names.ts';
 import type { CallClient, ServerCall } from './protocol/server-call.ts';
 
@@ -40,6 +40,8 @@ export interface CallRules<Request = unknown> {
   /** As that of a `Route` of REST. */
   readonly admission: RequestKind | null | ((request: Request) => RequestKind | null);
   readonly isWrite?: true;
+  /** Whether there is nothing to validate, so that the request need not wait for a turn to begin. */
+  readonly isTrivial?: (request: Request) => boolean;
 }
 
 /** What a handler may ask of its call beside the message. */
@@ -50,6 +52,9 @@ export interface UnaryCall {
   client(): string;
   /** Waits until the response may take this much memory. */
   reserve(bytes: number): Promise<void>;
+  turnToSearch(isInOneService?: boolean): Promise<void>;
+  /** Waits until the response may be encoded. @returns nothing if it may be encoded at once */
+  turnToSend(): Promise<void> | undefined;
   isGone(): boolean;
 }
 
@@ -129,6 +134,7 @@ export function decoded<Request>(request: Request | Undecodable): Request {
 export function callOptionsOf(call: CallWithHeaders, deadlineMs: number, passTokenOn: boolean): ServedOptions {
   return {
     arrivedMs: performance.now(),
+    client: call.client.name,
     requestId: requestIdFrom(call.header(requestIdHeader)),
     idempotencyKey: call.header(idempotencyKeyHeader) || undefined,
     authToken: passTokenOn ? (bearerToken(call.header('authorization')) ?? undefined) : undefined,
@@ -138,6 +144,7 @@ export function callOptionsOf(call: CallWithHeaders, deadlineMs: number, passTok
 }
 
 interface CallWithHeaders {
+  readonly client: CallClient;
   header(name: string): string | undefined;
 }
 
@@ -151,33 +158,34 @@ export function unary<Request, Response>(
     const options = callOptionsOf(call, call.getDeadline(), context.passTokenOn);
     let account: Account | undefined;
     const end = () => account?.close();
-    const work = async () => {
+    const endOfCall = new EndOfCall(call, context.closing);
+    const begin = () => {
       const request = decoded(call.takeRequest());
       const admission = typeof rules.admission === 'function' ? rules.admission(request) : rules.admission;
       account = context.gate.enter(admission, call.client.name, call.requestBytes);
       if (rules.isWrite) account.keep(memoryOfBody(request));
-      call.once('cancelled', () => account?.abandon());
-      await turnToBegin(admission, call.client.name);
-      const endOfCall = new EndOfCall(call, context.closing);
-      try {
-        return await respond(request, options, endOfCall);
-      } finally {
-        endOfCall.forget();
-      }
+      if (!account.hasPlace) call.once('cancelled', () => account?.abandon());
+      if (rules.isTrivial?.(request)) return respond(request, options, endOfCall);
+      return turnToBegin(admission, call.client.name).then(() => respond(request, options, endOfCall));
     };
-    work().then(
-      (response) => {
-        context.metrics?.grpcServed(rules.name, grpcStatus.OK);
-        const trailer = new MetadataClass();
-        trailer.set(requestIdHeader, options.requestId ?? '');
-        callback(null, response, trailer);
-        whenRead(context, call, call.responseBytes, end);
-      },
-      (thrown: unknown) => {
-        callback(failure(context, rules.name, thrown, options.requestId ?? ''));
-        whenRead(context, call, 0, end);
-      },
-    );
+    const succeed = (response: Response) => {
+      endOfCall.forget();
+      context.metrics?.grpcServed(rules.name, grpcStatus.OK);
+      const fields = [{ name: requestIdHeader, value: options.requestId ?? '' }];
+      if (call.sendMessage(response)) call.sendStatus({ code: grpcStatus.OK, details: '', fields });
+      whenRead(context, call, call.responseBytes, end);
+    };
+    const fail = (thrown: unknown) => {
+      endOfCall.forget();
+      callback(failure(context, rules.name, thrown, options.requestId ?? ''));
+      whenRead(context, call, 0, end);
+    };
+    try {
+      begin().then(succeed, fail);
+    } catch (thrown) {
+      // Not at once: the frames that have arrived with this one may cancel the call.
+      queueMicrotask(() => fail(thrown));
+    }
   };
 }
 
@@ -204,13 +212,17 @@ export function whenRead(context: CallContext, call: EndingCall, bytes: number, 
   });
 }
 
+const atOnce = Promise.resolve();
+
 /** Listens for the end of a call only once somebody wants to know of it. */
 class EndOfCall implements UnaryCall {
   readonly #call: ServerCall;
   readonly #closing: Closing;
   #end: AbortController | null = null;
   #room: ResponseRoom | null = null;
-  readonly #abort = () => this.#end?.abort();
+  #abort: (() => void) | null = null;
+  /** It has not waited since its turn to search, so the time of its response counts in that turn. */
+  #hasTurn = false;
 
   constructor(call: ServerCall, closing: Closing) {
     this.#call = call;
@@ -219,7 +231,9 @@ class EndOfCall implements UnaryCall {
 
   endSignal(): AbortSignal {
     if (this.#end) return this.#end.signal;
-    this.#end = new AbortController();
+    const end = new AbortController();
+    this.#end = end;
+    this.#abort = () => end.abort();
     this.#call.on('cancelled', this.#abort);
     this.#closing.listen(this.#abort);
     if (this.#call.cancelled || this.#closing.aborted) this.#abort();
@@ -230,9 +244,20 @@ class EndOfCall implements UnaryCall {
     return this.#call.client.name;
   }
 
-  async reserve(bytes: number): Promise<void> {
+  reserve(bytes: number): Promise<void> {
+    if (bytes < longBytes && !this.#room) return atOnce;
+    this.#hasTurn = false;
     this.#room ??= new ResponseRoom(this.client());
-    await this.#room.reserve(bytes);
+    return this.#room.reserve(bytes);
+  }
+
+  turnToSearch(isInOneService?: boolean): Promise<void> {
+    this.#hasTurn = true;
+    return turnToSearch(this.client(), isInOneService);
+  }
+
+  turnToSend(): Promise<void> | undefined {
+    return this.#hasTurn ? undefined : turnToSend(this.client());
   }
 
   isGone(): boolean {
@@ -241,7 +266,7 @@ class EndOfCall implements UnaryCall {
 
   forget(): void {
     this.#room?.release();
-    if (!this.#end) return;
+    if (!this.#abort) return;
     this.#call.off('cancelled', this.#abort);
     this.#closing.forget(this.#abort);
   }

@@ -2,8 +2,10 @@ import type { MethodDefinition } from '@grpc/grpc-js';
 import { RegistryError } from '../../registry/errors.ts';
 import { Pace, type Sliced } from '../../registry/slices.ts';
 import { bytesPerSlice, concatenating, encodingTurns } from '../encoding-turns.ts';
-import { turnToSend } from '../request-turns.ts';
 import type { UnaryCall } from './calls.ts';
+
+/** Encoding a message takes longer than JSON. */
+export const messageBytesPerSlice = bytesPerSlice / 2;
 
 interface Serializer {
   serialize(message: object): Uint8Array;
@@ -34,20 +36,28 @@ export function takingEncoded<Request, Response>(
  * their lists are concatenated, and fields that occur once are kept.
  *
  * @param toElement makes what the response has in its lists into what the message has there
- * @param call clients take turns, and the work for a client that is gone ends
  */
-export async function encodedInSlices<Element extends object>(
+export function encodedInSlices<Element extends object>(
   { serialize }: Serializer,
   response: object,
   toElement: (element: Element) => object,
   call: UnaryCall,
 ): Promise<Encoded> {
+  return inTurns(encoding(serialize, response, toElement), call);
+}
+
+/** @param call clients take turns, and the work for a client that is gone ends */
+export async function inTurns(work: Sliced<Buffer>, call: UnaryCall): Promise<Encoded> {
+  const turn = call.turnToSend();
+  if (turn) await turn;
+  const first = work.next();
+  if (first.done) return new Encoded(first.value);
   const check = () => {
     if (call.isGone()) throw new RegistryError('service_unavailable', 'The client is gone.');
   };
   const requester = { client: call.client(), check };
-  await turnToSend(call.client());
-  return new Encoded(await encodingTurns.inSlices(encoding(serialize, response, toElement), requester));
+  await encodingTurns.next(requester);
+  return new Encoded(await encodingTurns.inSlices(work, requester));
 }
 
 function* encoding<Element extends object>(
@@ -57,8 +67,7 @@ function* encoding<Element extends object>(
 ): Sliced<Buffer> {
   const lists = Object.entries(response).filter((entry): entry is [string, Element[]] => Array.isArray(entry[1]));
   const pieces = [serialize({ ...response, ...Object.fromEntries(lists.map(([field]) => [field, []])) })];
-  // Encoding a message takes longer than JSON.
-  const pace = new Pace(bytesPerSlice / 2);
+  const pace = new Pace(messageBytesPerSlice);
   for (const [field, list] of lists) {
     for (const element of list) {
       const piece = serialize({ [field]: [toElement(element)] });

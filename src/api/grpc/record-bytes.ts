@@ -1,9 +1,12 @@
 import protobuf from 'protobufjs';
-import { madeOnce } from '../../registry/made-once.ts';
 import type { InstanceRecord } from '../../registry/records.ts';
+import { Pace, type Sliced } from '../../registry/slices.ts';
 import { messageOf } from '../../wire/protocol.ts';
 import type { ListServicesResponse } from '../../wire/query-messages.ts';
+import { concatenating } from '../encoding-turns.ts';
 import { RegistrationMemory } from '../registration-memory.ts';
+import type { UnaryCall } from './calls.ts';
+import { type Encoded, inTurns, messageBytesPerSlice } from './encoded.ts';
 
 const instance = messageOf<object>('manifest.v1.Instance');
 const page = messageOf<object>('manifest.v1.ListServicesResponse');
@@ -15,22 +18,37 @@ const registrations = new RegistrationMemory<Uint8Array>((registration, lease) =
   instance.serialize({ ...registration, ...lease }),
 );
 
-/** The bytes of `manifest.v1.Instance`, encoded once for each record. Concatenated messages are one message. */
-export const recordBytes = madeOnce(new WeakMap<InstanceRecord, Uint8Array>(), (record: InstanceRecord) => {
+/** Copying a record that was encoded before takes this many times less time than encoding it. */
+const copyDivisor = 32;
+
+/** Each record as an element of `instances`: with its tag and length. */
+const elements = new WeakMap<InstanceRecord, Uint8Array>();
+
+/** The bytes of `manifest.v1.Instance`. Concatenated messages are one message. */
+export function recordBytes(record: InstanceRecord): Uint8Array {
   const { status, last_heartbeat, revision, draining, weight } = record;
   return Buffer.concat([
     registrations.of(record),
     instance.serialize({ status, last_heartbeat, revision, draining, weight }),
   ]);
-});
+}
 
-type Page = Partial<Omit<ListServicesResponse, 'instances'>> & { readonly instances?: readonly Uint8Array[] };
+type PageFacts = Partial<Omit<ListServicesResponse, 'instances'>>;
 
-/** `GetServiceResponse` and `ListServicesResponse` with the bytes of their instances. */
-export const pageOfBytes = {
-  serialize({ instances = [], ...facts }: Page): Uint8Array {
-    const writer = protobuf.Writer.create();
-    for (const bytes of instances) writer.uint32(instancesTag).bytes(bytes);
-    return Buffer.concat([page.serialize(facts), writer.finish()]);
-  },
-};
+/** `GetServiceResponse` or `ListServicesResponse`, encoded in slices. Each record is encoded only once. */
+export function encodedPage(facts: PageFacts, records: readonly InstanceRecord[], call: UnaryCall): Promise<Encoded> {
+  return inTurns(encodingPage(facts, records), call);
+}
+
+function* encodingPage(facts: PageFacts, records: readonly InstanceRecord[]): Sliced<Buffer> {
+  const pieces: Uint8Array[] = [page.serialize(facts)];
+  const pace = new Pace(messageBytesPerSlice);
+  for (const record of records) {
+    const known = elements.get(record);
+    const element = known ?? protobuf.Writer.create().uint32(instancesTag).bytes(recordBytes(record)).finish();
+    if (!known) elements.set(record, element);
+    pieces.push(element);
+    if (pace.isOver(known ? element.length / copyDivisor : element.length)) yield;
+  }
+  return yield* concatenating(pieces);
+}

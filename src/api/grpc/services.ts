@@ -22,6 +22,7 @@ import {
 } from '../../wire/history-messages.ts';
 import { messageOf } from '../../wire/protocol.ts';
 import {
+  type FilterMessage,
   fromFilter,
   type GetServiceRequest,
   type ListServicesRequest,
@@ -32,12 +33,11 @@ import {
 import { parseHeartbeatBatch } from '../heartbeat-batch.ts';
 import { countHeartbeats } from '../heartbeat-counting.ts';
 import { warningsFor } from '../registration-warnings.ts';
-import { turnToSearch } from '../request-turns.ts';
 import { type CallContext, type CallRules, type UnaryCall, unary } from './calls.ts';
 import { encodedInSlices } from './encoded.ts';
 import { type HeartbeatsRequest, heartbeatStream } from './heartbeat-stream.ts';
 import type { Implementation } from './protocol/grpc-server.ts';
-import { pageOfBytes, recordBytes } from './record-bytes.ts';
+import { encodedPage } from './record-bytes.ts';
 import { watchStream } from './watch-stream.ts';
 
 const catalog = messageOf<object>('manifest.v1.GetCatalogResponse');
@@ -50,40 +50,43 @@ const search = messageOf<object>('manifest.v1.SearchResponse');
 /** gRPC clients reject longer messages by default, with an error that does not say what to do. */
 const mostServiceBytes = 4 * 1024 * 1024;
 
+const noFilter = parseInstanceFilter({});
+
 /** `manifest.v1.Registry` */
 export function registryImplementation(context: CallContext): Implementation {
   const { registry, limits } = context;
   const leases = countHeartbeats(registry, context.metrics);
   const write = (name: string): CallRules => ({ name, admission: 'other', isWrite: true });
-  const renewal = (name: string): CallRules => ({ name, admission: 'heartbeat', isWrite: true });
+  const renewal = (name: string): CallRules => ({ name, admission: 'heartbeat', isWrite: true, isTrivial: () => true });
   const read = (name: string): CallRules => ({ name, admission: 'other' });
   const heldRead = (name: string): CallRules<Pick<ReadRequest, 'after_revision'>> => ({
     name,
     admission: ({ after_revision }) => (after_revision === undefined ? 'other' : 'watch'),
   });
+  const getService: CallRules<GetServiceRequest> = {
+    ...heldRead('GetService'),
+    isTrivial: ({ filter, after_revision }) => after_revision === undefined && isEmptyFilter(filter),
+  };
   return {
     Register: unary<Registration, object>(context, write('Register'), async (request, options, call) => {
       // A version that is not set is empty in the message.
       const registration = { ...request, version: request.version || undefined };
       const client = call.client();
-      const result = await registry.register(registration, { ...options, client });
+      const result = await registry.register(registration, options);
       return { ...result, warnings: warningsFor(request, client) };
     }),
-    Heartbeat: unary<HeartbeatTarget, object>(context, renewal('Heartbeat'), (target, options, call) =>
-      leases.heartbeat(target, { ...options, client: call.client() }),
+    Heartbeat: unary<HeartbeatTarget, object>(context, renewal('Heartbeat'), (target, options) =>
+      leases.heartbeat(target, options),
     ),
-    Heartbeats: unary<HeartbeatsRequest, object>(context, renewal('Heartbeats'), async ({ instances }, options, call) =>
-      leases.heartbeats(parseHeartbeatBatch({ instances }, limits.heartbeatsPerRequest), {
-        ...options,
-        client: call.client(),
-      }),
+    Heartbeats: unary<HeartbeatsRequest, object>(context, renewal('Heartbeats'), ({ instances }, options) =>
+      leases.heartbeats(parseHeartbeatBatch({ instances }, limits.heartbeatsPerRequest), options),
     ),
     HeartbeatStream: heartbeatStream(context, leases),
     Deregister: unary<HeartbeatTarget, object>(context, write('Deregister'), (target, options) =>
       registry.deregister(target, options),
     ),
-    Update: unary<InstanceUpdate, object>(context, write('Update'), async (update, options, call) => ({
-      instance: await registry.update(update, { ...options, client: call.client() }),
+    Update: unary<InstanceUpdate, object>(context, write('Update'), async (update, options) => ({
+      instance: await registry.update(update, options),
     })),
     SetMaintenance: unary<MaintenanceUpdate, object>(context, write('SetMaintenance'), (update, options) =>
       registry.setMaintenance(update, options),
@@ -99,12 +102,13 @@ export function registryImplementation(context: CallContext): Implementation {
       const response = { ...toQueryResponse(result), services, total, next_cursor };
       return encodedInSlices(catalog, response, (service) => service, call);
     }),
-    GetService: unary<GetServiceRequest, object>(context, heldRead('GetService'), async (request, options, call) => {
+    GetService: unary<GetServiceRequest, object>(context, getService, async (request, options, call) => {
       const name = parseName(request.name);
-      const filter = parseInstanceFilter(parametersOf(fromFilter(request.filter)));
+      const filter = isEmptyFilter(request.filter)
+        ? noFilter
+        : parseInstanceFilter(parametersOf(fromFilter(request.filter)));
       const result = await registry.getInstances(name, filter, readOptions(request, options, call));
-      const response = { ...toQueryResponse(result), instances: result.value };
-      const encoded = await encodedInSlices(pageOfBytes, response, recordBytes, call);
+      const encoded = await encodedPage(toQueryResponse(result), result.value, call);
       if (encoded.bytes.length <= mostServiceBytes) return encoded;
       throw new RegistryError(
         'payload_too_large',
@@ -121,8 +125,7 @@ export function registryImplementation(context: CallContext): Implementation {
         const query = { ...fromFilter(request.filter), ...page, cursor: request.cursor || undefined };
         const result = await registry.list(parseListQuery(parametersOf(query)), readOptions(request, options, call));
         const { instances, total, next: next_cursor } = result.value;
-        const response = { ...toQueryResponse(result), instances, total, next_cursor };
-        return encodedInSlices(pageOfBytes, response, recordBytes, call);
+        return encodedPage({ total, next_cursor, ...toQueryResponse(result) }, instances, call);
       },
     ),
     GetHistory: unary<GetHistoryRequest, object>(context, heldRead('GetHistory'), async (request, options, call) => {
@@ -154,6 +157,11 @@ export function registryImplementation(context: CallContext): Implementation {
   };
 }
 
+/** Lists and maps are part of a decoded message even if they are empty. */
+function isEmptyFilter(filter: FilterMessage | undefined): boolean {
+  return !filter || Object.values(filter).every((each) => typeof each === 'object' && Object.keys(each).length === 0);
+}
+
 function readOptions(request: ReadRequest, options: ServedOptions, call: UnaryCall): ServedOptions {
   const { after_revision: index, wait } = request;
   const hold = parseHold({ index, wait: wait === undefined ? undefined : `${Math.round(wait * 1_000)}ms` });
@@ -164,7 +172,7 @@ function readOptions(request: ReadRequest, options: ServedOptions, call: UnaryCa
     authToken: options.authToken,
     timeoutMs: options.timeoutMs,
     consistency: parseConsistency(request.consistency),
-    turn: (isInOneService) => turnToSearch(call.client(), isInOneService),
+    turn: (isInOneService) => call.turnToSearch(isInOneService),
     reserve: (bytes) => call.reserve(bytes),
     client: call.client(),
     isGone: () => call.isGone(),

@@ -78,10 +78,11 @@ export class MessageReader {
   }
 }
 
-export function withPrefix(message: Uint8Array): Buffer {
+/** @param length of the message, if this is only its beginning */
+export function withPrefix(message: Uint8Array, length = message.length): Buffer {
   const bytes = Buffer.allocUnsafe(prefixBytes + message.length);
   bytes[0] = 0;
-  bytes.writeUInt32BE(message.length, 1);
+  bytes.writeUInt32BE(length, 1);
   bytes.set(message, prefixBytes);
   return bytes;
 }

@@ -50,6 +50,9 @@ export interface Method {
   readonly observe: (call: ServerCall) => CallObserver;
 }
 
+/** Longer messages are not copied to join their prefix, which gets a frame of its own. */
+const mostCopiedBytes = 4_000;
+
 /** Timers of similar length share a list in Node, which makes them cheap. */
 const timerStepMs = 16;
 const longestTimerMs = 2 ** 31 - 1;
@@ -147,6 +150,7 @@ export class ServerCall<Request = unknown> extends EventEmitter implements Strea
       this.sendStatus({ code: grpcStatus.INTERNAL, details: 'grpc-timeout is invalid.' });
       return;
     }
+    if (timeoutMs === Number.POSITIVE_INFINITY) return;
     this.#deadlineMs = Date.now() + timeoutMs;
     if (timeoutMs > longestTimerMs - timerStepMs) return;
     const timerMs = Math.ceil(timeoutMs / timerStepMs) * timerStepMs;
@@ -313,7 +317,11 @@ export class ServerCall<Request = unknown> extends EventEmitter implements Strea
     }
     this.responseBytes = bytes.length;
     this.sendMetadata();
-    this.#stream.write(withPrefix(bytes));
+    if (bytes.length <= mostCopiedBytes) this.#stream.write(withPrefix(bytes));
+    else {
+      this.#stream.write(withPrefix(bytes.subarray(0, 0), bytes.length));
+      this.#stream.write(bytes);
+    }
     return true;
   }
 

@@ -10,6 +10,8 @@ export interface CallStatus {
   readonly code: number;
   readonly details: string;
   readonly metadata?: Metadata | null;
+  /** Instead of `metadata`, which takes long to make. They must be valid. */
+  readonly fields?: readonly Field[];
 }
 
 export const responseHead: readonly Field[] = [{ name: ':status', value: '200' }, contentType, acceptEncoding];
@@ -56,8 +58,8 @@ export function fieldsOf(metadata: Metadata): Field[] {
   return fields;
 }
 
-export function trailersOf({ code, details, metadata }: CallStatus): Field[] {
-  const trailers = metadata ? fieldsOf(metadata) : [];
+export function trailersOf({ code, details, metadata, fields = [] }: CallStatus): Field[] {
+  const trailers = metadata ? fieldsOf(metadata) : fields;
   if (code === grpcStatus.OK) return [statusOk, ...trailers];
   const message = encodeURI(Buffer.from(details ?? '').toString());
   return [{ name: 'grpc-status', value: String(code) }, { name: 'grpc-message', value: message }, ...trailers];
