@@ -79,6 +79,7 @@ export class Heartbeats {
     const found = targets.map((target) => (mayWrite(target.name, options) ? this.#leaseOf(target) : null));
     const known = found.filter((leaseId) => leaseId !== null);
     const renewed = known.length > 0 ? await this.#gatherer.renew(known, options.client) : [];
+    if (renewed.length === inputs.length && !renewed.includes(null)) return { renewed: inputs.length, failed: [] };
     let next = 0;
     const level = this.#levelInTurns(options);
     const failures = targets.map((target, position) => {

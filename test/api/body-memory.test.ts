@@ -95,8 +95,10 @@ test('a stream of heartbeats counts the batch whose response is not read, and th
   await once(stream, 'response');
   await setImmediate();
   expect(heldMemory.bytes).toBeGreaterThan(1_500_000);
+  const heldBytes = heldMemory.bytes;
   stream.write(batch);
-  await expect.poll(() => heldMemory.bytes).toBeGreaterThan(3_000_000);
+  // It waits as it arrived. Decoded, it would take as much as the first one.
+  await expect.poll(() => heldMemory.bytes).toBe(heldBytes + batch.length);
 });
 
 test('gRPC counts the decoded message of a request that its client does not end', async () => {

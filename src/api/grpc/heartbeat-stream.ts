@@ -52,50 +52,31 @@ export function heartbeatStream(context: CallContext, leases: HeartbeatService):
      * every stream, and what is held for seconds is dear to collect.
      * @returns whether there may be another batch
      */
-    const respondToNext = async (requests: AsyncIterator<HeartbeatsRequest | Undecodable>): Promise<boolean> => {
-      const next = await requests.next();
-      if (next.done) return false;
+    const respondToNext = async (): Promise<boolean> => {
+      const request = await stream.next();
+      if (request === null || isOver) return false;
       isIdle = false;
-      const requestBytes = memoryOfBody(next.value);
-      const response = await responseTo(context, leases, stream, next.value, requestBytes);
-      // A stream that is over takes nothing, and never says that it took it.
+      const requestBytes = memoryOfBody(request);
+      const response = await responseTo(context, leases, stream, request, requestBytes);
       if (stream.cancelled) return false;
-      await send(context, stream, response, requestBytes);
+      const taken = stream.send(response);
+      if (taken) {
+        // With thousands of failures, a response can have 1 MB. The request is kept as long.
+        const unread = context.heldMemory.hold(stream.responseBytes + requestBytes, () => stream.client.socket);
+        await taken;
+        unread.release();
+      }
       if (context.closing.aborted) throw stopping();
       isIdle = true;
       return true;
     };
     const serve = async () => {
-      // Left open at its end: the status of the call has still to be sent.
-      const requests: AsyncIterator<HeartbeatsRequest | Undecodable> = stream.iterator({ destroyOnReturn: false });
-      while (await respondToNext(requests));
+      while (await respondToNext());
       await packetRead();
     };
     context.closing.listen(endIfIdle);
     serve().then(() => end(null), end);
   };
-}
-
-/**
- * Resolves when the client has taken the response, or is gone. With thousands of failures, one can have 1 MB.
- * @param requestBytes memory of the request, which the stream keeps until then
- */
-function send(
-  { heldMemory }: CallContext,
-  stream: Stream,
-  response: HeartbeatStreamResponse,
-  requestBytes: number,
-): Promise<void> {
-  return new Promise((resolve) => {
-    const unread = heldMemory.hold(0, () => stream.client.socket);
-    const done = () => {
-      stream.off('cancelled', done);
-      unread.release();
-      resolve();
-    };
-    stream.on('cancelled', done).write(response, done);
-    unread.grow(stream.responseBytes + requestBytes);
-  });
 }
 
 /**
@@ -123,7 +104,7 @@ async function responseTo(
 ): Promise<HeartbeatStreamResponse> {
   // A stream has no use for its own deadline here: each batch has the registry's usual time.
   const client = stream.client.name;
-  const options = { ...callOptionsOf(stream, Number.POSITIVE_INFINITY, context.passTokenOn), client };
+  const options = callOptionsOf(stream, Number.POSITIVE_INFINITY, context.passTokenOn);
   try {
     const account = context.gate.enter('heartbeat', client);
     try {

@@ -466,7 +466,7 @@ export const memberMutations: readonly Mutation[] = [
     title: 'A stream of heartbeats holds the batch that it answered last',
     file: 'src/api/grpc/heartbeat-stream.ts',
     search: '      isIdle = false;\n      const requestBytes',
-    replacement: '      isIdle = false;\n      Object.assign(stream, { last: next.value });\n      const requestBytes',
+    replacement: '      isIdle = false;\n      Object.assign(stream, { last: request });\n      const requestBytes',
     caughtBy: [{ test: 'test/api/heartbeat-stream.test.ts', named: 'holds no batch' }],
   },
   {

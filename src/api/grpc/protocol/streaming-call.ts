@@ -20,6 +20,8 @@ export class StreamingCall<Request, Response> extends Duplex {
   /** Estimated memory of the last message that was received. */
   #lastBytes = 0;
   #written: (() => void) | null = null;
+  /** Waits in `next`. */
+  #take: ((message: unknown) => void) | null = null;
 
   constructor(call: ServerCall<Request>) {
     // Each message that waits here can be long.
@@ -86,8 +88,44 @@ export class StreamingCall<Request, Response> extends Duplex {
   /** @param message `null` when there are no more. To be called while `isReading` */
   receive(message: Request | null): void {
     this.isReading = false;
+    if (this.#handOver(message)) return;
     if (message !== null) this.#lastBytes = memoryOfBody(message);
     this.push(message);
+  }
+
+  /**
+   * Reads the next message without Node's stream, which costs more than a heartbeat. Not to be combined with `read`.
+   * @returns `null` when there are no more, or the call is over
+   */
+  next(): Promise<Request | null> {
+    return new Promise((take) => {
+      this.#take = take as (message: unknown) => void;
+      if (this.cancelled) this.#handOver(null);
+      else this._read();
+    });
+  }
+
+  #handOver(message: Request | null): boolean {
+    const take = this.#take;
+    this.#take = null;
+    take?.(message);
+    return take !== null;
+  }
+
+  /**
+   * As `next`, for `write`.
+   * @returns resolves when the client has taken the message or the call is over; `null` if that is so already
+   */
+  send(message: Response): Promise<void> | null {
+    if (this.cancelled || (this.#call.sendMessage(message) && !this.#call.isBlocked)) return null;
+    return new Promise((resolve) => {
+      if (this.cancelled) return resolve();
+      this.once('cancelled', resolve);
+      this.#written = () => {
+        this.off('cancelled', resolve);
+        resolve();
+      };
+    });
   }
 
   override _read(): void {
@@ -120,6 +158,7 @@ export class StreamingCall<Request, Response> extends Duplex {
   over(): void {
     this.cancelled = true;
     this.emit('cancelled', 'cancelled');
+    this.#handOver(null);
     this.destroy();
   }
 }
