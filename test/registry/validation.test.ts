@@ -304,7 +304,7 @@ describe('a registration is refused, with field, value and fix:', () => {
   });
 });
 
-test('a registration is accepted exactly when its schema accepts it, although most skip the schema', () => {
+test('a registration is accepted exactly when its schema accepts it, with the same result, although most skip the schema', () => {
   const choices: Readonly<Record<string, readonly [unknown, ...unknown[]]>> = {
     name: ['billing', 'Billing', '', a(65), 7, undefined],
     id: ['billing-1', undefined, '', 'ü', a(129), null],
@@ -327,6 +327,7 @@ test('a registration is accepted exactly when its schema accepts it, although mo
       ...[{ environment: 'test' }, { region: 1 }, { owner: 'me' }, { owner: undefined }, null, 'text'],
     ],
     ttl: [undefined, {}, { remove_after: 90 }, { remove_after: '90' }, { remove: 1 }, null],
+    lease_id: [undefined, 7, 0, -1, 1.5, '7', 2 ** 53, null],
     other: [undefined, 1],
     status: [undefined, 'up'],
   };
@@ -342,7 +343,10 @@ test('a registration is accepted exactly when its schema accepts it, although mo
     const { success } = registrationBody.safeParse(body);
     if (success) {
       accepted++;
-      expect(parseRegistration(body, defaultTtlPolicy, () => 'made')).toMatchObject({ name: 'billing' });
+      const parsed = parseRegistration(body, defaultTtlPolicy, () => 'made');
+      expect(parsed).toMatchObject({ name: 'billing' });
+      // Only the schema accepts a read-only field.
+      expect(parsed).toStrictEqual(parseRegistration({ ...body, revision: 1 }, defaultTtlPolicy, () => 'made'));
     } else expect(() => parseRegistration(body, defaultTtlPolicy, () => 'made'), JSON.stringify(body)).toThrow();
   }
   expect(accepted).toBeGreaterThan(500);
