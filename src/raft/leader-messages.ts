@@ -62,7 +62,8 @@ export class LeaderMessages {
     // The first commit of a leader's own term covers everything that was committed before.
     const isTermOpened = this.#log.commitTerm === this.#host.term();
     if (answer.accepted && answer.index >= request.commitIndex && isTermOpened) this.#hasCaughtUp = true;
-    this.#host.send(request.from, answer, answer.accepted ? answer.index : 0);
+    if (!answer.accepted || !request.commitOnly)
+      this.#host.send(request.from, answer, answer.accepted ? answer.index : 0);
     this.#host.witnessServingLeader();
   }
 

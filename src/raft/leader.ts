@@ -306,7 +306,8 @@ export class Leader {
       if (!hasEntries && !peer.needsEmptyAppend(commitIndex)) return;
       const { maxBytesPerAppend } = this.#config;
       const entries = hasEntries ? this.#log.batch(prevLogIndex, this.#log.lastIndex, maxBytesPerAppend) : [];
-      this.#host.send(peer.id, { type: 'append-request', prevLogIndex, prevLogTerm, commitIndex, entries });
+      const request = { type: 'append-request', prevLogIndex, prevLogTerm, commitIndex, entries } as const;
+      this.#host.send(peer.id, hasEntries || peer.needsResponse ? request : { ...request, commitOnly: true });
       peer.appendSent(prevLogIndex + entries.length, payloadBytes(entries), commitIndex);
     }
   }

@@ -108,10 +108,14 @@ export class Progress {
     return this.#nudgeDue ? 'empty-only' : 'none';
   }
 
+  /** Whether the leader has to find out what this peer holds. */
+  get needsResponse(): boolean {
+    return this.#mode === 'probe' || this.#nudgeDue;
+  }
+
   /** Whether an append has to go even without entries. */
   needsEmptyAppend(commitIndex: number): boolean {
-    if (this.#mode === 'probe') return true;
-    return this.#nudgeDue || Math.min(commitIndex, this.#nextIndex - 1) > this.#sentCommitIndex;
+    return this.needsResponse || Math.min(commitIndex, this.#nextIndex - 1) > this.#sentCommitIndex;
   }
 
   appendSent(lastIndex: number, sizeBytes: number, commitIndex: number): void {

@@ -138,6 +138,8 @@ export interface AppendRequest extends Addressed {
   readonly prevLogTerm: number;
   readonly commitIndex: number;
   readonly entries: readonly Entry[];
+  /** It only reports a new commit index, so an acceptance needs no response. */
+  readonly commitOnly?: boolean;
 }
 
 export interface AppendResponse extends Addressed {

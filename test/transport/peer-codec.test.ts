@@ -140,6 +140,7 @@ it('an entry that is encoded for two followers is left as it was', () => {
     prevLogTerm: 0,
     commitIndex: 0,
     entries: Object.freeze([entry]),
+    commitOnly: false,
   };
   expect(decodeBatch(encode(request, request)).messages).toStrictEqual([request, request]);
   expect(entry).toStrictEqual({ index: 1, term: 1, kind: 'command', data: Buffer.from('payload') });

@@ -105,6 +105,7 @@ const generators: Generators = {
     prevLogIndex: random.count(),
     prevLogTerm: random.count(),
     commitIndex: random.count(),
+    commitOnly: random.oneOf([false, true]),
     entries: random.list(() => ({
       index: random.count(),
       term: random.count(),

@@ -48,6 +48,19 @@ describe("the leader's side of log replication (paper, section 5.3)", () => {
     ]);
   });
 
+  test('an append that only reports the commit index asks for no response, unless one may be lost', () => {
+    const core = new LoneCore();
+    const sent = () => core.take('append-request').map(({ to, commitOnly }) => `${to} ${commitOnly ?? false}`);
+    core.leadOpened();
+    core.take();
+    core.propose('x');
+    expect(sent()).toEqual(['b false', 'c false']);
+    core.step(from.accepted(2));
+    expect(sent()).toEqual(['b true', 'c true']);
+    core.step(from.heartbeatAnswer({ from: 'c' }));
+    expect(sent()).toEqual(['c false']);
+  });
+
   test('a majority without the leader commits too, and it applies when it has it on disk itself', () => {
     const core = new LoneCore();
     core.leadOpened();
@@ -197,6 +210,14 @@ describe("the follower's side of log replication (paper, section 5.3)", () => {
     core.step(from.append({ term: 3, prevLogIndex, prevLogTerm, entries: [entry(prevLogIndex + 1, 3)] }));
     expect(core.only('append-response')).toMatchObject({ accepted, term: 3 });
     expect(core.status.lastIndex).toBe(accepted ? prevLogIndex + 1 : terms.length);
+  });
+
+  test('it responds to an append that only reports the commit index if it has to refuse it', () => {
+    const core = new LoneCore(restored({ terms: [1, 1] }));
+    core.step(from.append({ prevLogIndex: 2, prevLogTerm: 1, commitIndex: 2, commitOnly: true }));
+    expect([core.take(), core.status.commitIndex]).toEqual([[], 2]);
+    core.step(from.append({ prevLogIndex: 3, prevLogTerm: 1, commitIndex: 3, commitOnly: true }));
+    expect(core.only('append-response')).toMatchObject({ accepted: false });
   });
 
   test('it acknowledges only what is on its disk', () => {
