@@ -26,10 +26,8 @@ export function operationsOf({ nodeId, member, inviter, clusterSecrets, setListe
       if (id !== nodeId) {
         throw new RegistryError('not_found', `This member is ${nodeId}. Send the request to ${id} itself.`);
       }
-      member.cluster.isDrained = isDrained;
-      await setListed(!isDrained);
-      const successor = isDrained ? member.cluster.successor : null;
-      if (successor !== null) await member.carryOut({ lead: successor });
+      await member.drain(isDrained);
+      await setListed(!member.cluster.drained);
     },
   };
 }

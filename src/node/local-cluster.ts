@@ -90,7 +90,7 @@ type HashedState = ClusterStatus['state'];
 /** What this member can tell of itself and, from their reports, of the others. */
 export class LocalCluster implements ClusterService {
   /** Set by an operator: this member reports that it is not ready, so that load balancers use the others. */
-  isDrained = false;
+  drained = false;
   readonly #host: LocalClusterHost;
   readonly #settings: LocalClusterSettings;
   readonly #startedMs: number;
@@ -169,7 +169,7 @@ export class LocalCluster implements ClusterService {
   }
 
   get #drainAdvice(): string | null {
-    if (!this.isDrained) return null;
+    if (!this.drained) return null;
     return `This member is drained. Restart it, or run: chora-manifest member drain ${this.#settings.nodeId} --undo`;
   }
 
@@ -212,7 +212,7 @@ export class LocalCluster implements ClusterService {
       dataAdvice: this.#advice.onOwnData ?? '',
       clientAdvice: this.#drainAdvice ?? this.#host.rejectedClients() ?? '',
       replaces: this.#settings.replaces ?? '',
-      drained: this.isDrained,
+      drained: this.drained,
     };
   }
 
@@ -222,11 +222,14 @@ export class LocalCluster implements ClusterService {
     return heard?.reachable ? heard.report.featureLevel : null;
   }
 
-  /** Who can lead in place of this leader. Drained members come last, because they may stop soon. */
+  /** By its last report. */
+  isDrained(id: NodeId): boolean {
+    return this.#reports.of(id)?.report.drained ?? false;
+  }
+
+  /** Who can lead in place of this leader. */
   get successor(): NodeId | null {
-    const raft = this.#host.raft();
-    const progress = raft.progress.filter(({ id }) => !this.#reports.of(id)?.report.drained);
-    return successorOf({ ...raft, progress }) ?? successorOf(raft);
+    return successorOf(this.#host.raft(), this);
   }
 
   /** The member whose place `id` takes; empty for none, and `null` if `id` has not reported. */
@@ -308,7 +311,7 @@ export class LocalCluster implements ClusterService {
     // Tools take the next member away when this one is ready.
     const rejoining = isRejoining(raft.membership, this.#settings.nodeId) ? 'rejoining: does not vote yet' : null;
     const reason = this.#drainAdvice ?? this.advice ?? rejoining;
-    const isServing = this.#host.founding().isServing && !this.isDrained && rejoining === null;
+    const isServing = this.#host.founding().isServing && !this.drained && rejoining === null;
     const isHealthy = isServing && this.#advice.unhealthyReason(raft, storage.failure) === null;
     return {
       status: isHealthy ? 'healthy' : 'unhealthy',

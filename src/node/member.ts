@@ -13,7 +13,7 @@ import { compareHistory, stopOnDifferentHistory } from './history-comparison.ts'
 import type { LocalCluster } from './local-cluster.ts';
 import type { LocalRegistry } from './local-registry.ts';
 import { memberInstance } from './members-service.ts';
-import { carryOut, type Wish } from './operator-requests.ts';
+import { carryOut, drain, type Wish } from './operator-requests.ts';
 import { Parts, type PartsHost } from './parts.ts';
 import type { Quotas } from './quotas.ts';
 import { isUpToDate } from './read-gate.ts';
@@ -165,6 +165,12 @@ export class Member {
     if (!('remove' in wish)) return;
     // It can no longer do this itself, and its instance would seem to have failed. It may have expired already.
     await this.#parts.local.deregister(memberInstance(wish.remove), { isMember: true }).catch(() => {});
+  }
+
+  /** Prepares this member for maintenance, or ends that. @throws RegistryError if the cluster needs it */
+  drain(isDrained: boolean): Promise<void> {
+    const report = () => this.#guarded(() => this.#report());
+    return drain(isDrained, { cluster: this.cluster, report, carryOut: (wish) => this.carryOut(wish) });
   }
 
   #askLeader(request: OperatorRequest): void {

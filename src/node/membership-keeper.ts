@@ -26,6 +26,7 @@ export interface MembershipHost {
   canApplyLog(id: NodeId): boolean;
   /** The member whose place this one takes; empty for none, and `null` until it has reported. */
   replacedBy(id: NodeId): NodeId | null;
+  isDrained(id: NodeId): boolean;
   /** Adds an entry to the log that changes nothing. */
   writeEntry(): void;
 }
@@ -196,7 +197,7 @@ export class MembershipKeeper {
     const working = this.#working(others, status);
     // As for any new voter: while another one is missing, the majority must not depend on the new member.
     if (working.length < others.length && working.length * 2 <= others.length + 1) return false;
-    const successor = old === status.id ? successorOf(status) : null;
+    const successor = old === status.id ? successorOf(status, this.#host) : null;
     if (successor !== null) this.#host.core.transferLeadership(successor);
     else {
       const learners = without(without(membership.learners, id), old);
@@ -221,7 +222,7 @@ export class MembershipKeeper {
       const isReady = status.progress.some((p) => p.id === lead && p.recentlyActive && p.mode === 'replicate');
       if (isReady && this.#working([lead], status).length > 0) this.#host.core.transferLeadership(lead);
     } else if (this.#isSafeWithout(remove, status)) {
-      const successor = remove === status.id ? successorOf(status) : null;
+      const successor = remove === status.id ? successorOf(status, this.#host) : null;
       // Without a leader, writes would wait for an election timeout. The successor is asked next.
       if (successor !== null) this.#host.core.transferLeadership(successor);
       else this.#remove(remove, status.membership);
@@ -272,12 +273,15 @@ export function isRejoining(membership: Membership, id: NodeId): boolean {
   return generationOf(membership, id) > 0 && isJoint(membership) && !membership.votersOutgoing.includes(id);
 }
 
-/** Who can lead in place of this leader; `null` if this member does not lead, or nobody else can. */
-export function successorOf({ role, progress }: RaftStatus): NodeId | null {
+/**
+ * Who can lead in place of this leader; `null` if this member does not lead, or nobody else can. Drained members come last,
+ * because they may stop soon.
+ */
+export function successorOf({ role, progress }: RaftStatus, host: Pick<MembershipHost, 'isDrained'>): NodeId | null {
   if (role !== 'leader') return null;
   const ready = progress.filter((peer) => peer.recentlyActive && peer.mode === 'replicate' && !peer.learner);
-  const [first, ...others] = ready;
-  return first ? others.reduce((best, peer) => (peer.matchIndex > best.matchIndex ? peer : best), first).id : null;
+  ready.sort((one, other) => other.matchIndex - one.matchIndex);
+  return (ready.find(({ id }) => !host.isDrained(id)) ?? ready[0])?.id ?? null;
 }
 
 /**

@@ -1,10 +1,11 @@
 import { isMember } from '../raft/membership.ts';
 import type { NodeId, RaftStatus } from '../raft/types.ts';
 import { RegistryError } from '../registry/errors.ts';
-import type { MemberStatus } from '../registry/service.ts';
+import type { ClusterStatus, MemberStatus } from '../registry/service.ts';
 import type { OperatorRequest } from '../transport/transport.ts';
 import { names } from './advice-text.ts';
 import type { Clock } from './environment.ts';
+import type { LocalCluster } from './local-cluster.ts';
 import { problemWith } from './membership-keeper.ts';
 
 const askEveryMs = 200;
@@ -61,6 +62,44 @@ export async function carryOut(wish: Wish, host: OperatorHost): Promise<void> {
     : `The removal of ${remove} was not confirmed ${within}, and may still happen.`;
   const reason = remove ? lossOfQuorum(remove, await host.members()) : null;
   throw new RegistryError('outcome_unknown', `${failed} ${reason ?? 'See "chora-manifest status", and try again.'}`);
+}
+
+export interface DrainHost {
+  readonly cluster: Pick<LocalCluster, 'drained' | 'status' | 'successor'>;
+  /** Sends this member's report to the others. */
+  report(): void;
+  carryOut(wish: Wish): Promise<void>;
+}
+
+/** Drains this member, or ends that. @throws RegistryError; the member is then as it was before */
+export async function drain(isDrained: boolean, { cluster, report, carryOut }: DrainHost): Promise<void> {
+  const set = (drained: boolean) => {
+    cluster.drained = drained;
+    // At once: the operator can drain the next member before the next regular report.
+    report();
+  };
+  if (!isDrained) return set(false);
+  refuseNeededMember(await cluster.status());
+  const { drained: before, successor } = cluster;
+  set(true);
+  try {
+    if (successor !== null) await carryOut({ lead: successor });
+  } catch (error) {
+    set(before);
+    throw error;
+  }
+}
+
+/** A drained member still votes, but its operator was told that it can be stopped. @throws RegistryError */
+function refuseNeededMember({ node, members, failures_tolerated }: ClusterStatus): void {
+  const voters = members.filter(({ voter }) => voter);
+  const drained = voters.filter((each) => each.id !== node && each.drained && canCommit(each)).map(({ id }) => id);
+  if (!voters.some(({ id }) => id === node) || drained.length === 0 || drained.length < failures_tolerated) return;
+  throw new RegistryError(
+    'validation_error',
+    `The cluster needs ${node}, because ${names(drained)} ${drained.length === 1 ? 'is' : 'are'} drained. ` +
+      `Finish the maintenance there, or end it with "chora-manifest member drain ${drained[0]} --undo".`,
+  );
 }
 
 /** Whether a member can help to commit a write. */

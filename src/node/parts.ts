@@ -161,6 +161,7 @@ export class Parts {
         replaceAfterMs: settings.replaceAfterMs,
         canApplyLog: (id) => this.levels.canApplyLog(id),
         replacedBy: (id) => this.localCluster.replacedBy(id),
+        isDrained: (id) => this.localCluster.isDrained(id),
         writeEntry: () => this.proposals.proposeOwn({ type: 'advance-clock' }),
       },
       logger,

@@ -171,26 +171,17 @@ test('a member without a leader is asked after those that have one', async () =>
 });
 
 test.each([
-  [1, 1, 'error: the cluster needs node-2, because node-1 is drained or not ready'],
-  [2, 0, 'node-2 is drained. You can stop it now.'],
-])(
-  'with %i failures tolerated, a drained member counts as stopped for the next drain',
-  async (tolerated, code, text) => {
-    const members = statusOf().members.map((each) => ({ ...each, reachable: true, rest_address: '' }));
-    const start = (node: string, status: string) =>
-      ScriptedMember.start(({ url }) => ({
-        body:
-          url.pathname === '/v1/health'
-            ? { node, status }
-            : statusOf('node-3', { node, members, failures_tolerated: tolerated }),
-      }));
-    const [first, second] = await Promise.all([start('node-1', 'unhealthy'), start('node-2', 'healthy')]);
-    const result = await member(secret, 'drain', 'node-2', '--url', `${first.url},${second.url}`);
-    await Promise.all([first.stop(), second.stop()]);
-    expect([result.code, result.out + result.err]).toEqual([code, expect.stringContaining(text)]);
-    expect(second.requests.some(({ method }) => method === 'PUT')).toBe(code === 0);
-  },
-);
+  [0, 'node-2 is drained. Do not stop it yet: the cluster tolerates no failure.\n'],
+  [1, 'node-2 is drained. You can stop it now.\n'],
+])('with %i failures tolerated, drain asks the member itself and says whether it can stop', async (tolerated, text) => {
+  const members = statusOf().members.map((each) => ({ ...each, reachable: true, rest_address: '' }));
+  const start = (node: string) =>
+    ScriptedMember.start(() => ({ body: statusOf('node-3', { node, members, failures_tolerated: tolerated }) }));
+  const both = await Promise.all([start('node-1'), start('node-2')]);
+  const { out } = await member(secret, 'drain', 'node-2', '--url', both.map(({ url }) => url).join(','));
+  await Promise.all(both.map((each) => each.stop()));
+  expect([out, ...both.map(({ last }) => last.method)]).toEqual([text, 'GET', 'PUT']);
+});
 
 test('the member that is to be replaced does not issue the invitation, which would end when it stops', async () => {
   const invitation = { token: 'mjt_token', address: '10.0.0.2:8503', node: 'node-4' };

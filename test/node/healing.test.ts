@@ -49,6 +49,7 @@ function leading(...joining: readonly JoinedMember[]) {
       hasRoles: () => state.hasRoles,
       canApplyLog: () => true,
       replacedBy: (id) => replaces.get(id) ?? '',
+      isDrained: () => false,
       writeEntry: vi.fn(),
     },
     pino({ level: 'silent' }),

@@ -1,25 +1,52 @@
 import { pino } from 'pino';
 import { expect, test, vi } from 'vitest';
-import { canLoseNewVoter, MembershipKeeper, memberRoleOf } from '../../src/node/membership-keeper.ts';
-import type { RaftStatus } from '../../src/raft/types.ts';
+import {
+  canLoseNewVoter,
+  type MembershipHost,
+  MembershipKeeper,
+  memberRoleOf,
+} from '../../src/node/membership-keeper.ts';
+import { initialMembership } from '../../src/raft/membership.ts';
+import type { PeerProgress, RaftStatus } from '../../src/raft/types.ts';
 
-test('refusing a member under many names does not fill the log', () => {
+/** The keeper of the leader `a`. The other voters have the whole log, unless `peers` says otherwise. */
+function leading(
+  voters: readonly string[],
+  peers: Readonly<Record<string, Partial<PeerProgress>>> = {},
+  host: Partial<MembershipHost> = {},
+) {
+  const progress = [...new Set([...voters.slice(1), ...Object.keys(peers)])].map((id) => {
+    return { id, mode: 'replicate', recentlyActive: true, learner: !voters.includes(id), matchIndex: 9, ...peers[id] };
+  });
+  const membership = { ...initialMembership(voters) };
+  const status = { id: 'a', role: 'leader', commitIndex: 9, lastIndex: 9, stableIndex: 9, membership, progress };
+  const core = {
+    status: () => status as unknown as RaftStatus,
+    changeMembership: vi.fn(),
+    transferLeadership: vi.fn(),
+  };
   const logger = pino({ level: 'silent' });
-  const warned = vi.spyOn(logger, 'warn');
-  const membership = { voters: ['a'], votersOutgoing: [], learners: [], learnersNext: [], joined: [] };
-  const status = { role: 'leader', membership } as unknown as RaftStatus;
-  const core = { status: () => status, changeMembership: vi.fn(), transferLeadership: vi.fn() };
   const keeper = new MembershipKeeper(
     {
       core,
-      founders: () => [{ id: 'a', incarnation: 'old' }],
+      founders: () => [],
       hasRoles: () => true,
       canApplyLog: () => true,
       replacedBy: () => '',
+      isDrained: () => false,
       writeEntry: vi.fn(),
+      ...host,
     },
     logger,
   );
+  const ask = (wish: { remove?: string; lead?: string }) =>
+    keeper.request({ type: 'operator-request', remove: '', lead: '', join: null, ...wish });
+  return { keeper, core, status, logger, ask };
+}
+
+test('refusing a member under many names does not fill the log', () => {
+  const { keeper, core, logger } = leading(['a'], {}, { founders: () => [{ id: 'a', incarnation: 'old' }] });
+  const warned = vi.spyOn(logger, 'warn');
   keeper.join({ id: 'a', incarnation: 'new', address: 'a:8503' });
   for (let i = 0; i < 1_000; i++) keeper.join({ id: `n-${i}`, incarnation: 'new', address: `invalid-${i}` });
   expect(warned.mock.calls.map(([about]) => (about as { peer: string }).peer)).toEqual(['a', 'n-0']);
@@ -27,11 +54,7 @@ test('refusing a member under many names does not fill the log', () => {
 });
 
 test('a request to add a member without a name is refused, because the core would stop the leader', () => {
-  const membership = { voters: ['a'], votersOutgoing: [], learners: [], learnersNext: [], joined: [] };
-  const status = { role: 'leader', membership } as unknown as RaftStatus;
-  const core = { status: () => status, changeMembership: vi.fn(), transferLeadership: vi.fn() };
-  const host = { hasRoles: () => true, canApplyLog: () => true, replacedBy: () => '', writeEntry: vi.fn() };
-  const keeper = new MembershipKeeper({ ...host, core, founders: () => [] }, pino({ level: 'silent' }));
+  const { keeper, core } = leading(['a']);
   keeper.join({ id: '', incarnation: 'new', address: 'b:8503' });
   expect(core.changeMembership).not.toHaveBeenCalled();
 });
@@ -44,137 +67,57 @@ test('members that join and fail one after another never outvote those that work
 });
 
 test('a leader that is to be removed first hands over the leadership, so that writes do not wait for an election timeout', () => {
-  const membership = { voters: ['a', 'b', 'c'], votersOutgoing: [], learners: [], learnersNext: [], joined: [] };
-  const follower = { mode: 'replicate', recentlyActive: true, learner: false, matchIndex: 8 };
-  const progress = [
-    { ...follower, id: 'b' },
-    { ...follower, id: 'c', matchIndex: 9 },
-  ];
-  const status = { id: 'a', role: 'leader', stableIndex: 9, membership, progress } as unknown as RaftStatus;
-  const core = { status: () => status, changeMembership: vi.fn(), transferLeadership: vi.fn() };
-  const keeper = new MembershipKeeper(
-    {
-      core,
-      founders: () => [],
-      hasRoles: () => true,
-      canApplyLog: () => true,
-      replacedBy: () => '',
-      writeEntry: vi.fn(),
-    },
-    pino({ level: 'silent' }),
-  );
-  keeper.request({ type: 'operator-request', remove: 'a', lead: '', join: null });
+  const { core, ask } = leading(['a', 'b', 'c'], { b: { matchIndex: 8 } });
+  ask({ remove: 'a' });
   expect(core.transferLeadership).toHaveBeenCalledWith('c');
   expect(core.changeMembership).not.toHaveBeenCalled();
-  keeper.request({ type: 'operator-request', remove: 'b', lead: '', join: null });
+  ask({ remove: 'b' });
   expect(core.changeMembership).toHaveBeenCalledWith(expect.objectContaining({ voters: ['a', 'c'] }));
 });
 
+test.each([
+  ['b', 'c'],
+  ['bc', 'b'],
+])('with %s drained, a leader that is replaced or removed hands over to %s', (drained, successor) => {
+  const host = { replacedBy: () => 'a', isDrained: (id: string) => drained.includes(id) };
+  const { keeper, core, status, ask } = leading(['a', 'b', 'c'], { n: {} }, host);
+  status.membership.learners = ['n'];
+  keeper.tick();
+  ask({ remove: 'a' });
+  expect(core.transferLeadership.mock.calls).toEqual([[successor], [successor]]);
+});
+
 test('a member that responds and stores nothing does not count for a removal, a new voter or the leadership', () => {
-  const membership = { voters: ['a', 'b', 'c'], votersOutgoing: [], learners: [], learnersNext: [], joined: [] };
-  const follower = { mode: 'replicate', recentlyActive: true, learner: false, matchIndex: 9 };
-  const progress = [
-    { ...follower, id: 'b', matchIndex: 8 },
-    { ...follower, id: 'c' },
-    { ...follower, id: 'd', learner: true },
-  ];
-  let status = {
-    id: 'a',
-    role: 'leader',
-    commitIndex: 9,
-    lastIndex: 9,
-    stableIndex: 9,
-    membership,
-    progress,
-  } as unknown as RaftStatus;
-  const core = { status: () => status, changeMembership: vi.fn(), transferLeadership: vi.fn() };
-  const keeper = new MembershipKeeper(
-    {
-      core,
-      founders: () => [],
-      hasRoles: () => true,
-      canApplyLog: () => true,
-      replacedBy: () => '',
-      writeEntry: vi.fn(),
-    },
-    pino({ level: 'silent' }),
-  );
+  const { keeper, core, status, ask } = leading(['a', 'b', 'c'], { b: { matchIndex: 8 }, d: {} });
   keeper.tick();
-  status = { ...status, membership: { ...membership, learners: ['d'] } };
+  status.membership.learners = ['d'];
   keeper.tick();
-  keeper.request({ type: 'operator-request', remove: 'c', lead: '', join: null });
-  keeper.request({ type: 'operator-request', remove: '', lead: 'b', join: null });
+  ask({ remove: 'c' });
+  ask({ lead: 'b' });
   expect(core.changeMembership).not.toHaveBeenCalled();
   expect(core.transferLeadership).not.toHaveBeenCalled();
-  keeper.request({ type: 'operator-request', remove: 'b', lead: '', join: null });
+  ask({ remove: 'b' });
   expect(core.changeMembership).toHaveBeenCalledWith(expect.objectContaining({ voters: ['a', 'c'] }));
 });
 
 test('a leader whose own disk hangs does not remove a member that the cluster needs', () => {
-  const membership = { voters: ['a', 'b', 'c'], votersOutgoing: [], learners: [], learnersNext: [], joined: [] };
-  const progress = ['b', 'c'].map((id) => ({
-    id,
-    mode: 'replicate',
-    recentlyActive: true,
-    learner: false,
-    matchIndex: 9,
-  }));
-  const status = {
-    id: 'a',
-    role: 'leader',
-    commitIndex: 9,
-    stableIndex: 8,
-    membership,
-    progress,
-  } as unknown as RaftStatus;
-  const core = { status: () => status, changeMembership: vi.fn(), transferLeadership: vi.fn() };
-  const keeper = new MembershipKeeper(
-    {
-      core,
-      founders: () => [],
-      hasRoles: () => true,
-      canApplyLog: () => true,
-      replacedBy: () => '',
-      writeEntry: vi.fn(),
-    },
-    pino({ level: 'silent' }),
-  );
+  const { keeper, core, status, ask } = leading(['a', 'b', 'c']);
+  status.stableIndex = 8;
   keeper.tick();
   keeper.tick();
-  keeper.request({ type: 'operator-request', remove: 'b', lead: '', join: null });
+  ask({ remove: 'b' });
   expect(core.changeMembership).not.toHaveBeenCalled();
-  keeper.request({ type: 'operator-request', remove: 'a', lead: '', join: null });
+  ask({ remove: 'a' });
   expect(core.transferLeadership).toHaveBeenCalled();
 });
 
 /** What the leader `a` does when the learner `n` has caught up. */
 function afterTick(voters: readonly string[], replaces: string | null, stopped: readonly string[] = []) {
-  // `s` is a standby.
-  const joined = replaces === 's' ? [{ id: 's', role: 'standby' }] : [];
-  const learners = ['n', ...joined.map(({ id }) => id)];
-  const membership = { voters, votersOutgoing: [], learners, learnersNext: [], joined };
-  const progress = [...voters.slice(1), 'n'].map((id) => {
-    return { id, mode: 'replicate', recentlyActive: !stopped.includes(id), learner: id === 'n', matchIndex: 9 };
-  });
-  const status = {
-    id: 'a',
-    role: 'leader',
-    commitIndex: 9,
-    lastIndex: 9,
-    stableIndex: 9,
-    membership,
-    progress,
-  } as unknown as RaftStatus;
-  const core = { status: () => status, changeMembership: vi.fn(), transferLeadership: vi.fn() };
-  const host = {
-    core,
-    founders: () => [],
-    hasRoles: () => true,
-    canApplyLog: () => true,
-    replacedBy: () => replaces,
-    writeEntry: vi.fn(),
-  };
-  new MembershipKeeper(host, pino({ level: 'silent' })).tick();
+  const peers = Object.fromEntries(stopped.map((id) => [id, { recentlyActive: false }]));
+  const { keeper, core, status } = leading(voters, { ...peers, n: {} }, { replacedBy: () => replaces });
+  if (replaces === 's') status.membership.joined = [{ id: 's', incarnation: '', address: '', role: 'standby' }];
+  status.membership.learners = ['n', ...status.membership.joined.map(({ id }) => id)];
+  keeper.tick();
   const changes = core.changeMembership.mock.calls.map(
     ([next]) =>
       `voters ${next.voters.join('')}${next.learners.map((id: string) => ` ${memberRoleOf(next, id)} ${id}`)}`,

@@ -65,16 +65,6 @@ test('replaces every founder, one after another, and keeps all data', async () =
   await cluster.member('d').registry.register(registration('after'));
 });
 
-test('a leader that stops does not hand over to a drained member', async () => {
-  await founded();
-  const leader = await cluster.leader();
-  const [drained = '', other] = ids.filter((id) => id !== leader);
-  cluster.member(drained).cluster.isDrained = true;
-  const shown = async () => (await cluster.member(leader).cluster.status()).members.filter((each) => each.drained);
-  await expect.poll(shown, { timeout: 10_000 }).toMatchObject([{ id: drained }]);
-  await expect.poll(() => cluster.member(leader).cluster.successor).toBe(other);
-});
-
 test('grows from one member to three', async () => {
   cluster = new MemoryCluster();
   await cluster.startWith(['a'], 'a');

@@ -1,7 +1,6 @@
 import { json } from 'node:stream/consumers';
 import { type Command, Option } from 'commander';
 import type { Invitation } from '../../api/api-options.ts';
-import { names } from '../../node/advice-text.ts';
 import { problemWith } from '../../node/membership-keeper.ts';
 import { canCommit, refuseLossOfQuorum } from '../../node/operator-requests.ts';
 import { initialMembership } from '../../raft/membership.ts';
@@ -11,15 +10,7 @@ import { parseAddress } from '../../transport/address.ts';
 import type { CommandIo } from '../command-io.ts';
 import { planCluster } from '../dev-plan.ts';
 import { CommandError, exitCodes, exitCodesHelp } from '../exit-codes.ts';
-import {
-  bestOf,
-  longestWaitMs,
-  otherViews,
-  renderRemoval,
-  renderTolerance,
-  type View,
-  viewsOf,
-} from '../member-views.ts';
+import { bestOf, longestWaitMs, otherViews, renderRemoval, renderTolerance, viewsOf } from '../member-views.ts';
 import { addOperatorOptions, callAsOperator, type OperatorFlags } from '../operator-call.ts';
 
 interface InviteFlags extends OperatorFlags {
@@ -167,34 +158,15 @@ async function drain(id: string, flags: OperatorFlags & { readonly undo?: boolea
   }
   const all = [...views, ...(await otherViews(status, views, longestWaitMs)).values()];
   // In containers, the address of a member can be that of another program, which must not get the admin token.
-  const viewOf = (node: string) =>
-    all.find((each) => each.status?.node === node && each.status.cluster_identity === status.cluster_identity);
-  const view = viewOf(id);
+  const view = all.find((each) => each.status?.node === id && each.status.cluster_identity === status.cluster_identity);
   if (!view) {
     throw new CommandError(`${id} does not respond`, exitCodes.unavailable, 'if it runs, give its address in --url');
-  }
-  if (known.voter && !flags.undo) {
-    // A drained member still votes, but its operator was told that it can be stopped.
-    const others = status.members.filter((member) => member.id !== id && member.voter && canCommit(member));
-    const unready = await unreadyOf(others.flatMap((member) => viewOf(member.id) ?? []));
-    if (unready.length > 0 && unready.length >= status.failures_tolerated) {
-      throw new CommandError(
-        `the cluster needs ${id}, because ${names(unready)} ${unready.length === 1 ? 'is' : 'are'} drained or not ready`,
-        exitCodes.failure,
-        'finish the maintenance there, or end it with "chora-manifest member drain NODE-ID --undo"',
-      );
-    }
   }
   const path = `/v1/cluster/drained/${encodeURIComponent(id)}`;
   await callAsOperator({ ...flags, url: view.address }, { method: flags.undo ? 'DELETE' : 'PUT', path });
   if (flags.undo) return `${id} is no longer drained.\n`;
   const isNeeded = known.voter && status.failures_tolerated === 0;
   return `${id} is drained. ${isNeeded ? 'Do not stop it yet: the cluster tolerates no failure.' : 'You can stop it now.'}\n`;
-}
-
-async function unreadyOf(views: readonly View[]): Promise<readonly string[]> {
-  const reports = await Promise.all(views.map(({ member, options }) => member.health(options).catch(() => null)));
-  return reports.flatMap((report) => (report?.status === 'unhealthy' ? report.node : []));
 }
 
 /** @throws CommandError, RegistryError if the removal would be refused */

@@ -178,10 +178,11 @@ export const drainMember = {
   summary: 'Drain a member',
   description:
     'The member hands the leadership over, and reports that it is not ready until it restarts. It still votes and serves ' +
-    `requests. Send the request to this member itself, or use \`chora-manifest member drain\`. ${adminOnly}`,
+    'requests. It refuses if the cluster needs it because other members are drained. ' +
+    `Send the request to this member itself, or use \`chora-manifest member drain\`. ${adminOnly}`,
   admin: true,
   responses: { 204: { description: 'The member is drained.', headers: ['Cache-Control'] } },
-  errors: ['not_found', 'outcome_unknown', 'service_unavailable'],
+  errors: ['validation_error', 'not_found', 'outcome_unknown', 'service_unavailable'],
 } as const satisfies Operation;
 
 export const undrainMember = {
