@@ -220,6 +220,7 @@ export class Parts {
       state: () => this.state,
       wholeState: () => host.wholeState(),
       term: () => this.standing.term,
+      dropped: (peer, reason) => host.dropped(peer, reason),
       send: (to, message) => host.send(to, message),
       wake,
       failed,

@@ -2,9 +2,9 @@ import { checksum } from '../codec/checksum.ts';
 import { memberIds } from '../raft/membership.ts';
 import { type ChunkVerdict, SnapshotReceiver, SnapshotSender } from '../raft/snapshot-transfer.ts';
 import type { Entry, NodeId, RaftCore, SnapshotMeta } from '../raft/types.ts';
-import { latestLevel } from '../registry/levels.ts';
+import { latestLevel, UnsupportedLevelError } from '../registry/levels.ts';
 import { RegistryState } from '../registry/registry-state.ts';
-import { CaptureDecoder, encodeCapture, headerOf } from '../registry/snapshot.ts';
+import { CaptureDecoder, encodeCapture } from '../registry/snapshot.ts';
 import type { SnapshotReader, SnapshotWriter, Storage } from '../storage/storage.ts';
 import type { PeerMessage, SnapshotAck, SnapshotChunk } from '../transport/transport.ts';
 import type { Clock, MemberEnvironment } from './environment.ts';
@@ -26,6 +26,8 @@ export interface SnapshotHost {
   wholeState(): Promise<RegistryState>;
   term(): number;
   send(to: NodeId, message: PeerMessage): void;
+  /** Logs a message that no correct member sends. */
+  dropped(peer: NodeId, reason: string): void;
   wake(): void;
   failed(error: unknown): void;
 }
@@ -41,6 +43,7 @@ interface Reception {
   readonly from: NodeId;
   readonly index: number;
   readonly writer: SnapshotWriter;
+  readonly decoder: CaptureDecoder;
 }
 
 /**
@@ -307,16 +310,22 @@ export class SnapshotKeeper {
       return;
     }
     if (verdict.startsOver) {
-      // A member that could not read it would lose its own data for it.
-      headerOf(chunk.data, this.#host.settings.featureLevel);
       const writer = await this.#storage.stageSnapshot(chunk.snapshot);
-      this.#reception = { from, index: chunk.snapshot.index, writer };
+      const decoder = new CaptureDecoder(this.#host.settings.featureLevel);
+      this.#reception = { from, index: chunk.snapshot.index, writer, decoder };
     }
-    if (!this.#reception) {
+    const reception = this.#reception;
+    if (!reception) {
       this.#receiver.reset();
       return;
     }
-    await this.#reception.writer.append(chunk.data);
+    if (!(await this.#isReadable(reception, chunk.data, verdict.completes))) {
+      this.#receiver.reset();
+      this.#reception = null;
+      answer(0, true);
+      return;
+    }
+    await reception.writer.append(chunk.data);
     answer(verdict.nextChunkIndex, false);
     if (!verdict.completes) return;
     this.#reception = null;
@@ -325,6 +334,21 @@ export class SnapshotKeeper {
     this.#host.wake();
     // The staged chunks wait for the core's write; nothing else may be staged before it.
     await this.#installed(chunk.snapshot.index);
+  }
+
+  /** A snapshot replaces the data of this member. With one that it cannot read, it could never start again. */
+  async #isReadable({ from, index, decoder, writer }: Reception, data: Uint8Array, isLast: boolean): Promise<boolean> {
+    try {
+      await new Turns(this.#host.environment.clock).inSlices(decoder.pushing(data));
+      if (isLast && decoder.finish().header.appliedIndex !== index) throw new Error('The snapshot has another index.');
+      return true;
+    } catch (error) {
+      await writer.abort();
+      // This member needs an upgrade, and stops with that advice.
+      if (error instanceof UnsupportedLevelError && from === this.#host.raft.standing().leaderId) throw error;
+      this.#host.dropped(from, (error as Error).message);
+      return false;
+    }
   }
 
   /**

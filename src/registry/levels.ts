@@ -27,13 +27,15 @@ export function levelOf({ type }: Command): number {
   return levelOfCommand[type] ?? firstLevel;
 }
 
+export class UnsupportedLevelError extends Error {}
+
 /**
  * @param supported the greatest level that this member supports
- * @throws Error when the cluster has a later one: to skip what this release does not know would make its state differ
+ * @throws UnsupportedLevelError when the cluster has a later one: to skip what this release does not know would make its state differ
  */
 export function checkLevel(level: number, supported: number): void {
   if (level <= supported) return;
-  throw new Error(
+  throw new UnsupportedLevelError(
     `The cluster has feature level ${level}, and this release supports levels up to ${supported}. Install the release that the ` +
       'other members run, and start this member again. It keeps its data.',
   );

@@ -16,7 +16,6 @@ import type { PeerMessage, SnapshotChunk } from '../../src/transport/transport.t
 import { from, testConfig } from '../raft/harness/fixtures.ts';
 
 const voters = initialMembership(['a', 'b', 'c']);
-const data = [...encodeCapture(new RegistryState().capture())][0] ?? new Uint8Array();
 
 const settings: MemberSettings = {
   nodeId: 'a',
@@ -43,9 +42,12 @@ const settings: MemberSettings = {
   grpcAddress: '',
 };
 
-/** A chunk of a snapshot in which all chunks are equal. */
+/** A chunk of the snapshot of an empty registry. */
 function chunkOf(index: number, term: number, chunkIndex = 0, chunkCount = 1): SnapshotChunk {
-  const whole = Buffer.concat(Array.from({ length: chunkCount }, () => data));
+  const capture = new RegistryState().capture();
+  const whole = Buffer.concat([...encodeCapture({ ...capture, header: { ...capture.header, appliedIndex: index } })]);
+  const chunkBytes = Math.ceil(whole.length / chunkCount);
+  const data = whole.subarray(chunkIndex * chunkBytes, (chunkIndex + 1) * chunkBytes);
   const sums = { checksum: checksum(whole), chunkChecksum: checksum(data) };
   const snapshot = { index, term: 1, membership: voters };
   return { type: 'snapshot-chunk', term, snapshot, chunkCount, sizeBytes: whole.length, chunkIndex, ...sums, data };
@@ -75,6 +77,7 @@ async function emptyMember() {
     wholeState: async () => new RegistryState(),
     term: () => raft.status().term,
     send: (_, message) => sent.push(message),
+    dropped: () => {},
     wake: () => {},
     failed: (error) => failures.push(error),
   });

@@ -1,4 +1,8 @@
 import { afterEach, beforeEach, expect, test } from 'vitest';
+import { checksum } from '../../src/codec/checksum.ts';
+import { RegistryState } from '../../src/registry/registry-state.ts';
+import { inOneGo } from '../../src/registry/slices.ts';
+import { encodeCapture } from '../../src/registry/snapshot.ts';
 import { HandClock } from './hand-clock.ts';
 import { ids, MemoryCluster } from './memory-cluster.ts';
 
@@ -45,17 +49,26 @@ async function write(entries: number): Promise<void> {
   }
 }
 
+/** Afterwards, `behind` is cut off and needs a snapshot. */
+async function fallBehind(): Promise<void> {
+  await disconnect(behind);
+  await write(200);
+}
+
+async function keepWholeLog(id: string): Promise<void> {
+  await clock.during(cluster.stop(id), 'a stop');
+  cluster.settingsOf.set(id, { snapshotEveryEntries: 1e6 });
+  await clock.during(cluster.start(id), 'a start');
+}
+
 const logLength = (id: string) => {
   const { lastIndex, logStart } = cluster.member(id).status();
   return lastIndex - logStart.index;
 };
 
 test('takes its own snapshots again after a transfer to it was interrupted by a change of leader', async () => {
-  await clock.during(cluster.stop(follower), 'a stop');
-  cluster.settingsOf.set(follower, { snapshotEveryEntries: 1e6 });
-  await clock.during(cluster.start(follower), 'a start');
-  await disconnect(behind);
-  await write(200);
+  await keepWholeLog(follower);
+  await fallBehind();
   let chunks = 0;
   cluster.network.fate = (_from, _to, message) => (message.type === 'snapshot-chunk' && ++chunks > 1 ? [] : [0]);
   cluster.network.heal();
@@ -71,11 +84,8 @@ test('takes its own snapshots again after a transfer to it was interrupted by a 
 });
 
 test('takes its own snapshots under a new leader, whatever index the transfer of the old one had', async () => {
-  await clock.during(cluster.stop(follower), 'a stop');
-  cluster.settingsOf.set(follower, { snapshotEveryEntries: 1e6 });
-  await clock.during(cluster.start(follower), 'a start');
-  await disconnect(behind);
-  await write(200);
+  await keepWholeLog(follower);
+  await fallBehind();
   let chunks = 0;
   const deliver = cluster.network.deliver.bind(cluster.network);
   cluster.network.deliver = (sender, to, message) => {
@@ -92,8 +102,7 @@ test('takes its own snapshots under a new leader, whatever index the transfer of
 });
 
 test('keeps a snapshot while it is being sent, however fast the log grows, and then the log behind it', async () => {
-  await disconnect(behind);
-  await write(200);
+  await fallBehind();
   let transfers = 0;
   cluster.network.fate = (_from, _to, message) => {
     if (message.type !== 'snapshot-chunk') return [0];
@@ -111,8 +120,7 @@ test('keeps a snapshot while it is being sent, however fast the log grows, and t
 });
 
 test('sends each chunk once over a link that needs seconds for one', async () => {
-  await disconnect(behind);
-  await write(200);
+  await fallBehind();
   const sent: number[] = [];
   let busyUntilMs = 0;
   cluster.network.fate = (_from, _to, message) => {
@@ -146,8 +154,7 @@ test('sends a backlog in short appends, because the response to each one shows t
 });
 
 test('postpones the next snapshot only for so long when a follower takes no chunk of the current one', async () => {
-  await disconnect(behind);
-  await write(200);
+  await fallBehind();
   cluster.network.fate = (_from, _to, message) => (message.type === 'snapshot-chunk' ? [] : [0]);
   cluster.network.heal();
   let longest = 0;
@@ -160,8 +167,7 @@ test('postpones the next snapshot only for so long when a follower takes no chun
 });
 
 test('a read that waits for a snapshot is answered when the snapshot is restored, without another entry', async () => {
-  await disconnect(behind);
-  await write(200);
+  await fallBehind();
   const { lastIndex } = await endWithSnapshot();
   cluster.network.fate = (_from, _to, message) => (message.type === 'snapshot-chunk' ? [100] : [0]);
   cluster.network.heal();
@@ -173,6 +179,31 @@ test('a read that waits for a snapshot is answered when the snapshot is restored
   await clock.until(() => cluster.member(behind).status().appliedIndex === lastIndex, 'the restored snapshot');
   await clock.pass(20);
   expect(total).toBe(20);
+});
+
+const [emptySnapshot = Buffer.alloc(0)] = encodeCapture(inOneGo(new RegistryState().capturing()));
+
+test.each([
+  ['no header', Buffer.from('nonsense\n')],
+  ['nonsense after its header', Buffer.concat([emptySnapshot, Buffer.from('nonsense\n')])],
+  ['the state of another index', emptySnapshot],
+])('refuses a snapshot with %s, and takes the next one', async (_title, data) => {
+  await fallBehind();
+  const whole = {
+    data,
+    chunkCount: 1,
+    sizeBytes: data.length,
+    checksum: checksum(data),
+    chunkChecksum: checksum(data),
+  };
+  let chunks = 0;
+  const deliver = cluster.network.deliver.bind(cluster.network);
+  cluster.network.deliver = (sender, to, message) =>
+    deliver(sender, to, message.type === 'snapshot-chunk' && ++chunks === 1 ? { ...message, ...whole } : message);
+  cluster.network.heal();
+  await clock.until(() => cluster.logged.length > 0, 'a warning');
+  expect(cluster.logged.join()).toMatch(/The snapshot .*no correct member sends/);
+  await clock.until(() => cluster.member(behind).status().appliedIndex > 200, 'the snapshot');
 });
 
 function damageSnapshotOf(id: string): void {
@@ -187,8 +218,7 @@ test('a leader replaces its damaged snapshot instead of stopping, but only once'
     failure = message;
   });
   const sendDamaged = async () => {
-    await disconnect(behind);
-    await write(200);
+    await fallBehind();
     await endWithSnapshot();
     await write(20);
     damageSnapshotOf(leader);

@@ -620,8 +620,8 @@ export const memberMutations: readonly Mutation[] = [
     problem: null,
     title: 'A member replaces its data by a snapshot that its release cannot read',
     file: 'src/node/snapshot-keeper.ts',
-    search: '      headerOf(chunk.data, this.#host.settings.featureLevel);\n',
-    replacement: '',
+    search: 'new CaptureDecoder(this.#host.settings.featureLevel)',
+    replacement: 'new CaptureDecoder(Number.POSITIVE_INFINITY)',
     caughtBy: [{ test: 'test/node/feature-levels.test.ts', named: 'does not take a snapshot that it cannot read' }],
   },
   {
