@@ -89,6 +89,12 @@ export class SnapshotKeeper {
   takeIfDue(): void {
     if (this.#taking || this.#closed || this.#isReceiving()) return;
     if (!this.#mayBegin()) return;
+    if (this.#transfers.size > 0 && this.#unreadableIndex !== this.current?.index) {
+      this.#host.environment.logger.warn(
+        { peers: [...this.#transfers.keys()] },
+        'the log grew too long during a snapshot transfer, which has to be repeated; if this continues, use a faster link, or raise snapshot-every-entries and snapshot-every-bytes',
+      );
+    }
     this.#taking = true;
     this.#pace.begin(this.#host.state().counts().total);
     this.#inTurn(async () => {

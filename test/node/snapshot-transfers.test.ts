@@ -1,7 +1,6 @@
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { checksum } from '../../src/codec/checksum.ts';
 import { RegistryState } from '../../src/registry/registry-state.ts';
-import { inOneGo } from '../../src/registry/slices.ts';
 import { encodeCapture } from '../../src/registry/snapshot.ts';
 import { HandClock } from './hand-clock.ts';
 import { ids, MemoryCluster } from './memory-cluster.ts';
@@ -166,6 +165,22 @@ test('postpones the next snapshot only for so long when a follower takes no chun
   expect(longest).toBeLessThan(6 * snapshotEveryEntries);
 });
 
+test('repeats a transfer that the log has outgrown, and logs what to do', async () => {
+  await fallBehind();
+  const sent = new Set<number>();
+  cluster.network.fate = (_from, _to, message) => {
+    if (message.type !== 'snapshot-chunk') return [0];
+    sent.add(message.snapshot.index);
+    return [900];
+  };
+  cluster.network.heal();
+  await clock.until(() => sent.size > 0, 'the beginning of a transfer');
+  await write(5 * snapshotEveryEntries);
+  expect(cluster.logged.join()).toContain('raise snapshot-every-entries');
+  await clock.until(() => cluster.member(behind).status().appliedIndex > 450, 'the second snapshot');
+  expect(sent.size).toBe(2);
+});
+
 test('a read that waits for a snapshot is answered when the snapshot is restored, without another entry', async () => {
   await fallBehind();
   const { lastIndex } = await endWithSnapshot();
@@ -181,7 +196,7 @@ test('a read that waits for a snapshot is answered when the snapshot is restored
   expect(total).toBe(20);
 });
 
-const [emptySnapshot = Buffer.alloc(0)] = encodeCapture(inOneGo(new RegistryState().capturing()));
+const [emptySnapshot = Buffer.alloc(0)] = encodeCapture(new RegistryState().capture());
 
 test.each([
   ['no header', Buffer.from('nonsense\n')],
