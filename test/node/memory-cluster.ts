@@ -1,5 +1,6 @@
 import { pino } from 'pino';
 import type { Clock } from '../../src/node/environment.ts';
+import type { EventArchive } from '../../src/node/event-archive.ts';
 import { Member } from '../../src/node/member.ts';
 import { silentMetrics } from '../../src/node/member-metrics.ts';
 import type { MemberSettings } from '../../src/node/settings.ts';
@@ -43,6 +44,8 @@ export class MemoryCluster {
   readonly members = new Map<string, Member>();
   /** Settings that only one member has, from its next start on. */
   readonly settingsOf = new Map<string, Partial<MemberSettings>>();
+  /** Of the members that store their history, from their next start on. */
+  readonly archives = new Map<string, EventArchive>();
   /** By how much the wall clock of a member is ahead, in milliseconds, from its next start on. */
   readonly clockAheadMs = new Map<string, number>();
   /** Warnings and errors that members logged, as JSON. */
@@ -98,6 +101,7 @@ export class MemoryCluster {
           clock: this.#clockOf(id),
           random: systemRandom,
           storage: memoryStorage(this.disks.get(id)),
+          archive: this.archives.get(id),
           transport: this.network.transport(id, { peers: initialVoters }),
           logger: pino({ level: process.env.TEST_LOG ?? 'warn', base: { id } }, { write: (line) => this.#log(line) }),
           metrics: {
