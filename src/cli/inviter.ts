@@ -51,8 +51,7 @@ export class Inviter {
   #options: MemberOptions;
   /** For a cluster of one that has none yet. */
   readonly #newSecret = newSecret();
-  /** Names that the cluster may not know yet: reserved by an invitation, or given to a new member. */
-  readonly #reserved = new Set<string>();
+  /** Names of new members, which the cluster may not know yet. */
   readonly #given = new Set<string>();
 
   /** @param changed called when the member has got a cluster secret */
@@ -89,10 +88,9 @@ export class Inviter {
     const isSecretNew = this.#options.clusterSecrets === null;
     const [secret = ''] = this.#options.clusterSecrets ?? (await this.#createSecret());
     const name = this.#nextName();
-    this.#reserved.add(name);
     const validMs = valid_seconds * 1_000;
     const admit = (asked: unknown) => this.#admit(joinRequest.parse(asked), name, { ...request, role });
-    const token = this.#transport.invitations.create(secret, this.#options.clusterId, validMs, admit);
+    const token = this.#transport.invitations.create(secret, this.#options.clusterId, validMs, admit, name);
     this.#logger.info({ peer: name, ...request }, 'invited a new member');
     return {
       token,
@@ -131,7 +129,7 @@ export class Inviter {
 
   #nextName(): string {
     let number = 1;
-    while (this.#isUsed(`node-${number}`) || this.#reserved.has(`node-${number}`)) number++;
+    while (this.#isUsed(`node-${number}`) || this.#transport.invitations.reserves(`node-${number}`)) number++;
     return `node-${number}`;
   }
 

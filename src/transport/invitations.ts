@@ -32,6 +32,7 @@ interface OpenInvitation {
   readonly serverNames: ServerNames;
   readonly expiresAtMs: number;
   readonly admit: Admit;
+  readonly name: string | undefined;
 }
 
 /**
@@ -42,13 +43,20 @@ export class Invitations {
   /** Oldest first. */
   readonly #open = new Set<OpenInvitation>();
 
-  /** @param secret the one from which this member's certificate is issued */
-  create(secret: string, clusterId: string, validMs: number, admit: Admit): string {
+  /**
+   * @param secret the one from which this member's certificate is issued
+   * @param name reserved for the new member while the invitation is valid
+   */
+  create(secret: string, clusterId: string, validMs: number, admit: Admit, name?: string): string {
     const key = randomBytes(24).toString('base64url');
-    this.#open.add({ key, serverNames: serverNamesOf(key), expiresAtMs: Date.now() + validMs, admit });
+    this.#open.add({ key, serverNames: serverNamesOf(key), expiresAtMs: Date.now() + validMs, admit, name });
     const [oldest] = this.#open;
     if (oldest && this.#open.size > mostInvitations) this.#open.delete(oldest);
     return `mjt_${fingerprintOf(deriveAuthorityKey(secret, clusterId))}.${key}`;
+  }
+
+  reserves(name: string): boolean {
+    return [...this.#open].some((each) => each.name === name && this.#isValid(each));
   }
 
   /** @returns what serves the connection after a handshake with this name; `null` if it belongs to no valid invitation */

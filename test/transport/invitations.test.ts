@@ -34,6 +34,14 @@ const invite = (ofSecret = secret) => invitations.create(ofSecret, 'test', 60_00
 const use = (invitation: string) => redeem(address, invitation, (from) => ({ from }));
 const refusal = /does not accept the invitation/;
 
+test('reserves a name only until its invitation expires', () => {
+  vi.useFakeTimers({ toFake: ['Date'] });
+  invitations.create(secret, 'test', 60_000, admit, 'node-4');
+  expect(['node-4', 'node-5'].map((name) => invitations.reserves(name))).toEqual([true, false]);
+  vi.advanceTimersByTime(60_000);
+  expect(invitations.reserves('node-4')).toBe(false);
+});
+
 /** A connection after the handshake, as somebody has it who copied the server name of a new member. */
 async function connectWith(invitation: string) {
   const servername = new ServerNames([invitation.slice(-32)], 'invitation', '').create('');
