@@ -110,7 +110,12 @@ async function joinAndServe(address: string, invitation: string, flags: JoinFlag
   show(
     `The invitation was accepted. To restart this member, repeat this command, or run: chora-manifest serve --config ${config}`,
   );
-  await serve({ ...flags, config }, ({ member }, stored) => void showJoining(member, stored, show));
+  await serve({ ...flags, config }, ({ member }, stored) => {
+    // The member continues to join without this report.
+    showJoining(member, stored, show).catch((error: Error) =>
+      show(`Cannot show the progress (${error.message}). See "chora-manifest status".`),
+    );
+  });
 }
 
 /** The invitation is used up, so a wrong address has to be corrected without it. @throws CommandError */
