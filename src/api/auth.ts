@@ -66,6 +66,7 @@ export function adminGuard(
       token
         ? 'The admin token is wrong. "chora-manifest" derives it from the cluster secret. Name the file with the secret of the members: --cluster-secret-file.'
         : 'This request requires the admin token, which "chora-manifest" derives from the cluster secret. Name the file with the secret: --cluster-secret-file.',
+      { details: { required: 'admin_token' } },
     );
   };
 }

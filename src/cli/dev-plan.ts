@@ -2,6 +2,9 @@ import { join } from 'node:path';
 import { secretFileIn } from '../config/secret-files.ts';
 import { CommandError, exitCodes } from './exit-codes.ts';
 
+/** Default of `dev --data`. */
+export const devDirectory = '.manifest/dev';
+
 export interface PlannedMember {
   readonly id: string;
   readonly restPort: number;

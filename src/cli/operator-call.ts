@@ -4,10 +4,11 @@ import type { Command } from 'commander';
 import { adminTokenOf } from '../api/auth.ts';
 import { Ending } from '../client/ending.ts';
 import { failureOf, type RestRequest, read, send, textOf } from '../client/rest/requests.ts';
-import { readClusterSecretFile, secretFileIn } from '../config/secret-files.ts';
+import { secretFileIn } from '../config/secret-files.ts';
 import { RegistryError } from '../registry/errors.ts';
 import { memberOptionsFrom } from './commands/serve.ts';
 import { membersIn, urlOption } from './connection-options.ts';
+import { devDirectory } from './dev-plan.ts';
 import { CommandError, exitCodes } from './exit-codes.ts';
 import { viewOf } from './member-views.ts';
 
@@ -41,10 +42,25 @@ export async function callAsOperator(
   request: RestRequest,
   leaving?: string,
 ): Promise<AsyncIterable<Uint8Array>> {
-  const authToken = operatorTokenOf(flags);
+  const [authToken, otherToken] = operatorTokensOf(flags);
+  const addresses = await workingFirst(flags, leaving);
+  try {
+    return await callFirst(addresses, request, authToken);
+  } catch (error) {
+    const isRejected = error instanceof CommandError && error.exitCode === exitCodes.unauthorized;
+    if (!isRejected || otherToken === undefined) throw error;
+    return callFirst(addresses, request, otherToken);
+  }
+}
+
+async function callFirst(
+  addresses: readonly string[],
+  request: RestRequest,
+  authToken: string | undefined,
+): Promise<AsyncIterable<Uint8Array>> {
   const options = authToken === undefined ? {} : { authToken };
   let failure: RegistryError | undefined;
-  for (const address of await workingFirst(flags, leaving)) {
+  for (const address of addresses) {
     const url = address.replace(/\/+$/, '').replace(/\/v1$/, '');
     const ending = new Ending([], responseMs);
     try {
@@ -87,15 +103,23 @@ async function workingFirst(flags: OperatorFlags, leaving?: string): Promise<rea
   return [...new Set([...staying, ...working, ...responding, ...views])].map(({ address }) => address);
 }
 
-const hintFor = ({ message }: RegistryError) =>
-  message.includes('admin token')
-    ? undefined
+/** The message about an admin token already says what to do. */
+const hintFor = ({ details }: RegistryError) =>
+  details?.required === 'admin_token'
+    ? null
     : 'set MANIFEST_AUTH_TOKEN to the auth-token of the member, or use --config';
 
-/** From the cluster secret; in the folder of `chora-manifest dev`, from its own. Without a secret, the token for writes. */
-function operatorTokenOf({ config, clusterSecretFile }: OperatorFlags): string | undefined {
-  const secretOfDev = secretFileIn('.manifest/dev');
-  const { clusterSecrets, authTokens } = memberOptionsFrom({ ...(config && { config }), clusterSecretFile });
-  const [secret] = clusterSecrets ?? (existsSync(secretOfDev) ? readClusterSecretFile(secretOfDev) : []);
-  return secret === undefined ? authTokens?.[0] : adminTokenOf(secret);
+/** Those of `serve` and of `dev`, because both can have used this folder. A secret that the operator names replaces both. */
+function operatorTokensOf({ config, clusterSecretFile }: OperatorFlags): readonly string[] {
+  const ofDev = existsSync(secretFileIn(devDirectory)) ? [{ dataDir: devDirectory }] : [];
+  const tokens = [{}, ...ofDev].flatMap((place) => {
+    const { clusterSecrets, authTokens } = memberOptionsFrom({
+      ...(config && { config }),
+      clusterSecretFile,
+      ...place,
+    });
+    // A member without a secret expects the token for writes.
+    return clusterSecrets?.slice(0, 1).map(adminTokenOf) ?? authTokens?.[0] ?? [];
+  });
+  return [...new Set(tokens)];
 }

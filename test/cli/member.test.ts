@@ -1,9 +1,9 @@
 import { execFileSync } from 'node:child_process';
 import { EventEmitter } from 'node:events';
-import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, expect, test } from 'vitest';
+import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest';
 import { RegistryError } from '../../src/registry/errors.ts';
 import { operationsFor, type RestFace, startInside } from '../api/faces.ts';
 import { waitFor } from '../process/wait-for.ts';
@@ -145,6 +145,19 @@ test.each(['-', 'pipe'])('a backup is not written to "%s", which it would replac
     '',
     `error: "${file}" is not a regular file. Save the backup to one, and copy it from there.\n`,
   ]);
+});
+
+test.each(['data', 'dev'])('in a folder of both serve and dev, finds the secret in .manifest/%s', async (right) => {
+  for (const name of ['data', 'dev']) {
+    mkdirSync(join(folder, '.manifest', name), { recursive: true });
+    writeFileSync(join(folder, '.manifest', name, 'cluster-secret'), name === right ? secret : `other-${secret}`);
+  }
+  const before = process.cwd();
+  process.chdir(folder);
+  onTestFinished(() => process.chdir(before));
+  expect((await run(['member', 'transfer-leader', 'node-3', '--url', face.url])).code).toBe(0);
+  expect((await member(`named-${secret}`, 'transfer-leader', 'node-2')).code).toBe(5);
+  expect(asked.at(-1)).toBe('lead node-3');
 });
 
 test.each([

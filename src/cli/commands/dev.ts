@@ -7,6 +7,7 @@ import type { JournalLine } from '../dev-journal.ts';
 import { hasTerminal, listenForKeys } from '../dev-keys.ts';
 import type { DevMember } from '../dev-member.ts';
 import {
+  devDirectory,
   environmentOfMembers,
   type PlannedMember,
   parseBasePort,
@@ -47,7 +48,7 @@ export function addDevCommand(program: Command, io: CommandIo): void {
       'REST port of the first member; the next members use PORT+10, PORT+20 and so on',
       '8500',
     )
-    .option('--data <DIR>', 'directory for data and logs', '.manifest/dev')
+    .option('--data <DIR>', 'directory for data and logs', devDirectory)
     .option('--fresh', 'delete the data of earlier runs first')
     .addHelpText(
       'after',

@@ -31,8 +31,8 @@ export function addSnapshotCommand(program: Command, io: CommandIo): void {
   // Commander counts the arguments before it checks them, and would ask for the FILE of "snapshot list".
   command.configureOutput({
     outputError(text, write) {
-      const [action] = command.args;
-      const isUnknown = text.includes("argument 'FILE'") && !actions.some((each) => each === action);
+      const [action = '-'] = command.args;
+      const isUnknown = !action.startsWith('-') && !actions.some((each) => each === action);
       write(isUnknown ? `error: unknown action '${action}'. Allowed choices are ${actions.join(', ')}.\n` : text);
     },
   });
