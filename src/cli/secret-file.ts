@@ -10,25 +10,29 @@ export const newSecret = () => randomBytes(32).toString('base64url');
  * @returns whether the file was created
  */
 export function createSecretFile(file: string): boolean {
-  const draft = `${file}.${randomBytes(6).toString('hex')}`;
   try {
-    writeFileSync(draft, `${newSecret()}\n`, { mode: 0o600, flag: 'wx', flush: true });
     // Unlike a rename, a link never replaces a file.
-    linkSync(draft, file);
+    writeAtomically(file, [newSecret()], linkSync);
     return true;
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === 'EEXIST') return false;
     throw error;
-  } finally {
-    rmSync(draft, { force: true });
   }
 }
 
 /** Writes a file that only its owner can read. After a power failure it is complete, or missing. */
 export function writeSecretFile(file: string, lines: readonly string[]): void {
-  const draft = `${file}.new`;
-  writeFileSync(draft, `${lines.join('\n')}\n`, { mode: 0o600, flush: true });
-  renameSync(draft, file);
+  writeAtomically(file, lines, renameSync);
+}
+
+function writeAtomically(file: string, lines: readonly string[], publish: (draft: string, file: string) => void): void {
+  const draft = `${file}.${randomBytes(6).toString('hex')}.new`;
+  try {
+    writeFileSync(draft, `${lines.join('\n')}\n`, { mode: 0o600, flag: 'wx', flush: true });
+    publish(draft, file);
+  } finally {
+    rmSync(draft, { force: true });
+  }
   const directory = openSync(dirname(file), 'r');
   try {
     fsyncSync(directory);
