@@ -11,7 +11,7 @@ export interface MemberOptions {
   readonly peers: ReadonlyMap<string, string>;
   /** A new data directory joins the cluster of the other peers. */
   readonly joins: boolean;
-  /** As what it joins. */
+  /** The role with which it joins. */
   readonly role: MemberRole;
   readonly replaceAfterSeconds: number;
   /** An empty or damaged data directory takes the place of the lost one. */

@@ -357,7 +357,7 @@ export function adviceToMember(situation: Situation): string | null {
   const waiting = restoring(situation);
   if (waiting.length > 0 && !hasMajority) return unfinishedRestoreAdvice(waiting, running);
   const [rejoining] = replaced;
-  if (rejoining && hasMajority && replaced.every(({ id }) => heard.get(id)?.replaces))
+  if (rejoining && hasMajority && replaced.every(({ id }) => heard.get(id)?.lostDirectory))
     return rejoiningAdvice(rejoining.id);
   if (replaced.length > 0) {
     const ids = replaced.map(({ id }) => id);

@@ -42,7 +42,7 @@ export interface FoundingHost {
   /** From now on this member takes part in consensus. */
   founded(): void;
   /** `peer` asks to be added to the cluster, or to be reached at another address. */
-  joins(peer: JoinedMember, replaces: string | undefined): void;
+  joins(peer: JoinedMember, lostDirectory: string | undefined): void;
 }
 
 /** Carries out what `Founding` decides: introduces this member to its peers and stores the founders. */
@@ -204,7 +204,7 @@ export class FoundingDriver {
     if (this.isServing && this.#founding.isJoining({ id: from, incarnation }, introduction))
       this.#host.joins(
         { id: from, incarnation, address: introduction.address, role: introduction.role },
-        introduction.replaces,
+        introduction.lostDirectory,
       );
     if (!wasFounded) this.#advance();
     // A founded peer that is behind may not know members that joined meanwhile, and would reject them.

@@ -22,7 +22,7 @@ export interface FoundingSettings {
   readonly address: string;
   /** A new data directory joins a running cluster, and does not found one. */
   readonly joins: boolean;
-  /** As what it joins; absent for a voter. */
+  /** The role with which it joins; absent for a voter. */
   readonly role?: LearnerRole | undefined;
   /** A new data directory takes the place of the one that a running cluster has under this name. */
   readonly rejoins?: boolean | undefined;
@@ -175,16 +175,16 @@ export class Founding {
 
   introduction(nowMs: number): Introduction {
     const { own, founders } = this.#members;
-    const replaces = this.#lostDirectory(nowMs);
+    const lostDirectory = this.#lostDirectory(nowMs);
     return {
       type: 'introduction',
       configured: this.#settings.configured,
       founders,
       founded: this.isServing(nowMs),
       restored: this.#settings.self.restored,
-      joins: this.wantsToJoin || replaces !== undefined,
+      joins: this.wantsToJoin || lostDirectory !== undefined,
       role: founders.length === 0 ? this.#settings.role : undefined,
-      replaces,
+      lostDirectory,
       address: this.#settings.address,
       membership: (this.#isFounded && own?.membership) || null,
       appliedIndex: this.appliedIndex,

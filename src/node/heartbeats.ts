@@ -128,7 +128,7 @@ export class Heartbeats {
     level = () => this.#host.level(options),
   ): Promise<RenewedLease> {
     checkWriter(target.name, options);
-    let isLevel = false;
+    let isUpToDate = false;
     for (let lookup = 0; lookup < maxLookups; lookup++) {
       const leaseId = this.#leaseOf(target);
       if (leaseId !== null) {
@@ -137,9 +137,9 @@ export class Heartbeats {
         // Its entry was applied here, so this member's state already says why the lease is gone.
         continue;
       }
-      if (isLevel) break;
+      if (isUpToDate) break;
       await level();
-      isLevel = true;
+      isUpToDate = true;
     }
     throw this.notRenewable(target, this.#host.state().find(target.name, target.id));
   }

@@ -53,9 +53,9 @@ export class MembershipKeeper {
 
   /**
    * Adds a member, or takes on its new address. Repeated until the member has learned of it.
-   * @param replaces the incarnation of its lost data directory
+   * @param lostDirectory the incarnation that it had before
    */
-  join(peer: JoinedMember, replaces?: string): void {
+  join(peer: JoinedMember, lostDirectory?: string): void {
     const status = this.#host.core.status();
     const { membership } = status;
     if (status.role !== 'leader' || isJoint(membership)) return;
@@ -63,7 +63,7 @@ export class MembershipKeeper {
     const known = membership.joined.find((each) => each.id === id);
     const earlier = directoriesOf(this.#host.founders(), membership).find((each) => each.id === id)?.incarnation;
     // A late request names an earlier directory, and must not replace the successor of that one.
-    const rejoins = earlier !== undefined && earlier === replaces;
+    const rejoins = earlier !== undefined && earlier === lostDirectory;
     const isUsed =
       earlier !== undefined && (!isMember(membership, id) || (known?.incarnation !== incarnation && !rejoins));
     const reason = isUsed ? 'its name was used before' : this.#problemWith(peer, rejoins);
@@ -136,8 +136,8 @@ export class MembershipKeeper {
     // In a quiet cluster, a learner with a hanging disk misses few entries for a long time.
     const working = this.#working(membership.learners, status);
     const caughtUp = progress.flatMap(({ id, mode, matchIndex }) => {
-      const isLevel = mode === 'replicate' && status.lastIndex - matchIndex < maxMissingEntries;
-      return isLevel && working.includes(id) && this.#host.canApplyLog(id) ? [id] : [];
+      const isUpToDate = mode === 'replicate' && status.lastIndex - matchIndex < maxMissingEntries;
+      return isUpToDate && working.includes(id) && this.#host.canApplyLog(id) ? [id] : [];
     });
     const ready: NodeId[] = [];
     for (const id of caughtUp) {
@@ -184,7 +184,7 @@ export class MembershipKeeper {
   /** Swaps two members in one change, so that the number of voters stays the same. @returns whether it began something */
   #replace(old: NodeId, id: NodeId, status: RaftStatus): boolean {
     const { membership } = status;
-    // The role counts that the old member has now: a standby can have swapped it since the invitation.
+    // Use the current role of the old member: a standby can have taken its vote since the invitation.
     const role = memberRoleOf(membership, old);
     const isReplica = memberRoleOf(membership, id) === 'replica';
     if (role !== 'voter') {
@@ -208,9 +208,9 @@ export class MembershipKeeper {
   }
 
   /** Does what an operator asks for, if it is possible now. The operator's member asks again until it is done. */
-  request({ remove, lead, join, replaces }: OperatorRequest): void {
+  request({ remove, lead, join, lostDirectory }: OperatorRequest): void {
     if (join) {
-      this.join(join, replaces);
+      this.join(join, lostDirectory);
       return;
     }
     const status = this.#host.core.status();

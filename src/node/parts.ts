@@ -137,10 +137,10 @@ export class Parts {
         },
         founded: wake,
         membership: () => this.raft.standing().membership,
-        joins: (join, replaces) => {
+        joins: (join, lostDirectory) => {
           // The leader of an older release would skip the role, and add a voter.
           if (join.role && !hasRoles()) return;
-          host.askLeader({ type: 'operator-request', remove: '', lead: '', join, replaces });
+          host.askLeader({ type: 'operator-request', remove: '', lead: '', join, lostDirectory });
         },
         send: (to, message) => host.send(to, message),
         connect: (to, address) => environment.transport.connect(to, address),

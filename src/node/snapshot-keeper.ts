@@ -137,7 +137,7 @@ export class SnapshotKeeper {
     return index <= this.#host.raft.status().commitIndex || !this.#mayLead(from);
   }
 
-  /** On a slow link, heartbeats wait behind the chunks, so this member may have lost sight of its leader. */
+  /** On a slow link, heartbeats wait behind the chunks, so this member may know no leader for a while. */
   #mayLead(peer: NodeId): boolean {
     return (this.#host.raft.standing().leaderId ?? peer) === peer;
   }

@@ -1,10 +1,23 @@
+import type { ApplyCursor } from './applying.ts';
 import { DataLossError, DifferentHistoryError, missingEntry } from './data-loss.ts';
 import { acceptance, classifySnapshot, differsAt, takeAppend } from './follower.ts';
 import type { LeaderContact } from './leader-contact.ts';
 import type { RaftLog } from './log.ts';
-import type { MemberParts } from './member-parts.ts';
+import type { MembershipHistory } from './membership.ts';
 import type { MessageBody } from './messages.ts';
-import type { AppendRequest, HeartbeatRequest, NodeId, SnapshotReceived } from './types.ts';
+import type { Persistence } from './persistence.ts';
+import type { AppendRequest, HeartbeatRequest, NodeId, RaftConfig, SnapshotMeta, SnapshotReceived } from './types.ts';
+
+/** What a member keeps whatever its role. */
+export interface MemberParts {
+  readonly config: RaftConfig;
+  readonly log: RaftLog;
+  readonly persistence: Persistence;
+  readonly cursor: ApplyCursor;
+  readonly memberships: MembershipHistory;
+  /** Replaces log, membership and, once durable, the state by a snapshot. */
+  readonly installSnapshot: (snapshot: SnapshotMeta) => void;
+}
 
 export interface LeaderMessagesHost {
   term(): number;

@@ -175,8 +175,8 @@ export class Progress {
    * them.
    */
   heartbeatAnswered(lastIndex: number, nowTick: number): void {
-    const isLevel = this.#mode !== 'probe' && this.#matchIndex >= lastIndex;
-    if (isLevel || nowTick === this.#nudgedTick) return;
+    const isUpToDate = this.#mode !== 'probe' && this.#matchIndex >= lastIndex;
+    if (isUpToDate || nowTick === this.#nudgedTick) return;
     this.#nudgedTick = nowTick;
     this.#nudgeDue = true;
   }

@@ -149,10 +149,10 @@ export interface Introduction {
   readonly restored?: boolean | undefined;
   /** The sender asks to be added to the cluster, or to be reached at another address than before. */
   readonly joins: boolean;
-  /** With `joins`: as what the sender asks to be added; absent for a voter. */
+  /** With `joins`: the role that the sender asks for; absent for a voter. */
   readonly role?: LearnerRole | undefined;
   /** With `joins`: the sender asks to take the place of this data directory, which had its name. */
-  readonly replaces?: string | undefined;
+  readonly lostDirectory?: string | undefined;
   /** Where the others reach the sender, `host:port`. */
   readonly address: string;
   /** Of a sender that takes part, after the entry at `appliedIndex`; otherwise `null`. */
@@ -174,7 +174,7 @@ export interface OperatorRequest {
   /** The member to add, or to reach at another address. */
   readonly join: JoinedMember | null;
   /** With `join`: the lost data directory of this member. */
-  readonly replaces?: string | undefined;
+  readonly lostDirectory?: string | undefined;
 }
 
 export type PeerMessage =

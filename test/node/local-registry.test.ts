@@ -434,7 +434,7 @@ describe('a read', () => {
     expect(turn.mock.calls).toEqual([[true], [false]]);
   });
 
-  test('has the indexes find whom they lost sight of, once at a time, and does not wait for it', async () => {
+  test('repairs the indexes in the background, one repair at a time', async () => {
     const { state } = world.machine;
     let slices = 0;
     vi.spyOn(state, 'isComplete', 'get').mockReturnValue(false);

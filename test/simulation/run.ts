@@ -289,13 +289,13 @@ class Run {
 
   async #expectEqual(): Promise<void> {
     if (this.#world.violation) return;
-    const isLevel = () => {
+    const isUpToDate = () => {
       const applied = this.#cluster.machines.map(({ member }) => member?.status().appliedIndex ?? -1);
       return applied.every((index) => index === this.#cluster.consensus.committedIndex);
     };
-    await this.#pass(5_000, isLevel);
+    await this.#pass(5_000, isUpToDate);
     if (this.#world.violation) return;
-    if (!isLevel()) {
+    if (!isUpToDate()) {
       this.#world.violate('convergence', `the members do not become level: ${this.#describeMembers()}`);
       return;
     }

@@ -57,12 +57,12 @@ describe('what a watcher hears', () => {
 
   test('is right when each change that concerns it comes once and in order', () => {
     expect(hear(beginning, change(1), { type: 'progress', revision: 2 }, change(3), change(4))).toBeNull();
-    expect(watched.isLevel).toBe(true);
+    expect(watched.isUpToDate).toBe(true);
   });
 
   test('is not complete before the last change that concerns it', () => {
     expect(hear(beginning, change(1), change(3))).toBeNull();
-    expect(watched.isLevel).toBe(false);
+    expect(watched.isUpToDate).toBe(false);
   });
 
   test.each([

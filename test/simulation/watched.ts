@@ -76,7 +76,7 @@ export class Watched {
   }
 
   /** Whether nothing that concerns it has happened that it has not heard of. */
-  get isLevel(): boolean {
+  get isUpToDate(): boolean {
     return this.#position !== null && this.#present === null && this.#nextAfter(this.#position) === null;
   }
 

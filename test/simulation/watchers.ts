@@ -69,7 +69,7 @@ export class Watchers {
 
   /** Whether each has heard of everything that concerns it. */
   get areLevel(): boolean {
-    return this.#watchers.every(({ watched }) => watched.isLevel);
+    return this.#watchers.every(({ watched }) => watched.isUpToDate);
   }
 
   describe(): string {

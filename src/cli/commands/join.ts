@@ -87,7 +87,7 @@ async function joinAndServe(address: string, invitation: string, flags: JoinFlag
   if (!isInvitation(invitation)) {
     throw new CommandError('this is not a complete invitation', exitCodes.usage, 'copy the whole command again');
   }
-  // `rejoin` needs the peers, which come with the invitation. `enrol` stores the given value.
+  // `rejoin` needs the peers, which come with the invitation. `acceptInvitation` stores the given value.
   const options = memberOptionsFrom({ ...flags, rejoin: 'false' });
   // The member reads the token from the file that it stores, and must not have both.
   delete process.env[variableOf('auth-token')];
@@ -100,7 +100,7 @@ async function joinAndServe(address: string, invitation: string, flags: JoinFlag
   }
   try {
     await prepare(options);
-    await enrol(address, invitation, flags, options, config);
+    await acceptInvitation(address, invitation, flags, options, config);
     // Last, so that an interrupted first start never counts as complete.
     writeSecretFile(usedFile, [used]);
   } catch (error) {
@@ -159,7 +159,13 @@ async function prepare({ dataDir, host, peerHost, restPort, grpcPort, peerPort }
 }
 
 /** Uses the invitation, and stores all that `serve` needs. */
-async function enrol(address: string, invitation: string, flags: JoinFlags, options: MemberOptions, config: string) {
+async function acceptInvitation(
+  address: string,
+  invitation: string,
+  flags: JoinFlags,
+  options: MemberOptions,
+  config: string,
+) {
   const given = gatherOptions({ flags: givenFlags(flags), environment: process.env }, []);
   const isHostGiven = given.has('host') || given.has('peer-host');
   let ownHost = options.peerHost;

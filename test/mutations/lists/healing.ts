@@ -42,8 +42,8 @@ export const healingMutations: readonly Mutation[] = [
     problem: null,
     title: 'A late request replaces a directory that has just rejoined',
     file: 'src/node/membership-keeper.ts',
-    search: 'earlier === replaces;',
-    replacement: 'replaces !== undefined;',
+    search: 'earlier === lostDirectory;',
+    replacement: 'lostDirectory !== undefined;',
     caughtBy: [member],
   },
   {
