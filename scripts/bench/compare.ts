@@ -1,3 +1,5 @@
+import { startBareSocket } from './floors/bare-socket.ts';
+import { goalOf, type Wanted } from './goals.ts';
 import type { LoadPlan, LoadResult, Request } from './load/load.ts';
 import { median } from './percentiles.ts';
 import { cpuSecondsOf } from './process-usage.ts';
@@ -31,17 +33,8 @@ export interface Case {
   readonly inFlight: number;
   readonly via: Via;
   readonly contenders: readonly Contender[];
-  readonly goals: readonly WantedRatio[];
-}
-
-export interface WantedRatio {
-  readonly text: string;
-  /** Positions among the contenders. */
-  readonly of: number;
-  readonly to: number;
-  readonly measure: 'throughput' | 'p50';
-  /** At least this much better: more operations, or less time. */
-  readonly ratio: number;
+  /** For each contender of Manifest. The first contender of etcd is the reference. */
+  readonly goal?: Wanted & { readonly text: string };
 }
 
 export const throughputColumns: readonly Column[] = [
@@ -82,6 +75,7 @@ export async function compare(
   const goals: Goal[] = [];
   const warm = new Set<Contender>();
   for (const one of cases) {
+    if (stage.settings.onlyGoals && !one.goal) continue;
     const rounds = one.contenders.map((): Round[] => []);
     const generators = one.contenders.map(() => '');
     for (let round = 0; round < roundCount; round++) {
@@ -93,27 +87,61 @@ export async function compare(
         warm.add(contender);
         rounds[i]?.push(values);
         generators[i] = generator;
-        stage.say(`  ${nameOf(one)}, ${contender.operation}: ${describe(values)}`);
+        stage.say(`  ${nameOf(one)}, ${labelOf(contender.system)}, ${contender.operation}: ${describe(values)}`);
       }
     }
     const medians = rounds.map(mediansOf);
     const reference = one.contenders.findIndex(({ system }) => system.name === 'etcd');
-    for (const [i, { system, operation }] of one.contenders.entries()) {
+    const found = one.contenders.map(({ system, operation }, i): Row => {
       const ratio =
         reference < 0 || i === reference
           ? null
           : (medians[i]?.operationsPerSecond ?? 0) / (medians[reference]?.operationsPerSecond ?? 0);
-      rows.push({
+      return {
         case: nameOf(one),
-        system: system.name,
+        system: labelOf(system),
         operation,
         values: { ...medians[i], ratio, generator: generators[i] ?? '' },
         rounds: rounds[i] ?? [],
-      });
+      };
+    });
+    rows.push(...found);
+    const floors = new Map<string, Row>();
+    for (const [i, contender] of one.contenders.entries()) {
+      const own = found[i];
+      if (!one.goal || !own || contender.system.name !== 'manifest') continue;
+      const floor = floors.get(own.operation) ?? (await measureFloor(stage, one, contender));
+      floors.set(own.operation, floor);
+      const text = `${one.goal.text}, ${contender.request.kind === 'rest' ? 'REST' : 'gRPC'}`;
+      goals.push(goalOf(text, one.goal, own, found[reference], floor));
     }
-    goals.push(...one.goals.flatMap((wanted) => goalOf(wanted, one, medians)));
+    rows.push(...floors.values());
   }
   return { rows, goals };
+}
+
+export function labelOf({ label, name }: System): string {
+  return label ?? name;
+}
+
+/** The same load against a bare socket. One round is enough: it has no disk, no elections and little garbage. */
+async function measureFloor(stage: Stage, one: Case, { system, request, operation, numbers }: Contender): Promise<Row> {
+  if (request.kind === 'rest') await stage.onlyRuns(system);
+  const bare = await startBareSocket(request, system.restTargets[0] ?? '');
+  try {
+    await stage.onlyRuns(null);
+    const targets = one.via === 'all' ? system.restTargets.map(() => bare.target) : [bare.target];
+    const load = (durationMs: number) =>
+      stage.load({ targets, request, inFlight: one.inFlight, durationMs, numbers: numbers() });
+    await load(stage.settings.warmUpMs);
+    const cpuBefore = cpuSecondsOf([bare.pid]);
+    const result = await load(stage.settings.durationMs);
+    const values = roundOf(result, cpuSecondsOf([bare.pid]) - cpuBefore, 1);
+    stage.say(`  ${nameOf(one)}, bare socket, ${operation}: ${describe(values)}`);
+    return { case: nameOf(one), system: 'bare socket', operation, values: { ...values, generator: result.generator } };
+  } finally {
+    bare.stop();
+  }
 }
 
 function nameOf({ inFlight, via }: Case): string {
@@ -227,24 +255,4 @@ async function targetsOf(system: System, kind: Request['kind'], via: Via): Promi
 function mediansOf(rounds: readonly Round[]): Round {
   const keys = Object.keys(rounds[0] ?? {});
   return Object.fromEntries(keys.map((key) => [key, median(rounds.map((round) => round[key] ?? Number.NaN))]));
-}
-
-function goalOf(wanted: WantedRatio, one: Case, medians: readonly Round[]): Goal[] {
-  const [own, other] = [medians[wanted.of], medians[wanted.to]];
-  if (!own || !other) return [];
-  const ratio =
-    wanted.measure === 'throughput'
-      ? (own.operationsPerSecond ?? 0) / (other.operationsPerSecond ?? 0)
-      : (other.p50Ms ?? 0) / (own.p50Ms ?? 0);
-  return [
-    {
-      text: `${wanted.text} (${nameOf(one)})`,
-      wanted: wanted.measure === 'throughput' ? `at least ${wanted.ratio} times` : 'p50 no worse',
-      measured:
-        wanted.measure === 'throughput'
-          ? `${ratio.toFixed(2)} times`
-          : `${own.p50Ms?.toFixed(2)} ms against ${other.p50Ms?.toFixed(2)} ms`,
-      met: ratio >= wanted.ratio,
-    },
-  ];
 }

@@ -1,4 +1,4 @@
-import { execFileSync } from 'node:child_process';
+import { execFileSync, spawnSync } from 'node:child_process';
 import { existsSync, readFileSync, statfsSync } from 'node:fs';
 import { cpus, loadavg, release, totalmem } from 'node:os';
 import { isInstalled } from './load/run-program.ts';
@@ -34,11 +34,23 @@ export function describeMachine(directory: string): Machine {
   };
 }
 
-export function versions(): Versions {
+export interface NodeBinary {
+  readonly path: string;
+  readonly version: string;
+}
+
+/** @throws Error when this is no Node.js */
+export function nodeAt(path: string): NodeBinary {
+  const version = /^v(\S+)/.exec(spawnSync(path, ['--version'], { encoding: 'utf8' }).stdout ?? '')?.[1];
+  if (version === undefined) throw new Error(`${path} is not a Node.js binary.`);
+  return { path, version };
+}
+
+export function versions(nodes: readonly NodeBinary[]): Versions {
   const file = new URL('../../package.json', import.meta.url);
   return {
     manifest: `${(JSON.parse(readFileSync(file, 'utf8')) as { readonly version: string }).version}${commit()}`,
-    node: process.versions.node,
+    node: nodes.map(({ version }) => version).join(' and '),
     etcd: versionOf('etcd', ['--version'], /etcd Version: (\S+)/),
     h2load: versionOf('h2load', ['--version'], /nghttp2\/(\S+)/),
     wrk: versionOf('wrk', ['--version'], /^wrk (?:debian\/)?(\S+)/),

@@ -3,21 +3,26 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Command, CommanderError, InvalidArgumentError } from 'commander';
 import { isInstalled } from './load/run-program.ts';
+import { nodeAt } from './machine.ts';
+import { goalCells } from './report/goal-table.ts';
 import { type CpuProfile, sharesOf } from './report/profile.ts';
 import { cellsOf, plainTable } from './report/table.ts';
 import { writeReport } from './report/write-report.ts';
 import type { ScenarioResult } from './results.ts';
 import { runBench } from './run-bench.ts';
 import type { StageSettings } from './scenario.ts';
-import { allScenarios, scenariosNamed } from './scenarios/all.ts';
+import { allScenarios, goalScenarios, scenariosNamed } from './scenarios/all.ts';
 
 const exitCodes = { done: 0, failed: 1, badInput: 64, interrupted: 130 };
 
 const quickSettings: StageSettings = { quick: true, rounds: 1, durationMs: 1_500, warmUpMs: 500 };
+const goalSettings: StageSettings = { quick: false, rounds: 3, durationMs: 2_000, warmUpMs: 500 };
 const fullSettings: StageSettings = { quick: false, rounds: 5, durationMs: 6_000, warmUpMs: 2_000 };
 
 interface Flags {
   readonly quick?: boolean;
+  readonly goals?: boolean;
+  readonly node?: string;
   readonly only?: readonly string[];
   readonly rounds?: number;
   readonly seconds?: number;
@@ -26,7 +31,7 @@ interface Flags {
   readonly json?: string;
   readonly cpuProfile?: string;
   readonly list?: boolean;
-  readonly report?: string;
+  readonly report?: readonly string[];
 }
 
 function commandLine(): Command {
@@ -35,6 +40,8 @@ function commandLine(): Command {
       'Measures a cluster of this project and one of etcd, with real processes on a real disk, one after the other in turn.',
     )
     .option('--quick', 'about three minutes: fewer cases, one short round each')
+    .option('--goals', 'about 12 minutes: only the cases that the goals need, 3 rounds of 2 s')
+    .option('--node <BINARY>', 'also measure the scenarios with goals with this other version of Node.js')
     .option('--only <NAMES>', 'only these scenarios, with commas between them', (text: string) => text.split(','))
     .option('--rounds <COUNT>', `repeat each measurement so often (default: ${fullSettings.rounds})`, count)
     .option('--seconds <SECONDS>', `length of one measurement (default: ${fullSettings.durationMs / 1_000})`, count)
@@ -45,7 +52,10 @@ function commandLine(): Command {
       '--cpu-profile <DIRECTORY>',
       'let every member leave a CPU profile here, and show where the time went; costs some speed',
     )
-    .option('--report <FILE>', 'measure nothing: make docs/performance.md and its plots from results of --json')
+    .option(
+      '--report <FILES...>',
+      'measure nothing: update docs/performance.md with results of --json; later files replace scenarios of earlier ones',
+    )
     .option('--list', 'name the scenarios and end')
     .exitOverride()
     .addHelpText(
@@ -59,6 +69,7 @@ more. Compares with etcd when it is on the PATH (Debian: etcd-server).
 
 Examples:
   $ npm run bench -- --quick
+  $ npm run bench -- --goals --node /opt/node-24/bin/node --json results.json
   $ npm run bench -- --only heartbeat-rest,heartbeat-grpc --rounds 3 --seconds 5
   $ npm run bench -- --only register-grpc --no-etcd --cpu-profile profiles
   $ npm run bench -- --json results.json && npm run bench -- --report results.json
@@ -82,9 +93,7 @@ function show({ title, seconds, measured, error }: ScenarioResult): void {
   if (error !== undefined) say(`FAILED: ${error}`);
   if (measured) {
     say(plainTable(cellsOf(measured)));
-    for (const { text, wanted, measured: found, met } of measured.goals) {
-      say(`${met ? 'met    ' : 'NOT MET'} ${text}: ${found}; wanted: ${wanted}`);
-    }
+    if (measured.goals?.length) say(`\n${plainTable(goalCells(measured.goals, (text) => text.toUpperCase()))}`);
   }
   say('');
 }
@@ -107,9 +116,9 @@ function showProfiles(directory: string, before: readonly string[]): void {
   }
 }
 
-function report(resultsFile: string): number {
+function report(resultsFiles: readonly string[]): number {
   try {
-    for (const file of writeReport(resultsFile)) say(file);
+    for (const file of writeReport(resultsFiles)) say(file);
     return exitCodes.done;
   } catch (error) {
     process.stderr.write(`${(error as Error).message}\n`);
@@ -130,9 +139,10 @@ async function main(parameters: readonly string[]): Promise<number> {
     return exitCodes.done;
   }
   if (flags.report !== undefined) return report(flags.report);
-  const base = flags.quick ? quickSettings : fullSettings;
+  const base = flags.quick ? quickSettings : flags.goals ? goalSettings : fullSettings;
   const settings = {
     ...base,
+    onlyGoals: flags.goals === true,
     rounds: flags.rounds ?? base.rounds,
     durationMs: flags.seconds === undefined ? base.durationMs : flags.seconds * 1_000,
   };
@@ -146,8 +156,10 @@ async function main(parameters: readonly string[]): Promise<number> {
     if (flags.json !== undefined) writeFileSync(flags.json, '');
     if (flags.cpuProfile !== undefined) mkdirSync(flags.cpuProfile, { recursive: true });
     const profilesBefore = flags.cpuProfile === undefined ? [] : profilesIn(flags.cpuProfile);
+    const usual = flags.goals ? goalScenarios : allScenarios.filter(({ quick }) => quick || !flags.quick);
     const results = await runBench({
-      scenarios: flags.only ? scenariosNamed(flags.only) : allScenarios.filter(({ quick }) => quick || !flags.quick),
+      scenarios: flags.only ? scenariosNamed(flags.only) : usual,
+      nodes: [process.execPath, ...(flags.node === undefined ? [] : [flags.node])].map(nodeAt),
       settings,
       withEtcd,
       parentDirectory: flags.dir,

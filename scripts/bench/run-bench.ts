@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { Generators } from './load/generators.ts';
-import { busyWarning, describeMachine, refuseVolatile, versions } from './machine.ts';
+import { busyWarning, describeMachine, type NodeBinary, refuseVolatile, versions } from './machine.ts';
 import type { Results, ScenarioResult } from './results.ts';
 import { RunStage } from './run-stage.ts';
 import type { Scenario, StageSettings } from './scenario.ts';
@@ -10,6 +10,8 @@ export interface BenchOptions {
   readonly scenarios: readonly Scenario[];
   readonly settings: StageSettings;
   readonly withEtcd: boolean;
+  /** The one that runs the benchmark is first. */
+  readonly nodes: readonly NodeBinary[];
   /** Data directories go here; on a disk. */
   readonly parentDirectory: string;
   readonly cpuProfileDirectory?: string | undefined;
@@ -33,7 +35,7 @@ export async function runBench(options: BenchOptions): Promise<Results> {
   const results: ScenarioResult[] = [];
   try {
     const machine = describeMachine(directory);
-    const found = versions();
+    const found = versions(options.nodes);
     options.say(`${machine.processor}, ${machine.cores} cores, ${machine.memoryGib} GiB, ${machine.fileSystem}`);
     options.say(`Manifest ${found.manifest}, Node ${found.node}, etcd ${found.etcd ?? 'not installed'}`);
     const warning = busyWarning(machine);
@@ -49,7 +51,8 @@ export async function runBench(options: BenchOptions): Promise<Results> {
     for (const scenario of scenarios) {
       signal.throwIfAborted();
       options.say(`${scenario.name}: ${scenario.title}`);
-      const result = await runScenario(scenario, options, directory, generators);
+      const origin = { date: startedAt.toISOString().slice(0, 10), commit: found.manifest };
+      const result = { ...origin, ...(await runScenario(scenario, options, directory, generators)) };
       signal.throwIfAborted();
       results.push(result);
       options.finished(result, soFar());
@@ -66,7 +69,7 @@ async function runScenario(
   options: BenchOptions,
   directory: string,
   generators: Generators,
-): Promise<ScenarioResult> {
+): Promise<Omit<ScenarioResult, 'date' | 'commit'>> {
   const stage = new RunStage({ ...options, directory, generators });
   const startedMs = performance.now();
   const secondsSince = () => (performance.now() - startedMs) / 1_000;

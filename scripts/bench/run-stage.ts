@@ -1,5 +1,6 @@
 import type { Generators } from './load/generators.ts';
 import type { LoadPlan, LoadResult, PacedPlan, PacedResult } from './load/load.ts';
+import type { NodeBinary } from './machine.ts';
 import type { Stage, StageSettings } from './scenario.ts';
 import { EtcdSystem } from './systems/etcd-system.ts';
 import { type ManifestOptions, ManifestSystem } from './systems/manifest-system.ts';
@@ -11,6 +12,7 @@ export interface RunStageOptions {
   readonly signal: AbortSignal;
   readonly generators: Generators;
   readonly withEtcd: boolean;
+  readonly nodes: readonly NodeBinary[];
   readonly cpuProfileDirectory?: string | undefined;
   readonly say: (line: string) => void;
 }
@@ -20,6 +22,7 @@ export class RunStage implements Stage {
   readonly settings: StageSettings;
   readonly directory: string;
   readonly signal: AbortSignal;
+  readonly nodes: readonly NodeBinary[];
   readonly #options: RunStageOptions;
   readonly #systems: System[] = [];
   readonly #paused = new Set<System>();
@@ -29,6 +32,7 @@ export class RunStage implements Stage {
     this.settings = options.settings;
     this.directory = options.directory;
     this.signal = options.signal;
+    this.nodes = options.nodes;
   }
 
   say(line: string): void {
@@ -51,13 +55,13 @@ export class RunStage implements Stage {
     return system;
   }
 
-  async onlyRuns(system: System): Promise<void> {
+  async onlyRuns(system: System | null): Promise<void> {
     for (const other of this.#systems) {
       if (other === system || this.#paused.has(other)) continue;
       other.pause();
       this.#paused.add(other);
     }
-    if (!this.#paused.delete(system)) return;
+    if (system === null || !this.#paused.delete(system)) return;
     await system.resume();
   }
 

@@ -1,4 +1,5 @@
 import type { LoadPlan, LoadResult, PacedPlan, PacedResult } from './load/load.ts';
+import type { NodeBinary } from './machine.ts';
 import type { EtcdSystem } from './systems/etcd-system.ts';
 import type { ManifestOptions, ManifestSystem } from './systems/manifest-system.ts';
 import type { System } from './systems/system.ts';
@@ -10,6 +11,8 @@ export interface Scenario {
   readonly title: string;
   /** Part of the quick mode. */
   readonly quick: boolean;
+  /** The goals or their picture need it. */
+  readonly hasGoals?: boolean;
   run(stage: Stage): Promise<Measured>;
 }
 
@@ -20,14 +23,16 @@ export interface Stage {
   readonly directory: string;
   /** Aborted when the benchmark is interrupted. */
   readonly signal: AbortSignal;
+  /** Scenarios with goals measure Manifest with each of them. */
+  readonly nodes: readonly NodeBinary[];
   say(line: string): void;
   startManifest(options?: ManifestOptions): Promise<ManifestSystem>;
   /** `null`: it is not to be compared with, or not installed. */
   startEtcd(options?: { readonly members?: number }): Promise<EtcdSystem | null>;
   /** Ends systems before the scenario does, to make room for others. */
   end(...systems: readonly (System | null)[]): Promise<void>;
-  /** Stops the other systems of the scenario where they are, and lets this one go on. */
-  onlyRuns(system: System): Promise<void>;
+  /** Stops the other systems of the scenario where they are, and lets this one go on. `null` stops all. */
+  onlyRuns(system: System | null): Promise<void>;
   /** Asks with the generator that fits: wrk, h2load or the own one. @throws Error when any answer is wrong */
   load(plan: LoadPlan): Promise<LoadResult>;
   /** Failures are among the results. @param measuring called when the warm-up is over. @throws Error when a connection breaks */
@@ -36,6 +41,8 @@ export interface Stage {
 
 export interface StageSettings {
   readonly quick: boolean;
+  /** Skip the cases that no goal needs. */
+  readonly onlyGoals?: boolean;
   /** How often each measurement is repeated, the systems in turn. */
   readonly rounds: number;
   readonly durationMs: number;
@@ -49,7 +56,7 @@ export interface Measured {
   readonly method: string;
   readonly columns: readonly Column[];
   readonly rows: readonly Row[];
-  readonly goals: readonly Goal[];
+  readonly goals?: readonly Goal[];
   readonly series?: readonly Series[];
 }
 
@@ -70,10 +77,16 @@ export interface Row {
 
 export interface Goal {
   readonly text: string;
+  /** As in the rows: each version of Node.js has its own result. */
+  readonly system: string;
   /** As people read them, with units. */
   readonly wanted: string;
   readonly measured: string;
   readonly met: boolean;
+  /** Of Manifest, etcd and a bare socket. For a goal about latency, a second divided by p50. */
+  readonly perSecond?: { readonly own: number; readonly etcd: number | null; readonly floor: number };
+  /** Each request waits for a sync of its own. */
+  readonly waitsForDisk?: boolean;
 }
 
 /** A plot: lines of points, each a name and its values over x. */

@@ -1,9 +1,23 @@
 import { describe, expect, test } from 'vitest';
-import { fillDocument, markdownTable } from '../../scripts/bench/report/document.ts';
+import { goalOf } from '../../scripts/bench/goals.ts';
+import { fillDocument, markdownTable, merged } from '../../scripts/bench/report/document.ts';
+import { overview } from '../../scripts/bench/report/overview.ts';
 import { niceCeiling, plot } from '../../scripts/bench/report/svg.ts';
 import { cellsOf, digits } from '../../scripts/bench/report/table.ts';
 import type { Results } from '../../scripts/bench/results.ts';
 import type { Measured, Series } from '../../scripts/bench/scenario.ts';
+import { goalScenarios } from '../../scripts/bench/scenarios/all.ts';
+
+const row = (system: string, operationsPerSecond: number, p50Ms = 1) => ({
+  case: '',
+  system,
+  operation: '',
+  values: { operationsPerSecond, p50Ms },
+});
+const goals = [row('Node 20', 150), row('Node 24', 200)].map((own) =>
+  goalOf('heartbeats', { throughputAtLeast: 2 }, own, row('etcd', 100), row('bare socket', 400)),
+);
+const origin = { date: '2026-01-02', commit: '1.0.0 (abc1234)', seconds: 1 };
 
 const measured: Measured = {
   method: 'Asked and answered.',
@@ -26,7 +40,7 @@ const measured: Measured = {
       values: { operationsPerSecond: 9_876, p50Ms: null },
     },
   ],
-  goals: [{ text: 'heartbeats', wanted: 'at least 3 times', measured: '1.25 times', met: false }],
+  goals,
   series: [series('growth')],
 };
 
@@ -62,28 +76,9 @@ const results: Results = {
   settings: { quick: false, rounds: 5, durationMs: 6_000, warmUpMs: 2_000 },
   machine: { processor: 'A processor', cores: 2, memoryGib: 8, kernel: '6.1', fileSystem: 'ext4', loadBefore: 0.1 },
   versions: { manifest: '1.0.0', node: '20.0.0', etcd: null, h2load: '1.52.0', wrk: '4.1.0' },
-  scenarios: [
-    { name: 'heartbeat-rest', title: 'Heartbeats', seconds: 60, measured },
-    { name: 'broken', title: 'Broken', seconds: 1, error: 'nobody answered' },
-    {
-      name: 'floors',
-      title: 'Floors',
-      seconds: 9,
-      measured: {
-        ...measured,
-        goals: [],
-        series: [],
-        rows: [
-          {
-            case: '256 in flight, one process',
-            system: 'machine',
-            operation: 'empty HTTP call',
-            values: { serverCpuMicros: 25 },
-          },
-        ],
-      },
-    },
-  ],
+  scenarios: goalScenarios.map(({ name, title }) =>
+    name === 'heartbeat-rest' ? { ...origin, name, title, measured } : { ...origin, name, title, error: 'no response' },
+  ),
 };
 
 const fill = (document: string) => fillDocument(document, results, (name) => `plots/${name}.svg`);
@@ -114,14 +109,30 @@ describe('the document', () => {
     const once = fill(blockOf('goals'));
     expect(once).toMatch(/^before\n/);
     expect(once).toMatch(/\nafter\n$/);
-    expect(once).toContain('| heartbeats | at least 3 times | 1.25 times | **not met** |');
+    expect(once).toContain(
+      '| heartbeats | at least 2 × etcd | 1.50 ×, **not met** | 2.00 ×, met | 2.67 ×, **not met** | 2.00 ×, met |',
+    );
     expect(once).not.toContain('old');
     expect(fill(once)).toBe(once);
   });
 
-  test('says what was not measured, and why', () => {
-    expect(fill(blockOf('scenario broken'))).toContain('Could not be measured in this run: nobody answered');
-    expect(fill(blockOf('scenario mixed'))).toContain('Not measured in this run.');
+  test('keeps the tables of scenarios that failed or were not run, and names goals that are missing', () => {
+    for (const what of ['scenario mixed', 'scenario restart', 'plots growth'])
+      expect(fill(blockOf(what))).toBe(blockOf(what));
+    expect(fill(blockOf('goals'))).toContain('**Not measured:** Mixed load of a fleet. no response');
+  });
+
+  test('keeps the goals and the machine after a run of only some scenarios', () => {
+    const some = { ...results, scenarios: results.scenarios.slice(1) };
+    for (const what of ['goals', 'machine']) expect(fillDocument(blockOf(what), some, String)).toBe(blockOf(what));
+  });
+
+  test('shows the date and commit of the run that a table is from', () => {
+    const again = { name: 'mixed', title: '', seconds: 1, date: '2026-02-03', commit: '1.0.0 (def5678)', measured };
+    const both = merged(results, { ...results, scenarios: [again] });
+    const table = (name: string) => fillDocument(blockOf(`scenario ${name}`), both, String);
+    expect(table('heartbeat-rest')).toContain('Measured on 2026-01-02 with Manifest 1.0.0 (abc1234).');
+    expect(table('mixed')).toContain('Measured on 2026-02-03 with Manifest 1.0.0 (def5678).');
   });
 
   test('shows a scenario with its method, its plots, and the machine', () => {
@@ -136,13 +147,25 @@ describe('the document', () => {
     expect(fillDocument(blockOf('machine'), busy, (name) => name)).toContain('a load of 3.0 on 2 cores');
   });
 
-  test('compares with the floors of the face that was asked', () => {
-    expect(fill(blockOf('floors'))).toContain('| 256 in flight, all members | heartbeat, REST | 100 | 25.0 | 4.00 |');
-  });
-
   test('is refused when it asks for what there is not', () => {
     expect(() => fill(blockOf('gaols'))).toThrow('gaols');
   });
+});
+
+test.each([
+  [1.2, true],
+  [1.3, false],
+])('a p50 of %d times that of etcd meets a goal of 1.2: %s', (p50Ms, met) => {
+  const goal = goalOf('', { p50AtMost: 1.2 }, row('manifest', 1, p50Ms), row('etcd', 1), row('bare socket', 1));
+  expect(goal.met).toBe(met);
+});
+
+test('the overview shows each version of Node.js, etcd and the limits of the machine', () => {
+  const svg = overview(goals, 5_000);
+  for (const text of ['heartbeats', 'Node 20', '1.50 ×', 'Node 24', '2.00 ×', 'etcd'])
+    expect(svg).toContain(`>${text}<`);
+  expect(svg).toMatch(/bare socket.*disk/s);
+  expect(svg).not.toContain('NaN');
 });
 
 describe('a plot', () => {

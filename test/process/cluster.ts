@@ -31,6 +31,8 @@ export interface ClusterOptions {
   readonly basePort?: number;
   /** Start the processes only when `start(i)` is called. */
   readonly manual?: boolean;
+  /** Path of the Node.js binary for the members. */
+  readonly node?: string | undefined;
 }
 
 interface MemberProcess {
@@ -51,11 +53,13 @@ export class Cluster {
   /** Processes of `InvitedMember`. */
   readonly invited: ChildProcess[] = [];
   readonly #env: Record<string, string>;
+  readonly #node: string;
 
-  private constructor(directory: string, members: readonly MemberProcess[], env: Readonly<Record<string, string>>) {
+  private constructor(directory: string, members: readonly MemberProcess[], { env, node }: ClusterOptions) {
     this.directory = directory;
     this.members = members;
     this.#env = { ...env };
+    this.#node = node ?? process.execPath;
   }
 
   static async start(options: ClusterOptions = {}): Promise<Cluster> {
@@ -79,7 +83,7 @@ export class Cluster {
         exited: Promise.resolve(null),
       };
     });
-    const cluster = new Cluster(directory, members, options.env ?? {});
+    const cluster = new Cluster(directory, members, options);
     if (options.manual) return cluster;
     for (let i = 0; i < count; i++) cluster.startMember(i);
     try {
@@ -115,7 +119,7 @@ export class Cluster {
     if (member.child) throw new Error(`${member.id} is already running.`);
     // Benchmarks, and tests that limit the heap, need the defaults of V8.
     const isTuned = fastProgram() !== program && !{ ...this.#env, ...env }.NODE_OPTIONS?.includes('-space-size');
-    const child = spawn(process.execPath, [...(isTuned ? memberFlags : []), release, 'serve'], {
+    const child = spawn(this.#node, [...(isTuned ? memberFlags : []), release, 'serve'], {
       stdio: ['ignore', 'pipe', 'pipe'],
       env: {
         PATH: process.env.PATH ?? '',

@@ -1,38 +1,53 @@
 import { busyWarning } from '../machine.ts';
 import type { Results, ScenarioResult } from '../results.ts';
-import type { Row } from '../scenario.ts';
-import { cellsOf, digits } from './table.ts';
+import type { Goal } from '../scenario.ts';
+import { goalScenarios } from '../scenarios/all.ts';
+import { goalCells } from './goal-table.ts';
+import { cellsOf } from './table.ts';
 
 /** A part of the document that comes from results: a line that begins it, what it holds, a line that ends it. */
 const block = /<!-- bench:(\S+)(?: (\S+))? -->\n[\s\S]*?<!-- bench end -->/g;
 
 /**
- * Fills every block of the document anew and leaves what people wrote around them as it is.
+ * Fills the blocks for which the run has results. Other blocks, and the text around them, stay as they are.
  * @param plotPath of a plot by its name, as the document links to it
  * @throws Error when a block asks for something that there is not
  */
 export function fillDocument(document: string, results: Results, plotPath: (name: string) => string): string {
-  return document.replace(block, (_whole, kind: string, name: string | undefined) => {
-    const head = `<!-- bench:${kind}${name === undefined ? '' : ` ${name}`} -->`;
-    return `${head}\n${content(kind, name ?? '', results, plotPath)}\n<!-- bench end -->`;
+  return document.replace(block, (whole, kind: string, name: string | undefined) => {
+    const text = content(kind, name ?? '', results, plotPath);
+    return text === null ? whole : `${whole.slice(0, whole.indexOf('\n'))}\n${text}\n<!-- bench end -->`;
   });
 }
 
-function content(kind: string, name: string, results: Results, plotPath: (name: string) => string): string {
+/** The first run, with the scenarios that a later one has repeated or added. */
+export function merged(first: Results, later: Results): Results {
+  const byName = new Map(first.scenarios.map((one) => [one.name, one]));
+  for (const one of later.scenarios) if (one.measured) byName.set(one.name, one);
+  return { ...first, scenarios: [...byName.values()] };
+}
+
+/** The goals, their picture and the machine are replaced together, and not by a run of only some scenarios. */
+export function hasAllGoals({ scenarios }: Results): boolean {
+  return goalScenarios.every(({ name }) => scenarios.some((one) => one.name === name));
+}
+
+export function goalsIn({ scenarios }: Results): Goal[] {
+  return scenarios.flatMap(({ measured }) => measured?.goals ?? []);
+}
+
+/** `null` keeps the block. */
+function content(kind: string, name: string, results: Results, plotPath: (name: string) => string): string | null {
+  const result = results.scenarios.find((one) => one.name === name);
   switch (kind) {
     case 'machine':
-      return machine(results);
+      return hasAllGoals(results) ? machine(results) : null;
     case 'goals':
-      return goals(results);
-    case 'floors':
-      return distances(results);
+      return hasAllGoals(results) ? goals(results) : null;
     case 'scenario':
-      return scenario(results.scenarios.find((one) => one.name === name));
+      return scenario(result);
     case 'plots':
-      return plots(
-        results.scenarios.find((one) => one.name === name),
-        plotPath,
-      );
+      return result?.measured?.series?.map(({ name, title }) => `![${title}](${plotPath(name)})`).join('\n\n') ?? null;
     default:
       throw new Error(`The document has a block "${kind}", and no such thing comes from results.`);
   }
@@ -65,49 +80,17 @@ function machineTable({ startedAt, seconds, settings, machine: where, versions }
   ]);
 }
 
-function goals({ scenarios }: Results): string {
-  const rows = scenarios.flatMap(({ measured }) =>
-    (measured?.goals ?? []).map(({ text, wanted, measured: found, met }) => [
-      text,
-      wanted,
-      found,
-      met ? 'met' : '**not met**',
-    ]),
-  );
-  return rows.length === 0
-    ? 'No goals were measured in this run.'
-    : markdownTable([['goal', 'wanted', 'measured', ''], ...rows]);
+function goals(results: Results): string {
+  const failures = results.scenarios
+    .filter(({ name, measured }) => !measured && goalScenarios.some((one) => one.name === name))
+    .map(({ title, error }) => `**Not measured:** ${title}. ${error}`);
+  return [markdownTable(goalCells(goalsIn(results), (text) => `**${text}**`)), ...failures].join('\n\n');
 }
 
-function scenario(result: ScenarioResult | undefined): string {
-  if (result === undefined) return 'Not measured in this run.';
-  if (!result.measured) return `Could not be measured in this run: ${result.error}`;
-  return `${result.measured.method}\n\n${markdownTable(cellsOf(result.measured))}`;
-}
-
-function plots(result: ScenarioResult | undefined, plotPath: (name: string) => string): string {
-  const series = result?.measured?.series ?? [];
-  if (series.length === 0) return 'Not measured in this run.';
-  return series.map(({ name, title }) => `![${title}](${plotPath(name)})`).join('\n\n');
-}
-
-/** How much more CPU time an operation of ours takes, in all members, than an empty call in one. */
-function distances({ scenarios }: Results): string {
-  const floors = scenarios.find(({ name }) => name === 'floors')?.measured?.rows ?? [];
-  const floorOf = (operation: string) =>
-    floors.find((row) => row.operation === operation && row.case.startsWith('256 '))?.values.serverCpuMicros;
-  const rows = scenarios
-    .flatMap(({ measured }) => measured?.rows ?? [])
-    .filter((row) => row.system === 'manifest' && row.case.startsWith('256 in flight'))
-    .flatMap((row) => distance(row, floorOf(row.operation.endsWith('REST') ? 'empty HTTP call' : 'empty gRPC call')));
-  if (rows.length === 0) return 'Not measured in this run.';
-  return markdownTable([['case', 'operation', 'CPU, µs', 'an empty call, µs', 'times'], ...rows]);
-}
-
-function distance({ case: where, operation, values }: Row, floor: unknown): string[][] {
-  const cpu = values.serverCpuMicros;
-  if (typeof cpu !== 'number' || typeof floor !== 'number' || !/REST$|gRPC$/.test(operation)) return [];
-  return [[where, operation, digits(cpu), digits(floor), digits(cpu / floor)]];
+function scenario(result: ScenarioResult | undefined): string | null {
+  if (!result?.measured) return null;
+  const { measured, date, commit } = result;
+  return `${measured.method}\n\n${markdownTable(cellsOf(measured))}\n\nMeasured on ${date} with Manifest ${commit}.`;
 }
 
 /** Text columns to the left, numbers to the right. */

@@ -60,7 +60,7 @@ ${drawn.join('\n')}
 `;
 }
 
-function style(): string {
+export function style(): string {
   const rules = (shade: 'colour' | 'dark') =>
     looks.map((look, i) => `.line-${i}{stroke:${look[shade]};fill:${look[shade]}}`).join('');
   const dashes = looks.map(({ dash }, i) => `.line-${i} polyline{stroke-dasharray:${dash || 'none'}}`).join('');
@@ -75,7 +75,7 @@ function style(): string {
   ].join('');
 }
 
-function mark(line: number, x: number, y: number): string {
+export function mark(line: number, x: number, y: number): string {
   switch (looks[line % looks.length]?.mark) {
     case 'square':
       return `<rect x="${x - 4}" y="${y - 4}" width="8" height="8"/>`;
@@ -106,16 +106,16 @@ export function niceCeiling(value: number): number {
 }
 
 /** Thousands and millions in short. */
-function tickText(value: number): string {
+export function tickText(value: number): string {
   if (value >= 1e6) return `${Number((value / 1e6).toPrecision(3))}M`;
   if (value >= 1e4) return `${Number((value / 1e3).toPrecision(3))}k`;
   return Number.isInteger(value) ? String(value) : digits(value);
 }
 
-function round(value: number): number {
+export function round(value: number): number {
   return Math.round(value * 10) / 10;
 }
 
-function escaped(text: string): string {
+export function escaped(text: string): string {
   return text.replaceAll('&', '&amp;').replaceAll('<', '&lt;').replaceAll('"', '&quot;');
 }

@@ -1,5 +1,5 @@
 import type { Scenario } from '../scenario.ts';
-import { floorsScenario } from './floors.ts';
+import { diskScenario } from './disk.ts';
 import { getScenario, getStaleScenario } from './get.ts';
 import { growthScenario } from './growth.ts';
 import { heartbeatGrpcScenario, heartbeatRestScenario } from './heartbeat.ts';
@@ -28,8 +28,10 @@ export const allScenarios: readonly Scenario[] = [
   membershipScenario,
   snapshotScenario,
   growthScenario,
-  floorsScenario,
+  diskScenario,
 ];
+
+export const goalScenarios = allScenarios.filter(({ hasGoals }) => hasGoals);
 
 /** @throws Error that names the scenarios there are */
 export function scenariosNamed(names: readonly string[]): readonly Scenario[] {

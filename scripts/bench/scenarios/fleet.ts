@@ -10,16 +10,17 @@ export const longLeases = {
   MANIFEST_REMOVE_AFTER: '86400',
 };
 
-/** Both systems with the same records in them. */
-export async function startFleets(
-  stage: Stage,
-  instances: number,
-): Promise<{ readonly manifest: ManifestSystem; readonly etcd: EtcdSystem | null }> {
-  const manifest = await stage.startManifest({ env: longLeases });
+export interface Fleets {
+  /** One for each of `nodes`. */
+  readonly manifests: readonly [ManifestSystem, ...ManifestSystem[]];
+  readonly etcd: EtcdSystem | null;
+}
+
+/** All systems with the same records in them. */
+export async function startFleets(stage: Stage, instances: number, nodes = stage.nodes): Promise<Fleets> {
+  const manifests: ManifestSystem[] = [];
+  for (const node of nodes) manifests.push(await stage.startManifest({ env: longLeases, node }));
   const etcd = await stage.startEtcd();
-  if (instances > 0) {
-    await seed(stage, manifest, instances);
-    if (etcd) await seed(stage, etcd, instances);
-  }
-  return { manifest, etcd };
+  for (const system of [...manifests, etcd]) if (system && instances > 0) await seed(stage, system, instances);
+  return { manifests: manifests as [ManifestSystem], etcd };
 }

@@ -7,23 +7,22 @@ import { startFleets } from './fleet.ts';
 const instances = 1_000;
 const numbers = () => ({ first: 0, count: instances });
 
-function gets(consistency: 'linearizable' | 'stale', restRatio: number, grpcRatio: number): Scenario {
+function gets(consistency: 'linearizable' | 'stale'): Scenario {
   const isStale = consistency === 'stale';
   return {
     name: isStale ? 'get-stale' : 'get',
     title: isStale ? 'Stale gets of one service' : 'Linearizable gets of one service',
     quick: true,
+    hasGoals: true,
     async run(stage): Promise<Measured> {
       const contenders = await contendersOf(stage, consistency);
-      const goals: Case['goals'] = [
-        { text: `REST, ${consistency}, against range`, of: 0, to: 2, measure: 'throughput', ratio: restRatio },
-        { text: `gRPC, ${consistency}, against range`, of: 1, to: 2, measure: 'throughput', ratio: grpcRatio },
-      ];
+      const goal = { text: `${consistency} reads`, throughputAtLeast: 2 };
       const caseOf = (inFlight: number, via: Via): Case => ({
         inFlight,
         via,
         contenders,
-        goals: inFlight > 1 ? goals : [],
+        // A follower has more to do for a linearizable read than the leader.
+        ...(inFlight > 1 && via === 'follower' && { goal }),
       });
       const vias: Via[] = isStale ? ['follower'] : ['leader', 'follower'];
       return {
@@ -39,19 +38,20 @@ function gets(consistency: 'linearizable' | 'stale', restRatio: number, grpcRati
 }
 
 async function contendersOf(stage: Stage, consistency: 'linearizable' | 'stale'): Promise<Contender[]> {
-  const { manifest, etcd } = await startFleets(stage, instances);
+  const { manifests, etcd } = await startFleets(stage, instances);
+  const [manifest] = manifests;
   await stage.onlyRuns(manifest);
   const grpc = await probed(manifest.grpcTargets[0] ?? '', getGrpc(consistency), { less: 24, more: 24 });
   const common = { numbers, growsRevision: false };
-  const own: Contender[] = [
-    { ...common, system: manifest, operation: 'get, REST', request: getRest(consistency) },
-    { ...common, system: manifest, operation: 'get, gRPC', request: grpc },
-  ];
+  const own = manifests.flatMap((system): Contender[] => [
+    { ...common, system, operation: 'get, REST', request: getRest(consistency) },
+    { ...common, system, operation: 'get, gRPC', request: grpc },
+  ]);
   if (!etcd) return own;
   await stage.onlyRuns(etcd);
   const range = await probed(etcd.grpcTargets[0] ?? '', rangeEtcd(consistency === 'stale'), { less: 8, more: 8 });
   return [...own, { ...common, system: etcd, operation: 'range', request: range }];
 }
 
-export const getScenario = gets('linearizable', 1.5, 1);
-export const getStaleScenario = gets('stale', 1.5, 1.5);
+export const getScenario = gets('linearizable');
+export const getStaleScenario = gets('stale');

@@ -38,7 +38,6 @@ export const growthScenario: Scenario = {
       method: `gRPC with the same generator for both systems, through all members; gets are linearizable. Where nothing else is said: ${usualInstances} instances, 3 members, ${usualInFlight} in flight. ${rounds} rounds. From ${large.from.toLocaleString('en-US')} instances on, members have an election timeout of ${large.electionTimeoutMs} ms, wait ${large.leaderWaitMs} ms for a leader, and may use ${large.heapMib} MiB; ${large.rounds} rounds.${tooMany.join('')}`,
       columns: throughputColumns,
       rows: [...byInstances, ...byMembers, ...byLoad].map(({ row }) => row),
-      goals: [],
       series: [
         ...seriesOf('instances', 'instances', byInstances),
         ...seriesOf('members', 'members', byMembers),
@@ -116,7 +115,7 @@ async function measure(stage: Stage, { count, members, inFlights, x, unit }: How
       const via: Via = inFlight === 1 ? 'leader' : 'all';
       const { rows } = await compare(
         stage,
-        [{ inFlight, via, contenders, goals: [] }],
+        [{ inFlight, via, contenders }],
         count < large.from ? rounds : large.rounds,
       );
       points.push(

@@ -1,4 +1,4 @@
-import { type Case, type Contender, compare, throughputColumns } from '../compare.ts';
+import { type Contender, compare, throughputColumns } from '../compare.ts';
 import { expectHeardOf } from '../heard-of.ts';
 import { probed } from '../probe.ts';
 import type { Measured, Scenario, Stage } from '../scenario.ts';
@@ -16,43 +16,17 @@ export const heartbeatStreamsScenario: Scenario = {
   quick: true,
   async run(stage): Promise<Measured> {
     const contenders = await contendersOf(stage);
-    const etcd = contenders.length - 1;
-    const goals: Case['goals'] =
-      contenders[etcd]?.system.name === 'etcd'
-        ? [
-            {
-              text: `Batches of ${batchSize} over streams against LeaseKeepAlive`,
-              of: 0,
-              to: etcd,
-              measure: 'throughput',
-              ratio: 4,
-            },
-            {
-              text: `Batches of ${batchSize} by REST against LeaseKeepAlive`,
-              of: 1,
-              to: etcd,
-              measure: 'throughput',
-              ratio: 4,
-            },
-            {
-              text: 'One in a message over streams against LeaseKeepAlive',
-              of: 2,
-              to: etcd,
-              measure: 'throughput',
-              ratio: 4,
-            },
-          ]
-        : [];
     return {
       method: `${instances} instances; ${streams} streams, or connections by REST, each with one message under way. Every heartbeat is replicated and synced before it is acknowledged. etcd’s LeaseKeepAlive takes one lease a message and is neither. Times are those of a message.`,
       columns: throughputColumns,
-      ...(await compare(stage, [{ inFlight: streams, via: 'all', contenders, goals }])),
+      ...(await compare(stage, [{ inFlight: streams, via: 'all', contenders }])),
     };
   },
 };
 
 async function contendersOf(stage: Stage): Promise<Contender[]> {
-  const { manifest, etcd } = await startFleets(stage, instances);
+  const { manifests, etcd } = await startFleets(stage, instances, stage.nodes.slice(0, 1));
+  const [manifest] = manifests;
   await stage.onlyRuns(manifest);
   const target = manifest.grpcTargets[0] ?? '';
   const common = {

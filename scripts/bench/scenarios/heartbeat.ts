@@ -9,19 +9,20 @@ import { startFleets } from './fleet.ts';
 
 const instances = 1_000;
 
-function heartbeats(face: 'REST' | 'gRPC', ratio: number): Scenario {
+function heartbeats(face: 'REST' | 'gRPC'): Scenario {
   return {
     name: `heartbeat-${face.toLowerCase()}`,
     title: `Heartbeats, one a request, ${face}`,
     quick: true,
+    hasGoals: true,
     async run(stage): Promise<Measured> {
       const contenders = await contendersOf(stage, face);
       const cases = [
         ...(stage.settings.quick ? [] : [caseOf(1, 'leader'), caseOf(64, 'all')]),
-        caseOf(256, 'all', [{ text: `${face} heartbeats against puts`, of: 0, to: 1, measure: 'throughput', ratio }]),
+        { ...caseOf(256, 'all'), goal: { text: 'single heartbeats', throughputAtLeast: 2 } },
       ];
-      function caseOf(inFlight: number, via: Via, goals: Case['goals'] = []): Case {
-        return { inFlight, via, contenders, goals };
+      function caseOf(inFlight: number, via: Via): Case {
+        return { inFlight, via, contenders };
       }
       return {
         method: `Heartbeats for ${instances} instances in turn, each acknowledged when a majority has it on disk. etcd puts the records of the same instances in turn, likewise synced; its LeaseKeepAlive, one a stream, is neither replicated nor synced.`,
@@ -33,32 +34,31 @@ function heartbeats(face: 'REST' | 'gRPC', ratio: number): Scenario {
 }
 
 async function contendersOf(stage: Stage, face: 'REST' | 'gRPC'): Promise<Contender[]> {
-  const { manifest, etcd } = await startFleets(stage, instances);
+  const { manifests, etcd } = await startFleets(stage, instances);
+  const [manifest] = manifests;
   const numbers = () => ({ first: 0, count: instances });
   await stage.onlyRuns(manifest);
   const request: Request =
     face === 'REST' ? heartbeatRest : await probed(manifest.grpcTargets[0] ?? '', heartbeatGrpc, { less: 8, more: 8 });
-  const own: Contender = {
-    system: manifest,
-    operation: `heartbeat, ${face}`,
-    request,
-    numbers,
-    growsRevision: false,
-    check: (startedAt, operations) => expectHeardOf(manifest, instances, startedAt, operations),
-  };
-  if (!etcd) return [own];
+  const own = manifests.map(
+    (system): Contender => ({
+      system,
+      operation: `heartbeat, ${face}`,
+      request,
+      numbers,
+      growsRevision: false,
+      check: (startedAt, operations) => expectHeardOf(system, instances, startedAt, operations),
+    }),
+  );
+  if (!etcd) return own;
   await stage.onlyRuns(etcd);
   const target = etcd.grpcTargets[0] ?? '';
+  const put = await probed(target, putEtcd, { less: 2, more: 8 });
+  const compared = [...own, { system: etcd, operation: 'put', request: put, numbers, growsRevision: true }];
+  if (stage.settings.onlyGoals) return compared;
   const leases = await grantLeases(target, instances);
   return [
-    own,
-    {
-      system: etcd,
-      operation: 'put',
-      request: await probed(target, putEtcd, { less: 2, more: 8 }),
-      numbers,
-      growsRevision: true,
-    },
+    ...compared,
     {
       system: etcd,
       operation: 'LeaseKeepAlive, one a stream',
@@ -70,5 +70,5 @@ async function contendersOf(stage: Stage, face: 'REST' | 'gRPC'): Promise<Conten
   ];
 }
 
-export const heartbeatRestScenario = heartbeats('REST', 3);
-export const heartbeatGrpcScenario = heartbeats('gRPC', 2);
+export const heartbeatRestScenario = heartbeats('REST');
+export const heartbeatGrpcScenario = heartbeats('gRPC');

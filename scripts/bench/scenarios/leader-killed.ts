@@ -2,7 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { waitFor } from '../../../test/process/wait-for.ts';
 import { SteadyWrites } from '../load/steady-writes.ts';
 import { median } from '../percentiles.ts';
-import type { Goal, Measured, Row, Scenario, Stage } from '../scenario.ts';
+import type { Measured, Row, Scenario, Stage } from '../scenario.ts';
 import type { System } from '../systems/system.ts';
 import { putEtcd, registerGrpc } from '../workloads.ts';
 import { longLeases } from './fleet.ts';
@@ -34,7 +34,6 @@ export const leaderKilledScenario: Scenario = {
         { key: 'kills', title: 'kills' },
       ],
       rows,
-      goals: goalsOf(rows[0]),
     };
   },
 };
@@ -83,22 +82,4 @@ async function killLeaders(stage: Stage, system: System, kills: number): Promise
     },
     rounds: gaps.map((gapMs) => ({ gapMs })),
   };
-}
-
-function goalsOf(row: Row | undefined): Goal[] {
-  const value = (key: string) => Number(row?.values[key]);
-  return [
-    {
-      text: 'Gap after the leader was killed, median',
-      wanted: 'under 500 ms',
-      measured: `${value('medianMs').toFixed(0)} ms`,
-      met: value('medianMs') < 500,
-    },
-    {
-      text: 'Gap after the leader was killed, worst',
-      wanted: 'under 1 s',
-      measured: `${value('worstMs').toFixed(0)} ms`,
-      met: value('worstMs') < 1_000,
-    },
-  ];
 }

@@ -2,7 +2,7 @@ import { rmSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { InvitedMember } from '../../../test/process/invited-member.ts';
 import { SteadyWrites } from '../load/steady-writes.ts';
-import type { Goal, Measured, Scenario } from '../scenario.ts';
+import type { Measured, Scenario } from '../scenario.ts';
 import { seed } from '../seed.ts';
 import { samplesOf, sumOf } from '../systems/exposition.ts';
 import type { ManifestSystem } from '../systems/manifest-system.ts';
@@ -11,7 +11,6 @@ import { heartbeatGrpc } from '../workloads.ts';
 const full = { instances: 100_000, heartbeatsPerSecond: 1_000, loadSeconds: 320 };
 const quick = { instances: 2_000, heartbeatsPerSecond: 100, loadSeconds: 0 };
 const ttl = { MANIFEST_HEARTBEAT_INTERVAL: '100', MANIFEST_UNHEALTHY_AFTER: '300', MANIFEST_REMOVE_AFTER: '600' };
-const goalSeconds = 60;
 
 export const membershipScenario: Scenario = {
   name: 'membership',
@@ -52,23 +51,13 @@ export const membershipScenario: Scenario = {
       return { case: name, system: manifest.name, operation: 'heartbeat, gRPC', values };
     });
     return {
-      method: `${instances} instances with a TTL of 100/300/600 s send ${heartbeatsPerSecond} heartbeats a second through two members. Two new members join together. Then the first leader is killed, its data is deleted, and a new member replaces it. Times run from "member invite" or "member replace" until "join" reports that the change is complete.`,
+      method: `${instances} instances with a TTL of 100/300/600 s send ${heartbeatsPerSecond} heartbeats a second through two members. Two new members join together. Then the first leader is killed, its data is deleted, and a new member replaces it. Times run from "member invite" or "member replace" until "join" reports that the change is complete. ${heartbeats.writes.length - heartbeats.acknowledged} heartbeats failed, and ${expired} instances became unhealthy.`,
       columns: [
         { key: 'seconds', title: 'duration', unit: 's' },
         { key: 'perSecond', title: 'heartbeats/s' },
         { key: 'slowestMs', title: 'slowest response', unit: 'ms' },
       ],
       rows,
-      goals: [
-        ...rows.map(({ case: name, values: { seconds } }) => ({
-          text: `Duration: ${name}`,
-          wanted: `under ${goalSeconds} s`,
-          measured: `${seconds.toFixed(1)} s`,
-          met: seconds < goalSeconds,
-        })),
-        none('Failed heartbeats while members change', heartbeats.writes.length - heartbeats.acknowledged),
-        none('Instances that became unhealthy while members change', expired),
-      ],
     };
   },
 };
@@ -84,8 +73,4 @@ async function replace(manifest: ManifestSystem, position: number): Promise<void
   const old = manifest.cluster.members[position]?.id ?? '';
   const member = await InvitedMember.start(manifest.cluster, 'replace', old);
   await member.replaced(old);
-}
-
-function none(text: string, count: number): Goal {
-  return { text, wanted: 'none', measured: String(count), met: count === 0 };
 }

@@ -1,3 +1,4 @@
+import { labelOf } from '../compare.ts';
 import type { GrpcRequest, PacedPlan, PacedResult } from '../load/load.ts';
 import { probed } from '../probe.ts';
 import { cpuSecondsOf, residentBytesOf } from '../process-usage.ts';
@@ -37,17 +38,24 @@ export const mixedScenario: Scenario = {
   name: 'mixed',
   title: 'Mixed load of a fleet',
   quick: false,
+  hasGoals: true,
   async run(stage): Promise<Measured> {
     const count = stage.settings.quick ? instances.quick : instances.full;
-    const manifest = await stage.startManifest({ env: { MANIFEST_REMOVE_AFTER: String(removeAfterSeconds) } });
-    const etcd = await stage.startEtcd();
+    const { onlyGoals } = stage.settings;
     const rows: Row[] = [];
     const goals: Goal[] = [];
-    for (const heartbeats of await prepareManifest(stage, manifest, count)) {
-      const found = await measure(stage, manifest, heartbeats, await restOfManifest(manifest), count);
-      rows.push(...found.rows);
-      goals.push(...found.goals);
+    for (const node of stage.nodes) {
+      const manifest = await stage.startManifest({ env: { MANIFEST_REMOVE_AFTER: String(removeAfterSeconds) }, node });
+      for (const heartbeats of await prepareManifest(stage, manifest, count)) {
+        const hasGoal = heartbeats.perMessage === 1;
+        if (onlyGoals && !hasGoal) continue;
+        const found = await measure(stage, manifest, heartbeats, await restOfManifest(manifest), count);
+        rows.push(...found);
+        if (hasGoal && found[0]) goals.push(goalOf(found[0], count));
+      }
+      await stage.end(manifest);
     }
+    const etcd = onlyGoals ? null : await stage.startEtcd();
     if (etcd) {
       await stage.onlyRuns(etcd);
       stage.say('  etcd: writing keys and granting leases');
@@ -58,7 +66,7 @@ export const mixedScenario: Scenario = {
         more: 8,
       });
       const keepAlives = { operation: 'LeaseKeepAlive', request, perMessage: 1 };
-      rows.push(...(await measure(stage, etcd, keepAlives, await restOfEtcd(etcd), count)).rows);
+      rows.push(...(await measure(stage, etcd, keepAlives, await restOfEtcd(etcd), count)));
       await expectKeys(etcd.grpcTargets[0] ?? '', count);
     }
     return {
@@ -125,7 +133,7 @@ async function measure(
   heartbeats: Heartbeats,
   { get, register, watches }: Rest,
   count: number,
-): Promise<{ readonly rows: Row[]; readonly goals: Goal[] }> {
+): Promise<Row[]> {
   const { grpcTargets: targets } = system;
   const messages = count / heartbeats.perMessage;
   const common = { targets, connections, streams };
@@ -180,11 +188,11 @@ function describe(
   { operation }: Heartbeats,
   result: PacedResult,
   { seconds, cpu, memory, expired }: { seconds: number; cpu: number[]; memory: number[]; expired: number },
-): { readonly rows: Row[]; readonly goals: Goal[] } {
-  const rows = result.flows.map(
+): Row[] {
+  return result.flows.map(
     (flow, i): Row => ({
       case: operation,
-      system: system.name,
+      system: labelOf(system),
       operation: flow.name,
       values: {
         perSecond: flow.operations / seconds,
@@ -200,24 +208,17 @@ function describe(
       },
     }),
   );
-  const worst = Math.max(...result.flows.map(({ latencyMs }) => latencyMs.p99));
-  const failures = result.flows.reduce((sum, flow) => sum + flow.failures, 0);
+}
+
+function goalOf({ system, values }: Row, count: number): Goal {
+  const p99Ms = Number(values.p99Ms);
+  const lost = Number(values.failures) + Number(values.falseUnhealthy);
   return {
-    rows,
-    goals: [
-      {
-        text: `Mixed load, ${operation}: p99 of every kind of request`,
-        wanted: 'under 10 ms, none failed',
-        measured: `${worst.toFixed(1)} ms, ${failures} failed`,
-        met: worst < 10 && failures === 0,
-      },
-      {
-        text: `Mixed load, ${operation}: instances that turned unhealthy though they reported`,
-        wanted: 'none',
-        measured: String(expired),
-        met: expired === 0,
-      },
-    ],
+    text: `${count.toLocaleString('en-US')} instances, a single heartbeat every ${heartbeatEverySeconds} s`,
+    system,
+    wanted: 'p99 below 10 ms',
+    measured: `${p99Ms.toFixed(1)} ms${lost === 0 ? '' : `, ${lost} failed or became unhealthy`}`,
+    met: p99Ms < 10 && lost === 0,
   };
 }
 

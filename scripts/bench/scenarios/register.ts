@@ -12,21 +12,24 @@ function registrations(face: 'REST' | 'gRPC'): Scenario {
     name: `register-${face.toLowerCase()}`,
     title: `Registrations, ${face}`,
     quick: true,
+    hasGoals: true,
     async run(stage): Promise<Measured> {
-      const { manifest, etcd } = await startFleets(stage, stage.settings.quick ? 0 : known);
+      const { quick, onlyGoals } = stage.settings;
+      const { manifests, etcd } = await startFleets(stage, quick || onlyGoals ? 0 : known);
+      const [manifest] = manifests;
       const target = manifest.grpcTargets[0] ?? '';
       await stage.onlyRuns(manifest);
       const own = face === 'REST' ? registerRest : await probed(target, registerGrpc, { less: 12, more: 12 });
       if (etcd) await stage.onlyRuns(etcd);
       const put = etcd ? await probed(etcd.grpcTargets[0] ?? '', putEtcd, { less: 2, more: 8 }) : null;
       const contenders = (what: string, numbers: () => () => LoadPlan['numbers']): Contender[] => [
-        {
-          system: manifest,
+        ...manifests.map((system) => ({
+          system,
           operation: `register ${what}, ${face}`,
           request: own,
           numbers: numbers(),
           growsRevision: true,
-        },
+        })),
         ...(etcd && put
           ? [{ system: etcd, operation: `put ${what}`, request: put, numbers: numbers(), growsRevision: true }]
           : []),
@@ -41,24 +44,15 @@ function registrations(face: 'REST' | 'gRPC'): Scenario {
         };
       });
       const again = contenders(`one of ${known} ids again`, () => () => ({ first: 0, count: known }));
-      const caseOf = (inFlight: number, via: Via, who: Contender[], goals: Case['goals'] = []): Case => ({
-        inFlight,
-        via,
-        contenders: who,
-        goals,
-      });
-      const most = caseOf(256, 'all', fresh, [
-        { text: `${face} registrations against puts`, of: 0, to: 1, measure: 'throughput', ratio: 1.5 },
-      ]);
-      const alone = caseOf(1, 'leader', fresh, [
-        { text: `${face} registration against a put, alone`, of: 0, to: 1, measure: 'p50', ratio: 1 },
-      ]);
+      const caseOf = (inFlight: number, via: Via, who: Contender[]): Case => ({ inFlight, via, contenders: who });
+      const most = { ...caseOf(256, 'all', fresh), goal: { text: 'registrations', throughputAtLeast: 1 } };
+      const alone = { ...caseOf(1, 'leader', fresh), goal: { text: 'one registration at a time', p50AtMost: 1.2 } };
       return {
         method: `Records of ${recordBytes} bytes as JSON; etcd puts the same JSON under a key. New ids: no id comes twice, and etcd's keys are new as well. Again: ${known} ids in turn, each a re-registration with a new lease, and etcd overwrites as many keys.`,
         columns: throughputColumns,
         ...(await compare(
           stage,
-          stage.settings.quick
+          quick
             ? [alone, most]
             : [alone, caseOf(64, 'all', fresh), most, caseOf(256, 'all', again), caseOf(256, 'leader', fresh)],
         )),

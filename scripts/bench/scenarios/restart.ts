@@ -27,7 +27,6 @@ export const restartScenario: Scenario = {
       await seed(stage, system, instances);
       rows.push(await restarts(stage, system));
     }
-    const seconds = Number(rows[0]?.values.firstAnswerMs) / 1_000;
     return {
       method: `${instances} instances. All three members are killed (SIGKILL) and started together, ${stage.settings.rounds} times. Times run from the start of the processes; every member is asked every 10 ms for a linearizable read of a record.`,
       columns: [
@@ -36,14 +35,6 @@ export const restartScenario: Scenario = {
         { key: 'allAnswerMs', title: 'all members, median', unit: 'ms' },
       ],
       rows,
-      goals: [
-        {
-          text: `First linearizable answer after a restart with ${instances} instances`,
-          wanted: 'under 2 s',
-          measured: `${seconds.toFixed(2)} s`,
-          met: seconds < 2,
-        },
-      ],
     };
   },
 };

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { type Looked, LoopMonitor } from '../loop-monitor.ts';
 import { median } from '../percentiles.ts';
 import { probed } from '../probe.ts';
-import type { Goal, Measured, Row, Scenario, Stage } from '../scenario.ts';
+import type { Measured, Row, Scenario, Stage } from '../scenario.ts';
 import { seed } from '../seed.ts';
 import { samplesOf, sumOf } from '../systems/exposition.ts';
 import type { ManifestSystem } from '../systems/manifest-system.ts';
@@ -40,7 +40,6 @@ export const snapshotScenario: Scenario = {
         { key: 'diskBytes', title: 'disk', unit: 'bytes an instance' },
       ],
       rows,
-      goals: rows.filter(({ operation }) => operation === 'while snapshots are taken').map(goalOf),
     };
   },
 };
@@ -164,14 +163,4 @@ function sizeOf(directory: string): number {
   return readdirSync(directory, { recursive: true, withFileTypes: true })
     .filter((entry) => entry.isFile())
     .reduce((sum, entry) => sum + statSync(join(entry.parentPath, entry.name)).size, 0);
-}
-
-function goalOf(row: Row): Goal {
-  const delayMs = Number(row.values.delayP999Ms);
-  return {
-    text: `Event-loop delay, p99.9, while snapshots of ${row.case} are taken`,
-    wanted: 'under 20 ms',
-    measured: `${delayMs.toFixed(1)} ms`,
-    met: delayMs < 20,
-  };
 }

@@ -1,6 +1,7 @@
 import { resolve } from 'node:path';
 import { Cluster } from '../../../test/process/cluster.ts';
 import { waitFor } from '../../../test/process/wait-for.ts';
+import type { NodeBinary } from '../machine.ts';
 import { samplesOf, sumOf } from './exposition.ts';
 import type { Handled, System } from './system.ts';
 
@@ -11,6 +12,8 @@ const quotas = { MANIFEST_MAX_INSTANCES: '100000000', MANIFEST_MAX_STATE_BYTES: 
 
 export interface ManifestOptions {
   readonly members?: number;
+  /** By default, the one that runs the benchmark. */
+  readonly node?: NodeBinary;
   /** Variables beside the defaults. */
   readonly env?: Readonly<Record<string, string>>;
   /** Where each member leaves a CPU profile of its whole life. */
@@ -20,21 +23,28 @@ export interface ManifestOptions {
 /** A cluster of this project's members, from `dist/`. */
 export class ManifestSystem implements System {
   readonly name = 'manifest';
+  readonly label: string | undefined;
   readonly cluster: Cluster;
   readonly #isProfiled: boolean;
 
-  private constructor(cluster: Cluster, isProfiled: boolean) {
+  private constructor(cluster: Cluster, isProfiled: boolean, node: NodeBinary | undefined) {
+    this.label = node && `manifest, Node ${Number.parseInt(node.version, 10)}`;
     this.cluster = cluster;
     this.#isProfiled = isProfiled;
   }
 
-  static async start({ members = 3, env = {}, cpuProfileDirectory }: ManifestOptions = {}): Promise<ManifestSystem> {
+  static async start({
+    members = 3,
+    env = {},
+    node,
+    cpuProfileDirectory,
+  }: ManifestOptions = {}): Promise<ManifestSystem> {
     const profile =
       cpuProfileDirectory === undefined
         ? {}
         : { NODE_OPTIONS: `--import ${profiler}`, BENCH_PROFILE_DIRECTORY: resolve(cpuProfileDirectory) };
-    const cluster = await Cluster.start({ nodes: members, env: { ...quotas, ...env, ...profile } });
-    const system = new ManifestSystem(cluster, cpuProfileDirectory !== undefined);
+    const cluster = await Cluster.start({ nodes: members, env: { ...quotas, ...env, ...profile }, node: node?.path });
+    const system = new ManifestSystem(cluster, cpuProfileDirectory !== undefined, node);
     try {
       await system.#listsItself();
       // What it takes to start is no part of the profile.

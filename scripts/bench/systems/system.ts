@@ -1,6 +1,8 @@
 /** A cluster that is measured: real processes, each member with its own data directory. */
 export interface System {
   readonly name: SystemName;
+  /** For tables, if the name is not enough. */
+  readonly label?: string | undefined;
   /** `host:port` of each member, for gRPC clients. */
   readonly grpcTargets: readonly string[];
   /** For REST clients; empty when it has no REST of its own. */
