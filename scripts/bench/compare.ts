@@ -58,7 +58,7 @@ const ownRequests = 64;
  * The first time that a contender is asked, its code has yet to be compiled: it is warmed up for this many times as long
  * with at least this many requests in flight, lest a case with one in flight be that of a process that has just begun.
  */
-const firstWarmUp = { times: 4, inFlight: 64 };
+const firstWarmUp = { times: 6, mostMs: 8_000, inFlight: 64 };
 
 type Round = Readonly<Record<string, number>>;
 
@@ -194,7 +194,9 @@ async function measure(
   const handledBefore = await system.handled();
   const revisionBefore = await system.revision();
   const mostInFlight = isFirst ? Math.max(inFlight, firstWarmUp.inFlight) : inFlight;
-  const compiling = isFirst ? await load(firstWarmUp.times * warmUpMs, mostInFlight) : null;
+  const compiling = isFirst
+    ? await load(Math.min(firstWarmUp.times * warmUpMs, firstWarmUp.mostMs), mostInFlight)
+    : null;
   const warmedUp = await load(warmUpMs);
   const startedAt = new Date();
   const cpuBefore = cpuSecondsOf(system.pids());

@@ -124,7 +124,8 @@ describe('the document', () => {
 
   test('keeps the goals and the machine after a run of only some scenarios', () => {
     const some = { ...results, scenarios: results.scenarios.slice(1) };
-    for (const what of ['goals', 'machine']) expect(fillDocument(blockOf(what), some, String)).toBe(blockOf(what));
+    for (const what of ['overview', 'goals', 'machine'])
+      expect(fillDocument(blockOf(what), some, String)).toBe(blockOf(what));
   });
 
   test('shows the date and commit of the run that a table is from', () => {

@@ -3,6 +3,7 @@ import type { Results, ScenarioResult } from '../results.ts';
 import type { Goal } from '../scenario.ts';
 import { goalScenarios } from '../scenarios/all.ts';
 import { goalCells } from './goal-table.ts';
+import { title as overviewTitle } from './overview.ts';
 import { cellsOf } from './table.ts';
 
 /** A part of the document that comes from results: a line that begins it, what it holds, a line that ends it. */
@@ -42,6 +43,8 @@ function content(kind: string, name: string, results: Results, plotPath: (name: 
   switch (kind) {
     case 'machine':
       return hasAllGoals(results) ? machine(results) : null;
+    case 'overview':
+      return hasAllGoals(results) ? `![${overviewTitle}](${plotPath('overview')})` : null;
     case 'goals':
       return hasAllGoals(results) ? goals(results) : null;
     case 'scenario':

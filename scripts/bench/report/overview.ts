@@ -5,7 +5,7 @@ const width = 900;
 const area = { left: 290, right: 740, top: 104 } as const;
 const rowHeight = 28;
 const columnWidth = 70;
-const title = 'Requests per second: Manifest, etcd and the limits of the machine';
+export const title = 'Requests per second: Manifest, etcd and the limits of the machine';
 
 /** Positions in the looks of `svg.ts`. */
 const looks = { own: [0, 2], etcd: 1, disk: 3, floor: 4 } as const;

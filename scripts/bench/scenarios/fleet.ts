@@ -19,8 +19,12 @@ export interface Fleets {
 /** All systems with the same records in them. */
 export async function startFleets(stage: Stage, instances: number, nodes = stage.nodes): Promise<Fleets> {
   const manifests: ManifestSystem[] = [];
-  for (const node of nodes) manifests.push(await stage.startManifest({ env: longLeases, node }));
+  for (const node of nodes) {
+    const manifest = await stage.startManifest({ env: longLeases, node });
+    if (instances > 0) await seed(stage, manifest, instances);
+    manifests.push(manifest);
+  }
   const etcd = await stage.startEtcd();
-  for (const system of [...manifests, etcd]) if (system && instances > 0) await seed(stage, system, instances);
+  if (etcd && instances > 0) await seed(stage, etcd, instances);
   return { manifests: manifests as [ManifestSystem], etcd };
 }

@@ -18,7 +18,7 @@ const registrationsPerSecond = 20;
 const streams = 1_000;
 const connections = 102;
 const warmUpMs = 5_000;
-const measureMs = { full: 40_000, quick: 10_000 };
+const measureMs = { full: 30_000, quick: 10_000 };
 /** Long enough for nobody to be removed while everything is set up. */
 const removeAfterSeconds = 3_600;
 

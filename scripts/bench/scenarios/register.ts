@@ -52,8 +52,9 @@ function registrations(face: 'REST' | 'gRPC'): Scenario {
         columns: throughputColumns,
         ...(await compare(
           stage,
-          quick
-            ? [alone, most]
+          // The short warm-up of these modes is not enough for one request at a time, so that comes last.
+          quick || onlyGoals
+            ? [most, alone]
             : [alone, caseOf(64, 'all', fresh), most, caseOf(256, 'all', again), caseOf(256, 'leader', fresh)],
         )),
       };

@@ -39,10 +39,14 @@ export class ManifestSystem implements System {
     node,
     cpuProfileDirectory,
   }: ManifestOptions = {}): Promise<ManifestSystem> {
+    // With source maps the program is not bundled, so the profile shows the file of each function.
     const profile =
       cpuProfileDirectory === undefined
         ? {}
-        : { NODE_OPTIONS: `--import ${profiler}`, BENCH_PROFILE_DIRECTORY: resolve(cpuProfileDirectory) };
+        : {
+            NODE_OPTIONS: `--enable-source-maps --import ${profiler}`,
+            BENCH_PROFILE_DIRECTORY: resolve(cpuProfileDirectory),
+          };
     const cluster = await Cluster.start({ nodes: members, env: { ...quotas, ...env, ...profile }, node: node?.path });
     const system = new ManifestSystem(cluster, cpuProfileDirectory !== undefined, node);
     try {
