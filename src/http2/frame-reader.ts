@@ -54,7 +54,8 @@ export class FrameReader {
 /** Sections 6.1 and 6.2. @throws ConnectionError */
 export function withoutPadding({ flags, payload }: Frame): Buffer {
   if (!(flags & frameFlag.padded)) return payload;
-  const padding = payload[0] ?? 0;
+  const padding = payload[0];
+  if (padding === undefined) throw frameSizeError('the length of the padding is missing');
   if (1 + padding > payload.length) throw protocolError('the padding is longer than its frame');
   return payload.subarray(1, payload.length - padding);
 }

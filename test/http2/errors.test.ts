@@ -38,6 +38,7 @@ const connectionErrors: readonly Case[] = [
     request(1, false),
     frame(data, padded, 1, Buffer.from([4, 0, 0, 0])),
   ],
+  ['6.1', 'DATA without the length of its padding', frameSizeError, request(1, false), frame(data, padded, 1)],
   ['6.2', 'HEADERS without a stream', protocolError, request(0)],
   [
     '6.2',
@@ -122,6 +123,13 @@ const connectionErrors: readonly Case[] = [
     frame(windowUpdate, 0, 1, numbers(2 ** 31 - 1 - 65_535)),
     frame(frameType.settings, 0, 0, settings([settingId.initialWindowSize, 65_536])),
   ],
+  [
+    '6.10',
+    'CONTINUATION without a stream',
+    protocolError,
+    frame(headers, 0, 1, block(...post)),
+    frame(continuation, endHeaders, 0),
+  ],
   ['6.10', 'CONTINUATION without HEADERS', protocolError, frame(continuation, endHeaders, 1, block(...post))],
   ['6.10', 'CONTINUATION after a complete block', protocolError, request(1, false), frame(continuation, endHeaders, 1)],
   [
@@ -190,6 +198,8 @@ const streamErrors: readonly Case[] = [
   ['8.2.1', 'a field name with a colon', protocolError, requestOf(...post, field('a:b', 'c'))],
   ['8.2.1', 'an empty field name', protocolError, requestOf(...post, field('', 'c'))],
   ['8.2.1', 'a value with a line feed', protocolError, requestOf(...post, field('a', 'b\nc'))],
+  ['8.2.1', 'a value with a carriage return', protocolError, requestOf(...post, field('a', 'b\rc'))],
+  ['8.2.1', 'a value that begins with a tab', protocolError, requestOf(...post, field('a', '\tb'))],
   ['8.2.1', 'a value with NUL', protocolError, requestOf(...post, field('a', 'b\0'))],
   ['8.2.1', 'a value that ends with a space', protocolError, requestOf(...post, field('a', 'b '))],
   [
@@ -203,6 +213,7 @@ const streamErrors: readonly Case[] = [
   ['8.3', 'a pseudo-header field after others', protocolError, requestOf(field('a', 'b'), ...post)],
   ['8.3', 'a pseudo-header field twice', protocolError, requestOf(...post, field(':path', '/a'))],
   ['8.3.1', 'a request without :method', protocolError, requestOf(...post.slice(1))],
+  ['8.3.1', 'a request without :scheme', protocolError, requestOf(...post.filter(({ name }) => name !== ':scheme'))],
   ['8.3.1', 'a request without :path', protocolError, requestOf(...post.slice(0, 2))],
   ['8.3.1', 'a request with an empty :path', protocolError, requestOf(...post.slice(0, 2), field(':path', ''))],
   ['8.5', 'CONNECT', protocolError, requestOf(field(':method', 'CONNECT'), field(':authority', 'a:1'))],
