@@ -5,108 +5,31 @@ import { status } from '@grpc/grpc-js';
 import { afterEach, expect, test } from 'vitest';
 import { HeldMemory } from '../../src/api/held-memory.ts';
 import { frameFlag, frameType } from '../../src/http2/frames.ts';
-import { settingId } from '../../src/http2/settings.ts';
-import { block, frame, numbers, opening, settings } from '../http2/frames.ts';
+import { block, frame, opening } from '../http2/frames.ts';
 import { waitFor } from '../process/wait-for.ts';
 import { validRegistration } from './bad-input-cases.ts';
 import { startGrpc } from './faces.ts';
 import { RawClient, requestBeside } from './grpc-calls.ts';
+import { attack, attacks } from './known-attacks.ts';
 
 const { endHeaders, endStream } = frameFlag;
-const { data, headers, rstStream, continuation, ping } = frameType;
+const { data, headers } = frameType;
 
 const closers: (() => unknown)[] = [];
 afterEach(async () => {
   for (const close of closers.splice(0).reverse()) await close();
 });
 
-const call = block(
-  { name: ':method', value: 'POST' },
-  { name: ':scheme', value: 'http' },
-  { name: ':path', value: '/manifest.v1.Registry/ListServices' },
-  { name: 'content-type', value: 'application/grpc' },
-);
-const emptyMessage = Buffer.alloc(5);
-const many = (next: () => Buffer) => Buffer.concat(Array.from({ length: 500 }, next));
-let streamId = -1;
-const nextCall = () => {
-  streamId += 2;
-  return frame(headers, endHeaders, streamId, call);
-};
-const wholeCall = () => Buffer.concat([nextCall(), frame(data, endStream, streamId, emptyMessage)]);
-/** Inserts a long field into the table. The block before it is complete, so that references can follow. */
-const longField = Buffer.concat([Buffer.from([0x40, 1, 0x61, 0x7f, 0xa1, 0x1e]), Buffer.alloc(4_000, 0x62)]);
-
-const attacks: readonly (readonly [title: string, first: () => Buffer, next: () => Buffer, readsResponses: boolean])[] =
-  [
-    [
-      'cancels each call at once (CVE-2023-44487)',
-      () => opening,
-      () => many(() => Buffer.concat([wholeCall(), frame(rstStream, 0, streamId, numbers(8))])),
-      true,
-    ],
-    [
-      'sends CONTINUATION without end (CVE-2024-27316)',
-      () => Buffer.concat([opening, frame(headers, 0, 1, call)]),
-      () => many(() => frame(continuation, 0, 1, Buffer.alloc(100))),
-      true,
-    ],
-    [
-      'sends PING and reads nothing (CVE-2019-9512)',
-      () => opening,
-      () => many(() => frame(ping, 0, 0, Buffer.alloc(8))),
-      false,
-    ],
-    ['sends SETTINGS (CVE-2019-9515)', () => opening, () => many(() => frame(frameType.settings, 0, 0)), false],
-    [
-      'refers to a long field again and again',
-      () => Buffer.concat([opening, frame(headers, endHeaders | endStream, 1, Buffer.concat([call, longField]))]),
-      () =>
-        many(() => {
-          streamId += 2;
-          return frame(
-            headers,
-            endHeaders | endStream,
-            streamId + 2,
-            Buffer.concat([call, Buffer.alloc(16_000, 0xbe)]),
-          );
-        }),
-      true,
-    ],
-    ['begins calls and sends no message', () => opening, () => many(nextCall), true],
-    [
-      'lets no response through (CVE-2019-9517)',
-      () => Buffer.concat([opening, frame(frameType.settings, 0, 0, settings([settingId.initialWindowSize, 0]))]),
-      () => many(wholeCall),
-      true,
-    ],
-  ];
-
 // Only Linux has more than one address on loopback. Clients with the same address share their limits.
 test.runIf(process.platform === 'linux').each(attacks)(
   'a client that %s does not affect others',
-  async (_title, first, next, readsResponses) => {
-    streamId = -1;
+  async (...known) => {
     const heldMemory = new HeldMemory(2 ** 24, 1_000);
     const face = await startGrpc({ heldMemory });
     closers.push(() => face.close());
     await face.fake.register(validRegistration);
-    const [host, port] = face.address.split(':');
-    const attacker = net.connect({ host, port: Number(port), localAddress: '127.0.0.2' }).on('error', () => {});
-    closers.push(() => attacker.destroy());
-    if (readsResponses) attacker.resume();
-    attacker.write(first());
-    let isOver = false;
-    attacker.on('close', () => {
-      isOver = true;
-    });
-    const attack = async () => {
-      while (!isOver) {
-        if (!attacker.write(next())) await Promise.race([once(attacker, 'drain'), once(attacker, 'close')]);
-        await new Promise(setImmediate);
-      }
-    };
-    const attacked = attack().catch(() => {});
+    const { socket, ended } = attack(face.address, known);
+    closers.push(() => socket.destroy());
 
     const client = new RawClient(face.address);
     closers.push(() => client.close());
@@ -116,7 +39,7 @@ test.runIf(process.platform === 'linux').each(attacks)(
       );
     }
     // Its connection ends: for the flood, or as it uses memory for too long.
-    await attacked;
+    await ended;
     await expect.poll(() => heldMemory.bytes, { timeout: 10_000 }).toBe(0);
   },
   60_000,
@@ -130,7 +53,7 @@ test('a long path is not sent back, because a few bytes can refer to it again an
   const same = (bytes: Buffer) => bytes;
   const details = await new Promise<string>((resolve) => {
     const path = `/${'x'.repeat(10_000)}/Y`;
-    client.client.makeUnaryRequest(path, same, same, emptyMessage, (error) => resolve(error?.details ?? ''));
+    client.client.makeUnaryRequest(path, same, same, Buffer.alloc(5), (error) => resolve(error?.details ?? ''));
   });
   expect(details).toMatch(/^The server does not implement the method \/x{99}$/);
 });
