@@ -23,7 +23,7 @@ FROM packages AS build
 LABEL org.opencontainers.image.title="chora-manifest build"
 COPY tsconfig.json tsconfig.build.json ./
 COPY proto ./proto
-COPY scripts/embed-schema.mjs ./scripts/
+COPY scripts/bundle.ts scripts/embed-schema.mjs scripts/run-typescript.mjs ./scripts/
 COPY src ./src
 RUN npm run build
 

@@ -28,7 +28,7 @@ const unitOptions = {
 
 /** For tests that start members and browsers. */
 const processOptions = {
-  globalSetup: 'test/process/bundle-program.ts',
+  globalSetup: 'test/process/global-setup.ts',
   isolate: false,
   ...workerOptions,
   testTimeout: 300_000,

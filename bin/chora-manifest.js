@@ -11,11 +11,15 @@ if (major < 20 || (major === 20 && minor < 19)) {
   process.exit(1);
 }
 
-const program = new URL('../dist/cli/main.js', import.meta.url);
-if (existsSync(program)) {
-  await import(program.href);
-} else {
+const bundle = fileURLToPath(new URL('../dist/bundle/program.cjs', import.meta.url));
+if (!existsSync(bundle)) {
   const project = fileURLToPath(new URL('..', import.meta.url));
   console.error(`error: chora-manifest is not built yet. Run "npm run build" in ${project}`);
   process.exitCode = 1;
+} else if (process.sourceMapsEnabled) {
+  // With `--enable-source-maps`, stack traces and CPU profiles name the file of each function.
+  await import('../dist/cli/main.js');
+} else {
+  const { runCompiled } = await import('../dist/cli/run-compiled.js');
+  runCompiled(bundle);
 }

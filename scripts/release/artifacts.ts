@@ -14,7 +14,8 @@ export const project = fileURLToPath(new URL('../../', import.meta.url));
 export const npmPackages = ['.', 'clients/typescript'] as const;
 
 const configuration = ['package.json', 'tsconfig.json', 'tsconfig.build.json'];
-const sources = ['bin', 'src', 'scripts/embed-schema.mjs', 'proto', 'docs', 'clients'];
+const buildScripts = ['scripts/bundle.ts', 'scripts/embed-schema.mjs', 'scripts/run-typescript.mjs'];
+const sources = ['bin', 'src', ...buildScripts, 'proto', 'docs', 'clients'];
 const texts = ['README.md', 'LICENSE', 'CHANGELOG.md'];
 const generated: ReadonlySet<string> = new Set(['dist', 'node_modules', 'build', '__pycache__']);
 

@@ -5,7 +5,7 @@ import { environmentOfMembers, type PlannedMember, restartDelayMs } from './dev-
 import { printable } from './output.ts';
 import { exitWithParentFlag, within } from './stop-signals.ts';
 
-const program = fileURLToPath(new URL('./main.js', import.meta.url));
+const program = fileURLToPath(new URL('../../bin/chora-manifest.js', import.meta.url));
 
 export interface MemberListener {
   /** The process ended. It is restarted after `restartMs`. */

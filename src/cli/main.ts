@@ -24,7 +24,8 @@ messages.on('error', () => {});
 
 printWarnings(process, (text) => messages.write(text));
 
-const exitCode = await runCommandLine(process.argv.slice(2), {
+// No top-level await: the bundle is CommonJS.
+void runCommandLine(process.argv.slice(2), {
   write: (text) => process.stdout.write(text, checkWritten),
   writeError: (text) => messages.write(text),
   readInput: () => readFileSync(standardInput, 'utf8'),
@@ -32,11 +33,12 @@ const exitCode = await runCommandLine(process.argv.slice(2), {
   isTerminal: process.stdout.isTTY === true,
   watchReader: watchOutputReader,
   signals: process,
-});
-// Open sockets and timers do not delay the end. The callbacks run after all output is written.
-messages.write('', () => {
-  process.stdout.write('', (error) => {
-    checkWritten(error);
-    process.exit(exitCode);
+}).then((exitCode) => {
+  // Open sockets and timers do not delay the end. The callbacks run after all output is written.
+  messages.write('', () => {
+    process.stdout.write('', (error) => {
+      checkWritten(error);
+      process.exit(exitCode);
+    });
   });
 });

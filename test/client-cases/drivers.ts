@@ -36,7 +36,7 @@ const folder = (path: string) => fileURLToPath(new URL(path, import.meta.url));
 
 export const typeScriptDriver = folder('drivers/client.ts');
 
-/** The same program in one file, which starts faster (`bundle-program.ts`). */
+/** The same program in one file, which starts faster (`global-setup.ts`). */
 const bundledDriver = process.env.TEST_BUNDLED_DRIVER;
 
 const commands: Readonly<Record<ClientName, readonly string[]>> = {

@@ -11,8 +11,8 @@ import { waitFor } from './wait-for.ts';
 
 export const program = fileURLToPath(new URL('../../dist/cli/main.js', import.meta.url));
 
-/** The same program in one file, which starts faster (`bundle-program.ts`). */
-export const fastProgram = () => process.env.TEST_BUNDLED_PROGRAM ?? program;
+/** The same program as users start it: bundled, and with a cache of its compiled code. */
+export const fastProgram = () => fileURLToPath(new URL('../../bin/chora-manifest.js', import.meta.url));
 
 /** Of every cluster that a test starts. */
 export const clusterSecret = 'a-secret-of-a-cluster-that-only-tests-know';
@@ -118,7 +118,7 @@ export class Cluster {
     const member = this.#member(i);
     if (member.child) throw new Error(`${member.id} is already running.`);
     // Benchmarks, and tests that limit the heap, need the defaults of V8.
-    const isTuned = fastProgram() !== program && !{ ...this.#env, ...env }.NODE_OPTIONS?.includes('-space-size');
+    const isTuned = process.env.VITEST && !{ ...this.#env, ...env }.NODE_OPTIONS?.includes('-space-size');
     const child = spawn(this.#node, [...(isTuned ? memberFlags : []), release, 'serve'], {
       stdio: ['ignore', 'pipe', 'pipe'],
       env: {

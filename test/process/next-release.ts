@@ -1,7 +1,6 @@
 import { cpSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
-import { pathToFileURL } from 'node:url';
-import { build, type Plugin } from 'vite';
+import { join } from 'node:path';
+import { bundle } from '../../scripts/bundle.ts';
 import { projectDirectory } from './python.ts';
 
 export const nextVersion = '99.0.0';
@@ -57,15 +56,6 @@ const changes: Readonly<Record<string, readonly Change[]>> = {
   'src/node/local-cluster.ts': [['feature_level: state.featureLevel,', '$& notes: state.notes,']],
 };
 
-/** Modules find their files where they were before they were bundled. */
-const keepPlaces: Plugin = {
-  name: 'keep-places',
-  transform: (code, id) =>
-    code
-      .replaceAll('import.meta.url', JSON.stringify(pathToFileURL(id).href))
-      .replaceAll(/\b__dirname\b/g, JSON.stringify(dirname(id))),
-};
-
 /** Builds a changed copy of the sources in an empty directory, and returns the path of its program. */
 export async function buildNextRelease(directory: string): Promise<string> {
   for (const name of ['src', 'proto', 'package.json']) {
@@ -81,13 +71,5 @@ export async function buildNextRelease(directory: string): Promise<string> {
     }
     writeFileSync(join(directory, file), text);
   }
-  await build({
-    configFile: false,
-    root: directory,
-    logLevel: 'error',
-    plugins: [keepPlaces],
-    ssr: { noExternal: true, external: ['@node-rs/crc32', 'level'] },
-    build: { ssr: 'src/cli/main.ts', target: 'node20' },
-  });
-  return join(directory, 'dist/main.js');
+  return bundle(directory, 'src/cli/main.ts');
 }

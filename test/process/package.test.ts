@@ -84,7 +84,9 @@ test('chora-manifest has all built sources, the documentation and nothing else',
   const ui = installedFiles.filter((path) => path.startsWith('dist/ui/'));
   expect(ui).toContain('dist/ui/index.html');
   expect(ui.filter((path) => /\.(ts|tsx|map)$/.test(path))).toEqual([]);
-  expect(installedFiles.sort()).toEqual([program, ...modules, ...ui, ...others, ...texts].sort());
+  const bundle = installedFiles.filter((path) => /^dist\/bundle\/([\w-]+\.cjs|licenses\.md)$/.test(path));
+  expect(bundle).toEqual(expect.arrayContaining(['dist/bundle/program.cjs', 'dist/bundle/licenses.md']));
+  expect(installedFiles.sort()).toEqual([program, ...modules, ...bundle, ...ui, ...others, ...texts].sort());
 });
 
 test('chora-manifest-client has the client without the server', () => {

@@ -1,0 +1,84 @@
+import { mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { dirname, join, posix, relative, resolve, sep } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { build, type Plugin, type Rolldown } from 'vite';
+
+/** Packages with native code. */
+const external = ['@node-rs/crc32', 'level'];
+
+/** Modules read files next to themselves, such as protobuf files. They still find them, wherever the package is installed. */
+function keepPlaces(directory: string): Plugin {
+  return {
+    name: 'keep-places',
+    transform(code, id) {
+      const [, name, file] = /.*\/node_modules\/((?:@[^/]+\/)?[^/]+)\/(.*)/.exec(id) ?? [];
+      if (name === undefined || file === undefined) {
+        const path = JSON.stringify(relative(directory, id).replaceAll(sep, '/'));
+        return code.replaceAll('import.meta.url', `new URL(${path}, require('node:url').pathToFileURL(__filename))`);
+      }
+      const folder = JSON.stringify(posix.dirname(file));
+      return code.replaceAll(/\b__dirname\b/g, `folderInPackage(${JSON.stringify(name)}, ${folder})`);
+    },
+  };
+}
+
+const isInPackage = (id: string) => id.includes('/node_modules/');
+const folderInPackage = `function folderInPackage(name, folder) {
+  const places = require.resolve.paths(name).map((modules) => require('node:path').join(modules, name, folder));
+  return places.find((place) => require('node:fs').existsSync(place)) ?? places[0];
+}`;
+
+/**
+ * Writes the program and its packages into a few files, because loading hundreds of modules is most of its start.
+ * A command loads only the files that it needs.
+ * It is CommonJS, whose compiled code Node.js 20 can cache. It is not minified, so that stack traces name functions.
+ * @returns the path of the first file
+ */
+export async function bundle(root: string, entry: string): Promise<string> {
+  const directory = resolve(root, 'dist/bundle');
+  const format = {
+    format: 'cjs',
+    dynamicImportInCjs: false,
+    minifyInternalExports: false,
+    // The name of an arbitrary module in a shared file would mislead in stack traces.
+    chunkFileNames: (chunk) => (chunk.isDynamicEntry ? '[name].cjs' : 'shared.cjs'),
+  } satisfies Rolldown.OutputOptions;
+  const { output } = (await build({
+    configFile: false,
+    root,
+    logLevel: 'warn',
+    plugins: [keepPlaces(directory)],
+    ssr: { noExternal: true, external },
+    build: {
+      ssr: entry,
+      target: 'node20',
+      write: false,
+      license: { fileName: 'licenses.md' },
+      ssrEmitAssets: true,
+      rolldownOptions: {
+        // A comment before each module names its source, for those who follow a stack trace.
+        experimental: { attachDebugInfo: 'simple' },
+        output: {
+          ...format,
+          intro: ({ moduleIds }) => (moduleIds.some(isInPackage) ? folderInPackage : ''),
+          comments: { jsdoc: false },
+          entryFileNames: 'program.cjs',
+        },
+      },
+    },
+  })) as Rolldown.RolldownOutput;
+  mkdirSync(directory, { recursive: true });
+  for (const part of output) {
+    // A program that starts during a build must not read half of a file.
+    const temporary = join(directory, `${process.pid}.tmp`);
+    writeFileSync(temporary, part.type === 'chunk' ? part.code.replace(/^#!.*/, '') : part.source);
+    renameSync(temporary, join(directory, part.fileName));
+  }
+  const current = new Set(['cache', ...output.map(({ fileName }) => fileName)]);
+  for (const name of readdirSync(directory)) {
+    if (!current.has(name) && !name.endsWith('.tmp')) rmSync(join(directory, name));
+  }
+  return join(directory, 'program.cjs');
+}
+
+if (process.argv[1] === fileURLToPath(import.meta.url)) await bundle(dirname(import.meta.dirname), 'dist/cli/main.js');

@@ -1,0 +1,49 @@
+import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { beforeEach, expect, test, vi } from 'vitest';
+
+let directory: string;
+beforeEach(() => {
+  directory = mkdtempSync(join(tmpdir(), 'manifest-compiled-'));
+  writeFileSync(join(directory, 'program.cjs'), "module.exports = require('./part.cjs');");
+  writePart('a');
+  return () => rmSync(directory, { recursive: true });
+});
+
+const writePart = (text: string) => writeFileSync(join(directory, 'part.cjs'), `module.exports = '${text}';`);
+const cacheFiles = () => readdirSync(join(directory, 'cache')).map((name) => join(directory, 'cache', name));
+const inodes = () => cacheFiles().map((file) => statSync(file).ino);
+
+/** With a new loader, like a new process. */
+async function run(): Promise<unknown> {
+  vi.resetModules();
+  return (await import('../../src/cli/run-compiled.ts')).runCompiled(join(directory, 'program.cjs'));
+}
+
+test('compiles each file once', async () => {
+  expect(await run()).toBe('a');
+  const first = inodes();
+  expect(first).toHaveLength(2);
+  expect(await run()).toBe('a');
+  expect(inodes()).toEqual(first);
+});
+
+test('does not use the code of an older source of the same length', async () => {
+  await run();
+  writePart('b');
+  expect(await run()).toBe('b');
+});
+
+test('replaces a damaged cache', async () => {
+  await run();
+  for (const file of cacheFiles()) writeFileSync(file, readFileSync(file).fill(0xff, 40));
+  const damaged = cacheFiles().map((file) => readFileSync(file));
+  expect(await run()).toBe('a');
+  for (const [i, file] of cacheFiles().entries()) expect(readFileSync(file)).not.toEqual(damaged[i]);
+});
+
+test('works if the cache cannot be written', async () => {
+  writeFileSync(join(directory, 'cache'), '');
+  expect(await run()).toBe('a');
+});
