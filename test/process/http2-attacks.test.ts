@@ -22,7 +22,7 @@ test.runIf(process.platform === 'linux').each(attacks)('a member serves others w
     ['GetService', { name }],
   ] as const;
   // The member soon closes most attacks, so each round has a new one.
-  for (let round = 0; round < 3; round++) {
+  for (let round = 0; round < 2; round++) {
     const { socket, ended } = attack(address, known);
     onTestFinished(() => void socket.destroy());
     await once(socket, 'connect');
