@@ -30,9 +30,6 @@ export interface ConnectionListener {
   onOutput(): void;
 }
 
-/** Streams that were reset here and may still get frames that the client sent before it knew. */
-const mostResetStreams = 1_000;
-
 const tooLargeHead: readonly Field[] = [{ name: ':status', value: '431' }];
 
 /** The server's side of an HTTP/2 connection (RFC 9113): bytes in, events and bytes out. */
@@ -45,11 +42,12 @@ export class ServerConnection implements StreamOwner {
   readonly #sender: Sender;
   readonly #window: ReceiveWindow;
   readonly #streams = new Map<number, Stream>();
-  readonly #resetStreams = new Set<number>();
   /** Cancelled requests cost more than they cost the client (CVE-2023-44487), as do those that must be reset here. */
   readonly #resets: FloodLimit;
   readonly #controlFrames: FloodLimit;
   #lastStreamId = 0;
+  /** Frames on closed streams up to this one are ignored: the client may have sent them before it knew (section 5.1). */
+  #highestResetId = 0;
   #isShuttingDown = false;
   #isClosed = false;
   #error: Error | null = null;
@@ -239,7 +237,7 @@ export class ServerConnection implements StreamOwner {
     const stream = this.#streams.get(streamId);
     if (stream) this.#trailers(stream, fields, isEnd);
     else if (streamId > this.#lastStreamId) this.#request(streamId, fields, isEnd);
-    else if (!this.#resetStreams.has(streamId)) throw protocolError('HEADERS has a stream that was used before');
+    else if (streamId > this.#highestResetId) throw protocolError('HEADERS has a stream that was used before');
   }
 
   #request(streamId: number, fields: readonly Field[] | null, isEnd: boolean): void {
@@ -349,7 +347,7 @@ export class ServerConnection implements StreamOwner {
   /** For a frame whose stream the client has ended before (section 5.1). */
   #refuseFrame(streamId: number, stream: Stream | undefined): void {
     if (stream) this.#streamError(stream, errorCode.streamClosed);
-    else if (streamId <= this.#lastStreamId && !this.#resetStreams.has(streamId)) {
+    else if (streamId <= this.#lastStreamId && streamId > this.#highestResetId) {
       this.#resets.take();
       this.#sender.reset(streamId, errorCode.streamClosed);
     }
@@ -363,11 +361,7 @@ export class ServerConnection implements StreamOwner {
 
   #resetStream(stream: Stream, code: number): void {
     this.#sender.reset(stream.id, code);
-    this.#resetStreams.add(stream.id);
-    if (this.#resetStreams.size > mostResetStreams) {
-      const [oldest = 0] = this.#resetStreams;
-      this.#resetStreams.delete(oldest);
-    }
+    this.#highestResetId = Math.max(this.#highestResetId, stream.id);
     this.#closeStream(stream);
   }
 

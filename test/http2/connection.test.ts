@@ -144,6 +144,18 @@ describe('the response', () => {
     expect(errorsIn(peer.send(frame(data, endStream, 1, 'abc'), request(3)))).toEqual({});
   });
 
+  test('ends any number of incomplete requests, and ignores what the client sent before it knew', () => {
+    const peer = Peer.open({ maxConcurrentStreams: 4_000 });
+    const streamIds = Array.from({ length: 4_000 }, (_, position) => 2 * position + 1);
+    for (const streamId of streamIds) {
+      peer.send(request(streamId, false));
+      peer.last.stream.respond(responseHead, true);
+    }
+    peer.read();
+    const rest = (id: number) => [frame(data, 0, id, 'abc'), frame(headers, endHeaders | endStream, id)];
+    expect(errorsIn(peer.send(...streamIds.flatMap(rest)))).toEqual({});
+  });
+
   test('without trailers ends with an empty frame', () => {
     const peer = Peer.open();
     peer.send(request(1));
