@@ -15,8 +15,9 @@ export interface ConnectionOptions {
   readonly maxConcurrentStreams: number;
   /** Header section of a request, as counted for SETTINGS_MAX_HEADER_LIST_SIZE. */
   readonly maxHeadBytes: number;
-  /** Content that one stream, and all of them together, may send before it is consumed. */
+  /** Content that one stream may send before it is consumed. The listener must limit the memory of all streams together. */
   readonly streamWindowBytes: number;
+  /** Content that may be on its way. It is renewed on arrival, so that streams that wait do not stop the others. */
   readonly connectionWindowBytes: number;
   /** Fields that occur in many responses. The same objects must be used in the responses. */
   readonly repeatedFields: ReadonlySet<Field>;
@@ -130,14 +131,8 @@ export class ServerConnection implements StreamOwner {
   }
 
   consume(stream: Stream, bytes: number): void {
-    const consumed = Math.min(bytes, stream.unconsumedBytes);
-    stream.unconsumedBytes -= consumed;
-    this.#guard(() => {
-      this.#consumeConnection(consumed);
-      if (stream.isRemoteEnded || stream.isClosed) return;
-      const increment = stream.receiveWindow?.consume(consumed) ?? 0;
-      if (increment > 0) appendNumberFrame(this.#sender.control(), frameType.windowUpdate, stream.id, increment);
-    });
+    if (stream.isRemoteEnded || stream.isClosed) return;
+    this.#guard(() => this.#renew(stream.id, stream.receiveWindow?.consume(bytes) ?? 0));
   }
 
   reset(stream: Stream, code: number): void {
@@ -210,15 +205,14 @@ export class ServerConnection implements StreamOwner {
     const isEnd = (frame.flags & frameFlag.endStream) !== 0;
     const stream = this.#streamOf(streamId, 'DATA');
     if (!this.#window.receive(payload.length)) throw flowControlError('the window of the connection is exceeded');
+    this.#renew(0, this.#window.consume(payload.length));
     const content = withoutPadding(frame);
     if (payload.length === 0 && !isEnd) this.#controlFrames.take();
     if (!stream || stream.isRemoteEnded) {
-      this.#consumeConnection(payload.length);
       this.#refuseFrame(streamId, stream);
       return;
     }
     stream.receiveWindow ??= new ReceiveWindow(this.#options.streamWindowBytes);
-    stream.unconsumedBytes += payload.length;
     if (stream.contentLeft !== undefined) stream.contentLeft -= content.length;
     if (!stream.receiveWindow.receive(payload.length)) this.#streamError(stream, errorCode.flowControlError);
     else if ((stream.contentLeft ?? 0) < 0) this.#streamError(stream, errorCode.protocolError);
@@ -377,8 +371,6 @@ export class ServerConnection implements StreamOwner {
     this.#streams.delete(stream.id);
     this.#sender.forget(stream);
     stream.content.length = 0;
-    if (!this.#isClosed) this.#consumeConnection(stream.unconsumedBytes);
-    stream.unconsumedBytes = 0;
     const { listener } = stream;
     // Former tables of the map still refer to the stream. They would move the whole request to the old generation.
     stream.listener = null;
@@ -386,8 +378,7 @@ export class ServerConnection implements StreamOwner {
     if (this.isOver) this.#listener.onOutput();
   }
 
-  #consumeConnection(bytes: number): void {
-    const increment = this.#window.consume(bytes);
-    if (increment > 0) appendNumberFrame(this.#sender.control(), frameType.windowUpdate, 0, increment);
+  #renew(streamId: number, increment: number): void {
+    if (increment > 0) appendNumberFrame(this.#sender.control(), frameType.windowUpdate, streamId, increment);
   }
 }

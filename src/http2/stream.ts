@@ -35,8 +35,6 @@ export class Stream {
   contentLeft: number | undefined;
   /** Created with the first DATA frame. */
   receiveWindow: ReceiveWindow | null = null;
-  /** Content that was received and not consumed. */
-  unconsumedBytes = 0;
 
   sendWindow: number;
   /** The response, as far as it waits to be sent: header section, content, trailer section. */

@@ -176,6 +176,17 @@ describe('the request', () => {
     expect(errorsIn(peer.send(part))).toEqual({});
   });
 
+  test('does not stop others while its content is not consumed', () => {
+    const peer = Peer.open({ connectionWindowBytes: 100_000 });
+    let window = 100_000;
+    for (let streamId = 1; streamId < 200; streamId += 2) {
+      const frames = peer.send(request(streamId, false), frame(data, 0, streamId, Buffer.alloc(10_000)));
+      window -= 10_000;
+      for (const { payload } of ofType(frames, windowUpdate)) window += payload.readUInt32BE();
+      expect(window).toBeGreaterThanOrEqual(10_000);
+    }
+  });
+
   test('gives back its part of the window of the connection when it is reset', () => {
     const peer = Peer.open({ connectionWindowBytes: 100_000 });
     for (let streamId = 1; streamId < 200; streamId += 2) {
