@@ -33,6 +33,13 @@ export type Implementation = Readonly<Record<string, unknown>>;
 export type ObserverFactory = (path: string, hasRequestStream: boolean) => (call: ServerCall) => CallObserver;
 
 const unsupportedMediaType: readonly Field[] = [{ name: ':status', value: '415' }];
+const methodNotAllowed: readonly Field[] = [
+  { name: ':status', value: '405' },
+  { name: 'allow', value: 'POST' },
+];
+
+/** Not `application/grpc-web`, whose clients could not read the status of a write that was done. */
+const grpcContentType = /^application\/grpc(?:$|[+;])/;
 
 /** For requests that were refused already. */
 const refused: StreamListener = { onData() {}, onEnd() {}, onDrain() {}, onClose() {} };
@@ -93,8 +100,9 @@ export class GrpcServer {
   }
 
   #handle(client: CallClient, stream: Stream, head: RequestHead): StreamListener {
-    if (!fieldValue(head.fields, 'content-type')?.startsWith('application/grpc')) {
-      stream.respond(unsupportedMediaType, true);
+    const isGrpc = grpcContentType.test(fieldValue(head.fields, 'content-type') ?? '');
+    if (!isGrpc || head.method !== 'POST') {
+      stream.respond(isGrpc ? methodNotAllowed : unsupportedMediaType, true);
       return refused;
     }
     const method = this.#methods.get(head.path) ?? this.#methodAt(head.path);

@@ -257,6 +257,7 @@ export class ServerCall<Request = unknown> extends EventEmitter implements Strea
     }
     this.client.countLater(this as ServerCall);
     this.#orStatus(() => {
+      this.#endRequests();
       if (this.#requestBytes === 0) throw { code: grpcStatus.UNIMPLEMENTED, details: 'The request has no message.' };
       if (this.#method.definition.responseStream) this.#handleStream();
       else this.#handle(this);
