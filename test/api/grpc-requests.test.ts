@@ -1,7 +1,8 @@
 import { once } from 'node:events';
 import http2, { type IncomingHttpHeaders } from 'node:http2';
 import { status } from '@grpc/grpc-js';
-import { expect, onTestFinished, test } from 'vitest';
+import protobuf from 'protobufjs';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { withPrefix } from '../../src/api/grpc/protocol/message-reader.ts';
 import { startGrpc } from './faces.ts';
 import { definitionOf, requestBeside } from './grpc-calls.ts';
@@ -37,4 +38,15 @@ test.each([
 ])('a request with %o has the HTTP status %i', async (fields, expected) => {
   const call = await start();
   expect(await call(list, fields, message)).toHaveProperty(':status', expected);
+});
+
+test('reflection is unavailable while its files cannot be read', async () => {
+  const call = await start();
+  const reflect = () => call('grpc.reflection.v1.ServerReflection/ServerReflectionInfo', {}, Buffer.alloc(0));
+  const load = vi.spyOn(protobuf.Root.prototype, 'loadSync').mockImplementationOnce(() => {
+    throw new Error('EMFILE: too many open files');
+  });
+  onTestFinished(() => load.mockRestore());
+  expect(await reflect()).toHaveProperty('grpc-status', String(status.UNAVAILABLE));
+  expect(await reflect()).toHaveProperty('grpc-status', String(status.OK));
 });

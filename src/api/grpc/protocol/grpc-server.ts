@@ -9,7 +9,7 @@ import { receiveTurns } from '../../receive-turns.ts';
 import { CallTurns } from '../call-turns.ts';
 import { ClientConnection } from './client-connection.ts';
 import { type CallClient, type CallObserver, type Method, ServerCall } from './server-call.ts';
-import { fieldValue, repeatedFields, responseHead, trailersOf } from './status.ts';
+import { type CallStatus, fieldValue, repeatedFields, responseHead, trailersOf } from './status.ts';
 
 const connectionOptions: ConnectionOptions = {
   // A client with more calls waits.
@@ -79,13 +79,21 @@ export class GrpcServer {
     this.#onDemand.set(packageName, add);
   }
 
-  #methodAt(path: string): Method | undefined {
+  /** @returns the status of the call if there is no such method */
+  #methodAt(path: string): Method | CallStatus {
     for (const [packageName, add] of this.#onDemand) {
       if (!path.startsWith(`/${packageName}.`)) continue;
+      try {
+        add();
+      } catch {
+        // It may read files, for example while the process may open no more.
+        return { code: grpcStatus.UNAVAILABLE, details: `The server cannot load ${packageName}. Retry later.` };
+      }
       this.#onDemand.delete(packageName);
-      add();
     }
-    return this.#methods.get(path);
+    // A few bytes can refer to a long path (HPACK), so a long response to each would fill the memory.
+    const details = `The server does not implement the method ${path.slice(0, mostPathCharacters)}`;
+    return this.#methods.get(path) ?? { code: grpcStatus.UNIMPLEMENTED, details };
   }
 
   accept(socket: Socket): void {
@@ -106,10 +114,8 @@ export class GrpcServer {
       return refused;
     }
     const method = this.#methods.get(head.path) ?? this.#methodAt(head.path);
-    if (!method) {
-      // A few bytes can refer to a long path (HPACK), so a long response to each would fill the memory.
-      const details = `The server does not implement the method ${head.path.slice(0, mostPathCharacters)}`;
-      stream.respond([...responseHead, ...trailersOf({ code: grpcStatus.UNIMPLEMENTED, details })], true);
+    if ('code' in method) {
+      stream.respond([...responseHead, ...trailersOf(method)], true);
       return refused;
     }
     const call = new ServerCall(client, stream, head, method);
