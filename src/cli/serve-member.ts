@@ -14,7 +14,7 @@ import { heapLimitBytes } from '../node/process-heap.ts';
 import { SelfRegistration } from '../node/self-registration.ts';
 import type { MemberSettings } from '../node/settings.ts';
 import { digestsOf } from '../node/shared-options.ts';
-import { systemClock, systemRandom } from '../node/system-environment.ts';
+import { processMemoryBytes, systemClock, systemRandom } from '../node/system-environment.ts';
 import { isLoopback } from '../registry/loopback.ts';
 import { BackgroundValue } from '../storage/background-value.ts';
 import { DurableStorage } from '../storage/durable-storage.ts';
@@ -64,7 +64,7 @@ export async function serveMember(options: MemberOptions, logger: Logger): Promi
     transport,
     logger,
     metrics,
-    memoryBytes: () => process.memoryUsage.rss(),
+    memoryBytes: processMemoryBytes,
     freeDiskBytes: () => freeSpace?.value ?? null,
     missingFiles: () => missingFiles?.value ?? [],
   });

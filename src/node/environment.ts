@@ -31,8 +31,8 @@ export interface MemberEnvironment {
   readonly metrics: MemberMetrics;
   /** Events beyond those in memory; none if absent. */
   readonly archive?: EventArchive | undefined;
-  /** Memory that this process uses; unknown if absent. */
-  readonly memoryBytes?: (() => number) | undefined;
+  /** Memory that this process uses; `null` if unknown. */
+  readonly memoryBytes?: (() => number | null) | undefined;
   /** Free space under the data directory; `null` if unknown. */
   readonly freeDiskBytes?: (() => number | null) | undefined;
   /** Files that were deleted from the data directory, and that the next start needs. */

@@ -27,3 +27,12 @@ export const systemRandom: Random = {
       .toString('hex')
       .slice(0, digits),
 };
+
+/** @returns `null` if it is unknown: on Linux, this opens a file, which fails while too many are open */
+export function processMemoryBytes(): number | null {
+  try {
+    return process.memoryUsage.rss();
+  } catch {
+    return null;
+  }
+}
