@@ -17,13 +17,13 @@ describeInBrowser('an incident on all pages', () => {
     await using registry = await startWith([...billing, ...database]);
     await registry.advance(120_000);
     await using page = await openUi(registry.url, { path: '/services' });
-    await page.getByRole('row', { name: 'expired database 1 of 3' }).waitFor();
+    await page.getByRole('row', { name: 'degraded database 1 of 3' }).waitFor();
     await page.getByRole('link', { name: 'billing' }).click();
-    await page.locator('.related').getByRole('img', { name: 'expired' }).waitFor();
+    await page.locator('.related').getByRole('img', { name: 'degraded' }).waitFor();
     await page.getByRole('link', { name: 'Graph' }).first().click();
     await page.locator('.startup').getByRole('link', { name: '1 of 3 up' }).waitFor();
     await page.getByRole('combobox', { name: 'Search' }).fill('database');
-    await page.getByRole('option', { name: 'expired database 1 of 3 up' }).waitFor();
+    await page.getByRole('option', { name: 'degraded database 1 of 3 up' }).waitFor();
     expect(page.errors).toEqual([]);
   });
 

@@ -161,7 +161,7 @@ describeInBrowser('the overview', () => {
     expect(await page.locator('.strip a').getAttribute('title')).toBe('web: 1 of 2 up');
     expect(await page.locator('.strip .missing').count()).toBe(1);
     await page.getByRole('link', { name: 'Services' }).click();
-    await page.locator('table.services').getByRole('img', { name: 'expired' }).waitFor();
+    await page.locator('table.services').getByRole('img', { name: 'degraded' }).waitFor();
     await page.locator('table.services').getByRole('link', { name: 'web' }).click();
     await page.getByRole('heading', { name: 'web 1.0.0, 1 instance removed without a heartbeat, 1 up' }).waitFor();
     // The removed one is still missing when another one fails.

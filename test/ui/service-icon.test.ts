@@ -13,7 +13,7 @@ test.each([
 });
 
 test.each([
-  ['expired', 'expired'],
+  ['degraded', 'expired'],
   ['unhealthy', 'flapping'],
 ] as const)('shows the shape of %s for the problem %s, although all instances are up', (icon, kind) => {
   expect(iconOfService({ status: 'up', instances: 2, instances_up: 2, instances_unhealthy: 0 }, { kind })).toBe(icon);

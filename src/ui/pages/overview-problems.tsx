@@ -33,7 +33,7 @@ const problemIcons: Readonly<Record<ProblemKind, IconName>> = {
   missing: 'missing',
   down: 'unhealthy',
   unhealthy: 'unhealthy',
-  expired: 'expired',
+  expired: 'degraded',
   flapping: 'unhealthy',
 };
 
@@ -176,7 +176,7 @@ function ProblemText({ problem }: { readonly problem: Problem }) {
   const [isOpen, setOpen] = useState(false);
   return (
     <>
-      <Icon name={problemIcons[kind]} />
+      <Icon name={kind === 'expired' && problem.instances === 0 ? kind : problemIcons[kind]} />
       <div>
         <p>
           <a href={linkTo('services', service)}>

@@ -5,11 +5,14 @@ interface Shape {
 }
 
 const cross = 'M2.5 2.5l7 7m0-7l-7 7';
+const warning = { path: 'M6 2 10.5 10H1.5z', colour: 'warn', isFilled: true } as const;
 
 /** Each state and each kind of change has a shape as well as a colour. */
 const shapes = {
   up: { path: 'M6 3a3 3 0 1 0 .1 0z', colour: 'live', isFilled: true },
-  unhealthy: { path: 'M6 2 10.5 10H1.5z', colour: 'warn', isFilled: true },
+  unhealthy: warning,
+  // A service that has lost some of its instances. The cross would say that none is left to call.
+  degraded: warning,
   unknown: { path: 'M6 2a4 4 0 1 0 .1 0z', colour: 'soft' },
   draining: { path: 'M6 1.5V8M3 5l3 3 3-3M2 10.5h8', colour: 'soft' },
   missing: { path: cross, colour: 'bad' },

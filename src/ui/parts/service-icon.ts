@@ -13,7 +13,7 @@ export function iconOfService(
   problem: Pick<Problem, 'kind'> | undefined,
 ): IconName {
   if (status === 'missing') return 'missing';
-  if (problem?.kind === 'expired') return 'expired';
+  if (problem?.kind === 'expired') return 'degraded';
   if (instances_unhealthy > 0 || problem?.kind === 'flapping' || problem?.kind === 'down') return 'unhealthy';
   return instances_up < instances ? 'unknown' : 'up';
 }
