@@ -106,7 +106,7 @@ describeInBrowser('the services page', () => {
     await page.keyboard.type('platform');
     await expectNames(page, 'gateway', 'mail');
     const found = page.getByRole('status');
-    await found.getByText('2 of 3', { exact: true }).waitFor();
+    await found.getByText('2 of 4', { exact: true }).waitFor();
     await page.reload();
     await expectNames(page, 'gateway', 'mail');
     expect(new URL(page.url()).hash).toBe('#/services?sort=-version&owner=platform');
@@ -285,6 +285,19 @@ describeInBrowser('the services page', () => {
     await page.getByText('1 service without instances may match as well.').waitFor();
     await page.getByRole('link', { name: 'Show them' }).click();
     await expectNames(page, 'pdf');
+  });
+
+  it('counts a missing service that matches the filter, as the headline does', async () => {
+    await using registry = await startWith(fleet);
+    await using page = await openUi(registry.url, { path: '/services?name=pd' });
+    await expectNames(page, 'pdf');
+    await expect.poll(() => page.locator('.tools').getByRole('status').textContent()).toBe('1 of 4');
+  });
+
+  it('sorts services without failures by the number in the column Up', async () => {
+    await using registry = await startWith(fleet);
+    await using page = await openUi(registry.url, { path: '/services?sort=up' });
+    await expectNames(page, 'pdf', 'gateway', 'billing', 'mail');
   });
 
   it('does not say that services may match a filter that is rejected', async () => {

@@ -52,7 +52,8 @@ const columns: Readonly<Record<string, Column>> = {
   up: {
     title: 'Up',
     class: 'number',
-    key: ({ instances, instances_up }, removed) => instances_up / (instances + removed),
+    // As the cells show it: shares, which are below 1, and then numbers.
+    key: ({ instances, instances_up: up }, removed) => (up === instances + removed ? up : up / (instances + removed)),
     show: ({ instances, instances_up, instances_unhealthy }, { removed }) =>
       instances_up === instances + removed ? (
         count(instances)

@@ -5,7 +5,7 @@ import type { CatalogQuery, ServiceSummary } from '../../registry/service.ts';
 import type { Page } from '../app.tsx';
 import { hasLeader } from '../live/freshness.ts';
 import { useView } from '../live/use-view.ts';
-import { countedServices } from '../parts/counted-services.ts';
+import { countedServices, numberOfServices } from '../parts/counted-services.ts';
 import { Loading } from '../parts/loading.tsx';
 import { LostSince } from '../parts/lost-bar.tsx';
 import { count, counted } from '../parts/time.tsx';
@@ -112,7 +112,7 @@ function AllServices({ query }: { readonly query: Query }) {
               ? '…'
               : query.status === needsAttention
                 ? counted(services.length + gone.length, 'service')
-                : `${count(found.total)} of ${count(all.total)}`}
+                : `${count(found.total + gone.length)} of ${count(numberOfServices(overview))}`}
           </span>
         )}
       </Tools>
