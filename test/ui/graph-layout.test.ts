@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
 import { layoutOf } from '../../src/ui/graph/layout.ts';
+import { LinePaths } from '../../src/ui/graph/lines.ts';
 import { drawingOf } from '../../src/ui/graph/shown-graph.ts';
 
 it('places each service in the column of its step, without overlaps', () => {
@@ -45,6 +46,18 @@ it('leads lines through the columns between two services', () => {
   });
   expect(passes['database>shop']).toHaveLength(1);
   expect(height).toBeGreaterThan(27);
+});
+
+it('leads a line around a longer name, which would hide it', () => {
+  const places = {
+    billing: { column: 0, y: 10 },
+    notifications: { column: 0, y: 37 },
+    reports: { column: 1, y: 10 },
+    shop: { column: 1, y: 64 },
+  };
+  const paths = new LinePaths({ height: 81, places, passes: {} }, 400, (name) => name.length * 20);
+  expect(paths.of([{ from: 'billing', to: 'shop' }])).toMatch(/^M140 10H260C/);
+  expect(paths.of([{ from: 'billing', to: 'reports' }])).toMatch(/^M140 10H140C/);
 });
 
 it('draws services that depend on each other side by side', () => {
