@@ -308,6 +308,8 @@ describeInBrowser('the search', () => {
     await registry.deregister({ name: 'mail', id: 'mail-2' });
     await using page = await openUi(registry.url);
     const field = page.getByRole('combobox', { name: 'Search' });
+    await field.fill('eu-1');
+    await page.getByRole('option', { name: 'region eu-1 changes of 1 service' }).waitFor();
     for (const [text, hash] of [
       ['eu-', '#/timeline?region=eu-1'],
       ['10.0.0.2', '#/services/mail?instance=mail-2'],

@@ -231,6 +231,7 @@ function HitText({ hit, service, problem }: HitTextProps) {
           </>
         )}
         {isPartlyUp && `${count(service.instances_up)} of ${count(all)} up`}
+        {kind === 'region' && services !== undefined && 'changes of '}
         {services === undefined ? match !== title && match : counted(services, 'service')}
       </span>
     </>
