@@ -102,6 +102,23 @@ describeInBrowser('the timeline', () => {
     expect(page.errors).toEqual([]);
   });
 
+  it('shows what has changed without scrolling on a phone', async () => {
+    const [{ revision } = { revision: 0 }] = (await history('?type=updated')).changes;
+    await using page = await openUi(registry.url, { path: `/timeline/${revision}`, size: 'phone' });
+    await page.locator('.change-details ins').waitFor();
+    expect(await page.locator('.change-details dt').nth(1).textContent()).toBe('metadata.region');
+  });
+
+  it('has room for the longest choice of a filter', async () => {
+    await using page = await openUi(registry.url, { path: '/timeline?type=expired' });
+    const cutPx = await page.getByLabel('Change', { exact: true }).evaluate((select) => {
+      const { offsetWidth } = select as HTMLElement;
+      select.style.maxWidth = 'none';
+      return (select as HTMLElement).offsetWidth - offsetWidth;
+    });
+    expect(cutPx).toBe(0);
+  });
+
   it('shortens a long name, so that the change of several instances is visible', async () => {
     await using own = await startWith(instancesOf('customer-notification-preferences-and-delivery-scheduling', 3));
     await using page = await openUi(own.url, { path: '/timeline', size: 'phone' });

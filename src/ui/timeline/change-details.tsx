@@ -31,8 +31,8 @@ export function ChangeDetails({ change }: { readonly change: PastChange }) {
     // The record omits some values, such as the default weight.
     if (after !== null) values.set(field, after);
   }
-  // Removed ones come last.
-  const names = new Set([...values.keys(), ...replaced.keys()]);
+  // What has changed comes first: a phone has no room for the whole record.
+  const names = new Set([...replaced.keys(), ...values.keys()]);
   return (
     <section class="change-details">
       <div class="heading">
