@@ -62,7 +62,7 @@ export class SelfRegistration {
   }
 
   async #register(): Promise<number> {
-    const { nodeId, version, restAddress, grpcAddress } = this.#self;
+    const { version, restAddress, grpcAddress } = this.#self;
     const interfaces: Record<string, string> = { CLI: 'chora-manifest' };
     if (restAddress) interfaces.REST = restAddress;
     if (grpcAddress) interfaces.gRPC = grpcAddress;
@@ -72,7 +72,7 @@ export class SelfRegistration {
       version,
       interfaces,
       metadata: {
-        description: `Registry member ${nodeId}`,
+        description: 'Member of this registry',
         tags: ['core', 'registry'],
         // Where Prometheus finds them.
         metrics_path: '/v1/metrics',
