@@ -39,6 +39,22 @@ export const hotRequests: Readonly<Record<string, string>> = {
   'the health': request('GET /v1/health', ['Connection: Keep-Alive', 'X-Request-Id: mine']),
   'a foreign host': 'GET /v1/services HTTP/1.1\r\nHost: evil.example\r\n\r\n',
   'a request in the body of a heartbeat': withBody(beat, request(`DELETE ${instance}`)),
+  'a lookup through proxies': request('GET /v1/services/billing', [
+    'Forwarded: for=192.0.2.1;proto=https',
+    'Via: 1.1 Caddy',
+    'X-Amzn-Trace-Id: Root=1-67891233-abcdef012345678912345678',
+    'X-Envoy-Expected-Rq-Timeout-Ms: 15000',
+    'X-Forwarded-Port: 443',
+    'X-Forwarded-Scheme: https',
+    'X-Forwarded-Server: proxy-1',
+    'X-Real-IP: 192.0.2.1',
+    'X-Scheme: https',
+  ]),
+  'a lookup with a trace context': request('GET /v1/services/billing', [
+    'traceparent: 00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01',
+    'tracestate: vendor=1',
+    'baggage: tenant=a',
+  ]),
 };
 
 const hidden = request(`DELETE ${instance}`);

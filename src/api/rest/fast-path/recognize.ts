@@ -38,6 +38,40 @@ const headerLine = /([A-Za-z-]+): ([!-~](?:[ -~]*[!-~])?)\r\n/y;
 
 const anyValue = /^/;
 
+const clientHeaders = [
+  'accept',
+  'accept-encoding',
+  'accept-language',
+  'authorization',
+  'baggage',
+  'cache-control',
+  'idempotency-key',
+  'if-none-match',
+  'pragma',
+  'prefer',
+  'sec-fetch-mode',
+  'traceparent',
+  'tracestate',
+  'user-agent',
+  'x-request-id',
+];
+
+/** What common proxies add to each request. One unknown header would make all requests through them slow. */
+const proxyHeaders = [
+  'forwarded',
+  'via',
+  'x-amzn-trace-id',
+  'x-envoy-expected-rq-timeout-ms',
+  'x-forwarded-for',
+  'x-forwarded-host',
+  'x-forwarded-port',
+  'x-forwarded-proto',
+  'x-forwarded-scheme',
+  'x-forwarded-server',
+  'x-real-ip',
+  'x-scheme',
+];
+
 /** Each may occur once. None but `Content-Length` says where a request ends. */
 const knownHeaders = new Map(
   Object.entries({
@@ -45,22 +79,7 @@ const knownHeaders = new Map(
     connection: /^keep-alive$/i,
     'content-length': /^(?:0|[1-9]\d{0,3})$/,
     'content-type': /^application\/json(?:; charset=utf-8)?$/i,
-    accept: anyValue,
-    'accept-encoding': anyValue,
-    'accept-language': anyValue,
-    authorization: anyValue,
-    'cache-control': anyValue,
-    'idempotency-key': anyValue,
-    'if-none-match': anyValue,
-    pragma: anyValue,
-    prefer: anyValue,
-    'sec-fetch-mode': anyValue,
-    traceparent: anyValue,
-    'user-agent': anyValue,
-    'x-forwarded-for': anyValue,
-    'x-forwarded-host': anyValue,
-    'x-forwarded-proto': anyValue,
-    'x-request-id': anyValue,
+    ...Object.fromEntries([...clientHeaders, ...proxyHeaders].map((name) => [name, anyValue])),
   }).map(([name, valid]) => [name, { name, valid }]),
 );
 
