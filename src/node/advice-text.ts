@@ -11,6 +11,15 @@ const memberCommand = (words: string) => `"chora-manifest member ${words} --clus
 
 export const removeCommand = (id: NodeId) => memberCommand(`remove ${id}`);
 
+export const drainedAdvice = (id: NodeId) =>
+  `${id} is drained. After the maintenance, restart it, or run ${memberCommand(`drain ${id} --undo`)}.`;
+
+/** Independent pieces of advice, of which the first ones can lack a full stop. `null` without any. */
+export function combined(pieces: readonly (string | null)[]): string | null {
+  const texts = pieces.filter((each) => each !== null);
+  return texts.length === 0 ? null : texts.reduce((all, next) => `${all.replace(/\.$/, '')}. ${next}`);
+}
+
 export const inviteAdvice = `run ${memberCommand('invite')} on a member, and use the command that it prints, with an empty data directory.`;
 
 /** Loses nothing while a majority has its data. */

@@ -1,6 +1,6 @@
 import { memberIds } from '../raft/membership.ts';
 import type { NodeId, RaftStatus } from '../raft/types.ts';
-import { names, removeCommand } from './advice-text.ts';
+import { combined, names, removeCommand } from './advice-text.ts';
 import type { CopyDetector } from './copy-detector.ts';
 import type { FigureKeeper } from './figure-keeper.ts';
 import type { LocalClusterHost, LocalClusterSettings } from './local-cluster.ts';
@@ -102,9 +102,7 @@ export class ClusterAdvice {
       this.#memoryAdvice(),
       this.#clockAdvice(),
     ];
-    const others = independent.filter((each) => each !== null).join(' ');
-    if (outage === null || others === '') return outage ?? (others || null);
-    return `${outage.replace(/\.$/, '')}. ${others}`;
+    return combined([outage, ...independent]);
   }
 
   #adviceOnMembers(raft: RaftStatus): string | null {

@@ -15,6 +15,7 @@ import type {
 import { hashInSlices } from '../registry/snapshot.ts';
 import { formatTimestamp } from '../registry/views.ts';
 import type { ConnectionProblem, MemberReport } from '../transport/transport.ts';
+import { combined, drainedAdvice } from './advice-text.ts';
 import { ClusterAdvice } from './cluster-advice.ts';
 import { CopyDetector } from './copy-detector.ts';
 import { FigureKeeper, type LoadValues } from './figure-keeper.ts';
@@ -168,11 +169,6 @@ export class LocalCluster implements ClusterService {
     return this.#advice.current;
   }
 
-  get #drainAdvice(): string | null {
-    if (!this.drained) return null;
-    return `This member is drained. Restart it, or run: chora-manifest member drain ${this.#settings.nodeId} --undo`;
-  }
-
   get #diskAlmostFull(): boolean {
     // The next snapshot is written while the last one still exists.
     const neededBytes = Math.max(minFreeDiskBytes, 2 * (this.#host.snapshot()?.sizeBytes ?? 0));
@@ -210,7 +206,7 @@ export class LocalCluster implements ClusterService {
       failovers: this.#advice.failovers,
       restarting: this.#advice.restarting,
       dataAdvice: this.#advice.onOwnData ?? '',
-      clientAdvice: this.#drainAdvice ?? this.#host.rejectedClients() ?? '',
+      clientAdvice: this.#host.rejectedClients() ?? '',
       replaces: this.#settings.replaces ?? '',
       drained: this.drained,
     };
@@ -288,11 +284,12 @@ export class LocalCluster implements ClusterService {
     const spare = [voters, votersOutgoing]
       .filter((group) => group.length > 0)
       .map((group) => group.filter((id) => able.has(id)).length - quorumOf(group));
+    const drained = members.filter((member) => member.drained).map(({ id }) => drainedAdvice(id));
     return {
       at: this.#byLeader(this.#host.wallMs()),
       cluster_id: this.#settings.clusterId,
       cluster_identity: founding.clusterIdentity,
-      advice: this.advice ?? this.#advice.onClients,
+      advice: combined([this.advice, this.#advice.onClients, ...drained]),
       node: this.#settings.nodeId,
       leader: raft.leaderId,
       leader_since: timestampOf(leader?.term === raft.term ? leader.leadsSinceMs : 0),
@@ -310,7 +307,7 @@ export class LocalCluster implements ClusterService {
     const storage = this.#host.storage();
     // Tools take the next member away when this one is ready.
     const rejoining = isRejoining(raft.membership, this.#settings.nodeId) ? 'rejoining: does not vote yet' : null;
-    const reason = this.#drainAdvice ?? this.advice ?? rejoining;
+    const reason = this.drained ? drainedAdvice(this.#settings.nodeId) : (this.advice ?? rejoining);
     const isServing = this.#host.founding().isServing && !this.drained && rejoining === null;
     const isHealthy = isServing && this.#advice.unhealthyReason(raft, storage.failure) === null;
     return {

@@ -758,6 +758,16 @@ test('the status names another member that rejects clients, without an alert, wh
   expect(cluster.ownReport().clientAdvice).toContain('10.0.0.7');
 });
 
+test('drained members and a full disk do not hide that heartbeats are rejected', async () => {
+  cluster.drained = true;
+  rejectedHeartbeats.add('10.0.0.7');
+  cluster.heard('a', reportOf({ diskAlmostFull: true }));
+  cluster.heard('c', reportOf({ drained: true }));
+  const { advice } = await cluster.status();
+  expect(advice).toMatch(/^Almost no disk space .* b: This member rejected .* b is drained\. .* c is drained\./);
+  expect(advice).toContain('"chora-manifest member drain c --undo --cluster-secret-file FILE"');
+});
+
 test('a full disk does not hide that another member has too little memory', () => {
   machine.register('svc', 'one');
   cluster.heard('a', reportOf({ diskAlmostFull: true }));
