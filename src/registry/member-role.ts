@@ -11,9 +11,9 @@ export function isStandbyOrReplica({ member_role: role }: Pick<MemberStatus, 'me
 }
 
 /** The role of a member, for people. A learner does not vote yet. */
-export function roleOf(member: Pick<MemberStatus, 'role' | 'reachable' | 'voter' | 'member_role'>): string {
-  const { role, reachable, voter, member_role } = member;
-  if (isStandbyOrReplica(member)) return `${reachable ? role : 'unreachable'} (${member_role})`;
-  if (!reachable) return 'unreachable';
-  return voter ? role : `${role} (learner)`;
+export function roleOf(member: Pick<MemberStatus, 'role' | 'reachable' | 'voter' | 'member_role' | 'drained'>): string {
+  const { role, reachable, voter, member_role, drained } = member;
+  const kind = isStandbyOrReplica(member) ? member_role : reachable && !voter && 'learner';
+  const notes = [kind, drained && 'drained'].filter(Boolean).join(', ');
+  return `${reachable ? role : 'unreachable'}${notes && ` (${notes})`}`;
 }

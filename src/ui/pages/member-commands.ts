@@ -25,9 +25,10 @@ export function memberCommands(
   );
 }
 
-function stepsFor({ id, reachable, voter, role }: MemberStatus, leads: boolean, isOnlyVoter: boolean): Steps {
-  const runs = reachable && role !== 'waiting' && !isOnlyVoter;
+function stepsFor({ id, reachable, voter, role, drained }: MemberStatus, leads: boolean, isOnlyVoter: boolean): Steps {
+  const runs = reachable && role !== 'waiting' && !isOnlyVoter && !drained;
   return {
+    ...(drained && { 'Undo drain': [`drain ${id} --undo`, `Ends the maintenance of ${id}.`] }),
     ...(runs && { Drain: [`drain ${id}`, `Prepares ${id} for maintenance. --undo ends this.`] }),
     ...(runs && voter && !leads && { Lead: [`transfer-leader ${id}`, `Makes ${id} the leader.`] }),
     Replace: [`replace ${id}`, `Prints the command that replaces ${id} on a new machine.`],

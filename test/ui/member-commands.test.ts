@@ -1,0 +1,14 @@
+import { expect, it } from 'vitest';
+import { roleOf } from '../../src/registry/member-role.ts';
+import type { MemberStatus } from '../../src/registry/service.ts';
+import { memberCommands } from '../../src/ui/pages/member-commands.ts';
+
+it('shows that a member is drained, and offers to end this', () => {
+  const members = ['a', 'b', 'c'].map(
+    (id) => ({ id, role: 'follower', reachable: true, voter: true, drained: id === 'b' }) as MemberStatus,
+  );
+  expect(members.map(roleOf)).toEqual(['follower', 'follower (drained)', 'follower']);
+  const commands = memberCommands('http://a', { members, leader: 'a' }, 'b');
+  expect(Object.keys(commands)).toEqual(['Undo drain', 'Replace', 'Remove', 'Add']);
+  expect(commands['Undo drain']).toMatch(/member drain b --undo$/);
+});
