@@ -60,3 +60,18 @@ it('says that a new member does not vote yet', () => {
   expect(nextStep({ ...status, members: joining })).toBe('Wait: node-4 will vote after receiving all data.');
   expect(joining.map(roleOf).slice(2)).toEqual(['follower', 'follower (learner)']);
 });
+
+it('names the member that the advice is about: the page can read from another one than that in its address', () => {
+  const advice = 'Check the --peers of this member. This member waits. node-3: This member rejected writes.';
+  expect(nextStep({ ...statusOf(3, 1), advice })).toBe(
+    'Check the --peers of node-1. node-1 waits. node-3 rejected writes.',
+  );
+});
+
+it('says what to do if silent members are lost for good', () => {
+  const { members, ...status } = statusOf(3, 0);
+  const running = (count: number) => members.map((member, i) => ({ ...member, reachable: i < count }));
+  expect(nextStep({ ...status, members: running(2) })).toMatch(/If its data is lost, replace it\.$/);
+  const outage = { ...status, leader: null, advice: 'no leader: fewer than a majority of the members are running' };
+  expect(nextStep({ ...outage, members: running(1) })).toMatch(/lost for good, see "Back up and restore"/);
+});

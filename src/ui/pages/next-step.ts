@@ -7,15 +7,14 @@ type Known = Pick<ClusterStatus, 'node' | 'advice' | 'leader' | 'members' | 'fai
 export function nextStep({ node, advice, leader, members, failures_tolerated: tolerated }: Known): string {
   const silent = members.filter(({ reachable }) => !reachable).map(({ id }) => id);
   const steps: string[] = [];
-  if (advice !== null) {
-    // The name of a member keeps its letters.
-    const first = [node, ...members.map(({ id }) => id)].some((id) => advice.startsWith(id))
-      ? advice[0]
-      : advice[0]?.toUpperCase();
-    steps.push(`${first}${advice.slice(1)}${advice.endsWith('.') ? '' : '.'}`);
-  }
+  if (advice !== null) steps.push(asSentences(advice, node, members));
   // Without a leader, the advice is about them.
-  if (advice !== null && leader === null) return steps.join(' ');
+  if (advice !== null && leader === null) {
+    if (advice.includes('fewer than a majority')) {
+      steps.push('Only if these members are lost for good, see "Back up and restore" in docs/operations.md.');
+    }
+    return steps.join(' ');
+  }
   // A restart is not enough for a member that has lost files or has a full disk.
   const words = advice?.split(/[.,:]?(?: |$)/) ?? [];
   const named = silent.filter((id) => words.includes(id));
@@ -26,7 +25,7 @@ export function nextStep({ node, advice, leader, members, failures_tolerated: to
   if (others.length > 0) {
     // Not "start": the process can exist and hang, and then a service manager starts nothing.
     steps.push(
-      `Restart ${others.join(' and ')}, or restore the connection. ${others.length === 1 ? 'It catches' : 'They catch'} up without further steps.`,
+      `Restart ${others.join(' and ')}, or restore the connection. ${others.length === 1 ? 'If its data is lost, replace it' : 'Replace those whose data is lost'}.`,
     );
   }
   if (steps.length > 0) return steps.join(' ');
@@ -39,4 +38,16 @@ export function nextStep({ node, advice, leader, members, failures_tolerated: to
   if (members.filter(({ voter }) => voter).length > 2)
     return 'Wait until all members are up to date. Then the cluster tolerates a failure.';
   return 'Nothing to do. To tolerate a failure, add members to this cluster until it has three.';
+}
+
+/** The page reads from any member, so "this member" need not be the one in its address. */
+function asSentences(advice: string, node: string, members: Known['members']): string {
+  const ids = [node, ...members.map(({ id }) => id)];
+  const text = advice.replace(/(\S+: )?this member\b/gi, (_, label = '') => {
+    const other = label.slice(0, -2);
+    return ids.includes(other) ? other : `${label}${node}`;
+  });
+  // The name of a member keeps its letters.
+  const first = ids.some((id) => text.startsWith(id)) ? text[0] : text[0]?.toUpperCase();
+  return `${first}${text.slice(1)}${text.endsWith('.') ? '' : '.'}`;
 }
