@@ -35,6 +35,14 @@ describeInBrowser('an incident on all pages', () => {
     await page.locator('.sheet path.affected[d^=M]').waitFor({ state: 'attached' });
   });
 
+  it('says that a needed service has crashed, and not only that it is missing', async () => {
+    const ttl = { heartbeat_interval: 10, unhealthy_after: 30, remove_after: 60 };
+    await using registry = await startWith([...billing, ...silent.map((each) => ({ ...each, ttl }))]);
+    await registry.advance(120_000);
+    await using page = await openUi(registry.url);
+    await page.getByText('database no instances registered, 2 removed without a heartbeat').waitFor();
+  });
+
   it('says in the headline of a service that it is broken, as the overview does', async () => {
     await using registry = await startWith([...billing, ...silent]);
     await registry.advance(120_000);

@@ -50,12 +50,13 @@ interface ProblemsProps {
 /** What needs attention, the worst first. */
 export function Problems({ status, overview, history }: ProblemsProps) {
   const { problems, problems_total: total, instances, instances_unknown: unknown } = overview;
+  const silent = status.members.filter(({ reachable }) => !reachable).map(({ id }) => id);
+  const hasClusterProblem = status.advice !== null || silent.length > 0;
   const causes = [
-    ...(status.advice !== null && !isLost.value ? [<Advice key="cluster" status={status} />] : []),
+    ...(hasClusterProblem && !isLost.value ? [<Advice key="cluster" status={status} />] : []),
     ...(unknown > 0 ? [<Unreported key="unreported" />] : []),
     ...overview.failed_regions.map((failed) => <FailedRegionText key={`region ${failed.region}`} failed={failed} />),
   ];
-  const silent = status.members.filter(({ reachable }) => !reachable).map(({ id }) => id);
   const services = problems.map((problem) => <ProblemText key={problem.service} problem={problem} />);
   const [rows, events, removed] = useHeldOrder([...causes, ...services], ({ key }) => String(key));
   // Problems that have ended keep their places, but must not hide new ones. Rows that were not shown stay hidden.
@@ -227,7 +228,9 @@ export function summaryOf({
   instances_expired: expired,
   ...problem
 }: Problem): string {
-  if (kind === 'missing') return 'no instances registered';
+  if (kind === 'missing') {
+    return `no instances registered${expired > 0 ? `, ${count(expired)} removed without a heartbeat` : ''}`;
+  }
   if (isDownInProduction({ kind, instances_up: up })) return 'no instance up in production';
   const removed = `${counted(expired, 'instance')} removed without a heartbeat`;
   if (kind === 'expired') return `${removed}, ${count(up)} up`;
