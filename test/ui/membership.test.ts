@@ -33,6 +33,30 @@ describeInBrowser('a page that stays open while the members change', () => {
     }
   });
 
+  it('lists a failed member as a problem, and does not offer to remove another one after its removal', async () => {
+    const cluster = await startCluster();
+    try {
+      await cluster.leader(60_000);
+      await using page = await openUi(cluster.url(0));
+      await page.getByText('Live from').waitFor();
+      await cluster.kill(2);
+      await page.locator('.problems').getByText('Restart node-3, or').waitFor();
+      await page.getByRole('link', { name: 'Cluster', exact: true }).first().click();
+      await page.getByRole('combobox', { name: 'Member' }).selectOption('node-3');
+      await page.getByRole('tab', { name: 'Remove' }).click();
+      await page.getByText('member remove node-3').waitFor();
+      await page.getByRole('heading', { name: /3 members, leader node-[12]/ }).waitFor();
+      const env = { MANIFEST_URL: cluster.url(1), MANIFEST_CLUSTER_SECRET: clusterSecret };
+      await promisify(execFile)(process.execPath, [fastProgram(), 'member', 'remove', 'node-3'], { env });
+      await page.getByRole('heading', { name: /^2 members, leader/ }).waitFor();
+      expect(await page.getByRole('tabpanel').textContent()).toContain('member invite');
+      await cluster.kill(1);
+      await page.getByText('These commands need a leader.').waitFor();
+    } finally {
+      await cluster.stop();
+    }
+  });
+
   it('leads to the remaining members after its own member was removed', async () => {
     const cluster = await startCluster();
     try {

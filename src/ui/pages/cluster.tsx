@@ -80,8 +80,7 @@ export default Cluster;
 function ChangeMembers({ status }: { readonly status: ClusterStatus }) {
   const { members, leader, node } = status;
   // The choice does not follow the status: a command must not get another target just before it is copied.
-  const [chosen, choose] = useState(unreachable(members)[0]?.id ?? leader);
-  const id = members.find((member) => member.id === chosen)?.id ?? node;
+  const [id, choose] = useState(unreachable(members)[0]?.id ?? leader ?? node);
   return (
     <Commands title="Change members" tabs="Command" programs={memberCommands(respondingUrl.value, status, id)}>
       <p class="soft">
@@ -91,8 +90,10 @@ function ChangeMembers({ status }: { readonly status: ClusterStatus }) {
             {members.map((member) => (
               <option key={member.id}>{member.id}</option>
             ))}
+            {members.every((member) => member.id !== id) && <option value={id}>{id} (removed)</option>}
           </select>
         </label>{' '}
+        {leader === null && 'These commands need a leader. '}
         Add <code>--cluster-secret-file FILE</code> with the secret of the members. With <code>npm start</code>, you do
         not need it.
       </p>
