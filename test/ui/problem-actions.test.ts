@@ -69,7 +69,9 @@ describeInBrowser('the action of a problem', () => {
       await registry.deregister({ name: 'job', id });
     }
     await using page = await openUi(registry.url);
-    await run(await open(page, 'Drain it', 'web'));
+    const drain = await open(page, 'Drain it', 'web');
+    await page.getByText('set MANIFEST_AUTH_TOKEN').waitFor();
+    await run(drain);
     const drained = (await registry.getInstances('web')).filter(({ draining }) => draining);
     expect(drained.map(({ id }) => id)).toEqual(['web-1']);
     await open(page, 'Drain them', 'job');
