@@ -1,5 +1,12 @@
 import { once } from 'node:events';
-import { Client, credentials, status as grpcStatus, Metadata, type ServiceError } from '@grpc/grpc-js';
+import {
+  Client,
+  compressionAlgorithms,
+  credentials,
+  status as grpcStatus,
+  Metadata,
+  type ServiceError,
+} from '@grpc/grpc-js';
 import { beforeEach, describe, expect, test } from 'vitest';
 import { metadataOf } from './grpc-calls.ts';
 import { failure, type Message, servers, service, waitingCall } from './grpc-reference.ts';
@@ -8,9 +15,11 @@ const binary = Buffer.from([0, 255, 1, 254]);
 
 describe.each(servers)('the server %s', (_whose, start) => {
   let client: Client;
+  let address: string;
   beforeEach(async () => {
     const server = await start();
-    client = new Client(`127.0.0.1:${server.port}`, credentials.createInsecure());
+    address = `127.0.0.1:${server.port}`;
+    client = new Client(address, credentials.createInsecure());
     return async () => {
       client.close();
       await server.close();
@@ -51,6 +60,14 @@ describe.each(servers)('the server %s', (_whose, start) => {
     expect(text).toBe('hello');
     expect(head.getMap()).toMatchObject({ path: '/test.Service/Unary', seen: 'a, b' });
     expect(trailer.get('returned-bin')).toEqual([binary, Buffer.from('second')]);
+  });
+
+  test.each([0, 1, 20_000])('takes a message of %d numbers that is compressed with gzip', async (length) => {
+    client.close();
+    const options = { 'grpc.default_compression_algorithm': compressionAlgorithms.gzip };
+    client = new Client(address, credentials.createInsecure(), options);
+    const text = Array.from({ length }, (_, i) => i).join();
+    expect((await call(text)).text).toBe(text);
   });
 
   test.each([0, 5, 70_000, 3_000_000])('transfers messages of %d bytes', async (length) => {

@@ -285,11 +285,6 @@ describe('gRPC refuses', () => {
     ['another type of body', { 'content-type': 'application/json' }, { ':status': 415 }],
     ['no type of body', { 'content-type': '' }, { ':status': 415 }],
     ['a path that is none', { ':path': '/' }, { ':status': 200, 'grpc-status': '12' }],
-    [
-      'compressed messages',
-      { 'grpc-encoding': 'gzip' },
-      { ':status': 200, 'grpc-status': '12', 'grpc-accept-encoding': 'identity' },
-    ],
     ['a service that is none', { ':path': '/a.b.C/D' }, { ':status': 200, 'grpc-status': '12' }],
   ])('%s', async (_title, headers, expected) => {
     expect(await headersOfAnswers(headers)).toMatchObject([expected]);

@@ -1,3 +1,5 @@
+import { gzipSync } from 'node:zlib';
+import { status } from '@grpc/grpc-js';
 import { expect, test, vi } from 'vitest';
 import { MessageReader, withPrefix } from '../../src/api/grpc/protocol/message-reader.ts';
 
@@ -61,4 +63,23 @@ test('the first byte of a message does not keep the buffer of a long message bef
   const next = reader.next();
   expect(String(next)).toBe('next');
   expect(next?.buffer.byteLength).toBeLessThan(100);
+});
+
+const short = gzipSync('a message');
+const understated = Buffer.concat([gzipSync(Buffer.alloc(1_000_000)).subarray(0, -4), short.subarray(-4)]);
+
+test.each([
+  ['is longer than the limit', 'gzip', gzipSync(Buffer.alloc(100_000)), status.OUT_OF_RANGE],
+  ['is compressed too well', 'gzip', gzipSync(Buffer.alloc(50_000)), status.RESOURCE_EXHAUSTED],
+  ['is longer than it says', 'gzip', understated, status.INTERNAL],
+  ['has a second part with the length at its end', 'gzip', Buffer.concat([short, short]), status.INTERNAL],
+  ['is empty', 'gzip', Buffer.alloc(0), status.INTERNAL],
+  ['has another compression', 'snappy', short, status.UNIMPLEMENTED],
+  ['has no grpc-encoding', undefined, short, status.INTERNAL],
+])('a compressed message is rejected if it %s', (_, encoding, message, code) => {
+  const reader = new MessageReader((length) => {
+    if (length > 60_000) throw { code: status.OUT_OF_RANGE };
+  }, encoding);
+  reader.add(withPrefix(message).fill(1, 0, 1));
+  expect(() => reader.next()).toThrow(expect.objectContaining({ code }));
 });

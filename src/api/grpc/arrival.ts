@@ -84,7 +84,6 @@ class Arrival implements CallObserver {
         const clusterSecrets = this.#context.operations?.clusterSecrets ?? null;
         adminGuard(clusterSecrets, this.#context.guard)(this.#call.header('authorization'), socket.remoteAddress);
       }
-      refuseCompressed(this.#call.header('grpc-encoding'));
       this.#leave = enter(this.#context, name, Math.ceil(headBytes(this.#call.head) / bytesPerPlace), isHeartbeat);
     });
   }
@@ -115,15 +114,6 @@ class Arrival implements CallObserver {
     this.#leave();
     this.#connectionUsed();
   }
-}
-
-/** A short compressed message can become a very long one. */
-function refuseCompressed(encoding: string | undefined): void {
-  if (encoding !== 'gzip' && encoding !== 'deflate') return;
-  throw new RegistryError('unsupported_media_type', 'Messages must not be compressed.', {
-    field: 'grpc-encoding',
-    value: encoding,
-  });
 }
 
 function enter({ calls }: CallContext, client: string, places: number, isHeartbeat: boolean): () => void {

@@ -1,7 +1,11 @@
+import { gunzipSync } from 'node:zlib';
 import { status as grpcStatus } from '@grpc/grpc-js';
 
 /** Before each message: a byte that says whether it is compressed, and its length. */
 const prefixBytes = 5;
+
+/** Limits the work that a byte from a client can cause. Batches of heartbeats become about 10 times smaller. */
+const mostCompression = 100;
 
 const empty = Buffer.alloc(0);
 const smallestBytes = 64;
@@ -12,6 +16,7 @@ const smallestBytes = 64;
  */
 export class MessageReader {
   readonly #checkLength: (length: number) => void;
+  readonly #encoding: string;
   /** The bytes from `#start` to `#end` wait. */
   #buffer: Buffer = empty;
   #start = 0;
@@ -19,8 +24,12 @@ export class MessageReader {
   /** The buffer is not a part of what the socket received. */
   #isCopy = false;
 
-  /** @param checkLength throws a status to refuse a message as soon as its length is known */
-  constructor(checkLength: (length: number) => void) {
+  /**
+   * @param checkLength throws a status to refuse a message as soon as its length is known
+   * @param encoding the header `grpc-encoding`
+   */
+  constructor(checkLength: (length: number) => void, encoding = 'identity') {
+    this.#encoding = encoding;
     this.#checkLength = checkLength;
   }
 
@@ -47,9 +56,8 @@ export class MessageReader {
   next(): Buffer | null {
     if (this.waitingBytes < prefixBytes) return null;
     const length = this.#buffer.readUInt32BE(this.#start + 1);
-    if (this.#buffer[this.#start] !== 0) {
-      throw { code: grpcStatus.UNIMPLEMENTED, details: 'Messages must not be compressed.' };
-    }
+    const flag = this.#buffer[this.#start];
+    if (flag !== 0 && (flag !== 1 || this.#encoding !== 'gzip')) throw wrongCompression(flag, this.#encoding);
     this.#checkLength(length);
     const start = this.#start + prefixBytes;
     if (this.#end < start + length) return null;
@@ -58,7 +66,22 @@ export class MessageReader {
     if (this.waitingBytes === 0) this.#buffer = empty;
     // Only the bytes that wait are counted, so one of them must not keep the buffer of a long message.
     else if (this.#isCopy && this.#buffer.length > Math.max(smallestBytes, 4 * this.waitingBytes)) this.#move(0);
-    return message;
+    return flag === 0 ? message : this.#decompressed(message);
+  }
+
+  /** The last four bytes of gzip state the length (RFC 1952, 2.3.1), so it is checked before any work is done. */
+  #decompressed(message: Buffer): Buffer {
+    const length = message.length < 4 ? 0 : message.readUInt32LE(message.length - 4);
+    this.#checkLength(length);
+    if (length > mostCompression * message.length) {
+      const details = `The message is compressed by a factor of more than ${mostCompression}. Send it uncompressed.`;
+      throw { code: grpcStatus.RESOURCE_EXHAUSTED, details };
+    }
+    try {
+      return gunzipSync(message, { maxOutputLength: length + 1, chunkSize: length + smallestBytes });
+    } catch {
+      throw { code: grpcStatus.INTERNAL, details: 'The message is not valid gzip.' };
+    }
   }
 
   /** Copies what waits: a few bytes must not keep all that the socket received. */
@@ -76,6 +99,13 @@ export class MessageReader {
     this.#end = waiting.length;
     this.#isCopy = true;
   }
+}
+
+/** With the codes that gRPC specifies in its document on compression. */
+function wrongCompression(flag: number | undefined, encoding: string) {
+  return flag === 1 && encoding !== 'identity'
+    ? { code: grpcStatus.UNIMPLEMENTED, details: 'This compression is not supported. Use gzip, or none.' }
+    : { code: grpcStatus.INTERNAL, details: 'The compressed flag of the message does not match grpc-encoding.' };
 }
 
 /** @param length of the message, if this is only its beginning */

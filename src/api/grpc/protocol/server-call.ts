@@ -97,7 +97,7 @@ export class ServerCall<Request = unknown> extends EventEmitter implements Strea
     this.#stream = stream;
     this.#method = method;
     this.#observer = method.observe(this);
-    this.#reader = new MessageReader((length) => this.#observer.checkLength(length));
+    this.#reader = new MessageReader((length) => this.#observer.checkLength(length), this.header('grpc-encoding'));
     this.#startTimer();
   }
 

@@ -2,7 +2,7 @@ import { status as grpcStatus, Metadata } from '@grpc/grpc-js';
 import type { Field } from '../../../http2/hpack/tables.ts';
 
 const contentType: Field = { name: 'content-type', value: 'application/grpc+proto' };
-const acceptEncoding: Field = { name: 'grpc-accept-encoding', value: 'identity' };
+const acceptEncoding: Field = { name: 'grpc-accept-encoding', value: 'identity,gzip' };
 const statusOk: Field = { name: 'grpc-status', value: '0' };
 
 /** How a call ends. */
