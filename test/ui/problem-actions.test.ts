@@ -93,4 +93,13 @@ describeInBrowser('the action of a problem', () => {
     expect(await open(page, 'Drain it', 'web')).toContain('chora-manifest history web');
     expect(await page.getByText('Draining does not help').count()).toBe(2);
   });
+
+  it('has commands that work for an id that looks like an option', async () => {
+    const failing = instancesOf('web', 1).map((each) => ({ ...each, id: '-Vx9' }));
+    await using registry = await startWith([...failing, ...instancesOf('web', 1)]);
+    for (let i = 0; i < 3; i++) for (const each of failing) await registry.register(each);
+    await using page = await openUi(registry.url);
+    await run(await open(page, 'Drain it', 'web'));
+    expect(await registry.getInstances('web')).toContainEqual(expect.objectContaining({ id: '-Vx9', draining: true }));
+  });
 });

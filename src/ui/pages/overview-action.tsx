@@ -5,7 +5,7 @@ import { useView } from '../live/use-view.ts';
 import { CopyButton } from '../parts/copy.tsx';
 import { Loading } from '../parts/loading.tsx';
 import { isDownInProduction } from '../parts/service-icon.ts';
-import { cliProgram } from './service-commands.ts';
+import { cliProgram, command } from './service-commands.ts';
 
 interface Action {
   readonly title: string;
@@ -23,13 +23,13 @@ export function actionFor(problem: Problem, failing = problem.affected): Action 
     const only = isDownInProduction(problem) || problem.environments.length > 1 ? problem.environments[0] : undefined;
     const verb = (only ?? problem).instances === 0 ? 'Start' : 'Restart';
     const advice = `${verb} ${service}${only ? ` in ${only.environment}` : ''}. This command waits until an instance is up.`;
-    const filter = only ? ` --environment ${only.environment}` : '';
-    return { title: `${verb} it`, advice, commands: [`wait ${service}${filter} --timeout 10m`] };
+    const filter = only ? [`--environment ${only.environment}`] : [];
+    return { title: `${verb} it`, advice, commands: [command('wait', [service], ...filter, '--timeout 10m')] };
   }
   if (kind === 'expired') {
     const advice =
       'Start new instances. If they are in another region or environment, this problem stays listed for an hour. This command shows when they register.';
-    return { title: `Replace ${them}`, advice, commands: [`watch ${service}`] };
+    return { title: `Replace ${them}`, advice, commands: [command('watch', [service])] };
   }
   // Draining helps only if clients have another instance to call. They skip an unhealthy one anyway, and its removal ends the drain.
   if (kind === 'unhealthy' || up === 0 || failing.length === 0 || total >= instances) {
@@ -38,11 +38,11 @@ export function actionFor(problem: Problem, failing = problem.affected): Action 
         ? 'Draining does not help: the failing instances are gone or drained already, or no other one in their environment can take their requests. '
         : '';
     const advice = `${noDrain}Read the logs of the instances. This command shows when they stopped, and their versions.`;
-    return { title: 'Find out why', advice, commands: [`history ${service}`] };
+    return { title: 'Find out why', advice, commands: [command('history', [service])] };
   }
   const advice =
     'Clients skip a drained instance while another one is up. This ends with the option --undo, or when the instance is deregistered or removed. If writes require a token, set MANIFEST_AUTH_TOKEN first.';
-  return { title: `Drain ${them}`, advice, commands: failing.map((id) => `drain ${service} ${id}`) };
+  return { title: `Drain ${them}`, advice, commands: failing.map((id) => command('drain', [service, id])) };
 }
 
 /**

@@ -8,6 +8,12 @@ export function cliProgram(url: string, commands: readonly string[]): string {
   );
 }
 
+/** A command of the CLI. Names and ids can begin with a hyphen, like options. */
+export function command(verb: string, names: readonly string[], ...options: readonly string[]): string {
+  const isAmbiguous = names.some((name) => name.startsWith('-'));
+  return (isAmbiguous ? [verb, ...options, '--', ...names] : [verb, ...names, ...options]).join(' ');
+}
+
 /** How to use a service, by language. @param url of the registry */
 export function commandsFor(
   url: string,
@@ -20,7 +26,7 @@ export function commandsFor(
 curl -s '${url}/v1/services/${service}/instances?status=up'
 # changes as they happen
 curl -sN '${url}/v1/watch?service=${service}'`,
-    CLI: cliProgram(url, [`get ${service}`, `watch ${service}`]),
+    CLI: cliProgram(url, [command('get', [service]), command('watch', [service])]),
     Python: `${imports.Python}
 
 client = ManifestClient("${url}")
