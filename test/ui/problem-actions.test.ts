@@ -94,6 +94,15 @@ describeInBrowser('the action of a problem', () => {
     expect(await page.getByText('Draining does not help').count()).toBe(2);
   });
 
+  it('does not rely on failing instances that the overview only counts', async () => {
+    const failing = instancesOf('pay', 11, { metadata: { environment: 'production' } });
+    const staging = instancesOf('pay', 1, { metadata: { environment: 'staging' } });
+    await using registry = await startWith([...failing, ...staging.map((each) => ({ ...each, id: 'staging' }))]);
+    for (let i = 0; i < 3; i++) await Promise.all(failing.map((each) => registry.register(each)));
+    await using page = await openUi(registry.url);
+    expect(await open(page, 'Drain them', 'pay')).toContain('chora-manifest history pay');
+  });
+
   it('has commands that work for an id that looks like an option', async () => {
     const failing = instancesOf('web', 1).map((each) => ({ ...each, id: '-Vx9' }));
     await using registry = await startWith([...failing, ...instancesOf('web', 1)]);

@@ -49,12 +49,17 @@ export function actionFor(problem: Problem, failing = problem.affected): Action 
  * Those whose requests another instance can take: not one that is drained itself, or in another environment. A process that gets a
  * new id at each start leaves ids behind that cannot be drained.
  */
-function drainable(affected: readonly string[], registered: readonly InstanceRecord[]): readonly string[] {
+function drainable(
+  { affected, affected_total: total }: Problem,
+  registered: readonly InstanceRecord[],
+): readonly string[] {
   const inService = registered.filter(({ draining }) => !draining);
   const others = inService.filter(({ id, status }) => status === 'up' && !affected.includes(id));
-  const environments = new Set(others.map(({ metadata }) => metadata.environment));
+  // The overview names only the first failing instances. The rest can be among the others.
+  const hasHealthy = (environment: string | undefined) =>
+    others.filter(({ metadata }) => metadata.environment === environment).length > total - affected.length;
   return inService
-    .filter(({ id, metadata }) => affected.includes(id) && environments.has(metadata.environment))
+    .filter(({ id, metadata }) => affected.includes(id) && hasHealthy(metadata.environment))
     .map(({ id }) => id);
 }
 
@@ -69,7 +74,7 @@ export function ActionCommands({ problem }: { readonly problem: Problem }) {
       </div>
     );
   }
-  const { title, advice, commands } = actionFor(problem, drainable(affected, registered ?? []));
+  const { title, advice, commands } = actionFor(problem, drainable(problem, registered ?? []));
   const program = cliProgram(respondingUrl.value, commands);
   return (
     <div class="problem-action">
