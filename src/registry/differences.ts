@@ -40,7 +40,8 @@ export function fieldsOf(field: string, value: unknown): ReadonlyMap<string, str
 }
 
 function textOf(value: unknown): string {
-  if (typeof value === 'string') return value;
-  if (Array.isArray(value) && value.every((each) => typeof each === 'string')) return value.join(', ');
-  return JSON.stringify(value) ?? '';
+  const parts = [value].flat();
+  const text = parts.every((each) => typeof each === 'string') ? parts.join(', ') : '';
+  // An empty text or list would be invisible.
+  return text || (JSON.stringify(value) ?? '');
 }

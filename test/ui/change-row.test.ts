@@ -24,4 +24,11 @@ describeInBrowser('a row of the changes', () => {
     await text.hover();
     expect(await text.getAttribute('title')).toBe(`mail-1 owner ${owner} → finance`);
   });
+
+  it('shows a value that is empty', async () => {
+    await using registry = await startWith(instancesOf('mail', 1, { metadata: { owner: 'shop', tags: ['core'] } }));
+    await registry.update({ name: 'mail', id: 'mail-1', metadata: { owner: '', tags: [] } });
+    await using page = await openUi(registry.url, { path: '/timeline' });
+    expect(await page.locator('.change .what').first().textContent()).toBe('mail-1 owner shop → "", tags core → []');
+  });
 });
