@@ -51,7 +51,7 @@ export function Instances({ service, instances, versionCounts, nextRemovalAt, fa
   useLayoutEffect(() => table.current?.querySelector('.details')?.scrollIntoView({ block: 'nearest' }), [open]);
   const orderOf = (instance: InstanceRecord) => rankOf(instance) - (failing.includes(instance.id) ? 0.5 : 0);
   const countOf = ({ version }: InstanceRecord) => versionCounts[version] ?? 0;
-  const byId = useMemo(() => instances.toSorted((one, other) => compareNaturally(one.id, other.id)), [instances]);
+  const byId = useSortedById(instances);
   const sorted = byId.toSorted((one, other) => orderOf(one) - orderOf(other) || countOf(one) - countOf(other));
   const [rows, events, removed] = useHeldOrder(sorted, ({ id }) => id);
   const shown = rows.filter(({ id }, i) => i < limit || id === open);
@@ -126,6 +126,16 @@ export function Instances({ service, instances, versionCounts, nextRemovalAt, fa
       )}
     </section>
   );
+}
+
+/** Begins with the order from before. Sorting thousands anew with each heartbeat would block input. */
+function useSortedById(instances: readonly InstanceRecord[]): readonly InstanceRecord[] {
+  const ids = useRef<readonly string[]>([]);
+  return useMemo(() => {
+    const byId = new Map(instances.map((instance) => [instance.id, instance]));
+    ids.current = [...new Set([...ids.current, ...byId.keys()])].filter((id) => byId.has(id)).sort(compareNaturally);
+    return ids.current.flatMap((id) => byId.get(id) ?? []);
+  }, [instances]);
 }
 
 function isEqual(one: Ttl, other: Ttl): boolean {
