@@ -11,7 +11,9 @@ interface GoneInstanceProps {
 
 /** What happened to an instance that the URL names and that is not registered. */
 export function GoneInstance({ service, id }: GoneInstanceProps) {
-  const { value: history, isCurrent } = useView('history', [{ services: [service], instance_id: id, limit: 1 }]);
+  const { value: history, isCurrent, error } = useView('history', [{ services: [service], instance_id: id, limit: 1 }]);
+  if (error && isCurrent)
+    return <p class="gone bad" role="status">{`Cannot show the instance ${id}: ${error.message}`}</p>;
   // While another id is looked up, the value is that of the one before.
   if (!history || !isCurrent) return null;
   const [last] = history.changes;

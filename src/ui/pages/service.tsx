@@ -181,7 +181,8 @@ function Facts({ instances }: { readonly instances: readonly Described[] }) {
   return (
     <p class="soft">
       {description && <span class="description">{description}</span>}
-      {facts.join(' · ')}
+      {/* An owner can contain a character that reverses all text after it. */}
+      {facts.map((fact, i) => [i > 0 && ' · ', <bdi key={i}>{fact}</bdi>])}
     </p>
   );
 }

@@ -208,12 +208,7 @@ function Filters({ query, all }: FiltersProps) {
     title: string,
     options: readonly (readonly [value: string, text: string])[],
   ) => <Choice title={title} value={query[filter]} options={options} onChoose={(value) => change(filter, value)} />;
-  const chosen = (filter: keyof typeof choices) => {
-    const value = query[filter];
-    // From a link, for instance: no service has it any more.
-    const values = value && !choices[filter].includes(value) ? [value, ...choices[filter]] : choices[filter];
-    return values.map((each) => [each, each] as const);
-  };
+  const chosen = (filter: keyof typeof choices) => choices[filter].map((each) => [each, each] as const);
   return (
     <>
       <NameFilter value={query.name} onChange={(name) => change('name', name)} />

@@ -71,9 +71,12 @@ export const environments: readonly (readonly [Environment, string])[] = [
 
 /** A filter with a list of values, or any. */
 export function Choice({ title, value = '', options, onChoose }: ChoiceProps) {
+  // From a link, for instance: no service has it any more.
+  const isListed = value === '' || options.some(([each]) => each === value);
   return (
     <select aria-label={title} value={value} onChange={({ currentTarget }) => onChoose(currentTarget.value)}>
       <option value="">Any {title.toLowerCase()}</option>
+      {!isListed && <option value={value}>{value}</option>}
       {options.map(([each, text]) => (
         <option key={each} value={each}>
           {text}

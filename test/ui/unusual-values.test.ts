@@ -1,0 +1,40 @@
+import { expect, it } from 'vitest';
+import { describeInBrowser, openUi } from './browser.ts';
+import { instancesOf, startWith } from './registry.ts';
+
+describeInBrowser('unusual values', () => {
+  it('leave no filter blank if they are in the URL', async () => {
+    await using registry = await startWith(instancesOf('mail', 1));
+    await using page = await openUi(registry.url, { path: '/services?status=down' });
+    const chosen = () => page.getByRole('combobox', { name: 'Status' }).locator(':checked').allTextContents();
+    await page.getByText('No matching services.').waitFor();
+    expect(await chosen()).toEqual(['down']);
+    await page.getByRole('link', { name: 'Show all' }).click();
+    await expect.poll(chosen).toEqual(['Any status']);
+  });
+
+  it('are explained if a link names them as an instance', async () => {
+    await using registry = await startWith(instancesOf('mail', 1));
+    await using page = await openUi(registry.url, { path: '/services/mail?instance=10.0.0.1:9000' });
+    await page.getByText('Cannot show the instance 10.0.0.1:9000: ').waitFor({ timeout: 30_000 });
+  });
+
+  it('do not reverse the other facts of a service', async () => {
+    await using registry = await startWith(instancesOf('mail', 1, { metadata: { owner: '\u202eshop', region: 'eu' } }));
+    await using page = await openUi(registry.url, { path: '/services/mail' });
+    await page.getByText('region eu').waitFor();
+    const isInOrder = await page.evaluate(`(() => {
+      const texts = document.createTreeWalker(document.querySelector('main > p'), NodeFilter.SHOW_TEXT);
+      while (!texts.nextNode().data.includes('REST'));
+      const text = texts.currentNode;
+      const leftOf = (letter) => {
+        const range = new Range();
+        range.setStart(text, text.data.indexOf(letter));
+        range.setEnd(text, text.data.indexOf(letter) + 1);
+        return range.getBoundingClientRect().left;
+      };
+      return leftOf('R') < leftOf('T');
+    })()`);
+    expect(isInOrder).toBe(true);
+  });
+});
