@@ -2,7 +2,7 @@ import { ConnectionError, errorCode, flowControlError, frameSizeError, protocolE
 import { type FieldBlock, FieldBlocks } from './field-blocks.ts';
 import { FloodLimit } from './flood-limit.ts';
 import { type Frame, FrameReader, withoutPadding } from './frame-reader.ts';
-import { appendFrame, appendNumberFrame, frameFlag, frameType, writeUint32 } from './frames.ts';
+import { appendFrame, appendFrameOf, appendNumberFrame, frameFlag, frameType, writeUint32 } from './frames.ts';
 import { HpackDecoder } from './hpack/decoder.ts';
 import type { Field } from './hpack/tables.ts';
 import { ReceiveWindow } from './receive-window.ts';
@@ -30,6 +30,8 @@ export interface ConnectionListener {
   /** `takeOutput` has something to return, or the connection is over. */
   onOutput(): void;
 }
+
+const pingPayload = Buffer.alloc(8);
 
 const tooLargeHead: readonly Field[] = [{ name: ':status', value: '431' }];
 
@@ -109,7 +111,7 @@ export class ServerConnection implements StreamOwner {
   }
 
   ping(): void {
-    this.#guard(() => appendFrame(this.#sender.control(), frameType.ping, 0, 0, 8));
+    this.#guard(() => appendFrameOf(this.#sender.control(), frameType.ping, 0, 0, pingPayload));
   }
 
   /** Takes no more requests. Those that have begun continue (section 6.8). */
@@ -298,9 +300,7 @@ export class ServerConnection implements StreamOwner {
     if (payload.length !== 8) throw frameSizeError('PING has an invalid length');
     this.#controlFrames.take();
     if (flags & frameFlag.ack) return;
-    const out = this.#sender.control();
-    const at = appendFrame(out, frameType.ping, frameFlag.ack, 0, payload.length);
-    payload.copy(out.bytes, at);
+    appendFrameOf(this.#sender.control(), frameType.ping, frameFlag.ack, 0, payload);
   }
 
   #windowUpdate({ streamId, payload }: Frame): void {

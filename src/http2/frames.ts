@@ -24,11 +24,20 @@ export const defaultFrameBytes = 16_384;
 /** What a client sends first (section 3.4). */
 export const clientPreface = Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n', 'latin1');
 
-/** Writes the header of a frame. @returns where its payload of `length` bytes begins, which the caller writes */
+/**
+ * Writes the header of a frame. The caller must write all of the payload: the buffer contains old memory of the process.
+ * @returns where the payload begins
+ */
 export function appendFrame(out: Output, type: number, flags: number, streamId: number, length: number): number {
   const at = out.append(frameHeaderBytes + length);
   writeFrameHeader(out.bytes, at, type, flags, streamId, length);
   return at + frameHeaderBytes;
+}
+
+export function appendFrameOf(out: Output, type: number, flags: number, streamId: number, payload: Buffer): void {
+  // First, because it can replace `out.bytes`.
+  const at = appendFrame(out, type, flags, streamId, payload.length);
+  payload.copy(out.bytes, at);
 }
 
 export function writeFrameHeader(

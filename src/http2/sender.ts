@@ -1,5 +1,13 @@
 import { ConnectionError, errorCode, flowControlError } from './errors.ts';
-import { appendFrame, appendNumberFrame, frameFlag, frameHeaderBytes, frameType, writeFrameHeader } from './frames.ts';
+import {
+  appendFrame,
+  appendFrameOf,
+  appendNumberFrame,
+  frameFlag,
+  frameHeaderBytes,
+  frameType,
+  writeFrameHeader,
+} from './frames.ts';
 import { HpackEncoder } from './hpack/encoder.ts';
 import type { Field } from './hpack/tables.ts';
 import { Output } from './output.ts';
@@ -191,7 +199,7 @@ export class Sender {
         const part = block.subarray(at, at + maxFrameBytes);
         const type = at === 0 ? frameType.headers : frameType.continuation;
         const flags = (at === 0 ? endStream : 0) | (at + part.length === length ? frameFlag.endHeaders : 0);
-        part.copy(out.bytes, appendFrame(out, type, flags, stream.id, part.length));
+        appendFrameOf(out, type, flags, stream.id, part);
       }
     }
     if (isEnd) this.#onEnd(stream);

@@ -1,4 +1,4 @@
-import { describe, expect, test } from 'vitest';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { errorCode } from '../../src/http2/errors.ts';
 import { frameFlag, frameType } from '../../src/http2/frames.ts';
 import { HpackDecoder } from '../../src/http2/hpack/decoder.ts';
@@ -237,6 +237,31 @@ test('PING is answered with the same bytes', () => {
   expect(Peer.open().send(frame(ping, 0, 0, 'abcdefgh'))).toMatchObject([
     { type: ping, flags: ack, payload: Buffer.from('abcdefgh') },
   ]);
+});
+
+describe('nothing is sent that was in the memory before', () => {
+  const secret = 0xaa;
+  function openWithUsedMemory(): Peer {
+    const allocate = vi.spyOn(Buffer, 'allocUnsafe').mockImplementation((size) => Buffer.alloc(size, secret));
+    onTestFinished(() => allocate.mockRestore());
+    return Peer.open();
+  }
+
+  test('in PING', () => {
+    const peer = openWithUsedMemory();
+    peer.connection.ping();
+    expect(peer.read()).toMatchObject([{ type: ping, payload: Buffer.alloc(8) }]);
+  });
+
+  test('in fields that fit into the buffer only without the header of CONTINUATION', () => {
+    const peer = openWithUsedMemory();
+    peer.send(request(1));
+    const fields = [{ name: 'a', value: 'x'.repeat(32 * 1024 - 20) }];
+    peer.last.stream.respond(fields, true);
+    const sent = Buffer.concat(peer.read().map(({ payload }) => payload));
+    expect(sent.includes(secret)).toBe(false);
+    expect(new HpackDecoder().decode(sent)).toEqual(fields);
+  });
 });
 
 describe('a flood', () => {
