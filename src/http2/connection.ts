@@ -191,6 +191,7 @@ export class ServerConnection implements StreamOwner {
       case frameType.goAway:
         if (frame.streamId !== 0) throw protocolError('GOAWAY has a stream');
         if (frame.payload.length < 8) throw frameSizeError('GOAWAY has an invalid length');
+        this.#controlFrames.take();
         break;
       case frameType.priority:
         if (frame.streamId === 0) throw protocolError('PRIORITY has no stream');
@@ -209,7 +210,7 @@ export class ServerConnection implements StreamOwner {
     if (!this.#window.receive(payload.length)) throw flowControlError('the window of the connection is exceeded');
     this.#renew(0, this.#window.consume(payload.length));
     const content = withoutPadding(frame);
-    if (payload.length === 0 && !isEnd) this.#controlFrames.take();
+    if (content.length === 0 && !isEnd) this.#controlFrames.take();
     if (!stream || stream.isRemoteEnded) {
       this.#refuseFrame(streamId, stream);
       return;
@@ -234,6 +235,7 @@ export class ServerConnection implements StreamOwner {
     if (stream) this.#trailers(stream, fields, isEnd);
     else if (streamId > this.#lastStreamId) this.#request(streamId, fields, isEnd);
     else if (streamId > this.#highestResetId) throw protocolError('HEADERS has a stream that was used before');
+    else this.#controlFrames.take();
   }
 
   #request(streamId: number, fields: readonly Field[] | null, isEnd: boolean): void {

@@ -275,6 +275,9 @@ describe('a flood', () => {
     ['PRIORITY', Buffer.alloc(0), () => many(frame(frameType.priority, 0, 1, 'abcde'))],
     ['unknown frames', Buffer.alloc(0), () => many(frame(0xbb, 0, 0))],
     ['empty DATA', request(1, false), () => many(frame(data, 0, 1))],
+    ['DATA that is only padding', request(1, false), () => many(frame(data, frameFlag.padded, 1, '\0'))],
+    ['GOAWAY', Buffer.alloc(0), () => many(frame(goAway, 0, 0, numbers(0, 0)))],
+    ['HEADERS for a stream that was reset', frame(headers, endHeaders, 1), () => many(frame(headers, endHeaders, 1))],
     ['empty CONTINUATION', begun, () => many(frame(continuation, 0, 1))],
     ['CONTINUATION', begun, () => frame(continuation, 0, 1, Buffer.alloc(16_000))],
     [
