@@ -92,6 +92,11 @@ export class ServerConnection implements StreamOwner {
     return this.#frames.incompleteBytes + this.#blocks.incompleteBytes;
   }
 
+  /** Memory of the output that was not taken. */
+  get outputBytes(): number {
+    return this.#sender.outputBytes;
+  }
+
   get openStreams(): number {
     return this.#streams.size;
   }

@@ -46,7 +46,7 @@ export class Sender {
 
   /**
    * @param repeated fields that occur in many responses
-   * @param onOutput there are bytes to take
+   * @param onOutput there are more bytes to take
    * @param onEnd the last frame of a response was framed
    */
   constructor(repeated: ReadonlySet<Field>, onOutput: () => void, onEnd: (stream: Stream) => void) {
@@ -64,8 +64,12 @@ export class Sender {
   }
 
   output(): Output {
-    if (this.#out.length === 0) this.#onOutput();
+    this.#onOutput();
     return this.#out;
+  }
+
+  get outputBytes(): number {
+    return this.#out.bytes.length;
   }
 
   take(): Buffer | null {

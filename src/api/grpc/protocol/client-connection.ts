@@ -34,6 +34,8 @@ export class ClientConnection implements CallClient, ConnectionListener {
   readonly #connection: ServerConnection;
   /** Calls that received something in this packet; `null` between packets. */
   #toCount: Set<ServerCall> | null = null;
+  /** Memory of the write that waits for the client. */
+  #writingBytes = 0;
   #isFlushDue = false;
   #isEnding = false;
   /** Checks since the client sent something. */
@@ -53,10 +55,6 @@ export class ClientConnection implements CallClient, ConnectionListener {
     socket.on('data', (bytes: Buffer) => {
       if (receiveTurns.hasTime()) this.#receiveAll(bytes);
       else this.#receiveLater(bytes);
-    });
-    socket.on('drain', () => {
-      this.#unread.set(0);
-      this.#flush();
     });
     socket.on('error', () => {});
     socket.on('close', () => {
@@ -121,20 +119,32 @@ export class ClientConnection implements CallClient, ConnectionListener {
 
   #flush(): void {
     if (this.#isEnding || this.socket.destroyed) return;
-    while (!this.socket.writableNeedDrain) {
+    // One write at a time: each that waits takes much more memory than a short frame.
+    while (this.#writingBytes === 0 && this.socket.writable) {
       const bytes = this.#connection.takeOutput();
       if (!bytes) {
         if (this.#connection.isOver) this.#end();
         return;
       }
-      if (!this.socket.write(bytes)) this.#countUnread();
+      this.socket.write(bytes);
+      if (this.socket.writableLength === 0) continue;
+      this.#writingBytes = bytes.buffer.byteLength;
+      this.socket.write('', () => this.#written());
     }
+    this.#countUnread();
+  }
+
+  #written(): void {
+    this.#writingBytes = 0;
+    this.#unread.set(0);
+    this.#flush();
   }
 
   /** Nothing else counts requests for unknown methods. With HPACK, each takes 13 bytes. */
   #countUnread(): void {
-    const { writableNeedDrain, writableLength } = this.socket;
-    if (writableNeedDrain) this.#unread.set(writableLength + bytesPerRequest * this.#connection.openStreams);
+    if (this.#writingBytes === 0) return;
+    const { outputBytes, openStreams } = this.#connection;
+    this.#unread.set(this.#writingBytes + outputBytes + bytesPerRequest * openStreams);
   }
 
   /** Not at once: the last output could be lost while the client still sends. */
