@@ -76,6 +76,7 @@ import {
 import { fromWatchResponse, toWatchRequest, type WatchRequest, type WatchResponse } from '../../wire/watch-messages.ts';
 import { longestTimerMs } from '../environment.ts';
 import type { Member, Transport } from '../member.ts';
+import { Connection } from './connection.ts';
 import { failureOf, isSilence } from './failures.ts';
 import { checkMaintenance, checkRegistration, checkUpdate } from './registration.ts';
 
@@ -129,12 +130,14 @@ const method = {
 /** One member over gRPC, with one connection. */
 class GrpcMember implements Member {
   readonly #address: string;
-  #client: Client;
+  #connection: Connection;
+  /** Earlier connections that still have calls. */
+  readonly #replaced = new Set<Client>();
   #isClosed = false;
 
   constructor(address: string) {
     this.#address = address;
-    this.#client = connect(address);
+    this.#connection = connect(address);
   }
 
   async register(registration: unknown, options: CallOptions = {}): Promise<RegistrationResult> {
@@ -229,8 +232,10 @@ class GrpcMember implements Member {
     const { path, requestSerialize, responseDeserialize } = method.watch;
     const request = toWatchRequest(query, options);
     const metadata = metadataOf(options);
-    const call = this.#client.makeServerStreamRequest(path, requestSerialize, responseDeserialize, request, metadata);
-    const cancel = () => call.cancel();
+    const connection = this.#connectionForCall();
+    const { client } = connection;
+    const call = client.makeServerStreamRequest(path, requestSerialize, responseDeserialize, request, metadata);
+    const cancel = connection.follow(call);
     options.signal?.addEventListener('abort', cancel);
     if (options.signal?.aborted) cancel();
     try {
@@ -264,17 +269,29 @@ class GrpcMember implements Member {
 
   close(): void {
     this.#isClosed = true;
-    this.#client.close();
+    for (const client of [this.#connection.client, ...this.#replaced]) client.close();
   }
 
   /**
    * A connection without a response may have been dropped by a load balancer, so the next call gets a new one. Other calls and
-   * watches stay on the old one until they end.
+   * watches stay on the old one until its next keepalive.
    */
-  #reconnect(silent: Client): void {
-    if (this.#isClosed || silent !== this.#client) return;
-    silent.close();
-    this.#client = connect(this.#address);
+  #reconnect(silent: Connection): void {
+    if (this.#isClosed || silent !== this.#connection) return;
+    silent.client.close();
+    this.#connection = connect(this.#address);
+  }
+
+  #connectionForCall(): Connection {
+    const last = this.#connection;
+    if (this.#isClosed || !last.hasTooManyCancelled) return last;
+    this.#replaced.add(last.client);
+    last.whenIdle(() => {
+      this.#replaced.delete(last.client);
+      last.client.close();
+    });
+    this.#connection = connect(this.#address);
+    return this.#connection;
   }
 
   #call<Request, Response>(
@@ -283,9 +300,9 @@ class GrpcMember implements Member {
     options: CallOptions,
   ): Promise<Response> {
     const { signal, timeoutMs } = options;
-    const client = this.#client;
+    const connection = this.#connectionForCall();
     return new Promise((resolve, reject) => {
-      const call = client.makeUnaryRequest(
+      const call = connection.client.makeUnaryRequest(
         path,
         requestSerialize,
         responseDeserialize,
@@ -295,21 +312,21 @@ class GrpcMember implements Member {
         timeoutMs === undefined ? {} : { deadline: Date.now() + Math.min(timeoutMs, longestTimerMs) },
         (error, response) => {
           signal?.removeEventListener('abort', cancel);
-          if (error && isSilence(error)) this.#reconnect(client);
+          if (error && isSilence(error)) this.#reconnect(connection);
           if (error) reject(failureOf(error, this.#address));
           else if (response === undefined) reject(new RegistryError('internal_error', 'The response is empty.'));
           else resolve(response);
         },
       );
-      const cancel = () => call.cancel();
+      const cancel = connection.follow(call);
       signal?.addEventListener('abort', cancel);
       if (signal?.aborted) cancel();
     });
   }
 }
 
-function connect(address: string): Client {
-  return new Client(address, credentials.createInsecure(), channelOptions);
+function connect(address: string): Connection {
+  return new Connection(new Client(address, credentials.createInsecure(), channelOptions));
 }
 
 export const grpcTransport: Transport = {

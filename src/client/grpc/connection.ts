@@ -1,0 +1,55 @@
+import type { Client } from '@grpc/grpc-js';
+
+/**
+ * A member closes a connection with all of its calls if more than 200 a second are cancelled after the first 5,000. The 4,096
+ * calls that can be open may still be cancelled after the next connection has begun.
+ */
+const mostCancelled = 500;
+const cancelledPerSecond = 200;
+
+/** A connection to a member, with the number of its open and cancelled calls. */
+export class Connection {
+  readonly client: Client;
+  #openCalls = 0;
+  /** Beyond those that are allowed each second. */
+  #cancelled = 0;
+  #cancelledAtMs = 0;
+  #whenIdle: (() => void) | null = null;
+
+  constructor(client: Client) {
+    this.client = client;
+  }
+
+  /** All clients of a gateway share a connection. One that cancels many calls must not end those of the others. */
+  get hasTooManyCancelled(): boolean {
+    return this.#cancelled > mostCancelled;
+  }
+
+  /** Counts the call until it ends. @returns cancels it */
+  follow(call: { cancel(): void; once(event: 'status', listener: () => void): unknown }): () => void {
+    let isOpen = true;
+    this.#openCalls++;
+    call.once('status', () => {
+      isOpen = false;
+      if (--this.#openCalls === 0) this.#whenIdle?.();
+    });
+    return () => {
+      call.cancel();
+      if (isOpen) this.#countCancelled();
+      isOpen = false;
+    };
+  }
+
+  /** Closing the client would end its calls with the next keepalive, because Node sends no PING after GOAWAY. */
+  whenIdle(close: () => void): void {
+    if (this.#openCalls === 0) close();
+    else this.#whenIdle = close;
+  }
+
+  #countCancelled(): void {
+    const nowMs = performance.now();
+    const allowed = ((nowMs - this.#cancelledAtMs) / 1_000) * cancelledPerSecond;
+    this.#cancelled = Math.max(0, this.#cancelled - allowed) + 1;
+    this.#cancelledAtMs = nowMs;
+  }
+}
