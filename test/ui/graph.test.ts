@@ -248,6 +248,19 @@ describeInBrowser('the graph', () => {
     expect(await page.locator('dt:text-is("Step 3") + dd .name').textContent()).toBe('orders');
   });
 
+  it('shows services whose last instances expired, also if no other one needs them', async () => {
+    await using other = await startWith(instancesOf('billing', 1));
+    const ttl = { heartbeat_interval: 10, unhealthy_after: 30, remove_after: 60 };
+    const gone = [...instancesOf('pdf', 1), ...instancesOf('web', 1, { metadata: { dependencies: ['billing'] } })];
+    for (const instance of gone) await other.register({ ...instance, ttl });
+    await other.advance(61_000);
+    await using page = await openUi(other.url, { path: '/graph/web' });
+    await page.locator('.startup').waitFor();
+    expect(await page.locator('h1').textContent()).toContain('pdf and web are missing.');
+    expect(await page.locator('.outage > p').textContent()).toContain('No other service needs web.');
+    await page.locator('dt:text-is("Step 2") + dd [data-name=web]').waitFor();
+  });
+
   it('does not fade the icon of a problem while another service is selected', async () => {
     await using page = await openUi(registry.url, { path: '/graph/shop' });
     const icon = page.locator('.startup .shows-outage [data-name=mail] .icon');

@@ -38,9 +38,9 @@ export function withMissing(graph: DependencyGraph, problems: readonly Broken[])
   /** What each missing service needs, if it is known. */
   const needs = new Map(graph.missing.map(({ name }) => [name, new Set<string>()]));
   for (const { service, dependents } of problems) {
+    if (!registered.has(service) && !needs.has(service)) needs.set(service, new Set());
     for (const dependent of dependents.filter((name) => !registered.has(name))) {
       needs.set(dependent, (needs.get(dependent) ?? new Set()).add(service));
-      if (!registered.has(service) && !needs.has(service)) needs.set(service, new Set());
     }
   }
   if (needs.size === 0) return graph;

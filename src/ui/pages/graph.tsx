@@ -51,21 +51,30 @@ const maxLookedUp = 100;
 const removed: HistoryQuery = { types: ['deregistered', 'expired'], grouped: true };
 
 /** What missing services needed, as far as it is in the graph. Without it, they would seem to start first. */
-function lastNeeds({ services, missing }: DependencyGraph, removals: HistoryPage | null): readonly Broken[] {
-  const known = new Set([...services, ...missing].map(({ name }) => name));
+function lastNeeds({ services }: DependencyGraph, removals: HistoryPage | null): readonly Broken[] {
+  const known = new Set(services.map(({ name }) => name));
   // The latest change of each service.
   const last = new Map((removals?.changes ?? []).toReversed().map(({ record }) => [record.name, record]));
   return [...last.values()].flatMap(neededBy).filter(({ service }) => known.has(service));
 }
 
+function missingOf({ services }: Pick<DependencyGraph, 'services'>): readonly string[] {
+  return services.filter(({ status }) => status === 'missing').map(({ name }) => name);
+}
+
 const GraphPage: Page = ({ subject, query }) => {
   const { value: registered } = useView('dependencies', []);
   const { value: overview } = useView('overview', []);
-  const missing = registered?.missing.slice(0, maxLookedUp).map(({ name }) => name) ?? [];
+  const known = useMemo(
+    () => registered && overview && withMissing(registered, overview.problems),
+    [registered, overview?.problems],
+  );
+  const missing = known ? missingOf(known).slice(0, maxLookedUp) : [];
   const { value: removals } = useView('history', missing.length > 0 ? [{ ...removed, services: missing }] : null);
   const graph = useMemo(
-    () => registered && overview && withMissing(registered, [...overview.problems, ...lastNeeds(registered, removals)]),
-    [registered, overview?.problems, removals],
+    () =>
+      registered && overview && known && withMissing(registered, [...overview.problems, ...lastNeeds(known, removals)]),
+    [known, removals],
   );
   if (!graph) return <Loading />;
   if (graph.services.length === 0) return <h1>No services are registered yet.</h1>;
@@ -169,7 +178,7 @@ function isRelated(name: string, { name: selected, affected, needed }: Outage): 
 }
 
 function Headline({ graph: { services, startup_order, cycles } }: { readonly graph: DependencyGraph }) {
-  const missing = services.filter(({ status }) => status === 'missing').map(({ name }) => name);
+  const missing = missingOf({ services });
   const down = services.filter(({ status }) => status === 'unhealthy').map(({ name }) => name);
   const registered = services.length - missing.length;
   const [cycle = []] = cycles;
