@@ -221,7 +221,9 @@ describeInBrowser('the graph', () => {
     const needing = Object.fromEntries(dependents.map((name) => [name, ['customer-database']]));
     await register(other.url, { 'customer-database': [], ...needing, 'shop-frontend': ['checkout-api'] });
     await using page = await openUi(other.url, { path: '/graph/customer-database' });
-    const text = page.locator('.outage > p', { hasText: 'and 1 other indirectly. It needs no other service.' });
+    const text = page.locator('.outage > p', {
+      hasText: 'and 1 other indirectly. customer-database needs no other service.',
+    });
     await text.waitFor();
     for (const width of [961, 1_024, 1_200, 1_380, 1_381, 1_440]) {
       await page.setViewportSize({ width, height: 500 });

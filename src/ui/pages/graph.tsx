@@ -329,10 +329,10 @@ function OutageText({ outage: { name, dependents, dependencies }, isMissing, pro
       )}{' '}
       {!isMissing &&
         (dependencies.length === 0 ? (
-          'It needs no other service.'
+          `${name} needs no other service.`
         ) : (
           <>
-            It needs <Related services={dependencies} />.
+            {name} needs <Related services={dependencies} />.
           </>
         ))}
     </>
