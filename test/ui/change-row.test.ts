@@ -29,6 +29,6 @@ describeInBrowser('a row of the changes', () => {
     await using registry = await startWith(instancesOf('mail', 1, { metadata: { owner: 'shop', tags: ['core'] } }));
     await registry.update({ name: 'mail', id: 'mail-1', metadata: { owner: '', tags: [] } });
     await using page = await openUi(registry.url, { path: '/timeline' });
-    expect(await page.locator('.change .what').first().textContent()).toBe('mail-1 owner shop → "", tags core → []');
+    expect(await page.locator('.change .what').first().textContent()).toBe('mail-1 owner shop → ""; tags core → []');
   });
 });

@@ -99,7 +99,8 @@ function What({ change }: { readonly change: PastChange }) {
   if (visible.length === 0) return <>{record.changed?.includes('lease_id') ? 'registered again' : 'new addresses'}</>;
   return visible.map(({ field, before, after }, i) => (
     <span key={field}>
-      {i > 0 && ', '}
+      {/* Lists, such as tags, have commas. */}
+      {i > 0 && '; '}
       {isNamed(field) && `${field.slice(field.indexOf('.') + 1)} `}
       <span class="soft">
         <bdi>{before ?? 'none'}</bdi> →
