@@ -429,6 +429,7 @@ describeInBrowser('the page of a service', () => {
     await expectAccessible(page);
     await page.goto(`${registry.url}/ui/#/services/nobody`);
     await page.getByRole('heading', { name: 'nobody is not registered' }).waitFor();
+    await page.getByText(/^No changes in the last \d+/).waitFor();
     await registry.deregister({ name: 'web', id: 'web-1' });
     await page.goto(`${registry.url}/ui/#/services/web`);
     await page.getByText('Last seen: web-1 at 10.0.0.1:9000, version 1.0.0').waitFor();

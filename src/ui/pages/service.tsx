@@ -58,7 +58,7 @@ export function Service({ name, query }: ServiceProps) {
     <GoneInstance service={name} id={instance} />
   );
   const changes = (
-    <ChangeList view={history} limit={shownChanges} service={name}>
+    <ChangeList view={history} limit={shownChanges} service={name} footer={noChanges}>
       <a class="action" href={linkTo('timeline', null, { service: name })}>
         All
       </a>
@@ -106,6 +106,15 @@ export function Service({ name, query }: ServiceProps) {
         </div>
       </div>
     </>
+  );
+}
+
+function noChanges({ changes, searched_back_to }: HistoryPage) {
+  if (changes.length > 0) return null;
+  return (
+    <p class="soft none">
+      No changes in the last <Since time={searched_back_to} />.
+    </p>
   );
 }
 
