@@ -101,14 +101,26 @@ export class ServerConnection implements StreamOwner {
     return this.#streams.size;
   }
 
-  receive(bytes: Buffer): void {
+  /**
+   * @param hasTime asked between frames of different streams: ten bytes can complete a request that takes long
+   * @returns how many bytes at the end were not processed, and must be passed again
+   */
+  receive(bytes: Buffer, hasTime: () => boolean = () => true): number {
+    let leftBytes = 0;
     this.#guard(() => {
+      let streamId: number | null = null;
       for (const frame of this.#frames.read(bytes)) {
+        if (streamId !== null && streamId !== frame.streamId && !hasTime()) {
+          leftBytes = this.#frames.bytesFromFrame;
+          return;
+        }
+        streamId = frame.streamId;
         this.#blocks.check(frame);
         this.#receive(frame);
         if (this.#isClosed) return;
       }
     });
+    return leftBytes;
   }
 
   takeOutput(): Buffer | null {

@@ -15,6 +15,8 @@ export class FrameReader {
   #rest: Buffer | null = null;
   #hasPreface = false;
   #hasSettings = false;
+  /** From the beginning of the frame that was read last to the end of the received bytes. */
+  bytesFromFrame = 0;
 
   get incompleteBytes(): number {
     return this.#rest?.length ?? 0;
@@ -35,6 +37,7 @@ export class FrameReader {
       if (!this.#hasSettings && !isSettings) throw protocolError('the first frame is not SETTINGS');
       this.#hasSettings = true;
       const streamId = bytes.readUInt32BE(at + 5) & 0x7fff_ffff;
+      this.bytesFromFrame = bytes.length - at;
       at = start + length;
       yield { type, flags, streamId, payload: bytes.subarray(start, at) };
     }

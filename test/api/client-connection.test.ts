@@ -34,12 +34,14 @@ let socket: TestSocket;
 let memory: HeldMemory;
 /** Lengths of the messages that the handler got. */
 let messages: number[];
+let onDecode: () => void;
 
 beforeEach(() => {
   vi.useFakeTimers({ toFake: ['performance', 'setInterval', 'clearInterval'] });
   memory = new HeldMemory(Number.POSITIVE_INFINITY, timeoutMs);
   socket = new TestSocket();
   messages = [];
+  onDecode = () => {};
   server = new GrpcServer(
     (_path) => (call) => {
       const ofCall = new ChangingMemory(memory, () => call.client.socket);
@@ -47,7 +49,11 @@ beforeEach(() => {
     },
     memory,
   );
-  const codec = { requestSerialize: Buffer.from, requestDeserialize: (bytes: Buffer) => bytes.length };
+  const requestDeserialize = (bytes: Buffer) => {
+    onDecode();
+    return bytes.length;
+  };
+  const codec = { requestSerialize: Buffer.from, requestDeserialize };
   const definition = { path: '/a/B', requestStream: true, responseStream: false, ...codec };
   server.addService(
     { b: { ...definition, responseSerialize: Buffer.from, responseDeserialize: String } },
@@ -157,6 +163,28 @@ test('thousands of requests in one packet are processed in many turns of the eve
   expect(Math.max(...turns)).toBeLessThan(500);
   for (const each of [socket, other]) each.destroy();
   await expect.poll(() => memory.bytes).toBe(0);
+});
+
+test('a short packet that completes hundreds of messages is processed in many turns of the event loop', async () => {
+  const ids = Array.from({ length: 150 }, (_, i) => 2 * i + 1);
+  let decoded = 0;
+  onDecode = () => {
+    decoded++;
+    vi.advanceTimersByTime(2);
+  };
+  await socket.receive(opening);
+  for (const id of ids) {
+    const allButLastByte = frame(frameType.data, 0, id, message.subarray(0, -1));
+    await socket.receive(Buffer.concat([frame(frameType.headers, endHeaders, id, call), allButLastByte]));
+  }
+  socket.push(Buffer.concat(ids.map((id) => frame(frameType.data, 0, id, message.subarray(-1)))));
+  const turns: number[] = [];
+  for (let before = 0; before < ids.length; before = decoded) {
+    await new Promise(setImmediate);
+    turns.push(decoded - before);
+  }
+  expect(Math.max(...turns)).toBeLessThan(20);
+  await expect.poll(() => messages).toEqual(ids.map(() => 5));
 });
 
 test('requests for unknown methods are counted while the client reads no response', async () => {

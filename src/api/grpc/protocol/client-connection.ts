@@ -11,7 +11,7 @@ import type { CallClient, ServerCall } from './server-call.ts';
 /** Time for a client to close a connection that has ended here. */
 const lingerMs = 1_000;
 
-/** Bytes that are processed in one go. They can contain 300 requests; 16 KiB blocked a new process for more than 100 ms. */
+/** Bytes that are processed in one go at most. They can contain 400 frames of one stream. */
 const portionBytes = 4 * 1024;
 
 /** Estimated memory of a request whose response waits. */
@@ -68,8 +68,7 @@ export class ClientConnection implements CallClient, ConnectionListener {
   #receiveAll(bytes: Buffer): void {
     let rest = bytes;
     do {
-      this.#receive(rest.subarray(0, portionBytes));
-      rest = rest.subarray(portionBytes);
+      rest = rest.subarray(this.#receive(rest.subarray(0, portionBytes)));
     } while (rest.length > 0 && receiveTurns.hasTime());
     if (rest.length > 0) this.#receiveLater(rest);
     else if (this.socket.isPaused()) this.socket.resume();
@@ -85,18 +84,20 @@ export class ClientConnection implements CallClient, ConnectionListener {
     });
   }
 
-  #receive(bytes: Buffer): void {
+  /** @returns how many bytes were processed */
+  #receive(bytes: Buffer): number {
     this.#quietChecks = 0;
     const calls = new Set<ServerCall>();
     const mostBytes = this.#connection.incompleteBytes + bytes.length;
     this.#toCount = calls;
-    this.#connection.receive(bytes);
+    const leftBytes = this.#connection.receive(bytes, () => receiveTurns.hasTime());
     this.#toCount = null;
     for (const call of calls) call.countHeld();
     // Each frame has its own time to arrive.
     if (this.#connection.incompleteBytes < mostBytes) this.#incomplete.set(0);
     this.#incomplete.set(this.#connection.incompleteBytes);
     this.#countUnread();
+    return bytes.length - leftBytes;
   }
 
   onRequest(stream: Stream, head: RequestHead): StreamListener {
