@@ -83,3 +83,10 @@ test.each([
   reader.add(withPrefix(message).fill(1, 0, 1));
   expect(() => reader.next()).toThrow(expect.objectContaining({ code }));
 });
+
+test('a long compressed message is rejected before any work, also if it has no content', () => {
+  const reader = new MessageReader(() => {}, 'gzip');
+  const message = Buffer.concat(Array(60_000).fill(gzipSync('')));
+  reader.add(withPrefix(message).fill(1, 0, 1));
+  expect(() => reader.next()).toThrow(expect.objectContaining({ code: status.RESOURCE_EXHAUSTED }));
+});

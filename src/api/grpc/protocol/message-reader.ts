@@ -7,6 +7,9 @@ const prefixBytes = 5;
 /** Limits the work that a byte from a client can cause. Batches of heartbeats become about 10 times smaller. */
 const mostCompression = 100;
 
+/** Blocks without content take about 50 ms for each MiB, and no limit of the uncompressed length ends that work. */
+const mostCompressedBytes = 1024 * 1024;
+
 const empty = Buffer.alloc(0);
 const smallestBytes = 64;
 
@@ -59,6 +62,10 @@ export class MessageReader {
     const flag = this.#buffer[this.#start];
     if (flag !== 0 && (flag !== 1 || this.#encoding !== 'gzip')) throw wrongCompression(flag, this.#encoding);
     this.#checkLength(length);
+    if (flag === 1 && length > mostCompressedBytes) {
+      const details = `A compressed message can have at most ${mostCompressedBytes} bytes. Send less at once.`;
+      throw { code: grpcStatus.RESOURCE_EXHAUSTED, details };
+    }
     const start = this.#start + prefixBytes;
     if (this.#end < start + length) return null;
     const message = this.#buffer.subarray(start, start + length);
