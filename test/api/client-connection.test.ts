@@ -13,12 +13,19 @@ const { endHeaders, endStream } = frameFlag;
 class TestSocket extends Duplex {
   #written: (() => void) | null = null;
   override _read(): void {}
-  override _write(_bytes: Buffer, _encoding: string, written: () => void): void {
-    this.#written = written;
+  override _write(bytes: Buffer, _encoding: string, written: () => void): void {
+    if (bytes.length === 0) written();
+    else this.#written = written;
   }
   setNoDelay(): void {}
   readAll(): void {
-    this.#written?.();
+    const written = this.#written;
+    this.#written = null;
+    written?.();
+  }
+  readAtOnce(): void {
+    this._write = (_bytes, _encoding, written) => written();
+    this.readAll();
   }
   async receive(bytes: Buffer): Promise<void> {
     this.push(bytes);
@@ -80,6 +87,7 @@ async function sendOverlapping(parts: readonly Buffer[]): Promise<void> {
 }
 
 test('a client that always sends the next frame before the last is complete is not too slow', async () => {
+  socket.readAtOnce();
   await socket.receive(opening);
   await sendOverlapping(Array(5).fill(frame(frameType.ping, 0, 0, 'abcdefgh')));
   expect([socket.destroyed, memory.bytes]).toEqual([false, 0]);
@@ -104,6 +112,7 @@ const message = Buffer.from('\0\0\0\0\x05hello');
 const data = (bytes: Buffer, flags = 0) => frame(frameType.data, flags, 1, bytes);
 
 test('a client that always sends the next message before the last is complete is not too slow', async () => {
+  socket.readAtOnce();
   await socket.receive(begin);
   let rest = Buffer.alloc(0);
   for (let sent = 0; sent < 5; sent++) {
@@ -121,8 +130,10 @@ test('output that a client does not read is counted, and its connection closed a
   socket.readAll();
   const pings = Buffer.concat(Array(5_000).fill(frame(frameType.ping, 0, 0, 'abcdefgh')));
   await socket.receive(pings);
-  expect(memory.bytes).toBe(pings.length);
+  // The whole buffer, whose size is a power of two.
+  expect(memory.bytes).toBe(2 ** Math.ceil(Math.log2(pings.length)));
   socket.readAll();
+  await new Promise(setImmediate);
   expect(memory.bytes).toBe(0);
   await socket.receive(pings);
   for (let second = 0; second < 40; second++) {
