@@ -238,3 +238,16 @@ test('thousands of quiet connections get a PING in many turns of the event loop'
   expect(Math.max(...turns)).toBeLessThan(20);
   for (const other of others) other.destroy();
 });
+
+const manyCalls = Buffer.concat(
+  Array.from({ length: 300 }, (_, i) => frame(frameType.headers, endHeaders, 2 * i + 1, call)),
+);
+
+test('messages of calls that wait for their turn to begin are counted', async () => {
+  socket.readAtOnce();
+  await socket.receive(opening);
+  const content = Buffer.alloc(16_000);
+  content.writeUInt32BE(content.length, 1);
+  socket.emit('data', Buffer.concat([manyCalls, frame(frameType.data, 0, 599, content)]));
+  expect(memory.bytes).toBeGreaterThanOrEqual(content.length);
+});

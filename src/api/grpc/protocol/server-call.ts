@@ -53,6 +53,9 @@ export interface Method {
 /** Longer messages are not copied to join their prefix, which gets a frame of its own. */
 const mostCopiedBytes = 4_000;
 
+/** Of a call that waits for its turn to begin. Under load most calls do, and their number is limited. */
+const mostUncountedBytes = 1024;
+
 /** Timers of similar length share a list in Node, which makes them cheap. */
 const timerStepMs = 16;
 const longestTimerMs = 2 ** 31 - 1;
@@ -185,6 +188,7 @@ export class ServerCall<Request = unknown> extends EventEmitter implements Strea
     this.#reader.add(bytes);
     this.#unconsumedBytes += bytes.length;
     if (this.#hasBegun) this.takeMessages();
+    else if (this.#reader.waitingBytes > mostUncountedBytes) this.client.countLater(this as ServerCall);
     this.#reader.keep();
   }
 
