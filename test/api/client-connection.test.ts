@@ -251,3 +251,28 @@ test('messages of calls that wait for their turn to begin are counted', async ()
   socket.emit('data', Buffer.concat([manyCalls, frame(frameType.data, 0, 599, content)]));
   expect(memory.bytes).toBeGreaterThanOrEqual(content.length);
 });
+
+test('the calls of a connection that is closed end in many turns of the event loop', async () => {
+  let open = 0;
+  const end = () => {
+    open--;
+    vi.advanceTimersByTime(1);
+  };
+  const codec = { requestSerialize: Buffer.from, requestDeserialize: String };
+  const definition = { path: '/a/B', requestStream: true, responseStream: true, ...codec };
+  const handle = (stream: Duplex) => {
+    open++;
+    stream.on('cancelled', end);
+  };
+  server.addService(
+    { b: { ...definition, responseSerialize: Buffer.from, responseDeserialize: String } },
+    { b: handle },
+  );
+  await socket.receive(Buffer.concat([opening, manyCalls]));
+  while (open < 300) await new Promise(setImmediate);
+  socket.destroy();
+  for (let before = open; open > 0; before = open) {
+    await new Promise(setImmediate);
+    expect(before - open).toBeLessThan(20);
+  }
+});

@@ -288,9 +288,17 @@ export class ServerCall<Request = unknown> extends EventEmitter implements Strea
 
   onClose(): void {
     if (this.cancelled) return;
+    const hasStatus = this.#isEnded;
     this.cancelled = true;
     this.#isEnded = true;
+    if (this.#streaming) this.#streaming.cancelled = true;
     if (this.#timer) clearTimeout(this.#timer);
+    // Thousands of watches end together when their connection is closed. Consensus must not wait for all of them.
+    if (hasStatus || !this.#hasBegun) this.#release();
+    else receiveTurns.run(this.client.name, () => this.#release());
+  }
+
+  #release(): void {
     this.#observer.end();
     this.emit('cancelled', 'cancelled');
     this.#streaming?.over();
