@@ -145,6 +145,16 @@ describe('a connection of the fast path', () => {
     expect((await connection.closed).match(/(?<=HTTP\/1.1 )\d+/g)).toEqual(['201', '204', '404', '200']);
   });
 
+  test('ignores an empty line after a request', async () => {
+    const { open, parsed } = await start();
+    const connection = await open();
+    await connection.write(registration);
+    await expect.poll(connection.received).toMatch(/^HTTP\/1.1 201 /);
+    await connection.write('\r\n', heartbeat, last);
+    expect((await connection.closed).match(/(?<=HTTP\/1.1 )\d+/g)).toEqual(['201', '204', '200']);
+    expect(parsed).toEqual(['/v1/services']);
+  });
+
   test('is closed if its client does not read, and its memory is free again', async () => {
     const heldMemory = new HeldMemory(10_000_000, 100);
     const { open, fake } = await start({ heldMemory });

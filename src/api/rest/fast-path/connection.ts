@@ -20,6 +20,8 @@ const bodyWaitMs = 200;
 /** Node reads once more from a socket that is paused. */
 const bytesPerRead = 64 * 1024;
 
+const emptyLine = Buffer.from('\r\n');
+
 export interface FastPathOptions {
   readonly table: RouteTable;
   readonly exchanges: Exchanges;
@@ -102,6 +104,8 @@ class FastConnection {
       return;
     }
     const earlier = this.#takeIncomplete();
+    // Some clients send it after a body (RFC 9112, 2.2). Node would take the connection for a new one whose request is late.
+    if (!earlier && this.#isUsed && bytes.equals(emptyLine)) return;
     const packet = earlier ? Buffer.concat([earlier.packet, bytes]) : bytes;
     const head = earlier?.head ?? recognize(packet, this.#path.table);
     const arrivedMs = earlier?.arrivedMs ?? arrivalOn(this.socket);
