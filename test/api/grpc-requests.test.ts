@@ -50,3 +50,14 @@ test('reflection is unavailable while its files cannot be read', async () => {
   expect(await reflect()).toHaveProperty('grpc-status', String(status.UNAVAILABLE));
   expect(await reflect()).toHaveProperty('grpc-status', String(status.OK));
 });
+
+test.each([
+  [list, { filter: { metadata: { ['語'.repeat(500)]: '語'.repeat(600) } } }],
+  ['manifest.v1.Registry/Update', { name: 'a', id: 'b', metadata: { ['語'.repeat(2_000)]: 1e18 } }],
+])('an error of %s that names a long key fits into the 8 KiB that clients accept', async (path, request) => {
+  const call = await start();
+  const head = await call(path, {}, withPrefix(definitionOf(path).requestSerialize(request)));
+  expect(head).toHaveProperty('grpc-status', String(status.INVALID_ARGUMENT));
+  expect(head['grpc-message']).toContain('must');
+  expect(JSON.stringify(head).length).toBeLessThan(7_000);
+});

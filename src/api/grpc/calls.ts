@@ -17,7 +17,7 @@ import type { HeldMemory } from '../held-memory.ts';
 import { longBytes, ResponseRoom } from '../long-responses.ts';
 import { idempotencyKeyHeader, requestIdFrom, requestIdHeader } from '../request-id.ts';
 import { turnToBegin, turnToSearch, turnToSend } from '../request-turns.ts';
-import { inTermsOfMessages } from './field-names.ts';
+import { inTermsOfMessages, withShortField } from './field-names.ts';
 import type { CallClient, ServerCall } from './protocol/server-call.ts';
 
 /** What every call passes through. */
@@ -274,7 +274,7 @@ class EndOfCall implements UnaryCall {
 
 /** Counts and logs an error, and says how a call ends with it. */
 export function failure(context: CallContext, method: string, thrown: unknown, requestId: string) {
-  const error = inTermsOfMessages(asRegistryError(thrown));
+  const error = withShortField(inTermsOfMessages(asRegistryError(thrown)));
   if (error.code === 'internal_error') context.logger.error({ err: thrown, requestId, method }, 'a call failed inside');
   const code = statusOf(error).grpc;
   context.metrics?.grpcServed(method, code);

@@ -1,4 +1,5 @@
 import { RegistryError } from '../../registry/errors.ts';
+import { shortened } from '../../registry/json-values.ts';
 import type { FilterParameter } from '../../registry/query-parameters.ts';
 
 /** Fields of the messages, by the query parameter of REST. All others have the same name in both. */
@@ -33,6 +34,15 @@ export function inTermsOfMessages(error: RegistryError): RegistryError {
   const ownField = ownName(field);
   const ownMessage = withOwnHint(message.replace(field, () => ownField));
   return new RegistryError(code, ownMessage, { ...error, field: ownField });
+}
+
+/** A field can contain a long key of the caller. Clients reject a status above 8 KiB, or lose their connection. */
+export function withShortField(error: RegistryError): RegistryError {
+  const { code, message, field = '' } = error;
+  const short = String(shortened(field));
+  if (short === field) return error;
+  const shortMessage = message.replace(field, () => short);
+  return new RegistryError(code, shortMessage, { ...error, field: short });
 }
 
 const hint = '. Use ';
