@@ -126,6 +126,19 @@ test('a watch over gRPC ends when its client does not read', async () => {
   await expect.poll(() => ended.mock.calls.length, { timeout: 10_000 }).toBe(1);
 });
 
+test('a watch over gRPC that is never read is reset, and the other calls of its connection continue', async () => {
+  const { fake } = await registryWithLongWatch();
+  const face = await startGrpc({ heldMemory: new HeldMemory(2 ** 24, 200) }, fake);
+  closers.push(() => face.close());
+  const session = http2.connect(`http://${face.address}`, { settings: { initialWindowSize: 0 } });
+  session.on('error', () => {});
+  closers.push(() => session.destroy());
+  const watch = requestBeside(session, 'manifest.v1.Registry/Watch', {}).end(Buffer.alloc(5));
+  await expect.poll(() => watch.closed, { timeout: 10_000 }).toBe(true);
+  const [head] = await once(requestBeside(session, 'manifest.v1.Cluster/Health', {}).end(Buffer.alloc(5)), 'response');
+  expect(head).toHaveProperty(':status', 200);
+});
+
 test('a client that sends reflection requests and reads no response is cut off', async () => {
   const face = await startGrpc({ heldMemory: new HeldMemory(2 ** 24, 200) });
   closers.push(() => face.close());

@@ -189,17 +189,11 @@ export function unary<Request, Response>(
   };
 }
 
-interface EndingCall {
-  readonly cancelled: boolean;
-  readonly client: CallClient;
-  once(event: 'cancelled', listener: () => void): unknown;
-}
-
 /**
  * Calls `done` when the client has read the response to the end or is gone; a client that does not read is cut off.
  * @param bytes of the response
  */
-export function whenRead(context: CallContext, call: EndingCall, bytes: number, done: () => void): void {
+function whenRead(context: CallContext, call: ServerCall, bytes: number, done: () => void): void {
   if (call.cancelled) {
     done();
     return;

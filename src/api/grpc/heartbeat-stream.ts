@@ -7,7 +7,7 @@ import { asRegistryError } from '../error-table.ts';
 import { parseHeartbeatBatch } from '../heartbeat-batch.ts';
 import type { HeartbeatService } from '../heartbeat-counting.ts';
 import { stopping } from '../stopping.ts';
-import { type CallContext, callOptionsOf, decoded, failure, type Undecodable, whenRead } from './calls.ts';
+import { type CallContext, callOptionsOf, decoded, failure, type Undecodable } from './calls.ts';
 import type { StreamingCall } from './protocol/streaming-call.ts';
 
 const name = 'HeartbeatStream';
@@ -41,7 +41,6 @@ export function heartbeatStream(context: CallContext, leases: HeartbeatService):
       } else {
         // The status of a stream is taken from its error event.
         stream.emit('error', failure(context, name, thrown, requestId));
-        whenRead(context, stream, 0, () => {});
       }
     };
     const endIfIdle = () => {

@@ -8,7 +8,7 @@ import { fromWatchRequest, toWatchResponse, type WatchRequest, type WatchRespons
 import type { Account } from '../admission.ts';
 import { turnToBegin, turnToSearch } from '../request-turns.ts';
 import { stopping } from '../stopping.ts';
-import { type CallContext, callOptionsOf, decoded, failure, type Undecodable, whenRead } from './calls.ts';
+import { type CallContext, callOptionsOf, decoded, failure, type Undecodable } from './calls.ts';
 import type { StreamingCall } from './protocol/streaming-call.ts';
 import { roomAgain } from './room-again.ts';
 
@@ -38,11 +38,8 @@ export function watchStream(context: CallContext): (stream: Stream) => void {
       })
       .catch((thrown: unknown) => {
         if (stream.cancelled) context.metrics?.grpcServed(name, grpcStatus.CANCELLED);
-        else {
-          // The status of a stream is taken from its error event.
-          stream.emit('error', failure(context, name, thrown, requestId));
-          whenRead(context, stream, 0, () => {});
-        }
+        // The status of a stream is taken from its error event.
+        else stream.emit('error', failure(context, name, thrown, requestId));
       })
       .finally(() => {
         account?.close();

@@ -161,9 +161,14 @@ export class ServerCall<Request = unknown> extends EventEmitter implements Strea
     this.#timer = setTimeout(() => receiveTurns.run(this.client.name, () => this.#deadlinePassed()), timerMs);
   }
 
+  /** Ends the call without a status, and discards what its client has not read. */
+  reset(): void {
+    this.#stream.reset(errorCode.cancel);
+  }
+
   #deadlinePassed(): void {
     // The status would wait until the client reads.
-    if (this.isBlocked) this.#stream.reset(errorCode.cancel);
+    if (this.isBlocked) this.reset();
     else this.sendStatus({ code: grpcStatus.DEADLINE_EXCEEDED, details: 'Deadline exceeded' });
   }
 

@@ -2,6 +2,7 @@ import { Duplex } from 'node:stream';
 import { status as grpcStatus, type Metadata } from '@grpc/grpc-js';
 import { memoryOfBody } from '../../body-memory.ts';
 import { receiveTurns } from '../../receive-turns.ts';
+import { stuckMs } from '../../stopping.ts';
 import type { CallClient, ServerCall } from './server-call.ts';
 import { type CallStatus, statusOf } from './status.ts';
 
@@ -20,6 +21,7 @@ export class StreamingCall<Request, Response> extends Duplex {
   /** Estimated memory of the last message that was received. */
   #lastBytes = 0;
   #written: (() => void) | null = null;
+  #stuck: NodeJS.Timeout | undefined;
   /** Waits in `next`. */
   #take: ((message: unknown) => void) | null = null;
 
@@ -31,6 +33,8 @@ export class StreamingCall<Request, Response> extends Duplex {
     this.on('error', (error) => {
       this.#status = statusOf(error);
       this.end();
+      // The status waits behind what the client has not read. The other calls of its connection must not suffer for that.
+      if (!this.cancelled) this.#stuck ??= setTimeout(() => call.reset(), stuckMs).unref();
     });
   }
 
@@ -157,6 +161,7 @@ export class StreamingCall<Request, Response> extends Duplex {
 
   over(): void {
     this.cancelled = true;
+    clearTimeout(this.#stuck);
     this.emit('cancelled', 'cancelled');
     this.#handOver(null);
     this.destroy();
