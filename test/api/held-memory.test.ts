@@ -212,7 +212,7 @@ describe('a gRPC message that is not complete', () => {
     expect(await client.call(heartbeats, { instances: [] })).toHaveProperty('response');
   });
 
-  test('is refused at once without a token, when it is too long, and when it is compressed', async () => {
+  test('is refused at once without a token, when it is too long, and when its compression is unknown', async () => {
     const face = await startGrpc({ authToken: 'a-long-secret' });
     closers.push(() => face.close());
     const session = await deafSession(face.address);
@@ -221,7 +221,8 @@ describe('a gRPC message that is not complete', () => {
     const long = requestBeside(session, 'manifest.v1.Registry/Register', { authorization });
     long.write(partOfMessage(100_000, 1));
     expect(await statusOf(long)).toBe(String(status.RESOURCE_EXHAUSTED));
-    const compressed = requestBeside(session, heartbeats, { authorization, 'grpc-encoding': 'gzip' });
+    const compressed = requestBeside(session, heartbeats, { authorization, 'grpc-encoding': 'snappy' });
+    compressed.write(partOfMessage(100, 1).fill(1, 0, 1));
     expect(await statusOf(compressed)).toBe(String(status.UNIMPLEMENTED));
   });
 
