@@ -6,7 +6,7 @@ import './kept-focus.ts';
 import { Loading } from './parts/loading.tsx';
 import { LostBar } from './parts/lost-bar.tsx';
 import { pageTitles, TopBar } from './parts/top-bar.tsx';
-import { type Route, route } from './route.ts';
+import { type Route, route, visits } from './route.ts';
 import { restoreScrollPosition } from './scroll-position.ts';
 import './selected-text.ts';
 
@@ -82,12 +82,14 @@ export function App() {
   }, [route.value]);
   // The graph stays when another service is selected in it.
   const shown = page === 'graph' ? null : subject;
+  // A link to other filters or to older changes opens another list.
+  const list = subject === null && (page === 'services' || page === 'timeline') ? visits.value : null;
   // Otherwise the keyboard and screen readers would stay at the link that was followed.
   useLayoutEffect(() => {
     if (!isFirst.current) main.current?.focus({ preventScroll: true });
     isFirst.current = false;
     return restoreScrollPosition();
-  }, [page, shown, query.before]);
+  }, [page, shown, list]);
   return (
     <div class={isLost.value ? 'lost' : ''}>
       <TopBar page={page} />

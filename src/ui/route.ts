@@ -1,4 +1,4 @@
-import { signal } from '@preact/signals';
+import { batch, signal } from '@preact/signals';
 
 /** The part of the URL behind `#/`: a page, what it shows, and how. Each view of the UI has a URL of its own. */
 export interface Route {
@@ -46,8 +46,14 @@ export function linkTo(
 
 export const route = signal(parseRoute(location.hash));
 
+/** Counts the links that were followed, and the steps in the browser's history. A filter changes the route without one. */
+export const visits = signal(0);
+
 addEventListener('hashchange', () => {
-  route.value = parseRoute(location.hash);
+  batch(() => {
+    route.value = parseRoute(location.hash);
+    visits.value++;
+  });
 });
 
 /** Changes the URL without an entry in the browser's history, as a filter does while somebody types. */
