@@ -25,6 +25,14 @@ describeInBrowser('a row of the changes', () => {
     expect(await text.getAttribute('title')).toBe(`mail-1 owner ${owner} → finance`);
   });
 
+  it('names the address of an instance, not its command', async () => {
+    await using registry = await startWith([]);
+    const interfaces = { MCP: 'python server.py', gRPC: '10.0.0.1:9001' };
+    await registry.register({ name: 'mail', id: 'mail-1', version: '1.0.0', interfaces });
+    await using page = await openUi(registry.url, { path: '/timeline' });
+    expect(await page.locator('.change .what').first().textContent()).toBe('mail-1 registered 1.0.0 at 10.0.0.1:9001');
+  });
+
   it('shows a value that is empty', async () => {
     await using registry = await startWith(instancesOf('mail', 1, { metadata: { owner: 'shop', tags: ['core'] } }));
     await registry.update({ name: 'mail', id: 'mail-1', metadata: { owner: '', tags: [] } });

@@ -134,6 +134,7 @@ function addTitleIfCut({ currentTarget: text }: { readonly currentTarget: HTMLEl
 
 /** Without its protocol, that of REST if possible. Commands are no addresses. */
 export function addressOf(interfaces: Readonly<Record<string, string>>): string | null {
-  const address = [interfaces.REST ?? '', ...Object.values(interfaces)].find((each) => /[.:]/.test(each));
+  const all = [interfaces.REST ?? '', ...Object.values(interfaces)];
+  const address = all.find((each) => /[.:]/.test(each) && !/\s/.test(each));
   return address?.replace(/^\w+:\/\//, '') ?? null;
 }
