@@ -4,6 +4,7 @@ import { fileURLToPath } from 'node:url';
 import { gzipSync } from 'node:zlib';
 import { expect, it } from 'vitest';
 import { startTestRegistry } from '../../src/testing/index.ts';
+import { waitFor } from '../process/wait-for.ts';
 import { describeInBrowser, expectAccessible, openUi } from './browser.ts';
 
 const builtUi = fileURLToPath(new URL('../../dist/ui/', import.meta.url));
@@ -45,6 +46,29 @@ describeInBrowser('the web UI', () => {
     const bytes = files.reduce((sum, file) => sum + gzipSync(readFileSync(join(builtUi, file))).length, 0);
     expect(files.length).toBeGreaterThan(5);
     expect(bytes).toBeLessThan(100_000);
+  });
+
+  it('shows no other overview before that of an empty registry', async () => {
+    await using registry = await startTestRegistry();
+    await using page = await openUi(registry.url);
+    // Playwright cannot delay the requests of a shared worker.
+    await page.addInitScript(`
+      delete globalThis.SharedWorker;
+      globalThis.headlines = new Set();
+      new MutationObserver(() => headlines.add(document.querySelector('h1')?.textContent))
+        .observe(document, { childList: true, subtree: true });
+    `);
+    // The second status is read two seconds after the first, when the other responses are there.
+    const statuses: unknown[] = [];
+    await page.route('**/v1/cluster', (route) => route.continue().then(() => statuses.push(route)));
+    await page.route('**/v1/history?*', async (route) => {
+      const before = statuses.length;
+      await waitFor(() => statuses[Math.max(before, 1)], { timeoutMs: 60_000, what: 'the next status' });
+      await route.continue();
+    });
+    await page.reload();
+    await page.getByRole('heading', { name: 'No services registered yet.' }).waitFor();
+    expect(await page.evaluate('[...headlines].join()')).not.toContain('instance');
   });
 
   it('names the page in the title of the window', async () => {

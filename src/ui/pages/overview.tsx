@@ -31,6 +31,8 @@ const Overview: Page = () => {
   if (!status || !overview || !catalog) return <Loading />;
   // Members register themselves. If all other services have failed, they are problems.
   const isEmpty = overview.problems_total === 0 && catalog.services.every(({ name }) => name === 'manifest');
+  // The changes decide which of two different pages follows.
+  if (isEmpty && canRegister(status) && !changes.value && !changes.error) return <Loading />;
   if (isEmpty && canRegister(status) && changes.value?.changes.every(({ record }) => record.name === 'manifest')) {
     return <Empty beganAt={changes.value.next === null ? changes.value.begins_at : null} />;
   }
