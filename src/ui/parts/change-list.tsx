@@ -67,8 +67,11 @@ export function ChangeList({ view, limit, isLive = true, selected, children, foo
           </button>
         )}
       </div>
+      {/* biome-ignore lint/a11y/noStaticElementInteractions: the events come from the links in it */}
       <div
         {...pointerEvents}
+        // A link that the mouse copies or opens in another tab would keep the focus, and pause the list for ever.
+        onMouseDown={(event) => event.target instanceof Element && event.target.closest('a') && event.preventDefault()}
         onFocusIn={() => setFocus(true)}
         onFocusOut={({ currentTarget, relatedTarget }) =>
           setFocus(currentTarget.contains(relatedTarget as Node | null))
