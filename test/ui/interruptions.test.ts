@@ -14,4 +14,21 @@ describeInBrowser('a page that stays open', () => {
     for (const instance of instancesOf('mail', 1)) await registry.register(instance);
     await expect.poll(() => page.locator('.change').first().textContent(), patience).toContain('mail-1');
   });
+
+  it('keeps the part of the diagram that somebody has scrolled to', async () => {
+    const services = Array.from({ length: 60 }, (_, i) => instancesOf(`s-${i}`, 1));
+    await using registry = await startWith(services.flat());
+    await using page = await openUi(registry.url, { path: '/graph/s-0' });
+    const area = page.getByRole('region', { name: 'Diagram' });
+    const selected = area.locator('.node.selected');
+    const distance = async () => Math.abs(((await selected.boundingBox())?.y ?? 0) - 450);
+    await selected.waitFor();
+    const isAtTop = await area.evaluate(({ scrollTop }) => scrollTop < 100);
+    await page.mouse.move(900, 500);
+    await page.mouse.wheel(0, isAtTop ? 5_000 : -5_000);
+    await expect.poll(distance, patience).toBeGreaterThan(500);
+    for (const instance of instancesOf('mail', 1)) await registry.register(instance);
+    await area.getByText('mail').waitFor();
+    expect(await distance()).toBeGreaterThan(500);
+  });
 });

@@ -41,13 +41,21 @@ export function Diagram({ drawn, services, selected, outage, query, onPoint }: D
   const shownWidth = (name: string) => Math.min(widthOfName(name), widthIn(layout.places[name]?.column));
   const paths = new LinePaths(layout, columnWidth, shownWidth);
 
+  // Each service that comes or goes leads to a new layout. It must not undo what somebody has scrolled to.
+  const isMoved = useRef(false);
+  const moved = () => {
+    isMoved.current = true;
+  };
   useLayoutEffect(() => {
-    const place = selected === null ? undefined : layout.places[selected];
+    isMoved.current = false;
+  }, [selected, query.show]);
+  useLayoutEffect(() => {
+    const place = selected === null || isMoved.current ? undefined : layout.places[selected];
     if (place) reveal(area.current, place.column * columnWidth * zoom, place.y * zoom, lastColumnWidth * zoom);
   }, [selected, drawn]);
 
   return (
-    <div class="diagram">
+    <div class="diagram" onWheelCapture={moved} onPointerDownCapture={moved} onKeyDownCapture={moved}>
       {/* biome-ignore lint/a11y/noNoninteractiveTabindex: so that the keyboard can scroll it */}
       <section class="area" ref={area} aria-label="Diagram" tabIndex={0} {...useDragging(area)}>
         <div aria-hidden="true" style={sizeOf(width * zoom, layout.height * zoom + 28)}>
