@@ -31,4 +31,15 @@ describeInBrowser('a page that stays open', () => {
     await area.getByText('mail').waitFor();
     expect(await distance()).toBeGreaterThan(500);
   });
+
+  it('does not announce each second that an instance is gone', async () => {
+    await using registry = await startWith(instancesOf('billing', 2));
+    await registry.deregister({ name: 'billing', id: 'billing-2' });
+    await using page = await openUi(registry.url, { path: '/services/billing?instance=billing-2' });
+    const status = page.getByRole('status').filter({ hasText: 'billing-2 is not registered.' });
+    const announced = await status.textContent();
+    const age = page.locator('.gone time');
+    await expect.poll(() => age.textContent(), patience).not.toBe(await age.textContent());
+    expect(await status.textContent()).toBe(announced);
+  });
 });

@@ -21,12 +21,15 @@ export function GoneInstance({ service, id }: GoneInstanceProps) {
   // It registered again, and the list of instances shows it in a moment.
   if (last && !isExpired && last.type !== 'deregistered') return null;
   return (
-    <p class="gone links" role="status">
+    <p class="gone links">
       <Icon name={last ? (isExpired ? 'expired' : 'deregistered') : 'unknown'} isNamed={false} />
-      <b>
-        <InstanceId id={id} />
-      </b>{' '}
-      is not registered.{' '}
+      {/* Without the time: screen readers would read all of it again each second. */}
+      <span role="status">
+        <b>
+          <InstanceId id={id} />
+        </b>{' '}
+        is not registered.
+      </span>{' '}
       {last ? (
         <>
           It was {isExpired ? 'removed' : 'deregistered'} <Since time={last.at} suffix=" ago" />
