@@ -1,11 +1,13 @@
 import { once } from 'node:events';
 import http2 from 'node:http2';
-import descriptor from 'protobufjs/ext/descriptor/index.js';
+import descriptor, { type IFileDescriptorProto } from 'protobufjs/ext/descriptor/index.js';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import type { CallContext } from '../../src/api/grpc/calls.ts';
+import { describeFiles } from '../../src/api/grpc/file-descriptors.ts';
 import type { GrpcServer } from '../../src/api/grpc/protocol/grpc-server.ts';
 import { ServerCall } from '../../src/api/grpc/protocol/server-call.ts';
 import { addReflection } from '../../src/api/grpc/reflection.ts';
+import { schema } from '../../src/wire/schema.ts';
 import { startGrpc } from './faces.ts';
 import { requestBeside } from './grpc-calls.ts';
 import { slowTurns } from './slow-turns.ts';
@@ -17,6 +19,16 @@ test('reflection decodes each file once for each of its versions: the first call
   expect(addService).toHaveBeenCalledTimes(2);
   const files = ['manifest.v1', 'google.protobuf', 'grpc.health.v1'];
   expect(decode).toHaveBeenCalledTimes(2 * files.length);
+});
+
+test.each([
+  ['Value', 'list_value', 'listValue'],
+  ['Instance', 'lease_id', 'leaseId'],
+])('reflection names fields as protoc does: %s.%s', (type, name, jsonName) => {
+  const files = describeFiles([schema]).map((bytes) => descriptor.FileDescriptorProto.decode(bytes));
+  const messages = files.flatMap((file) => (file as IFileDescriptorProto).messageType ?? []);
+  const fields = messages.find((message) => message.name === type)?.field;
+  expect(fields).toContainEqual(expect.objectContaining({ name, jsonName }));
 });
 
 test.each(['grpc.reflection.v1.ServerReflection/ServerReflectionInfo', 'manifest.v1.Registry/HeartbeatStream'])(

@@ -34,6 +34,9 @@ function completeMessage(message: IDescriptorProto, used: Set<string>): void {
   for (const nested of message.nestedType ?? []) completeMessage(nested, used);
   for (const field of message.field ?? []) {
     const { name = '', typeName, oneofIndex } = field;
+    // protobufjs has the fields of google.protobuf.Value under their JSON names. Python cannot read a Struct then.
+    field.name = name.replace(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`);
+    field.jsonName = name.replace(/_(.)/g, (_, letter) => letter.toUpperCase());
     const entry = message.nestedType?.find((nested) => nested.options?.mapEntry && nested.name === typeName);
     if (entry) field.typeName = entry.name = `${name.replace(/(?:^|_)(.)/g, (_, letter) => letter.toUpperCase())}Entry`;
     else if (typeName) used.add(typeName);
