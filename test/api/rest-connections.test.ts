@@ -86,6 +86,17 @@ describe('a connection', () => {
     expect(conversation.statuses).toEqual([404]);
   });
 
+  test('may send an empty body as chunks without a type, but no other body', async () => {
+    await face.fake.register({ ...validRegistration, name: 'billing', id: 'billing-1' });
+    const head = 'PUT /v1/services/billing/billing-1/heartbeat HTTP/1.1\r\nHost: localhost\r\n';
+    const conversation = await Conversation.with(face.url);
+    for (const chunk of ['', '2\r\n{}\r\n'])
+      conversation.say(`${head}Transfer-Encoding: chunked\r\n\r\n${chunk}0\r\n\r\n`);
+    await conversation.untilAnswers(2);
+    expect(conversation.statuses).toEqual([204, 415]);
+    conversation.hangUp();
+  });
+
   test('answers requests that arrive together in their order', async () => {
     const conversation = await Conversation.with(face.url);
     conversation.say(`${get}GET /nothing HTTP/1.1\r\nHost: localhost\r\n\r\n${get}`);

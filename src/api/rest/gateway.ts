@@ -1,6 +1,7 @@
 import type { ServerResponse } from 'node:http';
 import { Readable } from 'node:stream';
 import fastify, {
+  errorCodes,
   type FastifyBaseLogger,
   type FastifyInstance,
   type FastifyReply,
@@ -156,6 +157,14 @@ function createServer({ logger, heldMemory: memory = heldMemory }: ApiOptions, l
       return request.exchange.parse(body as Buffer);
     },
   );
+  // Some clients send a request without a body as chunks. Only its end shows that it is empty.
+  app.addContentTypeParser('*', (_request, payload, done) => {
+    const accept = () => done(null);
+    payload.once('end', accept).once('data', () => {
+      payload.off('end', accept);
+      done(new errorCodes.FST_ERR_CTP_INVALID_MEDIA_TYPE());
+    });
+  });
   return app;
 }
 
