@@ -56,6 +56,7 @@ export async function serveMember(options: MemberOptions, logger: Logger): Promi
     secrets: options.clusterSecrets,
   });
   const settings = { ...settingsOf(options) };
+  let backups: BackupSchedule | null = null;
   const member = await Member.start(settings, {
     clock: systemClock,
     random: systemRandom,
@@ -67,9 +68,10 @@ export async function serveMember(options: MemberOptions, logger: Logger): Promi
     memoryBytes: processMemoryBytes,
     freeDiskBytes: () => freeSpace?.value ?? null,
     missingFiles: () => missingFiles?.value ?? [],
+    areBackupsFailing: () => backups?.cannotSave ?? false,
   });
   metrics.watchServices(member.cluster);
-  const backups = options.backupDir === '' ? null : new BackupSchedule(member, options, systemClock, logger);
+  if (options.backupDir !== '') backups = new BackupSchedule(member, options, systemClock, logger);
   metrics.watchMember(() => ({
     ...gaugesOf(member),
     disk_free_bytes: freeSpace?.value ?? Number.NaN,

@@ -1,6 +1,7 @@
 import { readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Logger } from 'pino';
+import { RegistryError } from '../registry/errors.ts';
 import { makeDirectory } from '../storage/make-directory.ts';
 import { saveBackup } from './backup-files.ts';
 import type { Clock } from './environment.ts';
@@ -36,6 +37,7 @@ export class BackupSchedule {
   #checking: Promise<void> = Promise.resolve();
   #newestMs = Number.NEGATIVE_INFINITY;
   #isFailing = false;
+  #cannotSave = false;
 
   constructor(source: BackupSource, settings: BackupSettings, clock: Clock, logger: Logger) {
     this.#source = source;
@@ -47,6 +49,11 @@ export class BackupSchedule {
   /** Of the newest backup in the directory; infinite without one. */
   get ageSeconds(): number {
     return (this.#clock.wallMs() - this.#newestMs) / 1_000;
+  }
+
+  /** Whether the backup that is due could not be saved. A missing leader does not count: it has its own advice. */
+  get cannotSave(): boolean {
+    return this.#cannotSave;
   }
 
   start(): void {
@@ -71,7 +78,9 @@ export class BackupSchedule {
     try {
       await this.#saveIfDue(`_${this.#settings.nodeId}_${identity.slice(0, 8)}.snapshot`);
       this.#isFailing = false;
+      this.#cannotSave = false;
     } catch (error) {
+      if (!(error instanceof RegistryError)) this.#cannotSave = true;
       if (this.#isFailing || this.#stopping.signal.aborted) return;
       this.#isFailing = true;
       this.#logger.warn({ reason: (error as Error).message }, 'cannot save a backup; retrying until it works');

@@ -112,7 +112,7 @@ export class ClusterAdvice {
   /** Only this member can see its files. It tells the others, because an operator can ask any member. */
   get onOwnData(): string | null {
     // The advice on the history is to restart.
-    return this.#missingFilesAdvice() ?? this.#historyAdvice();
+    return combined([this.#missingFilesAdvice() ?? this.#historyAdvice(), this.#backupAdvice()]);
   }
 
   /** Names one member that rejects clients, this one first. A wrong token or a quota often affects all of them alike. */
@@ -300,6 +300,11 @@ export class ClusterAdvice {
     if (failure === null) return null;
     const { nodeId } = this.#settings;
     return `The history of ${nodeId} cannot be stored (${failure}). Solve the problem and restart ${nodeId} soon, or its history begins anew.`;
+  }
+
+  #backupAdvice(): string | null {
+    if (!this.#host.areBackupsFailing()) return null;
+    return `${this.#settings.nodeId} cannot save backups. Check the space and the permissions of its --backup-dir, and read its log.`;
   }
 
   /** Names a member that has less memory than this one, and not enough. Also after it failed. */

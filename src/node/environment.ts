@@ -37,4 +37,6 @@ export interface MemberEnvironment {
   readonly freeDiskBytes?: (() => number | null) | undefined;
   /** Files that were deleted from the data directory, and that the next start needs. */
   readonly missingFiles?: (() => readonly string[]) | undefined;
+  /** Whether scheduled backups fail. */
+  readonly areBackupsFailing?: (() => boolean) | undefined;
 }

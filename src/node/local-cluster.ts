@@ -50,6 +50,8 @@ export interface LocalClusterHost {
   storage(): { readonly backend: string; readonly failure: string | null };
   /** Why past changes are not stored any more. The member continues without them. */
   historyFailure(): string | null;
+  /** Whether scheduled backups fail. */
+  areBackupsFailing(): boolean;
   /** Load of this member over the last seconds. Called once a second. */
   takeLoad(): Omit<Load, 'log_entries'>;
   /** Under the data directory; `null` if unknown. */

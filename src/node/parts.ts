@@ -293,6 +293,7 @@ export class Parts {
           };
         },
         historyFailure: () => environment.archive?.failure ?? null,
+        areBackupsFailing: () => environment.areBackupsFailing?.() ?? false,
         freeDiskBytes: () => environment.freeDiskBytes?.() ?? null,
         missingFiles: () => environment.missingFiles?.() ?? [],
         watchersOf: (service, options) => this.watches.watchersOf(service, options),

@@ -6,6 +6,7 @@ import { afterEach, beforeEach, expect, test } from 'vitest';
 import { encodeBackup } from '../../src/node/backup.ts';
 import { BackupSchedule } from '../../src/node/backup-schedule.ts';
 import { systemClock } from '../../src/node/system-environment.ts';
+import { RegistryError } from '../../src/registry/errors.ts';
 import { RegistryState } from '../../src/registry/registry-state.ts';
 import { membership } from '../storage/samples.ts';
 import { HandClock } from './hand-clock.ts';
@@ -88,6 +89,18 @@ test('keeps the old backups while new ones fail, warns once, and reports their a
   source.backUp = backUp;
   await schedule.check();
   expect(schedule.ageSeconds).toBe(0);
+});
+
+test('says that backups fail until one is saved, but does not blame the disk for a missing leader', async () => {
+  const schedule = newSchedule();
+  const failsAfter = async (error?: Error) => {
+    source.backUp = error ? () => Promise.reject(error) : backUp;
+    await schedule.check();
+    return schedule.cannotSave;
+  };
+  expect(await failsAfter(new RegistryError('service_unavailable', 'No leader.'))).toBe(false);
+  expect(await failsAfter(new Error('The disk is full.'))).toBe(true);
+  expect(await failsAfter()).toBe(false);
 });
 
 test('stopping abandons a backup that makes no progress', async () => {

@@ -68,6 +68,7 @@ let raft: RaftStatus;
 let levelAtMs: number | null;
 let failure: string | null;
 let historyFailure: string | null;
+let areBackupsFailing: boolean;
 let pauses: number;
 let founding: ReturnType<LocalClusterHost['founding']>;
 let machine: MachineDriver;
@@ -87,6 +88,7 @@ beforeEach(() => {
   levelAtMs = 1_000;
   failure = null;
   historyFailure = null;
+  areBackupsFailing = false;
   pauses = 0;
   founding = { isServing: true, advice: null, clusterIdentity: 'd00d', isRestored: false, isWaiting: () => false };
   load = {
@@ -117,6 +119,7 @@ beforeEach(() => {
       wholeState: async () => whole.state,
       storage: () => ({ backend: 'memory', failure }),
       historyFailure: () => historyFailure,
+      areBackupsFailing: () => areBackupsFailing,
       takeLoad: () => load,
       freeDiskBytes: () => freeDiskBytes,
       missingFiles: () => [],
@@ -738,6 +741,12 @@ test('members whose disks are almost full are named before they stop', () => {
 test('a member that cannot store its history says so', () => {
   historyFailure = 'IO error';
   expect(cluster.advice).toMatch(/^The history of b cannot be stored \(IO error\)\. .* restart b/);
+});
+
+test('a member that cannot save backups tells the others', () => {
+  areBackupsFailing = true;
+  expect(cluster.advice).toMatch(/^b cannot save backups\./);
+  expect(cluster.ownReport().dataAdvice).toBe(cluster.advice);
 });
 
 test('a problem with the data of a member is known at the others, also after it has stopped', () => {
