@@ -14,6 +14,13 @@ export const removeCommand = (id: NodeId) => memberCommand(`remove ${id}`);
 export const drainedAdvice = (id: NodeId) =>
   `${id} is drained. After the maintenance, restart it, or run ${memberCommand(`drain ${id} --undo`)}.`;
 
+/** @param ids members whose disks do not respond, and without which no write is committed */
+export function blockedWritesAdvice(ids: readonly NodeId[]): string | null {
+  if (ids.length === 0) return null;
+  const disks = ids.length === 1 ? `The disk of ${names(ids)} does` : `The disks of ${names(ids)} do`;
+  return `Writes fail, because fewer than a majority of the members can store them. ${disks} not respond. Lookups still work, but can return failed instances.`;
+}
+
 /** Independent pieces of advice, of which the first ones can lack a full stop. `null` without any. */
 export function combined(pieces: readonly (string | null)[]): string | null {
   const texts = pieces.filter((each) => each !== null);

@@ -1,5 +1,6 @@
 import { memberIds } from '../raft/membership.ts';
 import type { NodeId, RaftStatus } from '../raft/types.ts';
+import { writeBlockers } from '../registry/commit-ability.ts';
 import { type FigureHistory, type Load, loadFigures, type MemberFigures } from '../registry/figures.ts';
 import { latestLevel } from '../registry/levels.ts';
 import type { WatcherRecord } from '../registry/overview.ts';
@@ -15,7 +16,7 @@ import type {
 import { hashInSlices } from '../registry/snapshot.ts';
 import { formatTimestamp } from '../registry/views.ts';
 import type { ConnectionProblem, MemberReport } from '../transport/transport.ts';
-import { combined, drainedAdvice } from './advice-text.ts';
+import { blockedWritesAdvice, combined, drainedAdvice } from './advice-text.ts';
 import { ClusterAdvice } from './cluster-advice.ts';
 import { CopyDetector } from './copy-detector.ts';
 import { FigureKeeper, type LoadValues } from './figure-keeper.ts';
@@ -287,11 +288,12 @@ export class LocalCluster implements ClusterService {
       .filter((group) => group.length > 0)
       .map((group) => group.filter((id) => able.has(id)).length - quorumOf(group));
     const drained = members.filter((member) => member.drained).map(({ id }) => drainedAdvice(id));
+    const blocked = blockedWritesAdvice(writeBlockers({ leader: raft.leaderId, members }));
     return {
       at: this.#byLeader(this.#host.wallMs()),
       cluster_id: this.#settings.clusterId,
       cluster_identity: founding.clusterIdentity,
-      advice: combined([this.advice, this.#advice.onClients, ...drained]),
+      advice: combined([blocked, this.advice, this.#advice.onClients, ...drained]),
       node: this.#settings.nodeId,
       leader: raft.leaderId,
       leader_since: timestampOf(leader?.term === raft.term ? leader.leadsSinceMs : 0),

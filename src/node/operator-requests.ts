@@ -1,5 +1,6 @@
 import { isMember } from '../raft/membership.ts';
 import type { NodeId, RaftStatus } from '../raft/types.ts';
+import { canCommit } from '../registry/commit-ability.ts';
 import { RegistryError } from '../registry/errors.ts';
 import type { ClusterStatus, MemberStatus } from '../registry/service.ts';
 import type { OperatorRequest } from '../transport/transport.ts';
@@ -9,9 +10,6 @@ import type { LocalCluster } from './local-cluster.ts';
 import { problemWith } from './membership-keeper.ts';
 
 const askEveryMs = 200;
-
-/** A disk that needs this long for a write does not respond. */
-const hangingDiskMs = 4_000;
 
 /** What an operator wants: a member removed, or another leader. */
 export type Wish = { readonly remove: NodeId } | { readonly lead: NodeId };
@@ -100,11 +98,6 @@ function refuseNeededMember({ node, members, failures_tolerated }: ClusterStatus
     `The cluster needs ${node}, because ${names(drained)} ${drained.length === 1 ? 'is' : 'are'} drained. ` +
       `Finish the maintenance there, or end it with "chora-manifest member drain ${drained[0]} --undo".`,
   );
-}
-
-/** Whether a member can help to commit a write. */
-export function canCommit({ reachable, role, figures }: MemberStatus): boolean {
-  return reachable && role !== 'waiting' && (figures?.sync_ms ?? 0) < hangingDiskMs;
 }
 
 /** @throws RegistryError if too few voters would run with or without this member */

@@ -299,6 +299,21 @@ describe('the status of the cluster', () => {
     expect(await tolerated()).toBe(1);
   });
 
+  test('says that writes fail if too few disks respond, although there is a leader', async () => {
+    const adviceWith = async (syncMs: Readonly<Record<string, number>>) => {
+      nowMs += 4_000;
+      levelAtMs = nowMs;
+      for (const [id, ms] of Object.entries(syncMs)) {
+        cluster.heard(id, reportOf({ load: loadFigures.map((name) => (name === 'sync_ms' ? ms : 0)) }));
+      }
+      cluster.tick();
+      return (await cluster.status()).advice ?? '';
+    };
+    expect(await adviceWith({ a: 2, c: 9_000, d: 9_000 })).not.toContain('Writes fail');
+    expect(await adviceWith({ a: 9_000, c: 9_000 })).toMatch(/^Writes fail.* The disks of a and c do not respond/);
+    expect(await adviceWith({ a: 9_000 })).toMatch(/^Writes fail.* The disk of a does not respond/);
+  });
+
   test('does not count a voter that follows the leader and cannot send to it', async () => {
     const tolerated = async () => (await cluster.status()).failures_tolerated;
     cluster.heard('a', reportOf());

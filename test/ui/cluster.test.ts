@@ -6,6 +6,7 @@ import { startTestRegistry } from '../../src/testing/index.ts';
 import { size } from '../../src/ui/pages/cluster-units.ts';
 import { startCluster } from '../process/cluster.ts';
 import { describeInBrowser, expectAccessible, openUi } from './browser.ts';
+import { instancesOf, startWith } from './registry.ts';
 
 const shownMs = 60_000;
 
@@ -106,6 +107,24 @@ describeInBrowser('the page of the cluster', () => {
     await page.getByRole('heading', { name: 'node-2 was removed from the cluster.' }).waitFor();
     await page.getByText('node-2 was removed. Stop it.').waitFor();
     await page.getByRole('heading', { name: /^Last [1-9]/ }).waitFor();
+  });
+
+  it('says that writes fail if too few disks respond, and not that all instances are up', async () => {
+    await using registry = await startWith(instancesOf('billing', 2));
+    await using page = await openUi(registry.url);
+    await page.addInitScript('delete globalThis.SharedWorker');
+    const hang = async (route: Route) => {
+      const response = await route.fetch();
+      const status = (await response.json()) as ClusterStatus;
+      const members = status.members.map((member) => ({ ...member, figures: { ...member.figures, sync_ms: 9_000 } }));
+      await route.fulfill({ response, json: { ...status, members } });
+    };
+    await page.route(/\/v1\/cluster(\?.*)?$/, (route) => hang(route).catch(() => undefined));
+    await page.reload();
+    await page.getByRole('heading', { name: /^Writes fail: .* services?\.$/ }).waitFor();
+    await page.getByText('instances were up.').waitFor();
+    await page.getByRole('link', { name: 'Writes fail' }).click();
+    await page.locator('.cluster').getByRole('heading', { name: 'Writes fail: too few disks respond.' }).waitFor();
   });
 
   it('shows members that fail, and what to do', async () => {

@@ -1,4 +1,5 @@
 import { useState } from 'preact/hooks';
+import { writeBlockers } from '../../registry/commit-ability.ts';
 import { roleOf } from '../../registry/member-role.ts';
 import type { ClusterStatus, MemberStatus } from '../../registry/service.ts';
 import type { Page } from '../app.tsx';
@@ -14,6 +15,7 @@ import { lastContactOf, MemberName } from '../parts/member-name.tsx';
 import { NoLeader } from '../parts/no-leader.tsx';
 import { NamesOf } from '../parts/short-name.tsx';
 import { count, counted, duration, Since, secondsSince } from '../parts/time.tsx';
+import { WritesFail } from '../parts/writes-fail.tsx';
 import { linkTo } from '../route.ts';
 import { Charts } from './cluster-charts.tsx';
 import { size } from './cluster-units.ts';
@@ -115,11 +117,11 @@ function Headline({ status }: { readonly status: ClusterStatus }) {
   const silent = unreachable(members);
   const more = silent.some(({ voter }) => voter) ? 'more ' : '';
   const tolerates = `tolerates ${tolerated === 0 ? `no ${more}failure` : counted(tolerated, `${more}failure`)}.`;
-  if (leader === null && !isWaiting) {
+  if ((leader === null && !isWaiting) || writeBlockers(status).length > 0) {
     return (
       <h1>
         {isLost.value && <LostSince />}
-        <NoLeader status={status} />
+        {leader === null ? <NoLeader status={status} /> : <WritesFail />}
       </h1>
     );
   }

@@ -1,5 +1,6 @@
 import { Fragment } from 'preact';
 import { useState } from 'preact/hooks';
+import { writeBlockers } from '../../registry/commit-ability.ts';
 import type { HistoryPage } from '../../registry/history.ts';
 import type { FailedRegion, Overview, Problem, ProblemKind } from '../../registry/overview.ts';
 import type { ClusterStatus } from '../../registry/service.ts';
@@ -93,7 +94,7 @@ export function Problems({ status, overview, history }: ProblemsProps) {
           {total === 0 && unknown === 0 && (
             <li>
               <Icon name="up" isNamed={false} />
-              <p>{allUp(instances)}</p>
+              <p>{allUp(instances, hasLeader.value && writeBlockers(status).length === 0)}</p>
             </li>
           )}
         </ul>
@@ -166,10 +167,10 @@ function Forgotten({ history: { begins_at, begins_after } }: { readonly history:
   );
 }
 
-function allUp(instances: number): string {
+function allUp(instances: number, isCurrent: boolean): string {
   if (instances === 0) return 'No instances are registered.';
-  if (instances === 1) return `The only instance ${hasLeader.value ? 'is' : 'was'} up.`;
-  return `All ${count(instances)} instances ${hasLeader.value ? 'are' : 'were'} up.`;
+  if (instances === 1) return `The only instance ${isCurrent ? 'is' : 'was'} up.`;
+  return `All ${count(instances)} instances ${isCurrent ? 'are' : 'were'} up.`;
 }
 
 function ProblemText({ problem }: { readonly problem: Problem }) {

@@ -1,4 +1,5 @@
 import { useLayoutEffect, useRef } from 'preact/hooks';
+import { writeBlockers } from '../../registry/commit-ability.ts';
 import { roleOf } from '../../registry/member-role.ts';
 import type { Overview as OverviewValue } from '../../registry/overview.ts';
 import type { ClusterStatus } from '../../registry/service.ts';
@@ -13,6 +14,7 @@ import { lastContactOf, MemberName } from '../parts/member-name.tsx';
 import { NoLeader } from '../parts/no-leader.tsx';
 import { classOfName, NamesOf } from '../parts/short-name.tsx';
 import { count, counted } from '../parts/time.tsx';
+import { WritesFail } from '../parts/writes-fail.tsx';
 import { linkTo } from '../route.ts';
 import { Empty } from './overview-empty.tsx';
 import { Problems } from './overview-problems.tsx';
@@ -102,7 +104,7 @@ function Headline({ status, overview }: { readonly status: ClusterStatus; readon
           </a>
         </>
       )}
-      {problems + unknown === 0 && instances > 0 && ', all up'}.
+      {problems + unknown === 0 && instances > 0 && writeBlockers(status).length === 0 && ', all up'}.
     </h1>
   );
 }
@@ -111,6 +113,7 @@ function ClusterState({ status }: { readonly status: ClusterStatus }) {
   const { members, leader, failures_tolerated: tolerated } = status;
   const missing = members.filter(({ reachable }) => !reachable);
   if (leader === null) return <NoLeader status={status} />;
+  if (writeBlockers(status).length > 0) return <WritesFail />;
   if (members.length === 1) {
     return (
       <span class="soft">
