@@ -12,15 +12,20 @@ export function memberCommands(
 ): Readonly<Record<string, string>> {
   const member = members.find((each) => each.id === id);
   const isOnlyVoter = members.every((each) => each.voter === (each === member));
+  const serving = members.filter(
+    ({ reachable, role, rest_address }) => reachable && role !== 'waiting' && rest_address,
+  );
+  // A member that waits shows this page, and rejects all commands. It can have this URL under another name.
+  const first = (members.some(({ role }) => role === 'waiting') && serving[0]?.rest_address) || url;
   // A member cannot confirm its own removal, so that command needs the addresses of the others.
-  const others = members.flatMap((each) => (each.reachable && each !== member && each.rest_address) || []);
-  const urls = [...new Set([url, ...others])].join();
+  const others = serving.filter((each) => each !== member).map(({ rest_address }) => rest_address);
+  const urls = [...new Set([first, ...others])].join();
   const add: Steps = { Add: ['invite', 'Prints the command that adds a member on a new machine.'] };
   const own = member ? stepsFor(member, id === leader, isOnlyVoter) : {};
   return Object.fromEntries(
     Object.entries(isOnlyVoter ? { ...add, ...own } : { ...own, ...add }).map(([name, [command, effect]]) => [
       name,
-      `# ${effect}\n${cliProgram(name === 'Remove' ? urls : url, [`member ${command}`])}`,
+      `# ${effect}\n${cliProgram(name === 'Remove' ? urls : first, [`member ${command}`])}`,
     ]),
   );
 }
