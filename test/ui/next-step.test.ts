@@ -54,6 +54,13 @@ it('does not promise that a restart is enough for a silent member that the advic
   expect(nextStep({ ...status, members: one, advice: 'Do not restart node-20.' })).toContain('Restart node-2, or');
 });
 
+it('says to restart a silent member after the advice about it: free disk space does not start it', () => {
+  const { members, ...status } = statusOf(3, 0);
+  const one = members.map((member) => ({ ...member, reachable: member.id !== 'node-2' }));
+  const advice = 'Almost no disk space is left on node-2.';
+  expect(nextStep({ ...status, members: one, advice })).toMatch(/first\. If that does not help, restart node-2\.$/);
+});
+
 it('says that a new member does not vote yet', () => {
   const { members, ...status } = statusOf(4, 1);
   const joining = members.map((member) => ({ ...member, role: 'follower', voter: member.id !== 'node-4' }));

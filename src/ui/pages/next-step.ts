@@ -21,6 +21,8 @@ export function nextStep({ node, advice, leader, members, failures_tolerated: to
   const others = silent.filter((id) => !named.includes(id));
   if (named.length > 0) {
     steps.push(`${named.join(' and ')} ${named.length === 1 ? 'does' : 'do'} not respond: follow this advice first.`);
+    const restartable = named.filter((id) => !advice?.includes(`Do not restart ${id}`));
+    if (restartable.length > 0) steps.push(`If that does not help, restart ${restartable.join(' and ')}.`);
   }
   if (others.length > 0) {
     // Not "start": the process can exist and hang, and then a service manager starts nothing.
