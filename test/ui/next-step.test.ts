@@ -17,6 +17,10 @@ it('recommends to add members to a small cluster, and not to create another one,
     expect(nextStep(statusOf(count, 0))).toMatch(/add members to this cluster until it has three/);
 });
 
+it('does not say that there is nothing to do when two voters are left', () => {
+  expect(nextStep(statusOf(2, 0))).toMatch(/^The cluster stops if either voter fails/);
+});
+
 it('does not wait for a standby or a replica to vote', () => {
   for (const member_role of ['standby', 'replica']) {
     const status = statusOf(4, 1);

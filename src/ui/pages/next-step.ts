@@ -37,9 +37,10 @@ export function nextStep({ node, advice, leader, members, failures_tolerated: to
     return 'The members run different versions. Update the others as well.';
   }
   if (tolerated > 0) return 'Nothing to do. If a member fails, the others continue.';
-  if (members.filter(({ voter }) => voter).length > 2)
-    return 'Wait until all members are up to date. Then the cluster tolerates a failure.';
-  return 'Nothing to do. To tolerate a failure, add members to this cluster until it has three.';
+  const voters = members.filter(({ voter }) => voter).length;
+  if (voters > 2) return 'Wait until all members are up to date. Then the cluster tolerates a failure.';
+  const state = voters === 2 ? 'The cluster stops if either voter fails.' : 'Nothing to do.';
+  return `${state} To tolerate a failure, add members to this cluster until it has three.`;
 }
 
 /** The page reads from any member, so "this member" need not be the one in its address. */
