@@ -18,7 +18,7 @@ export const drainedAdvice = (id: NodeId) =>
 export function blockedWritesAdvice(ids: readonly NodeId[]): string | null {
   if (ids.length === 0) return null;
   const disks = ids.length === 1 ? `The disk of ${names(ids)} does` : `The disks of ${names(ids)} do`;
-  return `Writes fail, because fewer than a majority of the members can store them. ${disks} not respond. Lookups still work, but can return failed instances.`;
+  return `Writes fail, because fewer than a majority of the members can store them. ${disks} not respond. Failed instances stay listed as up.`;
 }
 
 /** Independent pieces of advice, of which the first ones can lack a full stop. `null` without any. */

@@ -9,8 +9,8 @@ export function canCommit({ reachable, role, figures }: MemberStatus): boolean {
 }
 
 /**
- * The voters whose disks do not respond, if the others are too few to commit a write. They still confirm the leader and
- * its reads, so the cluster seems to work.
+ * The voters whose disks do not respond, if the others are too few to commit a write. They still respond to the leader,
+ * so the cluster seems to work.
  */
 export function writeBlockers({ leader, members }: Pick<ClusterStatus, 'leader' | 'members'>): readonly string[] {
   const voters = members.filter(({ voter }) => voter);
