@@ -147,6 +147,7 @@ describeInBrowser('a page that stays open', () => {
       await using page = await openUi(cluster.url(0), { path: '/services/nobody' });
       await page.getByRole('heading', { name: 'node-1 is waiting.' }).waitFor();
       await page.getByText('Waiting for node-2 and node-3').waitFor();
+      await page.getByText('Waiting member: old data').waitFor();
       // Nobody knows what they have applied.
       expect(await page.getByRole('cell', { name: '0', exact: true }).count()).toBe(0);
       // The page keeps its policy, and the addresses of the others are not known yet.

@@ -8,7 +8,7 @@ import { connection, isLost, respondingUrl } from '../live/freshness.ts';
 import { isOffline } from '../live/network.ts';
 import { useView } from '../live/use-view.ts';
 import { Commands } from '../parts/commands.tsx';
-import { isRemoved } from '../parts/election.ts';
+import { isRemoved, isWaiting } from '../parts/election.ts';
 import { Loading } from '../parts/loading.tsx';
 import { LostSince } from '../parts/lost-bar.tsx';
 import { lastContactOf, MemberName } from '../parts/member-name.tsx';
@@ -113,11 +113,10 @@ function Reconnect() {
 
 function Headline({ status }: { readonly status: ClusterStatus }) {
   const { node, members, leader, leader_since: since, failures_tolerated: tolerated } = status;
-  const isWaiting = members.some(({ id, role }) => id === node && role === 'waiting');
   const silent = unreachable(members);
   const more = silent.some(({ voter }) => voter) ? 'more ' : '';
   const tolerates = `tolerates ${tolerated === 0 ? `no ${more}failure` : counted(tolerated, `${more}failure`)}.`;
-  if ((leader === null && !isWaiting) || writeBlockers(status).length > 0) {
+  if ((leader === null && !isWaiting(status)) || writeBlockers(status).length > 0) {
     return (
       <h1>
         {isLost.value && <LostSince />}
@@ -134,7 +133,7 @@ function Headline({ status }: { readonly status: ClusterStatus }) {
         </span>
       )}
       {counted(members.length, 'member')},{' '}
-      {isWaiting ? <span class="warn">{node} is waiting.</span> : `leader ${leader}, ${tolerates}`}{' '}
+      {isWaiting(status) ? <span class="warn">{node} is waiting.</span> : `leader ${leader}, ${tolerates}`}{' '}
       {since !== null && <Elected since={since} />}
     </h1>
   );

@@ -8,6 +8,11 @@ export function isRemoved({ node, members }: Pick<ClusterStatus, 'node' | 'membe
   return members.every(({ id }) => id !== node);
 }
 
+/** Whether the member that responds cannot take part in a cluster yet. */
+export function isWaiting({ node, members }: Pick<ClusterStatus, 'node' | 'members'>): boolean {
+  return members.some(({ id, role }) => id === node && role === 'waiting');
+}
+
 /** Whether it is normal that the cluster has no leader. Otherwise, somebody has to do something. */
 export function isElecting(
   { node, members }: Pick<ClusterStatus, 'node' | 'members'>,

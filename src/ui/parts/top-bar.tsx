@@ -1,7 +1,8 @@
+import type { ClusterStatus } from '../../registry/service.ts';
 import { connection, hasLeader, respondingUrl, state } from '../live/freshness.ts';
 import { useView } from '../live/use-view.ts';
 import { linkTo } from '../route.ts';
-import { isRemoved } from './election.ts';
+import { isRemoved, isWaiting } from './election.ts';
 import { Search } from './search.tsx';
 import { isDark, switchTheme } from './theme.ts';
 import './skippable.css';
@@ -18,6 +19,12 @@ export const pageTitles: ReadonlyMap<string, string> = new Map([
 
 const connectionTexts = { connecting: 'Connecting', lost: 'Not connected' } as const;
 
+/** The other members can have a leader meanwhile. */
+function withoutLeader(status: ClusterStatus): string {
+  if (isRemoved(status)) return 'Removed member';
+  return isWaiting(status) ? 'Waiting member' : 'No leader';
+}
+
 /** Without a leader, a member still responds, but what the page shows does not change any more. */
 function Connection() {
   // Also on pages that show nothing of the registry.
@@ -25,7 +32,7 @@ function Connection() {
   const isStale = state.value === 'live' && !hasLeader.value;
   const text = state.value === 'live' ? `Live from ${connection.value.member}` : connectionTexts[state.value];
   // A new leader has to confirm the data first.
-  const reason = status?.leader !== null ? 'Updating' : isRemoved(status) ? 'Removed member' : 'No leader';
+  const reason = status?.leader !== null ? 'Updating' : withoutLeader(status);
   return (
     <p class={`connection ${isStale ? 'lost' : state.value}`} role="status">
       <i />
