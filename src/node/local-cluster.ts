@@ -287,7 +287,11 @@ export class LocalCluster implements ClusterService {
     const spare = [voters, votersOutgoing]
       .filter((group) => group.length > 0)
       .map((group) => group.filter((id) => able.has(id)).length - quorumOf(group));
-    const drained = members.filter((member) => member.drained).map(({ id }) => drainedAdvice(id));
+    const tolerated = Math.max(0, Math.min(...spare));
+    // Another member can fail after this one was drained.
+    const warningOn = (id: NodeId) =>
+      tolerated === 0 && able.has(id) ? ` Do not stop ${id} now: the cluster tolerates no failure.` : '';
+    const drained = members.filter((member) => member.drained).map(({ id }) => drainedAdvice(id) + warningOn(id));
     const blocked = blockedWritesAdvice(writeBlockers({ leader: raft.leaderId, members }));
     return {
       at: this.#byLeader(this.#host.wallMs()),
@@ -298,7 +302,7 @@ export class LocalCluster implements ClusterService {
       leader: raft.leaderId,
       leader_since: timestampOf(leader?.term === raft.term ? leader.leadsSinceMs : 0),
       term: raft.term,
-      failures_tolerated: Math.max(0, Math.min(...spare)),
+      failures_tolerated: tolerated,
       feature_level: state.featureLevel,
       members,
       state: options.stateHash ? await this.#hashing.result() : shown,

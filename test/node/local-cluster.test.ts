@@ -782,6 +782,15 @@ test('the status names another member that rejects clients, without an alert, wh
   expect(cluster.ownReport().clientAdvice).toContain('10.0.0.7');
 });
 
+test('warns against stopping a drained member while the cluster needs it', async () => {
+  cluster.drained = true;
+  cluster.heard('a', reportOf());
+  cluster.heard('c', reportOf());
+  expect((await cluster.status()).advice).not.toContain('Do not stop');
+  cluster.exited('c');
+  expect((await cluster.status()).advice).toContain('Do not stop b now');
+});
+
 test('drained members and a full disk do not hide that heartbeats are rejected', async () => {
   cluster.drained = true;
   rejectedHeartbeats.add('10.0.0.7');
