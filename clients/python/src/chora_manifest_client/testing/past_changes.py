@@ -63,7 +63,7 @@ def _kind(event: Event) -> str:
 
 def _size_after(state: State, latest: Event) -> int:
     """Number of instances that the service had after an event."""
-    name = latest.record["name"]
+    name: str = latest.record["name"]
     later = [event.type for event in state.history if event.revision > latest.revision and event.record["name"] == name]
     added = later.count("registered") - later.count("deregistered") - later.count("expired")
     return sum(service == name for service, _ in state.instances) - added
