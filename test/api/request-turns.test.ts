@@ -2,6 +2,7 @@ import { once } from 'node:events';
 import http2 from 'node:http2';
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { ServerCall } from '../../src/api/grpc/protocol/server-call.ts';
+import { receiveTurns } from '../../src/api/receive-turns.ts';
 import { RequestTurns, turnToBegin, turnToSearch } from '../../src/api/request-turns.ts';
 import { ManifestClient } from '../../src/client/grpc/index.ts';
 import { type GrpcFaceUnderTest, type RestFace, startGrpc, startInside } from './faces.ts';
@@ -221,6 +222,8 @@ describe('when each request takes longer than a turn of the event loop has for t
     await grpc.close();
   });
 
+  /** Otherwise, requests would also be received in different turns. */
+  const receiveAtOnce = () => vi.spyOn(receiveTurns, 'hasTime').mockReturnValue(true);
   const count = 20;
   const together = (send: (i: number) => Promise<unknown>) =>
     Promise.all(Array.from({ length: count }, (_, i) => send(i)));
@@ -249,6 +252,7 @@ describe('when each request takes longer than a turn of the event loop has for t
     ['requests for monitoring', () => client.call('manifest.v1.Cluster/Figures', {})],
     ['REST requests for monitoring', () => fetch(`${rest.url}/v1/cluster/figures`)],
   ])('%s begin in different turns', async (_what, send) => {
+    receiveAtOnce();
     await together(send);
     // Now that all connections are open, the requests arrive in the same turn.
     await together(send);
@@ -279,6 +283,7 @@ describe('when each request takes longer than a turn of the event loop has for t
   });
 
   test('heartbeats do not wait', async () => {
+    receiveAtOnce();
     await together((i) => client.call('manifest.v1.Registry/Register', registration(i)));
     most = 0;
     await together((i) => client.call('manifest.v1.Registry/Heartbeat', { name: 'web', id: `i-${i}` }));

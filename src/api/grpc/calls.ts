@@ -133,7 +133,7 @@ export function decoded<Request>(request: Request | Undecodable): Request {
 /** What a call says about itself beside its message. To be called when the message has arrived. */
 export function callOptionsOf(call: CallWithHeaders, deadlineMs: number, passTokenOn: boolean): ServedOptions {
   return {
-    arrivedMs: performance.now(),
+    arrivedMs: call.arrivedMs,
     client: call.client.name,
     requestId: requestIdFrom(call.header(requestIdHeader)),
     idempotencyKey: call.header(idempotencyKeyHeader) || undefined,
@@ -144,6 +144,8 @@ export function callOptionsOf(call: CallWithHeaders, deadlineMs: number, passTok
 }
 
 interface CallWithHeaders {
+  /** Absent for streams, whose messages arrive later. */
+  readonly arrivedMs?: number;
   readonly client: CallClient;
   header(name: string): string | undefined;
 }

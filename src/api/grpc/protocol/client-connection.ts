@@ -24,6 +24,7 @@ export class ClientConnection implements CallClient, ConnectionListener {
   readonly socket: Socket;
   readonly peer: string;
   readonly name: string;
+  readMs = 0;
   readonly #handler: RequestHandler;
   /** Received, and not processed yet. */
   readonly #waiting: ChangingMemory;
@@ -53,6 +54,7 @@ export class ClientConnection implements CallClient, ConnectionListener {
     this.#connection = new ServerConnection(options, this);
     socket.setNoDelay(true);
     socket.on('data', (bytes: Buffer) => {
+      this.readMs = performance.now();
       if (receiveTurns.hasTime()) this.#receiveAll(bytes);
       else this.#receiveLater(bytes);
     });

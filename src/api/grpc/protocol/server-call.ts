@@ -28,6 +28,8 @@ export interface CallClient {
   readonly peer: string;
   /** For limits per client. */
   readonly name: string;
+  /** When the packet was read that is being processed. It may have waited for its turn since. */
+  readonly readMs: number;
   /** Counts the memory of the call when all that has arrived was processed: most requests are complete then. */
   countLater(call: ServerCall): void;
 }
@@ -67,6 +69,8 @@ const longestTimerMs = 2 ** 31 - 1;
 export class ServerCall<Request = unknown> extends EventEmitter implements StreamListener {
   readonly client: CallClient;
   readonly head: RequestHead;
+  /** When its headers were read. */
+  readonly arrivedMs: number;
   readonly #stream: Stream;
   readonly #method: Method;
   readonly #observer: CallObserver;
@@ -97,6 +101,7 @@ export class ServerCall<Request = unknown> extends EventEmitter implements Strea
     super();
     this.client = client;
     this.head = head;
+    this.arrivedMs = client.readMs;
     this.#stream = stream;
     this.#method = method;
     this.#observer = method.observe(this);
