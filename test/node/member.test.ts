@@ -256,17 +256,14 @@ test('a member that was paused for more than 60 s vouches for nothing, also befo
   await clock.during(paused.registry.list({}), 'a read');
   expect(paused.status().vouches).toBe(true);
 
-  const read = paused.registry.list({});
+  const read = paused.registry.list({}).catch(() => {});
   clock.pause(61_000);
   // Messages are read before timers run. The response of the leader is one.
   await waitFor(async () => !paused.status().vouches || undefined, {
     timeoutMs: 10_000,
     what: 'the member to notice the pause',
   });
-  await clock.during(
-    read.catch(() => {}),
-    'the read',
-  );
+  await clock.during(read, 'the read');
   await clock.pass(2_000);
   expect(paused.status().vouches).toBe(true);
   await clock.during(cluster.stop(), 'the stop');

@@ -125,7 +125,8 @@ test('attackers on the peer port change nothing, also after a restart', async ()
     ready: [200, 200, 200],
     services: ['billing', 'manifest'],
   };
-  expect(await observe()).toMatchObject(expected);
+  // Members register themselves after they are ready.
+  await expect.poll(observe).toMatchObject(expected);
   const { term } = await cluster.status(0);
 
   for (const attacker of attackers) {
@@ -144,5 +145,5 @@ test('attackers on the peer port change nothing, also after a restart', async ()
   await Promise.all(cluster.members.map((_, i) => cluster.kill(i, 'SIGTERM')));
   for (let i = 0; i < 3; i++) cluster.startMember(i);
   await cluster.ready();
-  expect(await observe()).toMatchObject(expected);
+  await expect.poll(observe).toMatchObject(expected);
 }, 300_000);
