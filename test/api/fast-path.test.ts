@@ -4,7 +4,7 @@ import { connect, type Socket } from 'node:net';
 import { PassThrough } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import { setImmediate } from 'node:timers/promises';
-import { describe, expect, onTestFinished, test } from 'vitest';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { completeLimits } from '../../src/api/api-options.ts';
 import { HeldMemory } from '../../src/api/held-memory.ts';
 import { recognize } from '../../src/api/rest/fast-path/recognize.ts';
@@ -167,6 +167,16 @@ describe('a connection of the fast path', () => {
       while (accepted.bytesWritten === before) await setImmediate();
     }
     await expect.poll(() => [accepted.destroyed, heldMemory.bytes]).toEqual([true, 0]);
+  });
+
+  test('is closed if an unexpected error occurs outside of a route', async () => {
+    const { open, fake } = await start();
+    vi.spyOn(fake, 'position').mockImplementationOnce(() => {
+      throw new Error('unexpected');
+    });
+    const connection = await open();
+    await connection.write(heartbeat);
+    expect(await connection.closed).toBe('');
   });
 
   test('is closed when the server closes', async () => {

@@ -110,7 +110,10 @@ class FastConnection {
     const head = earlier?.head ?? recognize(packet, this.#path.table);
     const arrivedMs = earlier?.arrivedMs ?? arrivalOn(this.socket);
     if (head && packet.length === head.headBytes + head.bodyBytes) {
-      void this.#serve(head, packet, arrivedMs);
+      this.#serve(head, packet, arrivedMs).catch((error: unknown) => {
+        this.#path.logger.error({ err: error }, 'a response could not be sent');
+        this.socket.destroy();
+      });
     } else if (head && packet.length === head.headBytes) {
       this.#incomplete = { head, packet, arrivedMs, timer: setTimeout(() => this.#handOver(packet), bodyWaitMs) };
       this.#waiting.set(packet.length);
