@@ -33,3 +33,23 @@ test.each([
   await watch.return?.();
   await expect.poll(() => close.mock.calls.length).toBe(connections - 1);
 });
+
+test('after a call without a response, a gRPC client gets a new connection and keeps its watch on the old one', async () => {
+  const face = await startGrpc();
+  const member = grpcTransport.connect(face.address);
+  const requests = vi.spyOn(Client.prototype, 'makeUnaryRequest');
+  const close = vi.spyOn(Client.prototype, 'close');
+  onTestFinished(async () => {
+    vi.restoreAllMocks();
+    member.close();
+    await face.close();
+  });
+  const watch = member.watch({})[Symbol.asyncIterator]();
+  await watch.next();
+  await expect(member.health({ timeoutMs: 0 })).rejects.toThrow();
+  await member.health();
+  expect(new Set(requests.mock.contexts).size).toBe(2);
+  expect(close).not.toHaveBeenCalled();
+  await watch.return?.();
+  await expect.poll(() => close.mock.calls.length).toBe(1);
+});

@@ -272,25 +272,19 @@ class GrpcMember implements Member {
     for (const client of [this.#connection.client, ...this.#replaced]) client.close();
   }
 
-  /**
-   * A connection without a response may have been dropped by a load balancer, so the next call gets a new one. Other calls and
-   * watches stay on the old one until its next keepalive.
-   */
-  #reconnect(silent: Connection): void {
-    if (this.#isClosed || silent !== this.#connection) return;
-    silent.client.close();
+  /** Later calls get a new connection. Calls and watches that have begun stay on the old one. */
+  #replace(old: Connection): void {
+    if (this.#isClosed || old !== this.#connection) return;
+    this.#replaced.add(old.client);
+    old.whenIdle(() => {
+      this.#replaced.delete(old.client);
+      old.client.close();
+    });
     this.#connection = connect(this.#address);
   }
 
   #connectionForCall(): Connection {
-    const last = this.#connection;
-    if (this.#isClosed || !last.hasTooManyCancelled) return last;
-    this.#replaced.add(last.client);
-    last.whenIdle(() => {
-      this.#replaced.delete(last.client);
-      last.client.close();
-    });
-    this.#connection = connect(this.#address);
+    if (this.#connection.hasTooManyCancelled) this.#replace(this.#connection);
     return this.#connection;
   }
 
@@ -312,7 +306,8 @@ class GrpcMember implements Member {
         timeoutMs === undefined ? {} : { deadline: Date.now() + Math.min(timeoutMs, longestTimerMs) },
         (error, response) => {
           signal?.removeEventListener('abort', cancel);
-          if (error && isSilence(error)) this.#reconnect(connection);
+          // A load balancer may have dropped a connection that does not respond.
+          if (error && isSilence(error)) this.#replace(connection);
           if (error) reject(failureOf(error, this.#address));
           else if (response === undefined) reject(new RegistryError('internal_error', 'The response is empty.'));
           else resolve(response);
