@@ -22,7 +22,7 @@ const cases: readonly (readonly [title: string, method: string, sent: string[], 
   ['an unknown method', 'Other', [''], [], status.UNIMPLEMENTED],
 ];
 
-describe.each(otherClients)('$name', ({ missing, start }) => {
+describe.each(otherClients)('$name', ({ name, missing, start }) => {
   // The title says why tests are skipped.
   describe.skipIf(missing).each(servers)(missing ?? 'with the server %s', (_whose, startServer) => {
     let client: ReturnType<typeof start>;
@@ -37,7 +37,9 @@ describe.each(otherClients)('$name', ({ missing, start }) => {
     });
 
     test.each(cases)('%s', async (_title, method, texts, received, code) => {
-      const { content, ...rest } = await client.call({ method, texts });
+      // curl 7 drops a response that is complete before the request is, so it sends no message to an unknown method.
+      const isAnsweredEarly = name === 'curl' && code === status.UNIMPLEMENTED;
+      const { content, ...rest } = await client.call({ method, texts: isAnsweredEarly ? [] : texts });
       const expected = contentOf(received);
       expect(rest).toEqual({ code });
       expect(content).toBe(typeof content === 'number' ? expected.length : expected.toString('latin1'));
