@@ -170,7 +170,8 @@ export class Member {
   /** Prepares this member for maintenance, or ends that. @throws RegistryError if the cluster needs it */
   drain(isDrained: boolean): Promise<void> {
     const report = () => this.#guarded(() => this.#report());
-    return drain(isDrained, { cluster: this.cluster, report, carryOut: (wish) => this.carryOut(wish) });
+    const { clock } = this.#environment;
+    return drain(isDrained, { clock, cluster: this.cluster, report, carryOut: (wish) => this.carryOut(wish) });
   }
 
   #askLeader(request: OperatorRequest): void {

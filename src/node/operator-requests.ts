@@ -11,6 +11,9 @@ import { problemWith } from './membership-keeper.ts';
 
 const askEveryMs = 200;
 
+/** Enough for a report to reach another member, and for that member's report to come back. */
+const exchangeOfReportsMs = 500;
+
 /** What an operator wants: a member removed, or another leader. */
 export type Wish = { readonly remove: NodeId } | { readonly lead: NodeId };
 
@@ -63,6 +66,7 @@ export async function carryOut(wish: Wish, host: OperatorHost): Promise<void> {
 }
 
 export interface DrainHost {
+  readonly clock: Clock;
   readonly cluster: Pick<LocalCluster, 'drained' | 'status' | 'successor'>;
   /** Sends this member's report to the others. */
   report(): void;
@@ -70,17 +74,22 @@ export interface DrainHost {
 }
 
 /** Drains this member, or ends that. @throws RegistryError; the member is then as it was before */
-export async function drain(isDrained: boolean, { cluster, report, carryOut }: DrainHost): Promise<void> {
+export async function drain(isDrained: boolean, { clock, cluster, report, carryOut }: DrainHost): Promise<void> {
   const set = (drained: boolean) => {
     cluster.drained = drained;
     // At once: the operator can drain the next member before the next regular report.
     report();
   };
   if (!isDrained) return set(false);
-  refuseNeededMember(await cluster.status());
-  const { drained: before, successor } = cluster;
+  const earlier = refuseNeededMember(await cluster.status(), () => true);
+  const { drained: before } = cluster;
   set(true);
   try {
+    // A tool can drain all members at the same time. Then those with the first names go first.
+    await new Promise<void>((resolve) => clock.after(exchangeOfReportsMs, resolve));
+    const status = await cluster.status();
+    refuseNeededMember(status, (id) => id < status.node || earlier.includes(id));
+    const { successor } = cluster;
     if (successor !== null) await carryOut({ lead: successor });
   } catch (error) {
     set(before);
@@ -88,11 +97,18 @@ export async function drain(isDrained: boolean, { cluster, report, carryOut }: D
   }
 }
 
-/** A drained member still votes, but its operator was told that it can be stopped. @throws RegistryError */
-function refuseNeededMember({ node, members, failures_tolerated }: ClusterStatus): void {
+/**
+ * A drained member still votes, but its operator was told that it can be stopped.
+ * @returns the other drained voters that go first
+ * @throws RegistryError
+ */
+function refuseNeededMember(status: ClusterStatus, goesFirst: (id: NodeId) => boolean): readonly NodeId[] {
+  const { node, members, failures_tolerated } = status;
   const voters = members.filter(({ voter }) => voter);
-  const drained = voters.filter((each) => each.id !== node && each.drained && canCommit(each)).map(({ id }) => id);
-  if (!voters.some(({ id }) => id === node) || drained.length === 0 || drained.length < failures_tolerated) return;
+  const others = voters.filter((each) => each.id !== node && each.drained && canCommit(each));
+  const drained = others.map(({ id }) => id).filter(goesFirst);
+  const isVoter = voters.some(({ id }) => id === node);
+  if (!isVoter || drained.length === 0 || drained.length < failures_tolerated) return drained;
   throw new RegistryError(
     'validation_error',
     `The cluster needs ${node}, because ${names(drained)} ${drained.length === 1 ? 'is' : 'are'} drained. ` +

@@ -45,6 +45,17 @@ test.each(['abc', 'abcde'])('of the members %s, only a minority can be drained',
   expect(cluster.member(leader).status().role).toBe('follower');
 });
 
+test.each([
+  ['abc', 'a'],
+  ['abcde', 'ab'],
+])('if the members %s are drained at the same time, only %s can stop', async (names, expected) => {
+  await start([...names]);
+  const drains = [...names].map((id) => cluster.member(id).drain(true));
+  const outcomes = await clock.during(Promise.allSettled(drains), 'the drains');
+  expect([...names].filter((_id, i) => outcomes[i]?.status === 'fulfilled').join('')).toBe(expected);
+  expect([...names].filter((id) => cluster.member(id).cluster.drained).join('')).toBe(expected);
+});
+
 test('a leader that cannot hand over is not drained', async () => {
   const [leader = ''] = await start();
   cluster.network.fate = (_from, _to, { type }) => (type === 'timeout-now' ? [] : [0]);
