@@ -1,5 +1,6 @@
 import { defaultRegistryLimits } from '../registry/memories.ts';
 import type { OptionName, OptionValues } from './option-table.ts';
+import { looksLikeFile } from './secret-files.ts';
 
 const { requestMemoryMs } = defaultRegistryLimits;
 
@@ -62,6 +63,13 @@ export const optionRules: readonly OptionRule[] = [
     holds: (values) => values['cluster-secret'] === null || values['cluster-secret-file'] === '',
     reason: 'give the secret itself or a file with it, not both',
   },
+  ...(['auth-token', 'cluster-secret'] as const).map(
+    (name): OptionRule => ({
+      involves: [name],
+      holds: (values) => !values[name]?.some(looksLikeFile),
+      reason: `this is the name of a file, which others can guess; to use its content, set ${name}-file instead`,
+    }),
+  ),
   {
     involves: ['heartbeat-interval', 'unhealthy-after'],
     holds: (values) => values['heartbeat-interval'] < values['unhealthy-after'],

@@ -1,4 +1,4 @@
-import { readFileSync } from 'node:fs';
+import { readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { clusterSecret, token } from './option-schemas.ts';
 
@@ -7,6 +7,15 @@ const maxSecrets = 2;
 
 /** Where `join`, `member invite` and `dev` keep the cluster secret. */
 export const secretFileIn = (directory: string) => join(directory, 'cluster-secret');
+
+/** Whether `text` is the name of a file, or has the form of one. Random Base64 can begin with a slash, too, but has capitals. */
+export function looksLikeFile(text: string): boolean {
+  try {
+    return statSync(text).isFile();
+  } catch {
+    return /^[.~]*\/[a-z0-9._/-]+$/.test(text);
+  }
+}
 
 /** One token in each line. @throws Error that says what is wrong with the file, without a token */
 export function readTokenFile(file: string): readonly string[] {

@@ -406,6 +406,13 @@ describe('a cluster secret', () => {
     }
   });
 
+  it.each(['auth-token', 'cluster-secret'])('rejects the name of a file as %s', (name) => {
+    for (const file of [fileWith(secret), '/run/secrets/manifest-cluster-secret']) {
+      expect(problemsOf({ flags: { [name]: file } })).toEqual([expect.stringContaining(`set ${name}-file instead`)]);
+    }
+    expect(problemsOf({ flags: { [name]: '/k3Jx9/QmZt7bW2pLr5Yc8NvD4hGs6AeU1oFiXqTzB0' } })).toEqual([]);
+  });
+
   it('is optional on loopback, and for a cluster of one', () => {
     expect(problemsOf({ flags: { peers } })).toEqual([]);
     expect(problemsOf({ flags: { peers, host: '10.0.0.1', 'peer-host': '127.0.0.1' } })).toEqual([]);
