@@ -44,6 +44,7 @@ export function readOptions(sources: OptionSources): MemberOptions {
   // Without problems every option has its value.
   const options = assemble(values as OptionValues, tokens, secrets);
   requireClusterSecret(options);
+  requireSeparateToken(options);
   return options;
 }
 
@@ -104,6 +105,15 @@ function requireClusterSecret({ peers, peerHost, clusterSecrets, joins }: Member
     `cluster-secret: members that listen beyond loopback (${peerHost}) need one, or anybody could join the cluster. ` +
       'Create it once, copy it to every member, and give it to them with --cluster-secret-file:\n' +
       '    chora-manifest secret --file cluster-secret',
+  ]);
+}
+
+/** @throws OptionsError when clients would know the cluster secret, and send it in plaintext with each write */
+function requireSeparateToken({ authTokens, clusterSecrets }: MemberOptions): void {
+  if (!authTokens?.some((token) => clusterSecrets?.includes(token))) return;
+  throw new OptionsError([
+    'auth-token: must differ from cluster-secret, or every client could act as a member. Create a token, and give it to the members with --auth-token-file:\n' +
+      '    chora-manifest secret --file token',
   ]);
 }
 

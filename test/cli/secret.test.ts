@@ -20,6 +20,7 @@ describe('chora-manifest secret', () => {
     const { code, out, err } = await create();
     expect({ code, err }).toEqual({ code: 0, err: '' });
     expect(out).toContain(`Created ${file}`);
+    expect(out).toContain('either as --cluster-secret-file or as --auth-token-file');
     const { clusterSecrets } = readOptions({ flags: { 'cluster-secret-file': file }, environment: {} });
     expect(clusterSecrets).toEqual([expect.stringMatching(/^[\w-]{43}$/)]);
     expect(out).not.toContain(clusterSecrets?.[0]);

@@ -413,6 +413,16 @@ describe('a cluster secret', () => {
     expect(problemsOf({ flags: { [name]: '/k3Jx9/QmZt7bW2pLr5Yc8NvD4hGs6AeU1oFiXqTzB0' } })).toEqual([]);
   });
 
+  it('must differ from every token, also while one of them is replaced', () => {
+    const flags = {
+      'cluster-secret-file': fileWith(`${next}\n${secret}`),
+      'auth-token-file': fileWith(`old\n${secret}`),
+    };
+    const text = problemsOf({ flags }).join('\n');
+    expect(text).toContain('must differ from cluster-secret');
+    expect(text).not.toContain(secret);
+  });
+
   it('is optional on loopback, and for a cluster of one', () => {
     expect(problemsOf({ flags: { peers } })).toEqual([]);
     expect(problemsOf({ flags: { peers, host: '10.0.0.1', 'peer-host': '127.0.0.1' } })).toEqual([]);

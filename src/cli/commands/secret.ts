@@ -16,6 +16,7 @@ export function addSecretCommand(program: Command, io: CommandIo): void {
       `
 Keep the file outside the data directories, so that a lost disk does not lose the secret.
 Anybody who knows the secret can act as a member. docs/security.md shows how to replace it.
+For the token of the clients (--auth-token-file), create a second file. Never give them the cluster secret.
 
 Examples:
   Create the secret on one machine and copy it to the others:
@@ -29,7 +30,7 @@ ${exitCodesHelp}`,
     .action(({ file }: { readonly file: string }) => {
       io.write(
         createSecret(file)
-          ? `Created ${file} with a new cluster secret. Copy it to every member: --cluster-secret-file ${file}\n`
+          ? `Created ${file} with a new secret. Copy it to every member, and use it either as --cluster-secret-file or as --auth-token-file.\n`
           : `${file} exists and was not changed.\n`,
       );
     });
