@@ -98,16 +98,14 @@ function withUrl<Result>(connecting: () => Result): Result {
 }
 
 async function tokenIn(file: string): Promise<string> {
-  const { readTokenFile } = await import('../config/secret-files.ts');
+  const { looksLikeSecret, readTokenFile } = await import('../config/secret-files.ts');
   try {
     // The file of a member has a second token while the first one is being replaced. Both are valid.
     const [token = ''] = readTokenFile(file);
     return token;
   } catch (error) {
-    throw new CommandError(
-      `--token-file (or MANIFEST_AUTH_TOKEN_FILE) "${file}": ${messageOf(error)}`,
-      exitCodes.usage,
-    );
+    const name = looksLikeSecret(file) ? '(secret)' : `"${file}"`;
+    throw new CommandError(`--token-file (or MANIFEST_AUTH_TOKEN_FILE) ${name}: ${messageOf(error)}`, exitCodes.usage);
   }
 }
 

@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { nearestName } from '../registry/nearest-name.ts';
 import { configVariable, type OptionSpec, optionTable, variableOf, variablesOfOthers } from './option-table.ts';
+import { looksLikeSecret } from './secret-files.ts';
 
 export interface OptionSources {
   /** By option name. */
@@ -38,7 +39,8 @@ export function gatherOptions(sources: OptionSources, problems: string[]): Reado
 export function asWritten(name: string, option: GivenOption | undefined): string {
   const spec = specByName.get(name);
   const text = option?.text ?? spec?.fallback ?? '';
-  const value = spec?.secret ? '(secret)' : JSON.stringify(text.length > 60 ? `${text.slice(0, 60)}…` : text);
+  const isSecret = spec?.secret || (name.endsWith('-file') && looksLikeSecret(text));
+  const value = isSecret ? '(secret)' : JSON.stringify(text.length > 60 ? `${text.slice(0, 60)}…` : text);
   switch (option?.form) {
     case 'flag':
       return `--${name} ${value}`;

@@ -17,6 +17,11 @@ export function looksLikeFile(text: string): boolean {
   }
 }
 
+/** Whether the name of a file is probably the secret itself, given by mistake. Messages must not show it. */
+export function looksLikeSecret(file: string): boolean {
+  return /^([\w-]{32,}|[A-Za-z0-9+/]{30,}=+)$/.test(file) && !looksLikeFile(file);
+}
+
 /** One token in each line. @throws Error that says what is wrong with the file, without a token */
 export function readTokenFile(file: string): readonly string[] {
   return readLines(file, 'token', token);
@@ -40,6 +45,7 @@ function readLines(file: string, what: string, schema: typeof token | typeof clu
 }
 
 function readText(file: string, what: string): string {
+  if (looksLikeSecret(file)) throw new Error(`no such file; give the name of a file, not the ${what} itself`);
   let text: string;
   try {
     text = readFileSync(file, 'utf8').trim();

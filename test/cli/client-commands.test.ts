@@ -246,6 +246,7 @@ describe('deregister', () => {
     expect(await tokenOf(['--token-file', file], { MANIFEST_AUTH_TOKEN: 'x' })).toBe('Bearer from-file');
     expect(await tokenOf([], { MANIFEST_AUTH_TOKEN_FILE: file })).toBe('Bearer from-file');
     expect(await tokenOf(['--token', 'from-flag'], { MANIFEST_AUTH_TOKEN_FILE: file })).toBe('Bearer from-flag');
+    expect(await tokenOf(['--token-file', 'c0ffee'.repeat(8)])).not.toContain('c0ffee');
     expect(await tokenOf(['--token-file', empty])).toContain('the file is empty');
     expect(await tokenOf(['--token-file', join(directory, 'none')])).toContain('the file cannot be read');
     rmSync(directory, { recursive: true });

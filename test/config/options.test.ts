@@ -423,6 +423,12 @@ describe('a cluster secret', () => {
     expect(text).not.toContain(secret);
   });
 
+  it.each(['auth-token-file', 'cluster-secret-file'])('is not shown if it is given as %s', (name) => {
+    const text = problemsOf({ flags: { [name]: secret } }).join('\n');
+    expect(text).toContain('give the name of a file');
+    expect(text).not.toContain(secret);
+  });
+
   it('is optional on loopback, and for a cluster of one', () => {
     expect(problemsOf({ flags: { peers } })).toEqual([]);
     expect(problemsOf({ flags: { peers, host: '10.0.0.1', 'peer-host': '127.0.0.1' } })).toEqual([]);
