@@ -26,7 +26,7 @@ const oldestSupportedNode = 22;
 
 /** Settings that are valid but often a mistake. */
 export function warningsOf(options: MemberOptions, nodeVersion = process.versions.node): string[] {
-  const { peers, joins, host, nodeId, peerPort, authTokens, clusterSecrets, storage } = options;
+  const { peers, joins, host, nodeId, peerHost, peerPort, authTokens, clusterSecrets, storage } = options;
   const warnings: string[] = [];
   // A member that joins a cluster need not name all of them.
   if (peers.size % 2 === 0 && !joins) {
@@ -38,6 +38,11 @@ export function warningsOf(options: MemberOptions, nodeVersion = process.version
   if (!ownAddress.endsWith(`:${peerPort}`)) {
     warnings.push(
       `peers: the other members use ${ownAddress}, but peer-port is ${peerPort}. This is correct only with port mapping`,
+    );
+  }
+  if (peers.size > 1 && isLoopback(peerHost) && !isLoopback(ownAddress.replace(/:\d+$/, ''))) {
+    warnings.push(
+      `peers: the other members use ${ownAddress}, but this member listens only on ${peerHost}; set host or peer-host`,
     );
   }
   if (authTokens === null && !isLoopback(host)) {

@@ -371,9 +371,10 @@ export function adviceToMember(situation: Situation): string | null {
   // Others can be members of a cluster from before a backup was restored.
   const isExpected = (id: NodeId) => members.includes(id) || configured.includes(id);
   const expected = new Map([...unconnected].filter(([id]) => isExpected(id)));
+  // Without a majority, the missing members matter more, unless this member has no address to reach them.
+  const hasNoAddresses = configured.length === 1 && founders.length > 1;
   return (
-    // Without a majority, the missing members matter more.
-    (hasMajority ? adviceOnPeers(situation, members) : null) ??
+    (hasMajority || hasNoAddresses ? adviceOnPeers(situation, members) : null) ??
     adviceOnConnections(expected) ??
     adviceOnSilence(self.id, silent.filter(isExpected))
   );

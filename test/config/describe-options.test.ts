@@ -51,6 +51,7 @@ describe('what is allowed and deserves a warning', () => {
     ],
     ['a cluster of one', {}, 'there is no failover'],
     ['a peer port that is not its own', { peers: three, 'peer-port': '9503' }, 'peer-port is 9503'],
+    ['a peer port that the others cannot reach', { peers: three }, 'listens only on 127.0.0.1'],
     ['no token beyond loopback', { host: '0.0.0.0' }, 'MANIFEST_AUTH_TOKEN'],
     ['no cluster secret on loopback', { peers: three }, 'every process on this machine can act as a member'],
     ['an address that nobody else can reach', { host: '0.0.0.0' }, 'MANIFEST_REST_ADDRESS'],

@@ -573,6 +573,11 @@ describe('a founded member', () => {
     );
   });
 
+  test('asks for --peers when a founder has no address of the others, also without a majority', () => {
+    const founding = member({ founders: disks('a1', 'b1', 'c1'), hasVoted: true, configured: ['a'] });
+    expect(founding.advice(0)).toContain('--peers names only a. Start it with the addresses of a, b and c.');
+  });
+
   test('names a process with the configuration of a running member, and does not blame the member', () => {
     const founding = member(founded);
     founding.heard('b', 'b2', says(), 0, '10.0.0.9');
