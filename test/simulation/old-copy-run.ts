@@ -85,7 +85,8 @@ export class OldCopyRun {
     await this.#operated.pass(3);
     // Nobody can tell it yet, so these writes are lost. Its log can become longer than that of the cluster.
     const clusterIndex = Math.max(...this.#joined.map(({ member }) => member?.status().lastIndex ?? 0));
-    for (let write = this.#random.pick([0, clusterIndex + 30]); write > 0; write--) {
+    const writes = this.#random.pick([0, clusterIndex + 30]);
+    for (let write = 0; write < writes; write++) {
       const registration = { name: 'alone', id: 'alone', version: '1.0.0', interfaces: { CLI: 'x' } };
       first.process?.run(() => void first.member?.registry.register(registration).catch(expectRefusal));
       await this.#operated.pass(0.01);
@@ -101,18 +102,23 @@ export class OldCopyRun {
     await this.#operated.pass(2);
     this.#operated.calm();
     await this.#operated.pass(noticeTimeouts);
-    this.#expectNotToServe(first);
+    // If the others have restarted and cannot prove its loss, a copy without writes of its own catches up like any follower.
+    this.#expectNotToServe(first, writes === 0 ? this.#joined : []);
     await this.#operated.pass(1);
     for (const host of stopped) this.#operated.start(host, ids, true);
     await this.#operated.expectToServe(this.#joined, 'beside an old copy');
     await this.#operated.expectToRead(this.#joined);
   }
 
-  #expectNotToServe(host: Host): void {
+  /** @param leaders those whose data it may serve */
+  #expectNotToServe(host: Host, leaders: readonly Host[] = []): void {
     this.#operated.call(
       host,
       ({ registry }) => registry.list({}),
-      () => this.#world.violate('old-copy', `an old copy of ${host.id} serves beside its cluster`),
+      (_cluster, { leader }) => {
+        if (leaders.some(({ id }) => id === leader)) this.#operated.read(host);
+        else this.#world.violate('old-copy', `an old copy of ${host.id} serves beside its cluster`);
+      },
     );
   }
 }
