@@ -206,3 +206,15 @@ test('the member that is to be replaced does not issue the invitation, which wou
   expect(members.map(({ last }) => last.method)).toEqual(['GET', 'POST']);
   expect(err).toContain('while the member at 10.0.0.2:8503 keeps running');
 });
+
+test('--config also names the address of the member, unless --url or MANIFEST_URL does', async () => {
+  const config = join(folder, 'config.json');
+  const { hostname: host, port } = new URL(face.url);
+  writeFileSync(config, JSON.stringify({ host, 'rest-port': Number(port), 'cluster-secret': secret }));
+  const words = ['member', 'transfer-leader', 'node-3'];
+  expect((await run([...words, '--config', config])).code).toBe(0);
+  expect((await run(words, { environment: { MANIFEST_CONFIG: config } })).code).toBe(0);
+  const other = 'http://127.0.0.1:2';
+  expect((await run([...words, '--config', config, '--url', other])).err).toContain(other);
+  expect((await run([...words, '--config', config], { environment: { MANIFEST_URL: other } })).err).toContain(other);
+});
