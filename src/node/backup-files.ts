@@ -57,6 +57,11 @@ export function readBackup(path: string): Promise<Backup> {
   return withFile(path, readBackupFile);
 }
 
+/** Also true for a backup that is cut short, or from another release: each begins with its header. */
+export function beginsLikeBackup(path: string): Promise<boolean> {
+  return withFile(path, async ({ read }) => Buffer.from(await read(0, 32)).includes('{"format":', 1));
+}
+
 /** @param take gets each chunk @throws BackupError */
 export async function readBackupFile(
   file: BackupFile,
@@ -155,7 +160,9 @@ export async function restoreInto(files: Files, file: BackupFile, wallMs: number
 /** A backup of all that a stopped member has in its data directory. @throws BackupError, or what is wrong with the directory */
 export async function backUpDirectory(directory: string): Promise<AsyncIterable<Uint8Array>> {
   if (!statSync(join(directory, memberPath), { throwIfNoEntry: false })) {
-    throw new BackupError(`There is no data of a cluster in ${directory}: it has no file ${memberPath}.`);
+    throw new BackupError(
+      `There is no data of a cluster in ${directory}: it has no file ${memberPath}. If it contains backups, name one of them.`,
+    );
   }
   const storage = new DurableStorage(new ReadOnlyFiles(directory));
   try {

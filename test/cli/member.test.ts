@@ -218,3 +218,11 @@ test('--config also names the address of the member, unless --url or MANIFEST_UR
   expect((await run([...words, '--config', config, '--url', other])).err).toContain(other);
   expect((await run([...words, '--config', config], { environment: { MANIFEST_URL: other } })).err).toContain(other);
 });
+
+test('a backup replaces no other file, and needs an existing directory', async () => {
+  const file = join(folder, 'secret');
+  writeFileSync(file, secret);
+  const save = (target: string) => run(['snapshot', 'save', target, '--url', face.url, '--cluster-secret-file', file]);
+  expect(await save(file)).toMatchObject({ code: 2, err: expect.stringContaining('exists and is not a backup') });
+  expect(await save(join(folder, 'a', 'b'))).toMatchObject({ code: 2, err: expect.stringContaining('no directory') });
+});

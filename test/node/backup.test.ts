@@ -2,7 +2,13 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'n
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { BackupError, backUpDirectory, readBackup, restoreBackup } from '../../src/node/backup-files.ts';
+import {
+  BackupError,
+  backUpDirectory,
+  beginsLikeBackup,
+  readBackup,
+  restoreBackup,
+} from '../../src/node/backup-files.ts';
 import type { Member } from '../../src/node/member.ts';
 import type { WatchEvent } from '../../src/registry/records.ts';
 import { DurableStorage } from '../../src/storage/durable-storage.ts';
@@ -90,7 +96,7 @@ test('the command names the directory, which is not the one of the member if --d
   await cluster.start();
   await save(await cluster.member('a').backUp());
   const data = join(directory, 'data');
-  const { code, err } = await run(['snapshot', 'restore', file, '--data-dir', data], { isTerminal: true });
+  const { code, err } = await run(['snapshot', 'restore', file, '--data-dir', data]);
   expect([code, err]).toEqual([0, expect.stringContaining(`The backup is in ${data}. Now start the member`)]);
 });
 
@@ -275,6 +281,7 @@ describe('a backup file', () => {
     await storage.open();
     await storage.initialise(identity, membership);
     await expect(backUpDirectory(data)).rejects.toThrow('Another process uses the data directory');
+    expect((await run(['snapshot', 'inspect', data])).err).toContain('Stop it first.');
     await storage.close();
     // LevelDB begins a new LOG, which nobody reads, when its lock is checked.
     const names = () => readdirSync(data, { recursive: true, encoding: 'utf8' }).filter((name) => !/LOG/.test(name));
@@ -284,6 +291,13 @@ describe('a backup file', () => {
     rmSync(join(data, 'history'), { recursive: true });
     await backUpDirectory(data);
     expect(names()).not.toContain('history');
+  });
+
+  test('is recognised by its beginning, so that a later one can replace it', async () => {
+    writeFileSync(file, readFileSync(file).subarray(0, 40));
+    expect(await beginsLikeBackup(file)).toBe(true);
+    writeFileSync(file, '{"format":1}');
+    expect(await beginsLikeBackup(file)).toBe(false);
   });
 
   test('is not taken from another directory, which stays as it is', async () => {

@@ -1,12 +1,20 @@
 import { lstatSync, mkdtempSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join, resolve } from 'node:path';
+import { dirname, join, resolve } from 'node:path';
 import { Argument, type Command } from 'commander';
-import { type Backup, backUpDirectory, readBackup, restoreBackup, saveBackup } from '../../node/backup-files.ts';
+import {
+  type Backup,
+  backUpDirectory,
+  beginsLikeBackup,
+  readBackup,
+  restoreBackup,
+  saveBackup,
+} from '../../node/backup-files.ts';
 import { RegistryError } from '../../registry/errors.ts';
 import { formatTimestamp } from '../../registry/views.ts';
 import { makeDirectory, privateUmask } from '../../storage/make-directory.ts';
-import { type CommandIo, hint } from '../command-io.ts';
+import { StorageLockedError } from '../../storage/storage.ts';
+import type { CommandIo } from '../command-io.ts';
 import { CommandError, exitCodes, exitCodesHelp } from '../exit-codes.ts';
 import { addOperatorOptions, callAsOperator, type OperatorFlags } from '../operator-call.ts';
 import { type Column, type OutputFormat, outputOption, renderData, renderTable } from '../output.ts';
@@ -60,7 +68,7 @@ Examples:
   $ chora-manifest snapshot restore backup.snapshot --data-dir /var/lib/manifest
 
 The secret and the data directory can also come from the variables of the member, or from its --config file.
-With "chora-manifest dev", you need no options in its folder.
+With "chora-manifest dev", save needs no options in its folder. A dev cluster cannot be restored.
 ${exitCodesHelp}`,
     )
     .action((action: Action, file: string, flags: SnapshotFlags) => runAndReport(action, file, flags, io));
@@ -100,8 +108,12 @@ async function runAndReport(action: Action, file: string, flags: SnapshotFlags, 
   try {
     const summary = summaryOf(await run(action, file, flags, io));
     io.write((await renderData(summary, flags.output)) ?? `${renderTable(columns, [summary], io.colour)}\n`);
-    if (action === 'restore') hint(io, nextStepsWith(memberOptionsFrom({ ...flags }).dataDir));
+    // Also for scripts: without --data-dir, this is the only sign that the members will not find the backup.
+    if (action === 'restore') io.writeError(nextStepsWith(memberOptionsFrom({ ...flags }).dataDir));
   } catch (error) {
+    if (error instanceof StorageLockedError) {
+      throw new CommandError('A member still runs with this data directory. Stop it first.');
+    }
     if (error instanceof RegistryError || error instanceof CommandError) throw error;
     throw new CommandError(error instanceof Error ? error.message : String(error));
   }
@@ -110,7 +122,7 @@ async function runAndReport(action: Action, file: string, flags: SnapshotFlags, 
 async function run(action: Action, file: string, flags: SnapshotFlags, io: CommandIo): Promise<Backup> {
   switch (action) {
     case 'save': {
-      requireRegularFile(file);
+      await requirePlaceForBackup(file);
       const parts = await callAsOperator(flags, { method: 'GET', path: '/v1/snapshot' });
       const stopping = new AbortController();
       void watchStopSignals(io.signals).first.then((name) => stopping.abort(new CommandError(`stopped by ${name}`)));
@@ -124,13 +136,17 @@ async function run(action: Action, file: string, flags: SnapshotFlags, io: Comma
   }
 }
 
-/** The rename at the end of `save` would replace a pipe or `/dev/stdout`. */
-function requireRegularFile(file: string): void {
-  if (file !== '-' && (lstatSync(file, { throwIfNoEntry: false })?.isFile() ?? true)) return;
-  throw new CommandError(
-    `"${file}" is not a regular file. Save the backup to one, and copy it from there.`,
-    exitCodes.usage,
-  );
+/** The rename at the end of `save` would replace anything, such as a pipe, `/dev/stdout` or the cluster secret. */
+async function requirePlaceForBackup(file: string): Promise<void> {
+  const refusal = (message: string) => new CommandError(message, exitCodes.usage);
+  if (!isDirectory(dirname(file))) throw refusal(`There is no directory "${dirname(file)}". Create it first.`);
+  const found = lstatSync(file, { throwIfNoEntry: false });
+  if (file === '-' || found?.isFile() === false) {
+    throw refusal(`"${file}" is not a regular file. Save the backup to one, and copy it from there.`);
+  }
+  if (found?.size && !(await beginsLikeBackup(file))) {
+    throw refusal(`"${file}" exists and is not a backup. Choose another name, or delete the file first.`);
+  }
 }
 
 function isDirectory(path: string): boolean {
