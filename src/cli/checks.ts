@@ -19,10 +19,7 @@ type Verdict = readonly [Finding['result'], details: string];
  * @param discovered the response at the address that each other member announces
  */
 export function findingsOf(given: readonly View[], discovered: ReadonlyMap<string, View>, url: string): Finding[] {
-  const identity = bestOf(given, url).cluster_identity;
-  // The given member can be the one that is cut off.
-  const peers = [...discovered.values()].filter(({ status }) => status?.cluster_identity === identity);
-  const cluster = bestOf([...given, ...peers], url);
+  const cluster = clusterOf(given, discovered, url);
   const viewOf = (id: string) => given.find(({ status }) => status?.node === id) ?? discovered.get(id);
   const others = given.filter((view) => !cluster.members.some(({ id }) => viewOf(id) === view));
   const verdicts: (readonly [check: string, Verdict | null])[] = [
@@ -37,15 +34,36 @@ export function findingsOf(given: readonly View[], discovered: ReadonlyMap<strin
   return verdicts.flatMap(([check, verdict]) => (verdict ? { check, result: verdict[0], details: verdict[1] } : []));
 }
 
+/** The best response from the cluster of the given members, which can be the ones that are cut off. */
+export function clusterOf(given: readonly View[], discovered: ReadonlyMap<string, View>, url: string): ClusterStatus {
+  const identity = bestOf(given, url).cluster_identity;
+  const peers = [...discovered.values()].filter(({ status }) => status?.cluster_identity === identity);
+  return bestOf([...given, ...peers], url);
+}
+
 function ofCluster({ leader, advice, node }: ClusterStatus): Verdict {
   if (advice !== null) return ['problem', advice];
   return leader === null ? ['problem', `${node} has no leader.`] : ['ok', `leader ${leader}`];
 }
 
-function ofRedundancy({ members, failures_tolerated: tolerated }: ClusterStatus): Verdict {
+/** Without a majority, no member can be replaced. */
+export function lacksMajority({ leader, members }: ClusterStatus): boolean {
+  const voters = members.filter(({ voter }) => voter);
+  return (
+    leader === null && voters.length > 0 && 2 * voters.filter(({ reachable }) => reachable).length <= voters.length
+  );
+}
+
+export const lastResort = 'if they are lost for good, see "Back up and restore" in docs/operations.md';
+
+function ofRedundancy(cluster: ClusterStatus): Verdict {
+  const { members, failures_tolerated: tolerated } = cluster;
   const voters = members.filter(({ voter }) => voter).length;
   const state = `${voters} ${voters === 1 ? 'voter' : 'voters'}, ${renderTolerance(tolerated)}`;
   const add = 'see "Add a member" in docs/operations.md';
+  if (lacksMajority(cluster)) {
+    return ['problem', `Fewer than a majority of the ${voters} voters respond. Start the others. Only ${lastResort}.`];
+  }
   if (tolerated < Math.floor((voters - 1) / 2)) {
     return ['problem', `${state}, because members are stopped, cut off or far behind. Do not stop another one.`];
   }
@@ -76,9 +94,8 @@ function ofMember(
   const own = isItself ? ofDifference(view, cluster) : null;
   if (own) return own;
   if (!reachable) {
-    const fix = isItself
-      ? 'It runs, so check the network between them.'
-      : 'Start it, or read its log. If it is lost, see "Replace a member" in docs/operations.md.';
+    const ifLost = lacksMajority(cluster) ? '' : ' If it is lost, see "Replace a member" in docs/operations.md.';
+    const fix = isItself ? 'It runs, so check the network between them.' : `Start it, or read its log.${ifLost}`;
     if (isStandbyOrReplica(member)) {
       return [
         'warning',

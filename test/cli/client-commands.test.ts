@@ -275,6 +275,8 @@ describe('status', () => {
       'node-1  leader       4     120     118      2    1h02m   0.1.0    http://node-1:8500',
       'node-2  follower     4     120     118      2    1h02m   0.1.0    http://node-2:8500',
       'node-3  unreachable  4     120     118      ?    ?       0.1.0    http://node-3:8500',
+      '',
+      'Next step: Restart node-3, or restore the connection. If its data is lost, replace it.',
     ]);
   });
 
@@ -305,7 +307,7 @@ describe('status', () => {
     const linesOf = async () => (await run(['status', '--url', member.url])).out.trimEnd().split('\n');
     const lines = await linesOf();
     expect(lines[0]).toBe('2 of 3 members, leader node-1, one more failure tolerated');
-    expect(lines.slice(-9)).toEqual([
+    expect(lines.slice(-11)).toEqual([
       '2 of 3 instances up, 12 services need attention',
       'region eu-2: 50 of 53 instances failed, 4 services affected',
       'region eu-3: no instance up, 4 services affected',
@@ -315,9 +317,11 @@ describe('status', () => {
       'web      unhealthy  2 of 3  ?       -',
       'shop     expired    2 of 3  ?       -',
       'and 9 more',
+      '',
+      'Next step: Restart node-3, or restore the connection. If its data is lost, replace it.',
     ]);
     shown = { ...overview, instances_up: 3, problems: [], problems_total: 0 };
-    expect((await linesOf()).at(-1)).toBe('3 of 3 instances up, no service needs attention');
+    expect((await linesOf()).at(-3)).toBe('3 of 3 instances up, no service needs attention');
   });
 
   it('ends with 4 when nobody leads, and still shows the members', async () => {

@@ -115,3 +115,26 @@ test('writes a bundle with the responses of all members, and sends the token onl
   const hasToken = servers.map(({ requests }) => requests.some(({ headers }) => headers.authorization));
   expect(hasToken).toEqual([true, false, false]);
 });
+
+test('status ends with the next step for a stopped member', async () => {
+  const status = async () => (await run(['status', '--url', urls[0] ?? ''])).out;
+  expect(await status()).not.toContain('Next step');
+  reported[2] = { reachable: false };
+  expect(await status()).toMatch(/\n\nNext step: Restart node-3, .* replace it\.\n$/);
+});
+
+test('without a majority, doctor and status point to the recovery, because no member can be replaced', async () => {
+  await Promise.all(servers.slice(1).map((server) => server.stop()));
+  reported = [{}, { reachable: false }, { reachable: false }];
+  responses[0] = { leader: null, failures_tolerated: 0, cluster_identity: 'cafe' };
+  const { out } = await doctor();
+  expect(out).toContain('lost for good, see "Back up and restore"');
+  expect(out).not.toMatch(/Replace a member|Do not stop another/);
+  expect((await run(['status', '--url', urls[0] ?? ''])).err).toContain('lost for good, see "Back up and restore"');
+});
+
+test('also checks a member that the given one does not know', async () => {
+  const members = statusOf().members.map((member, i) => ({ ...member, rest_address: urls[i] }));
+  responses[0] = { leader: null, members: members.slice(0, 2) };
+  expect(await complaints()).toEqual([1, expect.stringMatching(/^node-1: problem: .* has no leader/)]);
+});

@@ -1,6 +1,6 @@
 import { writeFile } from 'node:fs/promises';
 import type { Command } from 'commander';
-import { type Finding, findingsOf } from '../checks.ts';
+import { clusterOf, type Finding, findingsOf } from '../checks.ts';
 import type { CommandIo } from '../command-io.ts';
 import { addConnectionOptions, type ConnectionFlags } from '../connection-options.ts';
 import { CommandError, exitCodes, exitCodesHelp } from '../exit-codes.ts';
@@ -46,12 +46,20 @@ ${exitCodesHelp}`,
 async function examine(flags: DoctorFlags, io: CommandIo): Promise<void> {
   const timeoutMs = durationMsOf(flags.timeout, '--timeout');
   const given = await viewsOf(flags, timeoutMs);
-  const discovered = await otherViews(bestOf(given, flags.url), given, timeoutMs);
+  const discovered = await discover(given, flags.url, timeoutMs);
   const findings = findingsOf(given, discovered, flags.url);
   io.write((await renderData(findings, flags.output)) ?? `${renderTable(columns, findings, io.colour)}\n`);
   if (flags.bundle !== undefined) await writeBundle(flags.bundle, findings, [...given, ...discovered.values()]);
   const { length } = findings.filter(({ result }) => result === 'problem');
   if (length > 0) throw new CommandError(`found ${length} ${length === 1 ? 'problem' : 'problems'}`);
+}
+
+/** In two rounds, because a member that was removed or is cut off does not know those that joined later. */
+async function discover(given: readonly View[], url: string, timeoutMs: number): Promise<ReadonlyMap<string, View>> {
+  const first = await otherViews(bestOf(given, url), given, timeoutMs);
+  const cluster = clusterOf(given, first, url);
+  const members = cluster.members.filter(({ id }) => !first.has(id));
+  return new Map([...first, ...(await otherViews({ ...cluster, members }, given, timeoutMs))]);
 }
 
 async function writeBundle(file: string, findings: readonly Finding[], views: readonly View[]): Promise<void> {

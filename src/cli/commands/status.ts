@@ -1,7 +1,9 @@
 import type { Command } from 'commander';
 import { roleOf } from '../../registry/member-role.ts';
+import { nextStep } from '../../registry/next-step.ts';
 import type { Overview, Problem } from '../../registry/overview.ts';
 import type { ClusterStatus, MemberStatus } from '../../registry/service.ts';
+import { lacksMajority, lastResort } from '../checks.ts';
 import type { CommandIo } from '../command-io.ts';
 import { addConnectionOptions, type ConnectionFlags } from '../connection-options.ts';
 import { CommandError, exitCodes, exitCodesHelp } from '../exit-codes.ts';
@@ -47,7 +49,14 @@ export function renderStatus(status: ClusterStatus, overview: Overview | null, c
   const advice = status.advice ? `${paint(printable(status.advice), 'red', colour)}\n\n` : '';
   const services = overview ? `\n${renderOverview(overview, colour)}` : '';
   const level = `feature level ${status.feature_level}`;
-  return `${heading}\n${level}\n\n${advice}${renderTable(columns, status.members, colour)}\n${services}`;
+  return `${heading}\n${level}\n\n${advice}${renderTable(columns, status.members, colour)}\n${services}${renderNextStep(status)}`;
+}
+
+/** Members have no advice about one that has stopped, as long as the cluster works. */
+function renderNextStep(status: ClusterStatus): string {
+  const isMissing = status.members.some(({ reachable }) => !reachable);
+  if (status.leader === null || status.advice !== null || !isMissing) return '';
+  return `\nNext step: ${printable(nextStep(status))}\n`;
 }
 
 function renderOverview(overview: Overview, colour: boolean): string {
@@ -130,10 +139,8 @@ async function showStatus(flags: ConnectionFlags, io: CommandIo): Promise<void> 
 }
 
 /** A member that is cut off blames the others, and somebody could restart or restore a cluster that works. */
-function noLeader(
-  { node, cluster_identity: identity }: ClusterStatus,
-  others: ReadonlyMap<string, View>,
-): CommandError {
+function noLeader(shown: ClusterStatus, others: ReadonlyMap<string, View>): CommandError {
+  const { node, cluster_identity: identity } = shown;
   const message = `${printable(node)} has no leader`;
   for (const { address, status } of others.values()) {
     if (!status?.leader || status.cluster_identity !== identity) continue;
@@ -143,7 +150,12 @@ function noLeader(
       `to reach the cluster, use --url ${printable(address)}`,
     );
   }
-  return new CommandError(message, exitCodes.unavailable);
+  const isStopped = identity !== null && lacksMajority(shown);
+  return new CommandError(
+    message,
+    exitCodes.unavailable,
+    isStopped ? `start the missing members. Only ${lastResort}` : null,
+  );
 }
 
 /** `null` if the member does not respond, or has a version without overviews: its status is shown all the same. */

@@ -1,6 +1,7 @@
 import { useState } from 'preact/hooks';
 import { writeBlockers } from '../../registry/commit-ability.ts';
 import { roleOf } from '../../registry/member-role.ts';
+import { nextStep } from '../../registry/next-step.ts';
 import type { ClusterStatus, MemberStatus } from '../../registry/service.ts';
 import type { Page } from '../app.tsx';
 import { nowMs } from '../live/clock.ts';
@@ -20,7 +21,6 @@ import { linkTo } from '../route.ts';
 import { Charts } from './cluster-charts.tsx';
 import { size } from './cluster-units.ts';
 import { memberCommands } from './member-commands.ts';
-import { nextStep } from './next-step.ts';
 import { OtherMembers } from './other-members.tsx';
 import './cluster.css';
 

@@ -2,6 +2,7 @@ import { Fragment } from 'preact';
 import { useState } from 'preact/hooks';
 import { writeBlockers } from '../../registry/commit-ability.ts';
 import type { HistoryPage } from '../../registry/history.ts';
+import { nextStep } from '../../registry/next-step.ts';
 import type { FailedRegion, Overview, Problem, ProblemKind } from '../../registry/overview.ts';
 import type { ClusterStatus } from '../../registry/service.ts';
 import { nowMs } from '../live/clock.ts';
@@ -23,7 +24,6 @@ import {
   secondsUntil,
 } from '../parts/time.tsx';
 import { linkTo } from '../route.ts';
-import { nextStep } from './next-step.ts';
 import { ActionCommands, actionFor } from './overview-action.tsx';
 import { Unreported } from './overview-unreported.tsx';
 

@@ -1,5 +1,5 @@
-import { isStandbyOrReplica } from '../../registry/member-role.ts';
-import type { ClusterStatus } from '../../registry/service.ts';
+import { isStandbyOrReplica } from './member-role.ts';
+import type { ClusterStatus } from './service.ts';
 
 type Known = Pick<ClusterStatus, 'node' | 'advice' | 'leader' | 'members' | 'failures_tolerated'>;
 

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { roleOf } from '../../src/registry/member-role.ts';
+import { nextStep } from '../../src/registry/next-step.ts';
 import type { MemberStatus } from '../../src/registry/service.ts';
-import { nextStep } from '../../src/ui/pages/next-step.ts';
 
 /** A cluster whose members all run. */
 function statusOf(count: number, failures_tolerated: number) {
