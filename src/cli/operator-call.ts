@@ -83,7 +83,9 @@ async function callFirst(
       const found = error instanceof RegistryError ? error : failureOf(url, error, responseMs);
       // The usual hints would name the token for writes, and another address.
       if (found.code === 'unauthorized') throw new CommandError(found.message, exitCodes.unauthorized, hintFor(found));
-      if (found.code === 'not_found' && !found.details?.url) throw new CommandError(found.message, exitCodes.notFound);
+      // After an unconfirmed removal, the next member may no longer know the name.
+      const isWrongName = found.code === 'not_found' && !found.details?.url && failure?.code !== 'outcome_unknown';
+      if (isWrongName) throw new CommandError(found.message, exitCodes.notFound);
       failure ??= found;
     } finally {
       ending.release();

@@ -226,3 +226,18 @@ test('a backup replaces no other file, and needs an existing directory', async (
   expect(await save(file)).toMatchObject({ code: 2, err: expect.stringContaining('exists and is not a backup') });
   expect(await save(join(folder, 'a', 'b'))).toMatchObject({ code: 2, err: expect.stringContaining('no directory') });
 });
+
+test('a removal that one member could not confirm is not reported as a wrong name by the next one', async () => {
+  const body = { error: 'outcome_unknown', message: 'The removal of node-9 was not confirmed.' };
+  const first = await ScriptedMember.start(({ url }) =>
+    url.pathname === '/v1/cluster' ? { body: statusOf() } : { status: 504, body },
+  );
+  const second = await ScriptedMember.start(({ url }) =>
+    url.pathname === '/v1/cluster'
+      ? { body: statusOf() }
+      : { status: 404, body: { error: 'not_found', message: 'There is no member "node-9".' } },
+  );
+  const { code, err } = await member(secret, 'remove', 'node-9', '--url', `${first.url},${second.url}`);
+  await Promise.all([first.stop(), second.stop()]);
+  expect([code, err]).toEqual([4, `error: ${body.message}\n`]);
+});
