@@ -23,7 +23,7 @@ export async function prepareData(directory: string, plan: readonly PlannedMembe
   await refuseIfInUse(directory, note);
   if (fresh) removeData(directory);
   else checkEarlierData(directory, note, plan.length);
-  makeDataDirectory(directory);
+  await makeDataDirectory(directory);
   createSecretFile(secretFileIn(directory));
   writeFileSync(note, `${JSON.stringify({ members: plan.length, process: process.pid, format })}\n`);
 }
@@ -44,9 +44,9 @@ async function refuseIfInUse(directory: string, note: string): Promise<void> {
   }
 }
 
-function makeDataDirectory(directory: string): void {
+async function makeDataDirectory(directory: string): Promise<void> {
   try {
-    makeDirectory(directory);
+    await makeDirectory(directory);
   } catch (error) {
     if (!(error instanceof DirectoryError)) throw error;
     throw new CommandError(error.message, exitCodes.failure, directoryHint(error, '--data'));

@@ -9,6 +9,9 @@ import type { Clock } from './environment.ts';
 /** Also the time between two attempts. */
 const checkEveryMs = 10_000;
 
+/** Listing a directory takes this long only if its disk hangs, such as a network disk without its server. */
+const hangsAfterMs = 30_000;
+
 export interface BackupSettings {
   readonly nodeId: string;
   readonly backupDir: string;
@@ -80,24 +83,43 @@ export class BackupSchedule {
       this.#isFailing = false;
       this.#cannotSave = false;
     } catch (error) {
-      if (!(error instanceof RegistryError)) this.#cannotSave = true;
-      if (this.#isFailing || this.#stopping.signal.aborted) return;
-      this.#isFailing = true;
-      this.#logger.warn({ reason: (error as Error).message }, 'cannot save a backup; retrying until it works');
+      this.#report(error as Error);
+    }
+  }
+
+  #report(error: Error): void {
+    if (!(error instanceof RegistryError)) this.#cannotSave = true;
+    if (this.#isFailing || this.#stopping.signal.aborted) return;
+    this.#isFailing = true;
+    this.#logger.warn({ reason: error.message }, 'cannot save a backup; retrying until it works');
+  }
+
+  /** Keeps waiting for a disk that hangs: each further attempt would occupy one of the threads that the log needs. */
+  async #list(): Promise<readonly string[]> {
+    const { backupDir } = this.#settings;
+    const cancel = this.#clock.after(hangsAfterMs, () => this.#report(new Error(`${backupDir} does not respond`)));
+    try {
+      await makeDirectory(backupDir);
+      return await readdir(backupDir);
+    } finally {
+      cancel();
     }
   }
 
   async #saveIfDue(ending: string): Promise<void> {
     const { backupDir, backupEverySeconds, backupKeep } = this.#settings;
-    makeDirectory(backupDir);
+    const files = await this.#list();
     const nowMs = this.#clock.wallMs();
     // Without those from the future: after a wrong clock, they would postpone all further backups.
-    const own = (await readdir(backupDir)).filter((name) => name.includes(ending) && timeIn(name) <= nowMs).sort();
+    const own = files.filter((name) => name.includes(ending) && timeIn(name) <= nowMs).sort();
     const saved = own.filter((name) => name.endsWith(ending));
     this.#newestMs = Math.max(...saved.slice(-1).map(timeIn));
     if (this.ageSeconds < backupEverySeconds) return;
 
-    const remove = (names: readonly string[]) => Promise.all(names.map((name) => rm(join(backupDir, name))));
+    // One at a time, so that a disk that hangs occupies only one thread.
+    const remove = async (names: readonly string[]) => {
+      for (const name of names) await rm(join(backupDir, name));
+    };
     // Incomplete files of a process that was killed.
     await remove(own.filter((name) => /\.snapshot\.[0-9a-f]{12}$/.test(name)));
     const name = `${new Date(nowMs).toISOString().replace(/[-:]|\.\d+/g, '')}${ending}`;

@@ -133,11 +133,11 @@ export class DiskFiles implements Files {
   }
 
   async lock(folders: readonly string[]): Promise<void> {
-    makeDirectory(this.place);
+    await makeDirectory(this.place);
     this.#database = await this.#openDatabase();
     this.#lockInode = (await this.#stat(lockPath))?.ino ?? null;
     for (const folder of folders) {
-      makeDirectory(this.#at(folder));
+      await makeDirectory(this.#at(folder));
       this.#folderInodes.set(folder, (await fs.stat(this.#at(folder))).ino);
     }
     // An earlier process may have died between a change of a folder and its sync.
@@ -264,7 +264,7 @@ export class DiskFiles implements Files {
   /** The next start does not need the file in its new folder. */
   async #moveAway(from: string, to: string): Promise<void> {
     await this.#refuseIfReplaced();
-    makeDirectory(this.#at(dirname(to)));
+    await makeDirectory(this.#at(dirname(to)));
     await fs.rename(this.#at(from), this.#at(to));
     for (let path = to; path !== '.'; path = dirname(path)) await this.#syncFolder(dirname(path));
     await this.#syncFolder(dirname(from));

@@ -1,4 +1,5 @@
-import { mkdirSync, statSync } from 'node:fs';
+import { statSync } from 'node:fs';
+import { mkdir, stat } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
 
 /** For processes that write data: other users of the machine can read neither new directories nor new files. */
@@ -18,17 +19,17 @@ export class DirectoryError extends Error {
 
 /**
  * Makes a directory, and those above it, where they are not there yet. Node's own recursive `mkdir` never ends where the
- * system says of a directory that is there that it is not, as in `/proc`.
+ * system says of a directory that is there that it is not, as in `/proc`. Asynchronous, because a network disk can hang.
  * @throws DirectoryError
  */
-export function makeDirectory(path: string): void {
+export async function makeDirectory(path: string): Promise<void> {
   const absolute = resolve(path);
   try {
-    make(absolute);
+    await make(absolute);
   } catch (error) {
     const { code, syscall, message } = error as NodeJS.ErrnoException;
     if (code === 'EACCES' && syscall === 'stat') {
-      const folder = closedFolderAbove(absolute);
+      const folder = await closedFolderAbove(absolute);
       throw new DirectoryError(
         `the directory ${path} cannot be opened: no permission to access ${folder}`,
         error,
@@ -40,10 +41,10 @@ export function makeDirectory(path: string): void {
 }
 
 /** The system does not say which one it is. It is the first one that can be seen from outside. */
-function closedFolderAbove(path: string): string {
+async function closedFolderAbove(path: string): Promise<string> {
   const folder = dirname(path);
   try {
-    statSync(folder);
+    await stat(folder);
     return folder;
   } catch {
     return closedFolderAbove(folder);
@@ -56,17 +57,22 @@ export function isOpenToOthers(path: string): boolean {
   return uid === process.getuid?.() && (mode & privateUmask) !== 0;
 }
 
-function make(path: string): void {
-  if (isDirectory(path)) return;
-  if (dirname(path) !== path) make(dirname(path));
+async function make(path: string): Promise<void> {
+  if (await isDirectory(path)) return;
+  if (dirname(path) !== path) await make(dirname(path));
   try {
-    mkdirSync(path);
+    await mkdir(path);
   } catch (error) {
     // Another process was faster.
-    if (!isDirectory(path)) throw error;
+    if (!(await isDirectory(path))) throw error;
   }
 }
 
-function isDirectory(path: string): boolean {
-  return statSync(path, { throwIfNoEntry: false })?.isDirectory() === true;
+async function isDirectory(path: string): Promise<boolean> {
+  try {
+    return (await stat(path)).isDirectory();
+  } catch (error) {
+    if (['ENOENT', 'ENOTDIR'].includes((error as NodeJS.ErrnoException).code ?? '')) return false;
+    throw error;
+  }
 }

@@ -10,30 +10,30 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(base, { recursive: true, force: true }));
 
-test('a directory is made with those above it, and stays where it is there already', () => {
+test('a directory is made with those above it, and stays where it is there already', async () => {
   const path = join(base, 'a', 'b', 'c');
-  makeDirectory(path);
+  await makeDirectory(path);
   writeFileSync(join(path, 'kept'), '');
-  makeDirectory(path);
+  await makeDirectory(path);
   expect(statSync(join(path, 'kept')).isFile()).toBe(true);
 });
 
-test('what stands in the way is told with the directory that was wanted', () => {
+test('what stands in the way is told with the directory that was wanted', async () => {
   writeFileSync(join(base, 'file'), '');
   for (const path of [join(base, 'file'), join(base, 'file', 'below')]) {
-    expect(() => makeDirectory(path)).toThrow(DirectoryError);
-    expect(() => makeDirectory(path)).toThrow(`the directory ${path} cannot be made: E`);
+    await expect(makeDirectory(path)).rejects.toThrow(DirectoryError);
+    await expect(makeDirectory(path)).rejects.toThrow(`the directory ${path} cannot be made: E`);
   }
 });
 
-test('a folder above the directory that this user may not access is named, because the directory may have data', () => {
+test('a folder above the directory that this user may not access is named, because the directory may have data', async () => {
   const path = join(base, 'a', 'data');
-  makeDirectory(path);
+  await makeDirectory(path);
   chmodSync(base, 0);
   const isRoot = process.geteuid?.() === 0;
   try {
     if (isRoot) process.seteuid?.(65_534);
-    expect(() => makeDirectory(path)).toThrow(
+    await expect(makeDirectory(path)).rejects.toThrow(
       expect.objectContaining({
         message: `the directory ${path} cannot be opened: no permission to access ${base}`,
         closedFolder: base,

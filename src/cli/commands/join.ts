@@ -148,7 +148,7 @@ async function prepare({ dataDir, host, peerHost, restPort, grpcPort, peerPort }
     );
   }
   process.umask(privateUmask);
-  makeDirectory(dataDir);
+  await makeDirectory(dataDir);
   accessSync(dataDir, constants.W_OK);
   const ports = [
     { port: restPort, option: '--rest-port' },

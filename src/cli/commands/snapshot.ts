@@ -164,7 +164,7 @@ async function inspectDirectory(source: string): Promise<Backup> {
 
 async function restore(source: string, dataDirectory: string): Promise<Backup> {
   if (!isDirectory(source)) return restoreBackup(source, dataDirectory, Date.now());
-  makeDirectory(dataDirectory);
+  await makeDirectory(dataDirectory);
   // Where there is space for it. A member that starts deletes files with this ending.
   const backup = join(dataDirectory, 'backup.new');
   try {
