@@ -86,16 +86,21 @@ async function callFirst(
       // After an unconfirmed removal, the next member may no longer know the name.
       const isWrongName = found.code === 'not_found' && !found.details?.url && failure?.code !== 'outcome_unknown';
       if (isWrongName) throw new CommandError(found.message, exitCodes.notFound);
-      failure ??= found;
+      // A refusal must not hide that another member may still carry out the request.
+      if (!failure || (found.code === 'outcome_unknown' && failure.code !== found.code)) failure = found;
     } finally {
       ending.release();
     }
   }
-  if (failure?.code === 'outcome_unknown') throw new CommandError(failure.message, exitCodes.unavailable);
+  if (failure?.code === 'outcome_unknown') {
+    const isUnanswered = failure.details?.url !== undefined && request.method !== 'GET';
+    const hint = isUnanswered ? 'it may still carry out the request: check "chora-manifest status"' : null;
+    throw new CommandError(failure.message, exitCodes.unavailable, hint);
+  }
   throw failure;
 }
 
-/** Members with a leader come first, and addresses that do not respond last. @throws CommandError */
+/** Members with a leader come first, and addresses that do not respond only if there is none. @throws CommandError */
 async function workingFirst(flags: OperatorFlags, leaving?: string): Promise<readonly string[]> {
   const members = [...membersIn(flags)];
   if (members.length === 1) return members.map(([address]) => address);
@@ -114,7 +119,9 @@ async function workingFirst(flags: OperatorFlags, leaving?: string): Promise<rea
   }
   const responding = views.filter(({ status }) => status !== null);
   const staying = working.filter(({ status }) => status?.node !== leaving);
-  return [...new Set([...staying, ...working, ...responding, ...views])].map(({ address }) => address);
+  // A suspended member would carry out the request when it continues, long after the others have refused it.
+  const lastResort = working.length > 0 ? [] : views;
+  return [...new Set([...staying, ...working, ...responding, ...lastResort])].map(({ address }) => address);
 }
 
 /** The message about an admin token already says what to do. */

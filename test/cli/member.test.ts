@@ -11,6 +11,7 @@ import { run } from './command-line.ts';
 import { ScriptedMember, statusOf, stream } from './scripted-member.ts';
 
 const secret = 'a-secret-of-a-cluster-that-only-tests-know';
+const refusal = { status: 400, body: { error: 'validation_error', message: 'The cluster would stop.' } };
 const asked: string[] = [];
 let face: RestFace;
 let folder: string;
@@ -108,6 +109,25 @@ test('a member that does not respond delays its own removal only briefly', async
   expect(code).toBe(0);
   // The command would otherwise wait for 30 s.
   expect(performance.now() - startedMs).toBeLessThan(20_000);
+});
+
+test('a refused removal is not sent to a suspended member, which would carry it out later', async () => {
+  const suspended = await ScriptedMember.start(({ method }) => (method === 'GET' ? { hangUp: true } : { body: {} }));
+  const refusing = await ScriptedMember.start(({ method }) => (method === 'GET' ? { body: statusOf() } : refusal));
+  const { code } = await member(secret, 'remove', 'node-2', '--url', `${suspended.url},${refusing.url}`);
+  await Promise.all([suspended.stop(), refusing.stop()]);
+  expect([code, suspended.last.method]).toEqual([2, 'GET']);
+});
+
+test('a removal that one member may have received is not reported as refused', async () => {
+  const members = await Promise.all(
+    [refusal, { hangUp: true }].map((response) =>
+      ScriptedMember.start(({ method }) => (method === 'GET' ? { body: statusOf() } : response)),
+    ),
+  );
+  const { code, err } = await member(secret, 'remove', 'node-2', '--url', members.map(({ url }) => url).join(','));
+  await Promise.all(members.map((each) => each.stop()));
+  expect([code, err]).toEqual([4, expect.stringMatching(/broke the connection.*\n.*may still/)]);
 });
 
 test('errors say what is wrong, without hints that do not help', async () => {
