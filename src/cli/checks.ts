@@ -1,4 +1,4 @@
-import { names } from '../node/advice-text.ts';
+import { names, removeCommand } from '../node/advice-text.ts';
 import { isStandbyOrReplica, roleOf } from '../registry/member-role.ts';
 import type { ClusterStatus, MemberStatus } from '../registry/service.ts';
 import { bestOf, differenceOf, renderTolerance, type View } from './member-views.ts';
@@ -21,7 +21,9 @@ type Verdict = readonly [Finding['result'], details: string];
 export function findingsOf(given: readonly View[], discovered: ReadonlyMap<string, View>, url: string): Finding[] {
   const cluster = clusterOf(given, discovered, url);
   const viewOf = (id: string) => given.find(({ status }) => status?.node === id) ?? discovered.get(id);
-  const others = given.filter((view) => !cluster.members.some(({ id }) => viewOf(id) === view));
+  const others = given.filter(
+    (view) => !cluster.members.some((member) => viewOf(member.id) === view || isStopped(member, view)),
+  );
   const verdicts: (readonly [check: string, Verdict | null])[] = [
     ['cluster', ofCluster(cluster)],
     ['redundancy', ofRedundancy(cluster)],
@@ -102,6 +104,11 @@ function ofMember(
         `${cluster.node} receives nothing from the ${member.member_role} ${id}, which does not vote. ${fix}`,
       ];
     }
+    if (!member.voter && !isItself) {
+      // Its replacement would be one more voter.
+      const remedy = `Start it, or read its log. If you no longer need it, run ${removeCommand(id)}.`;
+      return ['problem', `${cluster.node} receives nothing from ${id}, which does not vote yet. ${remedy}`];
+    }
     return ['problem', `${cluster.node} receives nothing from ${id}. ${fix}`];
   }
   if (isItself) return ['ok', describe(member)];
@@ -110,6 +117,11 @@ function ofMember(
     `${id} runs, but does not respond at ${address || 'a known address'} on this machine, so it was not checked. Add its address to --url. ` +
       'Clients on this machine find it by themselves only with a correct --rest-address.',
   ];
+}
+
+/** Whether this is the address of a member that does not respond to the others either. */
+function isStopped({ reachable, rest_address: address }: MemberStatus, view: View): boolean {
+  return !reachable && view.status === null && view.address === address;
 }
 
 function ofDifference(view: View, cluster: ClusterStatus): Verdict | null {

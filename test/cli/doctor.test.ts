@@ -80,6 +80,20 @@ test('names a stopped member and the lost redundancy', async () => {
   ]);
 });
 
+test('names a stopped member once, also if --url has its address', async () => {
+  await servers[2]?.stop();
+  reported[2] = { reachable: false };
+  const { out } = await doctor('--url', urls.join(','));
+  expect(out.match(/^\S+(?= +problem)/gm)).toEqual(['node-3']);
+});
+
+test('does not take a learner that was given up for a lost voter', async () => {
+  await servers[2]?.stop();
+  reported[2] = { reachable: false, voter: false };
+  expect((await doctor()).out).toMatch(/node-3, which does not vote yet\. .*member remove node-3/);
+  expect((await run(['status', '--url', urls[0] ?? ''])).out).toMatch(/node-3 +unreachable \(learner\)/);
+});
+
 test('only warns about a stopped replica', async () => {
   await servers[2]?.stop();
   reported[2] = { reachable: false, voter: false, member_role: 'replica' };
