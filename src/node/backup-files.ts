@@ -7,6 +7,7 @@ import { decodeMembership } from '../raft/membership.ts';
 import { revisionAtFounding } from '../registry/command-executor.ts';
 import { headerOf, type SnapshotHeader, withHeader } from '../registry/snapshot.ts';
 import { DurableStorage } from '../storage/durable-storage.ts';
+import { DamagedDirectoryError } from '../storage/failures.ts';
 import { type DataFile, DiskFiles, type Files } from '../storage/files.ts';
 import { memberPath } from '../storage/member-file.ts';
 import { ReadOnlyFiles } from '../storage/read-only-files.ts';
@@ -184,6 +185,12 @@ export async function backUpDirectory(directory: string): Promise<AsyncIterable<
     const { clusterId } = opened.identity;
     const clusterIdentity = identityOf(clusterId, opened.founders);
     return await encodeBackup(state, systemClock, membership, { clusterId, clusterIdentity });
+  } catch (error) {
+    if (!(error instanceof DamagedDirectoryError)) throw error;
+    throw new BackupError(
+      `${error.finding} Keep the directory. Use a backup, the directory of another member, or a file from a folder "snapshots": ` +
+        'see "Back up and restore" in docs/operations.md.',
+    );
   } finally {
     await storage.close();
   }

@@ -32,10 +32,21 @@ export function isDamage(error: unknown): error is StorageDamagedError {
 export const rebuildAdvice =
   'rebuild the cluster: stop all members, empty all their data directories, and start all members. Services register again.';
 
+export class DamagedDirectoryError extends StorageDamagedError {
+  /** The message without the advice for a member. */
+  readonly finding: string;
+
+  constructor(finding: string, advice: string, cause: unknown) {
+    super(`${finding} ${advice}`, { cause });
+    this.finding = finding;
+  }
+}
+
 /** Names what is damaged, where, and what the operator should do. */
 export function damage({ message, cause }: Error, place: string): StorageDamagedError {
-  return new StorageDamagedError(
-    `The data in ${place} is damaged or out of date: ${message}. This member does not start with it, because it may lack votes ` +
+  return new DamagedDirectoryError(
+    `The data in ${place} is damaged or out of date: ${message}.`,
+    'This member does not start with it, because it may lack votes ' +
       'and acknowledged writes. If this member now runs on another machine, delete this directory and do nothing else. If this ' +
       'directory replaced a newer one, put the newer one back and start this member. An older copy does not help. The cluster ' +
       'works without this member while a majority of the members runs. If there is no newer directory, replace this member, which ' +
@@ -43,7 +54,7 @@ export function damage({ message, cause }: Error, place: string): StorageDamaged
       'printed command here, with an empty data directory. If half of the members or more lost their data, keep all data ' +
       'directories, and restore a backup, the directory of a remaining member, or a file from a folder "snapshots": see "Back up and ' +
       `restore" in docs/operations.md. If you have none of these, ${rebuildAdvice}`,
-    { cause },
+    cause,
   );
 }
 

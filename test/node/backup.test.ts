@@ -300,6 +300,11 @@ describe('a backup file', () => {
     expect(await beginsLikeBackup(file)).toBe(false);
   });
 
+  test('is not taken from a damaged directory, and the error names other sources', async () => {
+    writeFileSync(join(directory, 'member.json'), 'damaged');
+    await expect(backUpDirectory(directory)).rejects.toThrow(/member\.json[^.]*\. Keep the directory\. Use a backup/);
+  });
+
   test('is not taken from another directory, which stays as it is', async () => {
     await expect(backUpDirectory(directory)).rejects.toThrow('it has no file member.json');
     expect(readdirSync(directory)).toEqual(['backup.snapshot']);
