@@ -6,7 +6,7 @@ import { type Entry, handOut, ListedService } from './listed-service.ts';
 import { memoryOf } from './logged-registration.ts';
 import type { Instance } from './machine.ts';
 import { HealthyFirst } from './maintenance.ts';
-import { bytesPerIndexedValue, bytesPerService } from './memory-estimate.ts';
+import { estimateCatalogMemory } from './memory-estimate.ts';
 import type { SearchHit } from './overview.ts';
 import { Page, type Selection } from './page.ts';
 import { Postings } from './postings.ts';
@@ -71,6 +71,7 @@ export class Catalog {
   readonly #byValue: ValueIndexes;
   /** Estimated, without index entries. */
   #registrationBytes = 0;
+  readonly #ofServices = { values: 0 };
   readonly #sliceLooks: number;
   readonly #maxCandidates: number;
 
@@ -88,7 +89,7 @@ export class Catalog {
 
   /** Estimated heap that the instances and their indexes take. The same for equal states. */
   get memoryBytes(): number {
-    return this.#registrationBytes + bytesPerService * this.#services.size + bytesPerIndexedValue * this.#byValue.size;
+    return this.#registrationBytes + estimateCatalogMemory(this.services, this.#byValue.size, this.#ofServices.values);
   }
 
   counts(): StatusCounts {
@@ -217,7 +218,7 @@ export class Catalog {
     const { name } = instance.registration;
     let service = this.#services.get(name);
     if (!service) {
-      service = new ListedService(name, this.dependents);
+      service = new ListedService(name, this.dependents, this.#ofServices);
       this.#services.set(name, service);
       this.#names.add(name);
       this.dependents.listingChanged(name);

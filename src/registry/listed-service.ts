@@ -83,6 +83,7 @@ export class ListedService {
   readonly #environments: Partial<Record<string, Record<Status, number>>> = {};
   readonly #tags = new ValueCounts();
   readonly #dependents: Dependents;
+  readonly #total: { values: number };
   /** Wall clock of the leader; `null` until a change is applied here. */
   #changedMs: number | null = null;
   #node: ServiceNode | null = null;
@@ -90,8 +91,10 @@ export class ListedService {
   /** The result of `summaryIn` that was needed last. */
   #part: { readonly of: ServiceSummary; readonly environment: string; readonly summary: ServiceSummary } | null = null;
 
-  constructor(name: string, dependents: Dependents) {
+  /** @param total sum of the distinct tags, versions and other values of each service */
+  constructor(name: string, dependents: Dependents, total: { values: number }) {
     this.name = name;
+    this.#total = total;
     this.#dependents = dependents;
   }
 
@@ -192,14 +195,21 @@ export class ListedService {
   #count(instance: Instance, change: 1 | -1): void {
     this.#countStatus(instance, change);
     const { version, interfaces, metadata } = instance.registration;
-    this.#versions.change([version], change);
-    this.#interfaces.change(Object.keys(interfaces), change);
-    for (const service of this.#dependencies.change(metadata.dependencies ?? [], change)) {
+    this.#countValues(this.#versions, [version], change);
+    this.#countValues(this.#interfaces, Object.keys(interfaces), change);
+    for (const service of this.#countValues(this.#dependencies, metadata.dependencies ?? [], change)) {
       this.#dependents.change(service, this.name, change > 0);
     }
-    if (metadata.owner !== undefined) this.#owners.change([metadata.owner], change);
-    if (metadata.region !== undefined) this.#regions.change([metadata.region], change);
-    if (metadata.tags) this.#tags.change(metadata.tags, change);
+    if (metadata.owner !== undefined) this.#countValues(this.#owners, [metadata.owner], change);
+    if (metadata.region !== undefined) this.#countValues(this.#regions, [metadata.region], change);
+    if (metadata.tags) this.#countValues(this.#tags, metadata.tags, change);
+  }
+
+  /** As `ValueCounts.change`. */
+  #countValues(counts: ValueCounts, values: readonly string[], change: 1 | -1): readonly string[] {
+    const differing = counts.change(values, change);
+    this.#total.values += change * differing.length;
+    return differing;
   }
 
   #countStatus({ status, registration }: Instance, change: 1 | -1): void {

@@ -18,11 +18,14 @@ const bytesPerNumberedMember = 7 * bytesPerValue;
 /** V8 describes all objects that have the same names in the same order together. Names can be new in each object. */
 const bytesPerShape = 180;
 
-/** An index entry for a tag, dependency, version or other value that no other instance has. */
+/** The index entries for a tag, dependency, version or other value that no other instance has. */
 export const bytesPerIndexedValue = 320;
 
+/** The part of this that each service with the value needs again. */
+const bytesPerValueOfService = 64;
+
 /** A service, without its instances. */
-export const bytesPerService = 1_000;
+const bytesPerService = 1_000;
 
 const needsTwoBytes = /[^\0-\xff]/;
 
@@ -36,6 +39,16 @@ export function estimateJsonMemory(json: string, value: unknown): number {
   // The value has the strings of the text once more.
   const textBytes = 2 * json.length * (needsTwoBytes.test(json) ? 2 : 1);
   return textBytes + estimateValues(value);
+}
+
+/**
+ * Of all services and indexes.
+ * @param values distinct in the whole registry
+ * @param valuesOfServices distinct in each service
+ */
+export function estimateCatalogMemory(services: number, values: number, valuesOfServices: number): number {
+  const bytesOfValues = (bytesPerIndexedValue - bytesPerValueOfService) * values;
+  return bytesPerService * services + bytesOfValues + bytesPerValueOfService * valuesOfServices;
 }
 
 /** Of the index entries that a registration needs if no other instance has any of its values. */

@@ -1,5 +1,8 @@
 import { lowerBound } from './sorted-keys.ts';
 
+/** An array that grows gets room for 16 more elements, and a copy does not. Most lists have one or two. */
+const mostCopied = 8;
+
 /**
  * Who has one value of an index: how many always, and who they are while they are few. A list of nearly everybody is of no
  * use to a search.
@@ -67,9 +70,9 @@ export class Postings<T extends string | number> {
   }
 
   #hold(held: T[], member: T): void {
-    const last = held.at(-1);
+    if (held.length < mostCopied) this.#held = held.toSpliced(lowerBound(held, member), 0, member);
     // Most are new, so they have the greatest lease id.
-    if (last === undefined || last < member) held.push(member);
+    else if ((held.at(-1) as T) < member) held.push(member);
     else held.splice(lowerBound(held, member), 0, member);
   }
 

@@ -1,7 +1,9 @@
 import { expect, test } from 'vitest';
+import { encodeCommand } from '../../src/registry/commands.ts';
 import { memoryOf, registrationFromJson } from '../../src/registry/logged-registration.ts';
 import type { Metadata } from '../../src/registry/records.ts';
 import { RegistryState } from '../../src/registry/registry-state.ts';
+import { heapUsed } from '../garbage.ts';
 import { MachineDriver, registration } from './machine-driver.ts';
 
 const numbered = (count: number, name: string) => Array.from({ length: count }, (_, i) => `${name}-${i}`);
@@ -46,4 +48,22 @@ test('the estimate depends on nothing but the state', () => {
 test('a registration takes as much from the log as before it is written there', () => {
   const sent = registration('billing', 'one', { tags: ['a'], note: { deep: [1, 2, { deeper: null }] } });
   expect(memoryOf(registrationFromJson(JSON.stringify(sent)))).toBe(memoryOf(sent));
+});
+
+const ofLength = (count: number, first: number) => Array.from({ length: count }, (_, i) => (first + i).toString(36));
+
+// A member that restores a snapshot has two states. It ran out of memory within the quota.
+test.each<[string, (service: number) => Metadata]>([
+  ['dependencies of their own', (service) => ({ dependencies: ofLength(256, 256 * service) })],
+  ['dependencies that two of them share', (service) => ({ dependencies: ofLength(129, 129 * (service >> 1)) })],
+  ['dependencies that many of them share', (service) => ({ dependencies: ofLength(129, 129 * (service >> 7)) })],
+])('services with %s take hardly more heap than estimated', (_, metadataOf) => {
+  const before = heapUsed();
+  const state = new RegistryState();
+  for (let i = 1; state.memoryBytes < 10_000_000; i++) {
+    const sent = registration(`service-${i}`, 'one', metadataOf(i));
+    const command = { type: 'register', registration: sent, validateDependencies: false } as const;
+    state.apply(i, encodeCommand('', command, { wallMs: 0, leaseMs: 0 }));
+  }
+  expect((heapUsed() - before) / state.memoryBytes).toBeLessThan(1.2);
 });
