@@ -1,7 +1,7 @@
 import { type ErrorCode, RegistryError } from '../registry/errors.ts';
 import { memoryOf } from '../registry/logged-registration.ts';
 import type { Command } from '../registry/machine.ts';
-import { estimateIndexMemory, estimateNewIndexMemory } from '../registry/memory-estimate.ts';
+import { bytesPerIndexedValue, estimateIndexMemory, estimateNewIndexMemory } from '../registry/memory-estimate.ts';
 import type { Registration } from '../registry/records.ts';
 import type { RegistryState } from '../registry/registry-state.ts';
 import { membersService } from './members-service.ts';
@@ -83,12 +83,14 @@ export class Quotas {
     if (registration.name === membersService) return added;
     const { limit, used } = this;
     const forUpdates = { instances: 0, bytes: limit.bytes * shareForUpdates };
+    // An instance has one version at a time, so a client cannot fill the registry with new ones.
+    const isNewVersion = listed && listed.version !== registration.version && added.bytes <= bytesPerIndexedValue;
     for (const unit of ['instances', 'bytes'] as const) {
       if (added[unit] === 0) continue;
       const left = limit[unit] - used[unit] - reserved[unit];
       if (added[unit] > left - (listed ? 0 : forUpdates[unit])) throw this.#rejecting(unit, full);
       if (!holder || left - added[unit] >= limit[unit] / (listed ? 4 : 2)) continue;
-      if (holder[unit] + added[unit] > left) throw this.#rejecting(unit, tooMuchForOne);
+      if (holder[unit] + added[unit] > left && !isNewVersion) throw this.#rejecting(unit, tooMuchForOne);
     }
     return added;
   }

@@ -101,6 +101,18 @@ test('a listed instance can change its record although its client holds much, an
   expect(added.bytes).toBeLessThan(sizeOfRegistration(longer).bytes);
 });
 
+test('a listed instance can register with a new version of the same length although its client holds much', () => {
+  for (let i = 0; i < 100; i++) machine.register('billing', `i-${i}`, { tags: ['a'] });
+  const { memoryBytes } = machine.state;
+  const deploy = (tag: string, maxStateBytes: number) => () => {
+    const next = { ...registration('billing', 'i-3', { tags: [tag] }), version: '1.0.1' };
+    quotas({ maxStateBytes }).check(next, nothing, { instances: 100, bytes: memoryBytes });
+  };
+  expect(deploy('a', 1.1 * memoryBytes)).not.toThrow();
+  expect(deploy('b', 1.1 * memoryBytes)).toThrow('half full');
+  expect(deploy('a', memoryBytes)).toThrow('The registry is full');
+});
+
 test('without an option the memory of the smallest member decides', () => {
   const mebibyte = 2 ** 20;
   expect(quotas({}, 184 * mebibyte).limit.bytes).toBe(30 * mebibyte);
