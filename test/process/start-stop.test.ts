@@ -55,6 +55,16 @@ test('a member names every port that is taken, at once, and says nothing else', 
   expect(existsSync(join(directory, 'data'))).toBe(false);
 });
 
+test('a single member with a cluster secret names the option for a peer port that is taken', async () => {
+  const ports = await freePorts(3);
+  const server: Server = createServer().listen(ports[2], '127.0.0.1');
+  await once(server, 'listening');
+  undo.push(() => server.close());
+  const { said, ended } = serve(ports, { MANIFEST_CLUSTER_SECRET: 'a-secret-of-a-cluster-that-only-tests-know' });
+  expect(await ended).toEqual([1, null]);
+  expect(said.err).toContain('choose another port with --peer-port');
+});
+
 // In a process of its own: what it guards against is a loop that no timeout of a test would end.
 test.skipIf(!existsSync('/proc/self'))('a data directory that cannot be made is told', async () => {
   const { said, ended } = serve(await freePorts(3), { MANIFEST_DATA_DIR: '/proc/nowhere' });

@@ -140,8 +140,10 @@ async function start(options: MemberOptions, logger: Logger): Promise<RunningMem
   const ports = [
     { port: options.restPort, option: '--rest-port' },
     { port: options.grpcPort, option: '--grpc-port' },
-    // A single member does not open this port.
-    ...(options.peers.size > 1 ? [{ port: options.peerPort, option: '--peer-port', host: options.peerHost }] : []),
+    // A single member opens this port only with a secret.
+    ...(options.peers.size > 1 || options.clusterSecrets
+      ? [{ port: options.peerPort, option: '--peer-port', host: options.peerHost }]
+      : []),
   ];
   await checkPorts(ports, options.host);
   // Loaded after the options and ports are checked, so that mistakes are reported sooner.
