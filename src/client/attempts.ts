@@ -161,7 +161,7 @@ export class Attempts {
         if (last === null && !stop.aborted) throw busyError();
         break;
       }
-      const known = this.members.choose(reasons);
+      const known = failures === 0 ? this.members.chooseFirst() : this.members.choose(reasons);
       const sentAtMs = this.nowMs();
       const leftMs = Math.max(1, deadlineMs - sentAtMs);
       try {

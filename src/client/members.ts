@@ -34,6 +34,8 @@ export interface KnownMember {
   isProven: boolean;
   /** Failures in a row. */
   failures: number;
+  /** Its last failure was a response that need not hold for other requests. */
+  hasRejected: boolean;
   failedAtMs: number;
   restsUntilMs: number;
   isChecked: boolean;
@@ -98,7 +100,18 @@ export class Members {
       for (const known of this.#members) if (known.failures > 0) void this.#check(known);
       return working;
     }
-    return this.#members.reduce((best, known) => (known.restsUntilMs < best.restsUntilMs ? known : best));
+    return soonestOf(this.#members);
+  }
+
+  /**
+   * For the first attempt of a call. If no member works, one that rejected a request comes before those that did not respond:
+   * rejected watches, or another client of a gateway, would otherwise send all heartbeats to a member that is down.
+   */
+  chooseFirst(): KnownMember {
+    const responding = this.#members.filter(({ hasRejected }) => hasRejected);
+    if (responding.length === 0 || this.working.length > 0) return this.choose();
+    for (const known of this.#members) if (!known.hasRejected) void this.#check(known);
+    return soonestOf(responding);
   }
 
   /** Milliseconds for which this member should be left alone. */
@@ -130,6 +143,7 @@ export class Members {
     const now = this.#environment.monotonicMs();
     // Members that were not in use may have moved unnoticed.
     for (const each of known.failures === 0 ? this.#members : [known]) each.isProven = each.isGiven;
+    known.hasRejected = error?.retryAfterSeconds !== undefined || error?.code === 'unauthorized';
     if (sentAtMs >= known.failedAtMs) {
       known.failedAtMs = now;
       known.failures++;
@@ -277,6 +291,7 @@ export class Members {
       node,
       isProven: true,
       failures: 0,
+      hasRejected: false,
       failedAtMs: 0,
       restsUntilMs: 0,
       isChecked: false,
@@ -294,6 +309,10 @@ export class Members {
     this.#isClosed = true;
     for (const { member } of this.#members) member.close();
   }
+}
+
+function soonestOf(members: readonly KnownMember[]): KnownMember {
+  return members.reduce((best, known) => (known.restsUntilMs < best.restsUntilMs ? known : best));
 }
 
 /** Milliseconds that the error asks to wait before the next request. */

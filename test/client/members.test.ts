@@ -254,6 +254,31 @@ test('a member that has worked since it asked for a long wait is avoided only br
   expect(members.restMs(known)).toBeLessThanOrEqual(100);
 });
 
+test.each([
+  new RegistryError('rate_limit_exceeded', 'No places for watches.', { retryAfterSeconds: 5 }),
+  new RegistryError('unauthorized', 'The token is wrong.'),
+])('a call begins at a member that rejected another request with $code, not at one that is down', async (error) => {
+  const attempts = new Attempts(restTransport, ['http://a', 'http://b'], { discover: false, retries: 0 });
+  onTestFinished(() => attempts.close());
+  const [down, there] = attempts.members.working;
+  if (!down || !there) throw new Error('There are two members.');
+  attempts.members.failed(down, Number.POSITIVE_INFINITY);
+  for (let i = 0; i < 5; i++) attempts.members.failed(there, Number.POSITIVE_INFINITY, error);
+  expect(await attempts.call({}, { isWrite: true }, async (member) => member === there.member)).toBe(true);
+});
+
+test('a member that was down is used again while the other one rejects every call', async () => {
+  const registry = new StatusOnly('a', 'b');
+  const { members } = registry;
+  const down = members.choose();
+  members.failed(down, 0);
+  members.failed(members.choose(), 0, new RegistryError('service_unavailable', 'No leader.', { retryAfterSeconds: 1 }));
+  registry.nowMs += 10_000;
+  expect(members.chooseFirst()).not.toBe(down);
+  await new Promise(setImmediate);
+  expect(members.chooseFirst()).toBe(down);
+});
+
 test('a call asks the last member before it returns to one that has passed its check since', async () => {
   const attempts = new Attempts(restTransport, ['http://a', 'http://b', 'http://c'], { discover: false });
   onTestFinished(() => attempts.close());

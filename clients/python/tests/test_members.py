@@ -6,8 +6,9 @@ from typing import Any, Dict, List, Mapping, Optional, Set
 import support  # noqa: F401
 from support.fake_clock import FakeClock
 
-from chora_manifest_client import ManifestClient, UnavailableError, ValidationError
+from chora_manifest_client import ManifestClient, ManifestError, UnavailableError, ValidationError
 from chora_manifest_client.address import Address, parse_addresses
+from chora_manifest_client.errors import error_of
 from chora_manifest_client.member import Member
 from chora_manifest_client.members import Members
 
@@ -80,6 +81,10 @@ class Cluster:
 A, B, C = "http://a:1", "http://b:1", "http://c:1"
 
 
+def busy(seconds: float) -> ManifestError:
+    return error_of("rate_limit_exceeded", "Retry later.", retry_after_seconds=seconds)
+
+
 class Choice(unittest.TestCase):
     def setUp(self) -> None:
         self.time = FakeClock()
@@ -133,12 +138,12 @@ class Choice(unittest.TestCase):
 
     def test_leaves_a_member_alone_for_as_long_as_it_asked(self) -> None:
         members = self.members(A)
-        members.failed(members.choose(), self.time.now, 3.0)
+        members.failed(members.choose(), self.time.now, busy(3.0))
         self.assertAlmostEqual(members.rest_seconds(members.choose()), 3.3)
 
     def test_leaves_no_member_alone_for_more_than_a_minute(self) -> None:
         members = self.members(A)
-        members.failed(members.choose(), self.time.now, 86_400.0)
+        members.failed(members.choose(), self.time.now, busy(86_400.0))
         self.assertAlmostEqual(members.rest_seconds(members.choose()), 66.0)
 
     def test_clients_that_were_asked_to_wait_return_at_different_times(self) -> None:
@@ -146,9 +151,21 @@ class Choice(unittest.TestCase):
         for chance in (0.0, 0.5, 1.0):
             self.time = FakeClock(chance)
             members = self.members(A)
-            members.failed(members.choose(), self.time.now, 30.0)
+            members.failed(members.choose(), self.time.now, busy(30.0))
             rests.append(round(members.rest_seconds(members.choose()), 3))
         self.assertEqual(rests, [31.5, 32.25, 33.0])
+
+    def test_a_call_begins_at_a_member_that_rejected_another_request_until_the_one_that_was_down_is_back(self) -> None:
+        for error in (busy(5.0), error_of("unauthorized", "The token is wrong.")):
+            with self.subTest(error.error_code):
+                members = self.members(A, B)
+                down, there = members._members
+                members.failed(down, self.time.now)
+                self.time.now += 1
+                members.failed(there, self.time.now, error)
+                self.assertIs(members.choose_first(), there)
+                self.time.run_background()
+                self.assertIs(members.choose_first(), down)
 
     def test_a_member_that_is_not_healthy_does_not_work_although_it_knows_the_leader(self) -> None:
         members = self.members(A, B)

@@ -9,7 +9,7 @@ from typing import Any, Callable, Container, Iterable, Mapping, Optional, Sequen
 
 from .address import Address, parse_addresses
 from .environment import Environment
-from .errors import ManifestError, error_of
+from .errors import ManifestError, UnauthorizedError, error_of
 from .member import Member, user_agent
 
 _logger = logging.getLogger("chora_manifest_client")
@@ -50,6 +50,8 @@ class KnownMember:
     is_proven: bool = True
     #: Failures in a row.
     failures: int = 0
+    #: Its last failure was a response that need not hold for other requests.
+    has_rejected: bool = False
     failed_at: float = float("-inf")
     rests_until: float = 0.0
     is_checked: bool = False
@@ -108,10 +110,23 @@ class Members:
         working = min((known for known in members if known.failures == 0), key=asked.__contains__, default=None)
         if working is None:
             return min(members, key=lambda known: known.rests_until)
+        self._check_rested(members)
+        return working
+
+    def choose_first(self) -> KnownMember:
+        """For the first attempt of a call. If no member works, one that rejected a request comes before those that did not
+        respond: rejected watches would otherwise send all heartbeats to a member that is down.
+        """
+        responding = [known for known in self._members if known.has_rejected]
+        if not responding or not self.all_failed():
+            return self.choose()
+        self._check_rested(known for known in self._members if not known.has_rejected)
+        return min(responding, key=lambda known: known.rests_until)
+
+    def _check_rested(self, members: Iterable[KnownMember]) -> None:
         for known in members:
             if known.failures > 0 and not known.is_checked and self.rest_seconds(known) == 0:
                 self._start_check(known)
-        return working
 
     def rest_seconds(self, known: KnownMember) -> float:
         """How long this member should be left alone."""
@@ -132,13 +147,15 @@ class Members:
         if not self.is_outage:
             self._outage_ends_at = self._environment.monotonic() + _OUTAGE_SECONDS
 
-    def failed(self, known: KnownMember, sent_at: float, retry_after_seconds: Optional[float] = None) -> None:
+    def failed(self, known: KnownMember, sent_at: float, error: Optional[ManifestError] = None) -> None:
         """The member could not serve a request.
 
         Args:
             sent_at: when the attempt began: many calls that fail together are one failure.
-            retry_after_seconds: the time that the member asked for.
+            error: may name the time that the member asked for.
         """
+        retry_after_seconds = None if error is None else error.retry_after_seconds
+        known.has_rejected = retry_after_seconds is not None or isinstance(error, UnauthorizedError)
         now = self._environment.monotonic()
         # Members that were not in use may have moved unnoticed.
         for each in self._members if known.failures == 0 else (known,):

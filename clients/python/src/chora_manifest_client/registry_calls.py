@@ -133,7 +133,7 @@ class RegistryCalls:
         last: Optional[ManifestError] = None
         asked: List[KnownMember] = []
         while (attempts_left := (self._retries + 1) * self.members.count - len(asked)) > 0:
-            known = self.members.choose(asked)
+            known = self.members.choose(asked) if asked else self.members.choose_first()
             if last is not None and not self._may_retry_at(known, last, deadline):
                 break
             self.check_open()
@@ -163,7 +163,7 @@ class RegistryCalls:
                 raise self._explained(last, headers)
             if isinstance(last, OutcomeUnknownError):
                 may_have_happened, is_unconfirmed_write = True, request.method != "GET"
-            self.members.failed(known, sent_at, last.retry_after_seconds)
+            self.members.failed(known, sent_at, last)
             asked.append(known)
         raise _verdict(last, may_have_happened and request.method != "GET")
 

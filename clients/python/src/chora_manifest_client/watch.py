@@ -223,10 +223,9 @@ class Watch:
         if isinstance(problem, ManifestError) and self._is_final(problem, known):
             self.close()
             raise problem
-        retry_after_seconds = problem.retry_after_seconds if isinstance(problem, ManifestError) else None
         self._has_failed = True
         members = self._calls.members
-        members.failed(known, self._sent_at, retry_after_seconds)
+        members.failed(known, self._sent_at, problem if isinstance(problem, ManifestError) else None)
         # One warning for each outage: it can last for hours, with several attempts a second.
         is_new_outage = not self._has_warned and known.failures > 1 and members.all_failed()
         self._has_warned = self._has_warned or is_new_outage
