@@ -18,14 +18,14 @@ export class DevCluster {
   readonly members: readonly DevMember[];
   readonly #journal: DevJournal;
   readonly #report: (line: JournalLine) => void;
-  readonly #onReady: (leader: DevMember) => void;
+  readonly #onReady: (leader: DevMember | undefined) => void;
   readonly #watching = new AbortController();
   #announced = false;
 
   constructor(
     plan: readonly PlannedMember[],
     report: (line: JournalLine) => void,
-    onReady: (leader: DevMember) => void,
+    onReady: (leader: DevMember | undefined) => void,
   ) {
     this.#report = report;
     this.#onReady = onReady;
@@ -65,7 +65,9 @@ export class DevCluster {
   killLeader(): void {
     const leader = this.members.find(({ plan }) => plan.id === this.#journal.leader);
     if (leader) leader.crash();
-    else this.#report({ kind: 'plain', text: 'there is no leader to kill at the moment' });
+    else if (this.#journal.leader === null)
+      this.#report({ kind: 'plain', text: 'there is no leader to kill at the moment' });
+    else this.#report({ kind: 'plain', text: `the leader ${this.#journal.leader} was not started here` });
   }
 
   /** Ends all members at once. */
@@ -77,7 +79,7 @@ export class DevCluster {
     const { signal } = this.#watching;
     while (!signal.aborted) {
       if (member.isRunning) {
-        const observation = await observe(member.plan);
+        const observation = await observe(member.plan, this.members);
         if (!signal.aborted) this.#note(this.#journal.observed(member.plan.id, observation, performance.now()));
       }
       await this.#pause(checkEveryMs);
@@ -99,21 +101,20 @@ export class DevCluster {
   #note(lines: readonly JournalLine[]): void {
     for (const line of lines) this.#report(line);
     if (this.#announced || !this.#journal.ready) return;
-    const leader = this.members.find(({ plan }) => plan.id === this.#journal.leader);
-    if (!leader) return;
     this.#announced = true;
-    this.#onReady(leader);
+    this.#onReady(this.members.find(({ plan }) => plan.id === this.#journal.leader));
   }
 }
 
 /** The state of one member. Only a leader that can serve a linearizable read counts as serving. */
-async function observe({ id, restPort }: PlannedMember): Promise<Observation> {
+async function observe({ id, restPort }: PlannedMember, observed: readonly DevMember[]): Promise<Observation> {
   const member = restTransport.connect(`http://127.0.0.1:${restPort}`);
   const options = { timeoutMs: responseTimeoutMs };
   try {
     const status = await member.status(options);
+    const hasInvitedLeader = status.leader !== null && !observed.some(({ plan }) => plan.id === status.leader);
     const serves =
-      status.leader === id &&
+      (status.leader === id || hasInvitedLeader) &&
       (await member.list({ limit: 1 }, options).then(
         () => true,
         () => false,

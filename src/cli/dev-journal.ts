@@ -14,8 +14,8 @@ interface MemberView {
   state: 'starting' | 'serving' | 'silent' | 'ended';
   /** Of a restarted member that does not serve yet. */
   newProcessId: number | null;
-  /** The term in which it leads and serves reads; `null` if it does not. */
-  leadsInTerm: number | null;
+  /** The leader with which it serves reads; `null` without one. */
+  leader: { readonly id: string; readonly term: number } | null;
   answeredMs: number;
   /** What the member advises the operator to do, and since when. */
   advice: { readonly pattern: string | null; readonly sinceMs: number; readonly isReported: boolean };
@@ -41,7 +41,7 @@ export class DevJournal {
         {
           state: 'starting',
           newProcessId: null,
-          leadsInTerm: null,
+          leader: null,
           answeredMs: nowMs,
           advice: { pattern: null, sinceMs: nowMs, isReported: false },
         },
@@ -68,7 +68,7 @@ export class DevJournal {
 
   /** The process of this member ended. */
   ended(id: string, how: string, nowMs: number): readonly JournalLine[] {
-    Object.assign(this.#member(id), { state: 'ended', leadsInTerm: null });
+    Object.assign(this.#member(id), { state: 'ended', leader: null });
     return [{ kind: 'bad', text: `${id} ${how}` }, ...this.#updateLeader(nowMs)];
   }
 
@@ -81,8 +81,10 @@ export class DevJournal {
   #updateLeader(nowMs: number): readonly JournalLine[] {
     let leader: string | null = null;
     let term = -1;
-    for (const [id, { leadsInTerm }] of this.#members) {
-      if (leadsInTerm !== null && leadsInTerm > term) [leader, term] = [id, leadsInTerm];
+    for (const [id, { leader: named }] of this.#members) {
+      // A member that joined with an invitation is not observed, so its followers report for it.
+      if (!named || (named.id !== id && this.#members.has(named.id))) continue;
+      if (named.term > term) [leader, term] = [named.id, named.term];
     }
     if (leader === this.#leader) return [];
     const [before, wasReady] = [this.#leader, this.#ready];
@@ -114,7 +116,7 @@ function answered(
   const before = member.state;
   member.state = 'serving';
   member.answeredMs = nowMs;
-  member.leadsInTerm = serves && status.leader === id ? status.term : null;
+  member.leader = serves && status.leader !== null ? { id: status.leader, term: status.term } : null;
   const lines: JournalLine[] = before === 'silent' ? [{ kind: 'good', text: `${id} responds again` }] : [];
   if (member.newProcessId !== null && status.leader !== null) {
     lines.push({ kind: 'good', text: `${id} restarted (process ${member.newProcessId})` });
@@ -137,7 +139,7 @@ function silent(id: string, member: MemberView, nowMs: number): readonly Journal
   if (member.state !== 'serving') return [];
   if (nowMs - member.answeredMs < reportAfterMs) return [];
   member.state = 'silent';
-  member.leadsInTerm = null;
+  member.leader = null;
   return [{ kind: 'bad', text: `${id} does not respond, but its process exists` }];
 }
 

@@ -59,6 +59,13 @@ describe('the journal of a cluster', () => {
     expect(journal.leader).toBeNull();
   });
 
+  it('names a leader that joined with an invitation, as its followers report it', () => {
+    const journal = journalOfThree();
+    journal.observed('node-1', says('node-1', 1), 2_000);
+    expect(texts(journal.observed('node-1', says('node-4', 2), 3_000))).toEqual(['node-4 is the leader in term 2']);
+    expect(texts(journal.observed('node-1', says(null, 2), 4_000))).toEqual(['no leader']);
+  });
+
   it('tells of the death of the leader, the time without one, and the next', () => {
     const journal = journalOfThree();
     journal.observed('node-1', says('node-1', 1), 2_000);

@@ -84,7 +84,7 @@ async function dev(flags: DevFlags, io: CommandIo): Promise<void> {
     io.write(`${paint(timeOfDay(), 'dim', io.colour)}  ${paint(text, colours[kind], io.colour)}\n`);
   const hasKeys = hasTerminal();
   const cluster = new DevCluster(plan, report, (leader) => {
-    io.write(renderFirstSteps(plan, hasKeys ? null : leader.processId));
+    io.write(renderFirstSteps(plan, hasKeys ? null : leader?.processId));
   });
   cluster.start();
   const releaseKeys = hasKeys
