@@ -12,6 +12,7 @@ import type { Member } from '../node/member.ts';
 import { memberRoleOf } from '../node/membership-keeper.ts';
 import { sharedOptions } from '../node/shared-options.ts';
 import { isMember, memberIds } from '../raft/membership.ts';
+import type { Membership } from '../raft/types.ts';
 import { RegistryError } from '../registry/errors.ts';
 import { isLoopback } from '../registry/loopback.ts';
 import { formatTimestamp } from '../registry/views.ts';
@@ -89,7 +90,10 @@ export class Inviter {
     const [secret = ''] = this.#options.clusterSecrets ?? (await this.#createSecret());
     const name = this.#nextName();
     const validMs = valid_seconds * 1_000;
-    const admit = (asked: unknown) => this.#admit(joinRequest.parse(asked), name, { ...request, role });
+    const admit = (asked: unknown) => {
+      if (replaces !== undefined) refuseSecondReplacement(replaces, membership, this.#member.status().membership);
+      return this.#admit(joinRequest.parse(asked), name, { ...request, role });
+    };
     const token = this.#transport.invitations.create(secret, this.#options.clusterId, validMs, admit, name);
     this.#logger.info({ peer: name, ...request }, 'invited a new member');
     return {
@@ -159,6 +163,12 @@ export class Inviter {
       options: { ...commonOptionsOf(options), ...(replaces && { replaces }), ...(role && { role }) },
     };
   }
+}
+
+/** A member that was only removed still needs its replacement. @throws Error with a message for the operator */
+function refuseSecondReplacement(old: string, whenInvited: Membership, now: Membership): void {
+  if (isMember(now, old) || memberIds(now).length < memberIds(whenInvited).length) return;
+  throw new Error(`${old} has left, and another member has joined since. To add one more, use "member invite".`);
 }
 
 /** The options that members need to have alike, except for the secret ones, and those that must not end with the last founder. */

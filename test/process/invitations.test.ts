@@ -116,9 +116,11 @@ test('a single member grows to three and five members with invitations, replaces
   await kill(secondAgain.child);
   rmSync(join(folder, '2'), { recursive: true });
   const replacement = await run('member', 'replace', 'node-2', '--url', fifth.url, ...operator);
+  const unused = await run('member', 'replace', 'node-2', '--url', fifth.url, ...operator);
   const sixth = start([...replacement.out.split(' ').slice(1, 4), ...second.flags]);
   await sixth.prints('node-2 has left the cluster');
-  await hasVoters(second, 1, 3, 4, 5, 6);
+  for (const member of [second, fifth]) await hasVoters(member, 1, 3, 4, 5, 6);
+  await (await joinWith('unused', unused.out)).prints('node-2 has left, and another member has joined since.');
 
   const ask = (...words: readonly string[]) => run('member', ...words, '--url', second.url, ...operator);
   const { leader } = await statusOf(second);
