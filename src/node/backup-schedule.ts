@@ -9,8 +9,8 @@ import type { Clock } from './environment.ts';
 /** Also the time between two attempts. */
 const checkEveryMs = 10_000;
 
-/** Listing a directory takes this long only if its disk hangs, such as a network disk without its server. */
-const hangsAfterMs = 30_000;
+/** A backup takes this long only if its disk hangs, such as a network disk without its server. */
+const hangsAfterMs = 60_000;
 
 export interface BackupSettings {
   readonly nodeId: string;
@@ -78,12 +78,17 @@ export class BackupSchedule {
   async check(): Promise<void> {
     const identity = this.#source.clusterIdentity;
     if (identity === null) return;
+    // It keeps waiting for a disk that hangs: each further attempt would occupy one of the threads that the log needs.
+    const hanging = new Error(`${this.#settings.backupDir} does not respond`);
+    const cancel = this.#clock.after(hangsAfterMs, () => this.#report(hanging));
     try {
       await this.#saveIfDue(`_${this.#settings.nodeId}_${identity.slice(0, 8)}.snapshot`);
       this.#isFailing = false;
       this.#cannotSave = false;
     } catch (error) {
       this.#report(error as Error);
+    } finally {
+      cancel();
     }
   }
 
@@ -94,21 +99,10 @@ export class BackupSchedule {
     this.#logger.warn({ reason: error.message }, 'cannot save a backup; retrying until it works');
   }
 
-  /** Keeps waiting for a disk that hangs: each further attempt would occupy one of the threads that the log needs. */
-  async #list(): Promise<readonly string[]> {
-    const { backupDir } = this.#settings;
-    const cancel = this.#clock.after(hangsAfterMs, () => this.#report(new Error(`${backupDir} does not respond`)));
-    try {
-      await makeDirectory(backupDir);
-      return await readdir(backupDir);
-    } finally {
-      cancel();
-    }
-  }
-
   async #saveIfDue(ending: string): Promise<void> {
     const { backupDir, backupEverySeconds, backupKeep } = this.#settings;
-    const files = await this.#list();
+    await makeDirectory(backupDir);
+    const files = await readdir(backupDir);
     const nowMs = this.#clock.wallMs();
     // Without those from the future: after a wrong clock, they would postpone all further backups.
     const own = files.filter((name) => name.includes(ending) && timeIn(name) <= nowMs).sort();

@@ -116,3 +116,18 @@ test('stopping abandons a backup that makes no progress', async () => {
   await schedule.stop();
   expect([files(), warnings]).toEqual([[], []]);
 });
+
+test('says that backups fail if one hangs in the middle', async () => {
+  const schedule = newSchedule();
+  await new Promise<void>((begun) => {
+    source.backUp = async () =>
+      (async function* () {
+        yield Buffer.from('beginning');
+        await new Promise(() => begun());
+      })();
+    schedule.start();
+  });
+  await clock.pass(61_000, 1_000);
+  expect(schedule.cannotSave).toBe(true);
+  await schedule.stop();
+});
