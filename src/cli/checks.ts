@@ -111,7 +111,7 @@ function ofMember(
     }
     return ['problem', `${cluster.node} receives nothing from ${id}. ${fix}`];
   }
-  if (isItself) return ['ok', describe(member)];
+  if (isItself) return [cluster.leader === null ? 'warning' : 'ok', describe(member)];
   return [
     'warning',
     `${id} runs, but does not respond at ${address || 'a known address'} on this machine, so it was not checked. Add its address to --url. ` +

@@ -143,7 +143,7 @@ test('without a majority, doctor and status point to the recovery, because no me
   responses[0] = { leader: null, failures_tolerated: 0, cluster_identity: 'cafe' };
   const { out } = await doctor();
   expect(out).toContain('lost for good, see "Back up and restore"');
-  expect(out).not.toMatch(/Replace a member|Do not stop another/);
+  expect(out).not.toMatch(/Replace a member|Do not stop another|node-1 +ok/);
   expect((await run(['status', '--url', urls[0] ?? ''])).err).toContain('lost for good, see "Back up and restore"');
 });
 
