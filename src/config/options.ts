@@ -48,6 +48,14 @@ export function readOptions(sources: OptionSources): MemberOptions {
   return options;
 }
 
+/** For commands that start no member, and so need neither its secrets nor its peers. @throws OptionsError */
+export function readDataDir(sources: OptionSources): string {
+  const problems: string[] = [];
+  const values = parseValues(gatherOptions(sources, problems), problems);
+  if (problems.length > 0) throw new OptionsError(problems);
+  return (values as OptionValues)['data-dir'];
+}
+
 function parseValues(given: ReadonlyMap<string, GivenOption>, problems: string[]): Partial<OptionValues> {
   const values = new Map<string, unknown>();
   for (const spec of specs) {

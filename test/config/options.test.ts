@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
 import { hostNamesOf } from '../../src/config/addresses.ts';
-import { OptionsError, readOptions } from '../../src/config/options.ts';
+import { OptionsError, readDataDir, readOptions } from '../../src/config/options.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'manifest-options-'));
 afterAll(() => rmSync(directory, { recursive: true, force: true }));
@@ -452,4 +452,10 @@ describe('a cluster secret', () => {
     expect(text).not.toContain('hush');
     expect(text).not.toContain(secret);
   });
+});
+
+it('finds the data directory of a member whose secret was moved away, as before a recovery', () => {
+  const sources = { flags: { join: 'true', peers: 'node-1=10.0.0.1:8503', 'data-dir': directory }, environment: {} };
+  expect(() => readOptions(sources)).toThrow(OptionsError);
+  expect(readDataDir(sources)).toBe(directory);
 });

@@ -1,9 +1,10 @@
 import { type Command, Option } from 'commander';
 import type { Logger } from 'pino';
 import { describeOptions, warningsOf } from '../../config/describe-options.ts';
+import type { OptionSources } from '../../config/given-options.ts';
 import { createLogger } from '../../config/logger.ts';
 import { configVariable, type OptionSpec, optionTable, variableOf } from '../../config/option-table.ts';
-import { type MemberOptions, OptionsError, readOptions } from '../../config/options.ts';
+import { type MemberOptions, OptionsError, readDataDir, readOptions } from '../../config/options.ts';
 import { isOpenToOthers, privateUmask } from '../../storage/make-directory.ts';
 import { CommandError, exitCodes } from '../exit-codes.ts';
 import { checkPorts } from '../ports.ts';
@@ -123,8 +124,21 @@ export function memberOptionsFrom(
   flags: ServeFlags,
   environment: Readonly<Record<string, string | undefined>> = process.env,
 ): MemberOptions {
+  return readWith(readOptions, flags, environment);
+}
+
+/** @throws CommandError */
+export function dataDirFrom(flags: ServeFlags): string {
+  return readWith(readDataDir, flags, process.env);
+}
+
+function readWith<T>(
+  read: (sources: OptionSources) => T,
+  flags: ServeFlags,
+  environment: OptionSources['environment'],
+): T {
   try {
-    return readOptions({ flags: givenFlags(flags), environment, configFile: flags.config });
+    return read({ flags: givenFlags(flags), environment, configFile: flags.config });
   } catch (error) {
     if (!(error instanceof OptionsError)) throw error;
     throw new CommandError(`invalid options:\n  ${error.problems.join('\n  ')}`, exitCodes.usage);

@@ -19,7 +19,7 @@ import { CommandError, exitCodes, exitCodesHelp } from '../exit-codes.ts';
 import { addOperatorOptions, callAsOperator, type OperatorFlags } from '../operator-call.ts';
 import { type Column, type OutputFormat, outputOption, renderData, renderTable } from '../output.ts';
 import { watchStopSignals } from '../stop-signals.ts';
-import { memberOptionsFrom } from './serve.ts';
+import { dataDirFrom } from './serve.ts';
 
 const actions = ['save', 'inspect', 'restore'] as const;
 
@@ -109,7 +109,7 @@ async function runAndReport(action: Action, file: string, flags: SnapshotFlags, 
     const summary = summaryOf(await run(action, file, flags, io));
     io.write((await renderData(summary, flags.output)) ?? `${renderTable(columns, [summary], io.colour)}\n`);
     // Also for scripts: without --data-dir, this is the only sign that the members will not find the backup.
-    if (action === 'restore') io.writeError(nextStepsWith(memberOptionsFrom({ ...flags }).dataDir));
+    if (action === 'restore') io.writeError(nextStepsWith(dataDirFrom({ ...flags })));
   } catch (error) {
     if (error instanceof StorageLockedError) {
       throw new CommandError('A member still runs with this data directory. Stop it first.');
@@ -132,7 +132,7 @@ async function run(action: Action, file: string, flags: SnapshotFlags, io: Comma
       return isDirectory(file) ? inspectDirectory(file) : readBackup(file);
     case 'restore':
       process.umask(privateUmask);
-      return restore(file, memberOptionsFrom({ ...flags }).dataDir);
+      return restore(file, dataDirFrom({ ...flags }));
   }
 }
 
