@@ -5,7 +5,6 @@ type Known = Pick<ClusterStatus, 'node' | 'advice' | 'leader' | 'members' | 'fai
 
 /** What to do about a cluster of which at least one member responds. */
 export function nextStep({ node, advice, leader, members, failures_tolerated: tolerated }: Known): string {
-  const silent = members.filter(({ reachable }) => !reachable).map(({ id }) => id);
   const steps: string[] = [];
   if (advice !== null) steps.push(asSentences(advice, node, members));
   // Without a leader, the advice is about them.
@@ -15,21 +14,7 @@ export function nextStep({ node, advice, leader, members, failures_tolerated: to
     }
     return steps.join(' ');
   }
-  // A restart is not enough for a member that has lost files or has a full disk.
-  const words = advice?.split(/[.,:]?(?: |$)/) ?? [];
-  const named = silent.filter((id) => words.includes(id));
-  const others = silent.filter((id) => !named.includes(id));
-  if (named.length > 0) {
-    steps.push(`${named.join(' and ')} ${named.length === 1 ? 'does' : 'do'} not respond: follow this advice first.`);
-    const restartable = named.filter((id) => !advice?.includes(`Do not restart ${id}`));
-    if (restartable.length > 0) steps.push(`If that does not help, restart ${restartable.join(' and ')}.`);
-  }
-  if (others.length > 0) {
-    // Not "start": the process can exist and hang, and then a service manager starts nothing.
-    steps.push(
-      `Restart ${others.join(' and ')}, or restore the connection. ${others.length === 1 ? 'If its data is lost, replace it' : 'Replace those whose data is lost'}.`,
-    );
-  }
+  steps.push(...stepsForUnreachable({ advice, members }));
   if (steps.length > 0) return steps.join(' ');
   const learners = members.filter((member) => !member.voter && !isStandbyOrReplica(member)).map(({ id }) => id);
   if (learners.length > 0) return `Wait: ${learners.join(' and ')} will vote after receiving all data.`;
@@ -41,6 +26,33 @@ export function nextStep({ node, advice, leader, members, failures_tolerated: to
   if (voters > 2) return 'Wait until all members are up to date. Then the cluster tolerates a failure.';
   const state = voters === 2 ? 'The cluster stops if either voter fails.' : 'Nothing to do.';
   return `${state} To tolerate a failure, add members to this cluster until it has three.`;
+}
+
+/** What to do about the members that do not respond, while the cluster works. */
+export function stepsForUnreachable({ advice, members }: Pick<Known, 'advice' | 'members'>): readonly string[] {
+  const silent = members.filter(({ reachable }) => !reachable).map(({ id }) => id);
+  const steps: string[] = [];
+  // A restart is not enough for a member that has lost files or has a full disk.
+  const words = advice?.split(/[.,:]?(?: |$)/) ?? [];
+  const named = silent.filter((id) => words.includes(id));
+  const others = silent.filter((id) => !named.includes(id));
+  if (named.length > 0) {
+    steps.push(`${named.join(' and ')} ${named.length === 1 ? 'does' : 'do'} not respond: follow this advice first.`);
+    const restartable = named.filter((id) => !forbidsRestart(advice, id));
+    if (restartable.length > 0) steps.push(`If that does not help, restart ${restartable.join(' and ')}.`);
+  }
+  if (others.length > 0) {
+    // Not "start": the process can exist and hang, and then a service manager starts nothing.
+    steps.push(
+      `Restart ${others.join(' and ')}, or restore the connection. ${others.length === 1 ? 'If its data is lost, replace it' : 'Replace those whose data is lost'}.`,
+    );
+  }
+  return steps;
+}
+
+/** Whether the advice says that this member has lost files that it needs to start. */
+export function forbidsRestart(advice: string | null, id: string): boolean {
+  return [',', '.'].some((end) => advice?.includes(`Do not restart ${id}${end}`));
 }
 
 /** The page reads from any member, so "this member" need not be the one in its address. */

@@ -135,6 +135,8 @@ test('status ends with the next step for a stopped member', async () => {
   expect(await status()).not.toContain('Next step');
   reported[2] = { reachable: false };
   expect(await status()).toMatch(/\n\nNext step: Restart node-3, .* replace it\.\n$/);
+  responses[0] = { advice: 'node-1 cannot save backups.' };
+  expect(await status()).toMatch(/\n\nNext step: Restart node-3, .* replace it\.\n$/);
 });
 
 test('without a majority, doctor and status point to the recovery, because no member can be replaced', async () => {

@@ -204,17 +204,28 @@ test('a member without a leader is asked after those that have one', async () =>
 });
 
 test.each([
-  [0, 'node-2 is drained. Do not stop it yet: the cluster tolerates no failure.\n'],
-  [1, 'node-2 is drained. You can stop it now.\n'],
-])('with %i failures tolerated, drain asks the member itself and says whether it can stop', async (tolerated, text) => {
-  const members = statusOf().members.map((each) => ({ ...each, reachable: true, rest_address: '' }));
-  const start = (node: string) =>
-    ScriptedMember.start(() => ({ body: statusOf('node-3', { node, members, failures_tolerated: tolerated }) }));
-  const both = await Promise.all([start('node-1'), start('node-2')]);
-  const { out } = await member(secret, 'drain', 'node-2', '--url', both.map(({ url }) => url).join(','));
-  await Promise.all(both.map((each) => each.stop()));
-  expect([out, ...both.map(({ last }) => last.method)]).toEqual([text, 'GET', 'PUT']);
-});
+  [0, null, 'node-2 is drained. Do not stop it yet: the cluster tolerates no failure.\n'],
+  [1, null, 'node-2 is drained. You can stop it now.\n'],
+  [1, 'Do not restart node-20, because …', 'node-2 is drained. You can stop it now.\n'],
+  [
+    1,
+    'Do not restart node-2, because …',
+    'node-2 is drained. Do not stop it: it could not start again. Follow the advice of "chora-manifest status".\n',
+  ],
+])(
+  'drain asks the member itself and says whether it can stop (%i tolerated, advice %s)',
+  async (tolerated, advice, text) => {
+    const members = statusOf().members.map((each) => ({ ...each, reachable: true, rest_address: '' }));
+    const start = (node: string) =>
+      ScriptedMember.start(() => ({
+        body: statusOf('node-3', { node, members, advice, failures_tolerated: tolerated }),
+      }));
+    const both = await Promise.all([start('node-1'), start('node-2')]);
+    const { out } = await member(secret, 'drain', 'node-2', '--url', both.map(({ url }) => url).join(','));
+    await Promise.all(both.map((each) => each.stop()));
+    expect([out, ...both.map(({ last }) => last.method)]).toEqual([text, 'GET', 'PUT']);
+  },
+);
 
 test('the member that is to be replaced does not issue the invitation, which would end when it stops', async () => {
   const invitation = { token: 'mjt_token', address: '10.0.0.2:8503', node: 'node-4' };

@@ -7,6 +7,7 @@ import { initialMembership } from '../../raft/membership.ts';
 import { canCommit } from '../../registry/commit-ability.ts';
 import { isLoopback } from '../../registry/loopback.ts';
 import { type MemberRole, memberRoles } from '../../registry/member-role.ts';
+import { forbidsRestart } from '../../registry/next-step.ts';
 import { parseAddress } from '../../transport/address.ts';
 import type { CommandIo } from '../command-io.ts';
 import { planCluster } from '../dev-plan.ts';
@@ -166,6 +167,9 @@ async function drain(id: string, flags: OperatorFlags & { readonly undo?: boolea
   const path = `/v1/cluster/drained/${encodeURIComponent(id)}`;
   await callAsOperator({ ...flags, url: view.address }, { method: flags.undo ? 'DELETE' : 'PUT', path });
   if (flags.undo) return `${id} is no longer drained.\n`;
+  if (forbidsRestart(view.status?.advice ?? null, id)) {
+    return `${id} is drained. Do not stop it: it could not start again. Follow the advice of "chora-manifest status".\n`;
+  }
   const isNeeded = known.voter && status.failures_tolerated === 0;
   return `${id} is drained. ${isNeeded ? 'Do not stop it yet: the cluster tolerates no failure.' : 'You can stop it now.'}\n`;
 }

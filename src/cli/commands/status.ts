@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 import { roleOf } from '../../registry/member-role.ts';
-import { nextStep } from '../../registry/next-step.ts';
+import { stepsForUnreachable } from '../../registry/next-step.ts';
 import type { Overview, Problem } from '../../registry/overview.ts';
 import type { ClusterStatus, MemberStatus } from '../../registry/service.ts';
 import { lacksMajority, lastResort } from '../checks.ts';
@@ -54,9 +54,8 @@ export function renderStatus(status: ClusterStatus, overview: Overview | null, c
 
 /** Members have no advice about one that has stopped, as long as the cluster works. */
 function renderNextStep(status: ClusterStatus): string {
-  const isMissing = status.members.some(({ reachable }) => !reachable);
-  if (status.leader === null || status.advice !== null || !isMissing) return '';
-  return `\nNext step: ${printable(nextStep(status))}\n`;
+  const steps = status.leader === null ? [] : stepsForUnreachable(status);
+  return steps.length === 0 ? '' : `\nNext step: ${printable(steps.join(' '))}\n`;
 }
 
 function renderOverview(overview: Overview, colour: boolean): string {
