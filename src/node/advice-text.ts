@@ -11,8 +11,17 @@ const memberCommand = (words: string) => `"chora-manifest member ${words} --clus
 
 export const removeCommand = (id: NodeId) => memberCommand(`remove ${id}`);
 
+export const transferCommand = memberCommand('transfer-leader NODE-ID');
+
 export const drainedAdvice = (id: NodeId) =>
   `${id} is drained. After the maintenance, restart it, or run ${memberCommand(`drain ${id} --undo`)}.`;
+
+/** @param ids drained voters that count for the tolerated failures */
+export function neededAdvice(ids: readonly NodeId[], tolerated: number): string | null {
+  if (ids.length <= tolerated) return null;
+  if (tolerated === 0) return `Do not stop ${names(ids)} now: the cluster tolerates no failure.`;
+  return `Do not stop more than ${tolerated} of ${names(ids)} now: the cluster needs the others.`;
+}
 
 /** @param ids members whose disks do not respond, and without which no write is committed */
 export function blockedWritesAdvice(ids: readonly NodeId[]): string | null {

@@ -1,6 +1,6 @@
 import { memberIds } from '../raft/membership.ts';
 import type { NodeId, RaftStatus } from '../raft/types.ts';
-import { combined, names, removeCommand } from './advice-text.ts';
+import { combined, names, removeCommand, transferCommand } from './advice-text.ts';
 import type { CopyDetector } from './copy-detector.ts';
 import type { FigureKeeper } from './figure-keeper.ts';
 import type { LocalClusterHost, LocalClusterSettings } from './local-cluster.ts';
@@ -244,7 +244,7 @@ export class ClusterAdvice {
     if (id === undefined) return null;
     const effect =
       id === leaderId
-        ? ` While ${id} leads, all writes are slow, and failed instances are detected late. To let another member lead, restart ${id}.`
+        ? ` While ${id} leads, all writes are slow, and failed instances are detected late. To let another member lead, run ${transferCommand}.`
         : '';
     // A process that does not run notices late that a write has ended, so its disk seems to be slow as well.
     const problem = isProcessSlow(id)

@@ -16,7 +16,7 @@ import type {
 import { hashInSlices } from '../registry/snapshot.ts';
 import { formatTimestamp } from '../registry/views.ts';
 import type { ConnectionProblem, MemberReport } from '../transport/transport.ts';
-import { blockedWritesAdvice, combined, drainedAdvice } from './advice-text.ts';
+import { blockedWritesAdvice, combined, drainedAdvice, neededAdvice } from './advice-text.ts';
 import { ClusterAdvice } from './cluster-advice.ts';
 import { CopyDetector } from './copy-detector.ts';
 import { FigureKeeper, type LoadValues } from './figure-keeper.ts';
@@ -288,16 +288,18 @@ export class LocalCluster implements ClusterService {
       .filter((group) => group.length > 0)
       .map((group) => group.filter((id) => able.has(id)).length - quorumOf(group));
     const tolerated = Math.max(0, Math.min(...spare));
-    // Another member can fail after this one was drained.
-    const warningOn = (id: NodeId) =>
-      tolerated === 0 && able.has(id) ? ` Do not stop ${id} now: the cluster tolerates no failure.` : '';
-    const drained = members.filter((member) => member.drained).map(({ id }) => drainedAdvice(id) + warningOn(id));
+    const drained = members.filter((member) => member.drained).map(({ id }) => id);
+    // Another member can fail after these were drained.
+    const needed = neededAdvice(
+      drained.filter((id) => able.has(id)),
+      tolerated,
+    );
     const blocked = blockedWritesAdvice(writeBlockers({ leader: raft.leaderId, members }));
     return {
       at: this.#byLeader(this.#host.wallMs()),
       cluster_id: this.#settings.clusterId,
       cluster_identity: founding.clusterIdentity,
-      advice: combined([blocked, this.advice, this.#advice.onClients, ...drained]),
+      advice: combined([blocked, this.advice, this.#advice.onClients, ...drained.map(drainedAdvice), needed]),
       node: this.#settings.nodeId,
       leader: raft.leaderId,
       leader_since: timestampOf(leader?.term === raft.term ? leader.leadsSinceMs : 0),

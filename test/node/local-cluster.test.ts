@@ -368,11 +368,15 @@ describe('the status of the cluster', () => {
     expect(adviceWhen(500, 500, 9)).toBeNull();
     expect(adviceWhen(20, 500)).toMatch(/^The disk of c is slow.*Check this disk\.$/);
     expect(adviceWhen(500, 500)).toMatch(
-      /^The disk of a is slow.*failed instances are detected late\. To let another member lead, restart a\.$/,
+      /^The disk of a is slow.*failed instances are detected late\. To let another member lead, run .*transfer-leader/,
     );
     slow.add('event_loop_delay_ms');
     expect(adviceWhen(20, 500)).toMatch(/^The process of c is slow.*its CPU limit\.$/);
-    expect(adviceWhen(500, 500)).toMatch(/^The process of a is slow.*To let another member lead, restart a\.$/);
+    expect(adviceWhen(500, 500)).toMatch(
+      /^The process of a is slow.*To let another member lead, run .*transfer-leader/,
+    );
+    // A restart would stop a cluster that tolerates no failure.
+    expect(cluster.advice).not.toContain('restart');
     raft = raftOf({ leaderId: null });
     expect(adviceWhen(500, 500)).toMatch(/^no leader/);
   });
@@ -789,6 +793,16 @@ test('warns against stopping a drained member while the cluster needs it', async
   expect((await cluster.status()).advice).not.toContain('Do not stop');
   cluster.exited('c');
   expect((await cluster.status()).advice).toContain('Do not stop b now');
+});
+
+test('warns against stopping more drained members than the cluster can do without', async () => {
+  raft = raftOf({ membership: { ...raft.membership, voters: ['a', 'b', 'c', 'd', 'e'], learners: [] } });
+  for (const id of ['a', 'c', 'd', 'e']) cluster.heard(id, reportOf({ drained: id === 'c' || id === 'd' }));
+  expect((await cluster.status()).advice).not.toContain('Do not stop');
+  cluster.exited('e');
+  expect((await cluster.status()).advice).toMatch(
+    /Do not stop more than 1 of c and d now: the cluster needs the others\.$/,
+  );
 });
 
 test('drained members and a full disk do not hide that heartbeats are rejected', async () => {
