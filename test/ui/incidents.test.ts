@@ -144,7 +144,18 @@ describeInBrowser('an incident on all pages', () => {
     await page.getByRole('row', { name: /^unhealthy pay-1 .*production/ }).waitFor();
     await page.goBack();
     await registry.advance(600_000);
-    await page.getByText('1 service without instances in production may match as well.').waitFor();
+    await page.getByRole('row', { name: /pay 0 removed/ }).waitFor();
+    expect(await page.getByText('may match').count()).toBe(0);
+  });
+
+  it('lists a service that production needs and that runs only in staging among the problems of production', async () => {
+    await using registry = await startWith([
+      ...instancesOf('pay', 1, { metadata: { environment: 'staging' } }),
+      ...instancesOf('web', 1, { metadata: { environment: 'production', dependencies: ['pay'] } }),
+    ]);
+    await using page = await openUi(registry.url, { path: '/services?environment=production&status=attention' });
+    await page.getByRole('row', { name: /pay 0 missing/ }).waitFor();
+    expect(await page.getByText('No matching services.').count()).toBe(0);
   });
 
   it('draws a gap for each removed instance of a service that has none left', async () => {

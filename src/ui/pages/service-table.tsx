@@ -307,8 +307,10 @@ function Space({ heightPx }: { readonly heightPx: number }) {
 }
 
 /** A service without instances that others depend on, or whose instances expired. */
-function GoneCells({ problem: { service, kind, dependents_total, last_seen } }: { readonly problem: Problem }) {
-  const isMissing = kind === 'missing';
+function GoneCells({ problem }: { readonly problem: Problem }) {
+  const { service, kind, instances_expired, dependents_total, last_seen } = problem;
+  // Production can need a service that has only ever run in staging.
+  const isMissing = kind === 'missing' || (kind === 'down' && instances_expired === 0);
   return (
     <>
       <td>

@@ -63,6 +63,12 @@ function requestFor(query: Query, problems: readonly Problem[], total: number): 
   return `/v1/catalog${parameters.size > 0 ? `?${parameters}` : ''}`;
 }
 
+/** A service can lose all instances of one environment and keep those of another. */
+function hasNoInstances({ instances, environments }: Problem, environment: string | undefined): boolean {
+  if (!environment) return instances === 0;
+  return environments.some((each) => each.environment === environment && each.instances === 0);
+}
+
 const ServicesPage: Page = ({ subject, query }) =>
   subject === null ? <AllServices query={query} /> : <Service key={subject} name={subject} query={query} />;
 export default ServicesPage;
@@ -81,10 +87,14 @@ function AllServices({ query }: { readonly query: Query }) {
     [found, isOnlyProblems && problemOf],
   );
   const used = filters.filter((filter) => query[filter]);
-  // Nothing else is known of services without instances than their names, and that they need attention.
-  const isWithGone = used.every((filter) => filter === 'name' || query[filter] === needsAttention);
-  const isGone = ({ instances, service }: Problem) => instances === 0 && service.startsWith(query.name ?? '');
-  const gone = useMemo(() => (isWithGone ? problems.filter(isGone) : []), [problems, query]);
+  // Of services without instances, only their names and environments are known, and that they need attention.
+  const isWithGone = used.every(
+    (filter) => ['name', 'environment'].includes(filter) || query[filter] === needsAttention,
+  );
+  const listed = useMemo(() => new Set(query.environment ? services.map(({ name }) => name) : []), [services, query]);
+  const isCandidate = ({ service }: Problem) => service.startsWith(query.name ?? '') && !listed.has(service);
+  const isGone = (problem: Problem) => isCandidate(problem) && hasNoInstances(problem, query.environment);
+  const gone = useMemo(() => (isWithGone ? problems.filter(isGone) : []), [problems, query, listed]);
   if (!overview || !all) return <Loading />;
   if (all.total === 0 && overview.problems_total === 0) {
     return (
@@ -93,13 +103,12 @@ function AllServices({ query }: { readonly query: Query }) {
       </h1>
     );
   }
-  const listed = new Set(query.environment ? found?.services.map(({ name }) => name) : []);
-  // A service can lose all instances of one environment and keep those of another.
-  const mayHaveLeft = ({ service, instances_expired }: Problem) =>
-    query.environment && instances_expired > 0 && service.startsWith(query.name ?? '') && !listed.has(service);
-  const unlisted = problems.filter((problem) => isGone(problem) || mayHaveLeft(problem));
+  // The overview does not always name the environments of the instances that a service has lost.
+  const mayHaveLeft = ({ instances, instances_expired, environments }: Problem) =>
+    instances === 0 || (query.environment && instances_expired > 0 && environments.length === 0);
+  const unlisted = problems.filter((problem) => isGone(problem) || (isCandidate(problem) && mayHaveLeft(problem)));
   // Their owners are unknown, for instance. Without a word, a team would miss the services that are down completely.
-  const mayMatch = !isWithGone && (!query.status || query.status === needsAttention) ? unlisted.length : 0;
+  const mayMatch = !query.status || query.status === needsAttention ? unlisted.length - gone.length : 0;
   const request = requestFor(query, problems, found?.total ?? 0);
   return (
     <>
