@@ -44,6 +44,11 @@ export function linkTo(
   return `#/${path}${parameters.size > 0 ? `?${parameters}` : ''}`;
 }
 
+/** People copy filters of the API into the URL, and must not take the whole list for the result. */
+export function unknownParameters(query: Route['query'], known: readonly string[]): readonly string[] {
+  return Object.keys(query).filter((key) => query[key] && !known.includes(key));
+}
+
 export const route = signal(parseRoute(location.hash));
 
 /** Counts the links that were followed, and the steps in the browser's history. A filter changes the route without one. */

@@ -37,4 +37,10 @@ describeInBrowser('unusual values', () => {
     })()`);
     expect(isInOrder).toBe(true);
   });
+
+  it.each(['services', 'timeline'])('names filters in the URL that the page %s does not have', async (name) => {
+    await using registry = await startWith(instancesOf('mail', 1));
+    await using page = await openUi(registry.url, { path: `/${name}?name=mail&version=2.0.0` });
+    await page.getByText('This page cannot filter by version.').waitFor();
+  });
 });

@@ -10,7 +10,7 @@ import { Loading } from '../parts/loading.tsx';
 import { LostSince } from '../parts/lost-bar.tsx';
 import { count, counted } from '../parts/time.tsx';
 import { Choice, environments, NameFilter, Tools } from '../parts/tools.tsx';
-import { linkTo, type Route, replaceRoute } from '../route.ts';
+import { linkTo, type Route, replaceRoute, unknownParameters } from '../route.ts';
 import { Service } from './service.tsx';
 import { ServiceTable } from './service-table.tsx';
 import './services.css';
@@ -113,7 +113,7 @@ function AllServices({ query }: { readonly query: Query }) {
   return (
     <>
       <Headline overview={overview} />
-      <Tools request={request}>
+      <Tools request={request} ignored={unknownParameters(query, [...filters, 'sort'])}>
         <Filters query={query} all={all.services} />
         {used.length > 0 && !error && (
           <span class="soft" role="status">

@@ -8,7 +8,7 @@ import { Loading } from '../parts/loading.tsx';
 import { LostSince } from '../parts/lost-bar.tsx';
 import { counted, duration, Since, secondsSince } from '../parts/time.tsx';
 import { Tools } from '../parts/tools.tsx';
-import { linkTo, type Route } from '../route.ts';
+import { linkTo, type Route, unknownParameters } from '../route.ts';
 import { ChangeDetails } from '../timeline/change-details.tsx';
 import { Chart } from '../timeline/chart.tsx';
 import { Filters, filtersOf, historyFilter } from '../timeline/filters.tsx';
@@ -239,7 +239,10 @@ function FilterLine({ query, revision }: { readonly query: Query; readonly revis
   if (revision === null) parameters.set('grouped', 'true');
   if (before) parameters.set('before', before);
   return (
-    <Tools request={`/v1/history?${parameters}`}>
+    <Tools
+      request={`/v1/history?${parameters}`}
+      ignored={unknownParameters(query, [...Object.keys(filtersOf(query)), 'before'])}
+    >
       <Filters query={query} revision={revision} />
     </Tools>
   );

@@ -8,16 +8,19 @@ import './tools.css';
 interface ToolsProps {
   /** The API request that returns what the page shows. */
   readonly request: string;
+  /** Parameters in the URL of the page that it does not use. */
+  readonly ignored: readonly string[];
   /** Filters. */
   readonly children: ComponentChildren;
 }
 
 /** The line above a list. */
-export function Tools({ request, children }: ToolsProps) {
+export function Tools({ request, ignored, children }: ToolsProps) {
   const url = respondingUrl.value + request;
   return (
     <div class="tools">
       {children}
+      {ignored.length > 0 && <span class="warn">This page cannot filter by {ignored.join(', ')}.</span>}
       <span class="request">
         <a class="mono soft" href={url} target="_blank" rel="noreferrer" title={`GET ${request}`}>
           GET {request}
