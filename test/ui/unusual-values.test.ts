@@ -43,4 +43,16 @@ describeInBrowser('unusual values', () => {
     await using page = await openUi(registry.url, { path: `/${name}?name=mail&version=2.0.0` });
     await page.getByText('This page cannot filter by version.').waitFor();
   });
+
+  it('shows the weights of the instances if one has its own', async () => {
+    await using registry = await startWith(instancesOf('mail', 2));
+    await fetch(`${registry.url}/v1/services/mail/mail-1/maintenance`, {
+      method: 'PATCH',
+      headers: { 'content-type': 'application/json' },
+      body: JSON.stringify({ weight: 5 }),
+    });
+    await using page = await openUi(registry.url, { path: '/services/mail' });
+    await page.getByRole('row', { name: 'mail-1' }).getByRole('cell', { name: '5', exact: true }).waitFor();
+    await page.getByRole('row', { name: 'mail-2' }).getByRole('cell', { name: '100', exact: true }).waitFor();
+  });
 });

@@ -1,6 +1,7 @@
 import { Fragment } from 'preact';
 import { useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
 import { fieldsOf } from '../../registry/differences.ts';
+import { defaultWeight } from '../../registry/maintenance.ts';
 import type { InstanceRecord, Ttl } from '../../registry/records.ts';
 import type { ServiceSummary } from '../../registry/service.ts';
 import { nowMs } from '../live/clock.ts';
@@ -62,6 +63,7 @@ export function Instances({ service, instances, versionCounts, nextRemovalAt, fa
   const hasVersions = Object.keys(versionCounts).length > 1;
   const hasRegions = instances.some(({ metadata }) => metadata.region !== undefined);
   const hasEnvironments = new Set(instances.map(({ metadata }) => metadata.environment)).size > 1;
+  const hasWeights = instances.some(({ weight }) => weight !== undefined);
   const common = ttl && instances.every((each) => isEqual(each.ttl, ttl)) ? ttl : null;
   return (
     <section class="service-instances">
@@ -97,6 +99,7 @@ export function Instances({ service, instances, versionCounts, nextRemovalAt, fa
             {hasEnvironments && <th>Environment</th>}
             <th class="wide region">Region</th>
             <th class="version">Version</th>
+            {hasWeights && <th class="number wide">Weight</th>}
             <th class="number wide registered">Registered</th>
             <th class="wide remaining">{common ? <Scale ttl={common} /> : 'Lease'}</th>
             <th class="number">Heartbeat</th>
@@ -111,10 +114,13 @@ export function Instances({ service, instances, versionCounts, nextRemovalAt, fa
                 nextRemovalAt={nextRemovalAt}
                 isFailing={failing.includes(instance.id)}
                 hasEnvironment={hasEnvironments}
+                hasWeight={hasWeights}
                 isOpen={instance.id === open}
                 isRemoved={removed.has(instance)}
               />
-              {instance.id === open && <Details instance={instance} columns={hasEnvironments ? 8 : 7} />}
+              {instance.id === open && (
+                <Details instance={instance} columns={7 + Number(hasEnvironments) + Number(hasWeights)} />
+              )}
             </Fragment>
           ))}
         </tbody>
@@ -147,12 +153,13 @@ interface RowProps extends LeaseProps {
   readonly instance: InstanceRecord;
   readonly isFailing: boolean;
   readonly hasEnvironment: boolean;
+  readonly hasWeight: boolean;
   readonly isOpen: boolean;
   /** Not registered any more, but the pointer is on the list. */
   readonly isRemoved: boolean;
 }
 
-function Row({ service, instance, nextRemovalAt, isFailing, hasEnvironment, isOpen, isRemoved }: RowProps) {
+function Row({ service, instance, nextRemovalAt, isFailing, hasEnvironment, hasWeight, isOpen, isRemoved }: RowProps) {
   const { id, status, draining, version, interfaces, metadata, registered_at } = instance;
   const address = addressOf(interfaces) ?? Object.values(interfaces)[0];
   const toggle = () => replaceRoute(linkTo('services', service, { instance: isOpen ? undefined : id }));
@@ -175,6 +182,7 @@ function Row({ service, instance, nextRemovalAt, isFailing, hasEnvironment, isOp
       <td class="version">
         <InstanceId id={version} isInColumn />
       </td>
+      {hasWeight && <td class="number wide">{count(instance.weight ?? defaultWeight)}</td>}
       <td class="number wide soft registered">
         <Since time={registered_at} suffix=" ago" />
       </td>
