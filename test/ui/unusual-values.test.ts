@@ -55,4 +55,15 @@ describeInBrowser('unusual values', () => {
     await page.getByRole('row', { name: 'mail-1' }).getByRole('cell', { name: '5', exact: true }).waitFor();
     await page.getByRole('row', { name: 'mail-2' }).getByRole('cell', { name: '100', exact: true }).waitFor();
   });
+
+  it('does not shorten a version with a build number on a laptop', async () => {
+    const version = '2.1.0+build.5';
+    await using registry = await startWith([
+      ...instancesOf('mail', 2).slice(1),
+      ...instancesOf('mail', 1, { version }),
+    ]);
+    await using page = await openUi(registry.url, { path: '/services/mail' });
+    const beginning = page.locator('td.version .instance-id span');
+    expect(await beginning.evaluate((span) => span.scrollWidth - span.clientWidth)).toBe(0);
+  });
 });
