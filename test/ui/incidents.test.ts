@@ -197,4 +197,14 @@ describeInBrowser('an incident on all pages', () => {
     await page.goto(`${registry.url}/ui/#/services?name=shop`);
     await expect.poll(names, { timeout: 20_000 }).toEqual(['shop-mail', 'shop-db', 'shop-web']);
   });
+
+  it('labels a large service where its failed instance is', async () => {
+    const ttl = { heartbeat_interval: 10, unhealthy_after: 30, remove_after: 600 };
+    await using registry = await startWith(instancesOf('mail', 60).map((each, i) => (i ? each : { ...each, ttl })));
+    await registry.advance(60_000);
+    await using page = await openUi(registry.url);
+    const label = await page.locator('.strip span.warn').boundingBox();
+    const stroke = await page.locator('.strip path.unhealthy[d^="M"]').boundingBox();
+    expect(Math.abs(Number(label?.x) - Number(stroke?.x))).toBeLessThan(30);
+  });
 });

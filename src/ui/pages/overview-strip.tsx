@@ -129,7 +129,7 @@ function placeName(pointed: Element): void {
 /** Between two labels. */
 const leastGapPx = 8;
 
-/** Where the label of a problem can be: its left edge at the first stroke, or its right edge at the last one. */
+/** Where the label of a problem can be: its left edge at the last few strokes, or its right edge at the last one. */
 interface Label {
   readonly element: HTMLElement;
   readonly top: number;
