@@ -66,4 +66,11 @@ describeInBrowser('unusual values', () => {
     const beginning = page.locator('td.version .instance-id span');
     expect(await beginning.evaluate((span) => span.scrollWidth - span.clientWidth)).toBe(0);
   });
+
+  it.each(['services?name=ma', 'services/mail'])('opens a page whose URL was typed without #: %s', async (path) => {
+    await using registry = await startWith([]);
+    const typed = `${registry.url}/ui/${path}`;
+    const { headers } = await fetch(typed, { headers: { accept: 'text/html' }, redirect: 'manual' });
+    expect(new URL(headers.get('location') ?? '', typed).href).toBe(`${registry.url}/ui/#/${path}`);
+  });
 });

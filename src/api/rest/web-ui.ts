@@ -54,7 +54,14 @@ export function serveWebUi(app: FastifyInstance, directory = builtFiles): void {
     return serve('index.html', request, reply);
   });
 
-  app.get<{ Params: { '*': string } }>('/ui/*', (request, reply) => serve(request.params['*'], request, reply));
+  app.get<{ Params: { '*': string } }>('/ui/*', async (request, reply) => {
+    // People type /ui/services/billing for /ui/#/services/billing. Names of files have a dot.
+    const [, page, query = ''] = /^\/ui\/([a-z]+(?:\/[\w-]*)?)(\?.*)?$/.exec(request.url) ?? [];
+    if (page && request.headers.accept?.includes('text/html')) {
+      return reply.redirect(`${page.includes('/') ? '..' : '.'}/#/${page}${query}`);
+    }
+    return serve(request.params['*'], request, reply);
+  });
 
   async function serve(path: string, request: FastifyRequest, reply: FastifyReply): Promise<FastifyReply> {
     files ??= readFiles(directory);
