@@ -73,4 +73,11 @@ describeInBrowser('unusual values', () => {
     const { headers } = await fetch(typed, { headers: { accept: 'text/html' }, redirect: 'manual' });
     expect(new URL(headers.get('location') ?? '', typed).href).toBe(`${registry.url}/ui/#/${path}`);
   });
+
+  it('says that the programs of a service with several environments use all of them', async () => {
+    await using registry = await startWith(instancesOf('mail', 2, { metadata: { environment: 'production' } }));
+    await registry.update({ name: 'mail', id: 'mail-1', metadata: { environment: 'staging' } });
+    await using page = await openUi(registry.url, { path: '/services/mail' });
+    await page.getByText('These programs use instances of all environments.').waitFor();
+  });
 });

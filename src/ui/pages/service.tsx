@@ -101,6 +101,11 @@ export function Service({ name, query }: ServiceProps) {
         </div>
         <div>
           <Commands title="Connect" programs={commandsFor(respondingUrl.value, name, instances)} />
+          {new Set(instances.flatMap(({ metadata }) => metadata.environment ?? [])).size > 1 && (
+            <p class="soft">
+              These programs use instances of all environments. To use one, filter the list of instances by environment.
+            </p>
+          )}
           <Dependencies name={name} isKnown broken={problem ? [problem] : []} />
           <Watchers name={name} />
         </div>
