@@ -37,7 +37,9 @@ describeInBrowser('unusual values', () => {
     })()`);
     expect(isInOrder).toBe(true);
   });
+});
 
+describeInBrowser('the web UI, with unusual URLs and instances', () => {
   it.each(['services', 'timeline'])('names filters in the URL that the page %s does not have', async (name) => {
     await using registry = await startWith(instancesOf('mail', 1));
     await using page = await openUi(registry.url, { path: `/${name}?name=mail&version=2.0.0` });
