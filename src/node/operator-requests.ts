@@ -108,6 +108,12 @@ function refuseNeededMember(status: ClusterStatus, goesFirst: (id: NodeId) => bo
   const others = voters.filter((each) => each.id !== node && each.drained && canCommit(each));
   const drained = others.map(({ id }) => id).filter(goesFirst);
   const isVoter = voters.some(({ id }) => id === node);
+  if (isVoter && voters.length === 1) {
+    throw new RegistryError(
+      'validation_error',
+      `${node} is the only voting member, so no other one can take over. To add one, run "chora-manifest member invite".`,
+    );
+  }
   if (!isVoter || drained.length === 0 || drained.length < failures_tolerated) return drained;
   throw new RegistryError(
     'validation_error',

@@ -56,6 +56,12 @@ test.each([
   expect([...names].filter((id) => cluster.member(id).cluster.drained).join('')).toBe(expected);
 });
 
+test('the only voter is not drained', async () => {
+  await start(['a']);
+  await expect(drain('a')).rejects.toThrow('a is the only voting member');
+  expect(cluster.member('a').cluster.drained).toBe(false);
+});
+
 test('a leader that cannot hand over is not drained', async () => {
   const [leader = ''] = await start();
   cluster.network.fate = (_from, _to, { type }) => (type === 'timeout-now' ? [] : [0]);
