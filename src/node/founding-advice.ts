@@ -344,7 +344,9 @@ export function adviceToMember(situation: Situation): string | null {
       return membership ? memberIds(membership) : [id];
     });
     const all = [...new Set(theirs)].sort();
-    return restoredAdvice({ restored, members: all, old: running, hasOldMajority: hasMajority, isAlone });
+    // This member has old data, also if it does not vote.
+    const old = [...new Set([self.id, ...running])];
+    return restoredAdvice({ restored, members: all, old, hasOldMajority: hasMajority, isAlone });
   }
   const returned = isRestored(founders)
     ? [...heard].filter(([id, peer]) => !members.includes(id) && isOld(peer, self))

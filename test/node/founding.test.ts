@@ -486,6 +486,19 @@ describe('a founded member', () => {
     );
   });
 
+  test('names an old member that does not vote when it returns after a restore', () => {
+    const founding = member({ self: 'd1', configured: [...ids, 'd'], founders: firstDisks, hasVoted: true });
+    const membership = { ...initialMembership(ids), learners: ['d'] };
+    founding.heard(
+      'b',
+      'b1',
+      says({ founders: firstDisks, founded: true, membership, appliedIndex: 9 }),
+      -2 * recentMs,
+    );
+    founding.heard('a', 'a2', says({ founders: [{ id: 'a', incarnation: 'a2', restored: true }], founded: true }), 0);
+    expect(founding.advice(0)).toMatch(/^a began a new cluster with a backup, and d runs .* stop d, /);
+  });
+
   test('says that two clusters serve clients when the old members of a restored cluster with several members return', () => {
     const founders = [{ id: 'a', incarnation: 'a2', restored: true }, ...disks('d1')];
     const founding = member({ self: 'a2', configured: ['a', 'd'], founders, hasVoted: true });
