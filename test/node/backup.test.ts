@@ -100,6 +100,12 @@ test('the command names the directory, which is not the one of the member if --d
   expect([code, err]).toEqual([0, expect.stringContaining(`The backup is in ${data}. Now start the member`)]);
 });
 
+test('the command does not pretend to restore into the cluster at --url', async () => {
+  const data = join(directory, 'data');
+  const { code, err } = await run(['snapshot', 'restore', file, '--data-dir', data, '--url', 'http://10.0.0.1:8500']);
+  expect([code, err]).toEqual([2, expect.stringContaining('cannot be restored into a running cluster')]);
+});
+
 test('members that have not received the backup do not begin without it', async () => {
   await cluster.start();
   await cluster.member('a').registry.register(record('one'));

@@ -71,7 +71,16 @@ The secret and the data directory can also come from the variables of the member
 With "chora-manifest dev", save needs no options in its folder. A dev cluster cannot be restored.
 ${exitCodesHelp}`,
     )
-    .action((action: Action, file: string, flags: SnapshotFlags) => runAndReport(action, file, flags, io));
+    .action((action: Action, file: string, flags: SnapshotFlags) => {
+      if (action === 'restore' && command.getOptionValueSource('url') === 'cli') {
+        throw new CommandError(
+          'a backup cannot be restored into a running cluster, so restore takes no --url',
+          exitCodes.usage,
+          'stop the members, and use --data-dir: see "Back up and restore" in docs/operations.md',
+        );
+      }
+      return runAndReport(action, file, flags, io);
+    });
 }
 
 /** For an operator who looks for it in an emergency. It is `snapshot restore` with a data directory. */
