@@ -1,4 +1,4 @@
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest';
@@ -128,6 +128,16 @@ test('writes a bundle with the responses of all members, and sends the token onl
   expect(JSON.parse(bundle).members).toMatchObject([1, 2, 3].map((i) => ({ status: { node: `node-${i}` } })));
   const hasToken = servers.map(({ requests }) => requests.some(({ headers }) => headers.authorization));
   expect(hasToken).toEqual([true, false, false]);
+});
+
+test('a bundle replaces an earlier bundle, but no other file', async () => {
+  const folder = mkdtempSync(join(tmpdir(), 'manifest-doctor-'));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  const file = join(folder, 'manifest.json');
+  expect([(await doctor('--bundle', file)).code, (await doctor('--bundle', file)).code]).toEqual([0, 0]);
+  writeFileSync(file, '{"node-id": "node-1"}');
+  expect(await doctor('--bundle', file)).toMatchObject({ code: 2, err: expect.stringContaining('is not a bundle') });
+  expect(readFileSync(file, 'utf8')).toBe('{"node-id": "node-1"}');
 });
 
 test('status ends with the next step for a stopped member', async () => {

@@ -1,4 +1,5 @@
-import { writeFile } from 'node:fs/promises';
+import { statSync } from 'node:fs';
+import { readFile, writeFile } from 'node:fs/promises';
 import type { Command } from 'commander';
 import { clusterOf, type Finding, findingsOf } from '../checks.ts';
 import type { CommandIo } from '../command-io.ts';
@@ -66,6 +67,10 @@ async function writeBundle(file: string, findings: readonly Finding[], views: re
   const members = await Promise.all(views.map(responsesOf));
   const bundle = { created_at: new Date().toISOString(), version, findings, members };
   try {
+    const found = statSync(file, { throwIfNoEntry: false });
+    if (found?.isFile() && found.size > 0 && !/^\{\s*"created_at"/.test(await readFile(file, 'utf8'))) {
+      throw new Error('the file exists and is not a bundle. Choose another name, or delete the file first.');
+    }
     await writeFile(file, `${toJson(bundle, 2)}\n`);
   } catch (error) {
     throw new CommandError(`--bundle "${file}": ${(error as Error).message}`, exitCodes.usage);
