@@ -50,7 +50,8 @@ export async function openOrInitialise(
     await storage.close();
     throw new Error(
       'This data directory begins with a backup, which only a new cluster can have. To join a running cluster, start this member ' +
-        'with an empty --data-dir: it receives all data from the others. To begin a new cluster, start it without --join.',
+        'with an empty --data-dir: it receives all data from the others. To begin a new cluster, start it without --join. ' +
+        'If it joined with an invitation, correct "peers" in its options.json, and remove "join", "replaces" and "role".',
     );
   }
   if (identity.clusterId !== clusterId || identity.nodeId !== nodeId) {
@@ -66,7 +67,8 @@ export async function openOrInitialise(
         ? `This data directory belongs to the cluster "${identity.clusterId}", and this member was started with the cluster-id ` +
             `"${clusterId}". Start it with --cluster-id ${identity.clusterId}. For a member of a new cluster, use another --data-dir.`
         : `This data directory belongs to ${identity.nodeId}, and this member is ${nodeId}. Keep the directory: ${identity.nodeId} ` +
-            `needs it. If the directories of members were swapped, put each one back. Otherwise, correct --data-dir or --node-id.`,
+            `needs it. If the directories of members were swapped, put each one back. Otherwise, correct --data-dir or --node-id. ` +
+            `If ${identity.nodeId} joined with an invitation, start it with the options.json in this directory as --config.`,
     );
   }
   if (founders.length === 0 && restored.hardState.term > 0) {

@@ -59,7 +59,8 @@ export function addJoinCommand(program: Command, io: CommandIo): void {
     .addHelpText(
       'after',
       `
-You can also use the other options of "chora-manifest serve".
+You can also use the other options of "chora-manifest serve", except --config
+and those that the invitation decides, such as --peers.
 
 Examples:
   Run the command that "chora-manifest member invite" prints, and add your own options:
