@@ -318,6 +318,21 @@ describeInBrowser('the graph', () => {
     expect(await page.evaluate('document.activeElement.dataset.name')).toBe('service-200');
   });
 
+  it('neither waits for the diagram of the service before, nor keeps showing it', async () => {
+    await using small = await startTestRegistry();
+    await register(small.url, { billing: [], mail: [], shop: [] });
+    await using page = await openUi(small.url, { path: '/graph/billing?show=related' });
+    await page.locator('.sheet [data-name=billing]').waitFor();
+    // The next layout never ends.
+    await page.evaluate(
+      'Worker.prototype.postMessage = ((post) => () => { Worker.prototype.postMessage = post; })(Worker.prototype.postMessage); 0',
+    );
+    await page.goto(`${small.url}/ui/#/graph/shop?show=related`);
+    await page.locator('.diagram').getByText('Loading').waitFor();
+    await page.goto(`${small.url}/ui/#/graph/mail?show=related`);
+    await page.locator('.sheet [data-name=mail]').waitFor();
+  });
+
   it('shows only what is related to the selected service if there are hundreds', async () => {
     await using large = await startTestRegistry();
     const names = Array.from({ length: 300 }, (_, i) => `service-${i}`);

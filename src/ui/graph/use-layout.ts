@@ -9,6 +9,9 @@ export interface Drawn {
 /** Time until another attempt if the file of the worker cannot be read. */
 const retryMs = 2_000;
 
+/** So long, the diagram of the choice before stays. Most layouts are ready earlier, and the page does not flash. */
+const keptMs = 500;
+
 /** Arranges a drawing in a worker. @returns a function that ends it */
 function arrange(drawing: Drawing, show: (layout: Layout) => void): () => void {
   const worker = new Worker(new URL('./layout-worker.ts', import.meta.url), { type: 'module', name: 'layout' });
@@ -34,9 +37,10 @@ arrange({ columns: [], lines: [] }, () => undefined);
 
 /**
  * @param isHeld while it is true, services keep their places
+ * @param choice what somebody has chosen to see. A layout for another choice is of no use
  * @returns the last layout while a new one is made; `null` before the first, and without a drawing
  */
-export function useLayout(drawing: Drawing | null, isHeld: boolean): Drawn | null {
+export function useLayout(drawing: Drawing | null, isHeld: boolean, choice: string | null): Drawn | null {
   const [drawn, setDrawn] = useState<Drawn | null>(null);
   // The status of services changes often, and what is drawn seldom.
   const key = JSON.stringify(drawing);
@@ -46,6 +50,13 @@ export function useLayout(drawing: Drawing | null, isHeld: boolean): Drawn | nul
     endCurrent.current?.();
     endCurrent.current = null;
   };
+  useEffect(() => {
+    if (arrangedKey.current === key && !endCurrent.current) return;
+    end();
+    arrangedKey.current = '';
+    const timer = setTimeout(() => setDrawn((latest) => (latest === drawn ? null : latest)), keptMs);
+    return () => clearTimeout(timer);
+  }, [choice]);
   // The latest drawing follows when the layout under way is ready. If services come and go all the time, none would be otherwise.
   useEffect(() => {
     if (drawing === null) {
@@ -59,7 +70,7 @@ export function useLayout(drawing: Drawing | null, isHeld: boolean): Drawn | nul
         setDrawn({ drawing, layout });
       });
     }
-  }, [key, drawn, isHeld]);
+  }, [key, drawn, isHeld, choice]);
   useEffect(() => end, []);
   return drawn;
 }

@@ -110,7 +110,7 @@ function Graph({ graph, problems, subject, query }: GraphProps) {
   const isShown = (name: string) => shows === 'all' || !selectedOutage || isRelated(name, selectedOutage);
   const hasDiagram = shows === 'all' || selectedOutage !== null;
   const drawing = hasDiagram ? drawingOf(graph, isShown) : null;
-  const drawn = useLayout(drawing, isPointed);
+  const drawn = useLayout(drawing, isPointed, shows === 'all' ? null : selected);
   // Nothing says that the pointer has left a diagram that was replaced.
   useLayoutEffect(() => point(null), [subject, drawn === null]);
   const text = useRef<HTMLParagraphElement>(null);
