@@ -251,6 +251,16 @@ describeInBrowser('the timeline', () => {
     await page.getByRole('button', { name: 'Pause', exact: true }).waitFor();
   });
 
+  it('moves the chart while nothing changes, and keeps its bars visible', async () => {
+    await using quiet = await startWith(instancesOf('mail', 1));
+    await using page = await openUi(quiet.url, { path: '/timeline' });
+    const bar = page.locator('.history-chart rect:not(.failures)').last();
+    await bar.waitFor();
+    await quiet.advance(1_200_000);
+    await expect.poll(async () => (await bar.boundingBox())?.x, patience).toBeLessThan(300);
+    expect((await bar.boundingBox())?.width).toBeGreaterThan(3);
+  });
+
   it('draws no change again while nothing happens', async () => {
     await using page = await openUi(registry.url, { path: '/timeline' });
     await page.locator('.change').first().waitFor();

@@ -1,5 +1,7 @@
+import { computed } from '@preact/signals';
 import { useMemo } from 'preact/hooks';
 import type { HistoryPage } from '../../registry/history.ts';
+import { nowMs } from '../live/clock.ts';
 import { clockOffsetMs, counted, duration } from '../parts/time.tsx';
 import './chart.css';
 
@@ -11,6 +13,8 @@ interface ChartProps {
 
 /** A short history does not fill the whole width. */
 const minBars = 60;
+/** The API chooses the interval for the time until the last change. After a quiet day, its bars would be too thin to see. */
+const maxBars = 240;
 const labels = [0, 0.25, 0.5, 0.75];
 
 const height = 40;
@@ -21,20 +25,27 @@ const minHeight = 4;
 /** Changes over time, with the failures among them. */
 export function Chart({ page, at }: ChartProps) {
   const stepMs = page.interval_seconds * 1_000;
-  // Only a new page moves the chart, not the clock.
+  // Without new changes, the chart moves once a minute. Otherwise an old failure would stay at its end, like a new one.
+  const quietMinutes = useMemo(() => {
+    const readAtMs = nowMs.peek() + clockOffsetMs.peek();
+    return computed(() => Math.trunc((nowMs.value + clockOffsetMs.value - readAtMs) / 60_000) || 0);
+  }, [page]).value;
   const { startMs, bars } = useMemo(() => {
     const latestMs = Math.max(Date.now() + clockOffsetMs.peek(), Date.parse(page.intervals.at(-1)?.at ?? '') + 1 || 0);
     const endMs = Math.ceil(latestMs / stepMs) * stepMs;
     const bars = Math.max(minBars, Math.ceil((endMs - Date.parse(page.begins_at)) / stepMs));
     return { startMs: endMs - bars * stepMs, bars };
-  }, [page]);
+  }, [page, quietMinutes]);
+  const width = 0.7 * Math.max(1, bars / maxBars);
+  // Widened bars overlap, and must not hide a failure.
+  const failuresLast = page.intervals.toSorted((one, other) => Math.sign(one.failures) - Math.sign(other.failures));
   const most = Math.max(0, ...page.intervals.map(({ changes }) => changes));
   const timeOf = formatFor(stepMs, bars * stepMs);
   const positionOf = (time: string) => (Date.parse(time) - startMs) / stepMs;
   return (
     <div class="history-chart">
       <svg viewBox={`0 0 ${bars} ${height}`} preserveAspectRatio="none" aria-hidden="true">
-        {page.intervals.map(({ at, changes, failures }) => {
+        {failuresLast.map(({ at, changes, failures }) => {
           const total = Math.max(minHeight, Math.sqrt(changes / most) * height);
           const failed = failures > 0 ? Math.max(minHeight, (failures / changes) * total) : 0;
           const x = positionOf(at) + 0.15;
@@ -43,8 +54,8 @@ export function Chart({ page, at }: ChartProps) {
               <title>
                 {`${timeOf(Date.parse(at))}: ${counted(changes, 'change')}, ${counted(failures, 'failure')}`}
               </title>
-              <rect x={x} width={0.7} y={height - total} height={total} />
-              <rect class="failures" x={x} width={0.7} y={height - failed} height={failed} />
+              <rect x={x} width={width} y={height - total} height={total} />
+              <rect class="failures" x={x} width={width} y={height - failed} height={failed} />
             </g>
           );
         })}
