@@ -17,7 +17,10 @@ export function parseRoute(hash: string): Route {
     // Names of services have no capital letters, but people write them with some.
     subject: subject ? decoded(subject).toLowerCase() : null,
     query: Object.fromEntries(
-      [...new URLSearchParams(query)].map(([key, value]) => [key, key === 'name' ? value.toLowerCase() : value]),
+      // A link from a template, such as that of a dashboard, has empty values for filters that are not set.
+      [...new URLSearchParams(query)]
+        .filter(([, value]) => value !== '')
+        .map(([key, value]) => [key, key === 'name' ? value.toLowerCase() : value]),
     ),
   };
 }

@@ -13,6 +13,14 @@ describeInBrowser('unusual values', () => {
     await expect.poll(chosen).toEqual(['Any status']);
   });
 
+  it('are no filter if they are empty, as in a link from a template', async () => {
+    await using registry = await startWith(instancesOf('mail', 1));
+    await using page = await openUi(registry.url, { path: '/services?name=mail&status=&environment=' });
+    await page.getByRole('link', { name: 'mail', exact: true }).waitFor();
+    await page.goto(`${registry.url}/ui/#/timeline?service=mail&instance_id=`);
+    await page.getByRole('heading', { name: '1 change of mail' }).waitFor();
+  });
+
   it('are explained if a link names them as an instance', async () => {
     await using registry = await startWith(instancesOf('mail', 1));
     await using page = await openUi(registry.url, { path: '/services/mail?instance=10.0.0.1:9000' });
