@@ -41,6 +41,19 @@ describeInBrowser('the page of the cluster', () => {
     expect(page.errors).toEqual([]);
   });
 
+  it('shows the time of the values at the pointer', async () => {
+    await using registry = await startTestRegistry();
+    await using page = await openUi(registry.url, { path: '/cluster' });
+    await page.locator('.u-over').first().hover();
+    const time = page.locator('figcaption time').first();
+    // The charts show two minutes, and the pointer is in the middle.
+    const ageMs = Date.now() - Date.parse((await time.getAttribute('datetime')) ?? '');
+    expect(ageMs).toBeGreaterThan(50_000);
+    expect(ageMs).toBeLessThan(120_000);
+    await page.locator('h1').hover();
+    await time.waitFor({ state: 'detached' });
+  });
+
   it('shows times by the clock of the registry', async () => {
     await using registry = await startTestRegistry();
     await registry.advance(900_000);

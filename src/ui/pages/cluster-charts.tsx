@@ -5,6 +5,7 @@ import 'uplot/dist/uPlot.min.css';
 import type { FigureHistory, LoadFigure } from '../../registry/figures.ts';
 import { isLost } from '../live/freshness.ts';
 import { isDark } from '../parts/theme.ts';
+import { clockTime } from '../parts/time.tsx';
 import { short, size } from './cluster-units.ts';
 
 interface Charted {
@@ -50,10 +51,19 @@ export function Charts({ history, member }: ChartsProps) {
         const own = lines.at(-1) ?? [];
         const value = own[pointed.value ?? own.length - 1] ?? null;
         const known = own.filter((each) => each !== null);
+        const agoMs = (own.length - 1 - (pointed.value ?? 0)) * history.interval_seconds * 1_000;
+        const at = pointed.value === null ? null : new Date(Date.parse(history.to) - agoMs).toISOString();
         return (
           <figure key={figure}>
             <figcaption>
-              {title} {known.length > 0 && <span class="soft">peak {show(Math.max(...known))}</span>}
+              {title}{' '}
+              {at ? (
+                <time class="soft" dateTime={at}>
+                  at {clockTime(at)}
+                </time>
+              ) : (
+                known.length > 0 && <span class="soft">peak {show(Math.max(...known))}</span>
+              )}
               <b>{value === null ? '–' : show(value)}</b>
             </figcaption>
             <Chart
