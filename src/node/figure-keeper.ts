@@ -53,7 +53,9 @@ export class FigureKeeper {
     const sumOf = (name: LoadFigure) =>
       seconds.map((_, second) => {
         const known = histories.flatMap(([, history]) => history[name][second] ?? []);
-        return known.length === 0 ? null : Number(known.reduce((sum, value) => sum + value, 0).toFixed(1));
+        // The others may have served all clients while this member was cut off.
+        if (known.length === 0 || known.length * 2 < members.length) return null;
+        return Number(known.reduce((sum, value) => sum + value, 0).toFixed(1));
       });
     return {
       interval_seconds: 1,

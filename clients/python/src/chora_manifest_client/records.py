@@ -197,9 +197,9 @@ class FigureHistory(TypedDict):
 
     interval_seconds: float
     to: str
-    #: Sum of all members.
+    #: Sum of all members. null if most of them are unknown.
     heartbeats_per_second: List[Optional[float]]
-    #: Sum of all members.
+    #: Sum of all members. null if most of them are unknown.
     writes_per_second: List[Optional[float]]
     #: By the id of the member.
     members: Dict[str, FigureValues]

@@ -131,8 +131,8 @@ export const clusterSchemas = {
   FigureHistory: fieldsOf<FigureHistory>()({
     interval_seconds: z.number(),
     to: timestamp.describe('Time of the last values.'),
-    heartbeats_per_second: z.array(measured).describe('Sum of all members.'),
-    writes_per_second: z.array(measured).describe('Sum of all members.'),
+    heartbeats_per_second: z.array(measured).describe('Sum of all members. null if most of them are unknown.'),
+    writes_per_second: z.array(measured).describe('Sum of all members. null if most of them are unknown.'),
     members: z
       .record(z.string(), z.object(byFigure(() => z.array(measured))))
       .describe(
