@@ -82,7 +82,9 @@ export default Cluster;
 function ChangeMembers({ status }: { readonly status: ClusterStatus }) {
   const { members, leader, node } = status;
   // The choice does not follow the status: a command must not get another target just before it is copied.
-  const [id, choose] = useState(unreachable(members)[0]?.id ?? leader ?? node);
+  const [id, choose] = useState(
+    (unreachable(members)[0] ?? members.find(({ drained }) => drained))?.id ?? leader ?? node,
+  );
   return (
     <Commands title="Change members" tabs="Command" programs={memberCommands(respondingUrl.value, status, id)}>
       <p class="soft">
@@ -135,6 +137,9 @@ function Headline({ status }: { readonly status: ClusterStatus }) {
       {counted(members.length, 'member')},{' '}
       {isWaiting(status) ? <span class="warn">{node} is waiting.</span> : `leader ${leader}, ${tolerates}`}{' '}
       {since !== null && <Elected since={since} />}
+      {status.advice !== null && silent.length === 0 && !isWaiting(status) && !isLost.value && (
+        <span class="warn"> Needs attention.</span>
+      )}
     </h1>
   );
 }

@@ -78,6 +78,7 @@ export function Problems({ status, overview, history }: ProblemsProps) {
       </div>
       {/* Screen readers announce it when it changes. The list has countdowns, and the headline changes with each registration. */}
       <p class="spoken" role="status">
+        {status.advice !== null && 'The cluster needs attention. '}
         {silent.length > 0 && `Not reachable: ${silent.join(', ')}. `}
         {total > 0
           ? `Services with problems: ${count(total)}. Worst: ${problems[0]?.service}.`

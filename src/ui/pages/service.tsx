@@ -162,7 +162,16 @@ function Headline({ summary, problem, problems }: HeadlineProps) {
   );
 }
 
-function Up({ summary: { instances, instances_up, instances_unhealthy } }: { readonly summary: ServiceSummary }) {
+function Up({ summary }: { readonly summary: ServiceSummary }) {
+  const { instances, instances_up, instances_unhealthy, instances_unknown: unknown } = summary;
+  // After a restart of the cluster, clients still call them. "0 of 3 up" would look like an outage.
+  if (unknown > 0 && instances_unhealthy === 0) {
+    return (
+      <span class="short">
+        {count(unknown)} of {count(instances)} unknown
+      </span>
+    );
+  }
   if (instances_up === instances)
     return <span class="soft short">{instances === 1 ? 'up' : `all ${count(instances)} up`}</span>;
   return (
