@@ -125,7 +125,8 @@ const numbersAfterBackup = 2 ** 40;
 function revisionAfter({ revision, nextLeaseId }: SnapshotHeader, wallMs: number): number {
   const next = revisionAtFounding(wallMs);
   const last = Math.max(revision, nextLeaseId);
-  return next > last ? next : last + numbersAfterBackup;
+  // The time still counts, because the same backup can be restored again.
+  return next > last ? next : last + numbersAfterBackup + (next % numbersAfterBackup);
 }
 
 /**

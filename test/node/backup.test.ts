@@ -249,6 +249,12 @@ test('a backup can be restored after the old cluster began with a clock that was
   await cluster.startWith(['a'], 'a');
   const { lease_id } = await cluster.member('a').registry.register(record('one'));
   expect(lease_id).toBeGreaterThan(afterBackup.lease_id);
+  await cluster.stop();
+
+  cluster = await restoredCluster('a');
+  await cluster.startWith(['a'], 'a');
+  const afterSecondRestore = await cluster.member('a').registry.register(record('one'));
+  expect(afterSecondRestore.lease_id).toBeGreaterThan(lease_id);
 });
 
 describe('a backup file', () => {

@@ -636,7 +636,7 @@ export const memberMutations: readonly Mutation[] = [
     problem: null,
     title: 'A restored cluster uses lease ids again if a clock was wrong',
     file: 'src/node/backup-files.ts',
-    search: 'return next > last ? next : last + numbersAfterBackup;',
+    search: 'return next > last ? next : last + numbersAfterBackup + (next % numbersAfterBackup);',
     replacement: 'return next;',
     caughtBy: [
       { test: 'test/node/backup.test.ts', named: 'with a clock that was ahead' },
