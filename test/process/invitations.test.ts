@@ -1,6 +1,6 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readdirSync, readFileSync, realpathSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
@@ -100,6 +100,9 @@ test('a single member grows to three and five members with invitations, replaces
   expect(await register(third.url, 'wrong')).toBe(401);
   // Otherwise, backups would end when the last founder is replaced.
   await expect.poll(() => readdirSync(join(folder, 'backups')).join(), { timeout: 60_000 }).toContain('_node-3_');
+  // A service manager starts the member in another working directory.
+  const stored = JSON.parse(readFileSync(join(folder, '3', 'options.json'), 'utf8'));
+  expect(stored['backup-dir']).toBe(realpathSync(join(folder, 'backups')));
   expect(statSync(join(folder, '2', 'cluster-secret')).mode & 0o077).toBe(0);
   expect((await fetch(`${first.url}/v1/snapshot`)).status).toBe(401);
 

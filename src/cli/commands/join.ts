@@ -33,6 +33,7 @@ const ofCluster = [
 ];
 const specs = (optionTable as readonly OptionSpec[]).filter(({ name }) => !ofCluster.includes(name));
 const listenFlags = ['host', 'peer-host', 'peer-port'];
+const pathFlags = ['data-dir', 'backup-dir', 'auth-token-file'];
 const commonFlags = ['node-id', 'data-dir', 'host', 'rest-port', 'grpc-port', 'peer-port'];
 
 type JoinFlags = ServeFlags & { readonly peerAddress?: string };
@@ -180,7 +181,7 @@ async function acceptInvitation(
   const authTokens = options.authTokens ?? admission.authTokens;
   const tokenFile = resolve(options.dataDir, 'auth-token');
   const own = [...given].filter(([name]) => specs.some((spec) => spec.name === name));
-  const stored = {
+  const stored: Record<string, string | number | boolean | null> = {
     ...admission.options,
     // A cluster that keeps its client ports on loopback must not get a member that opens them.
     ...(isHostGiven ? {} : { [admission.isPublic ? 'host' : 'peer-host']: ownHost }),
@@ -191,10 +192,12 @@ async function acceptInvitation(
     ...(!given.has('auth-token-file') && authTokens && { 'auth-token-file': tokenFile }),
     ...Object.fromEntries(own.map(([name, { text }]) => [name, text])),
     'node-id': nodeId,
-    'data-dir': resolve(options.dataDir),
+    'data-dir': options.dataDir,
     join: true,
     peers: renderPeers(new Map(Object.entries({ ...admission.peers, [inviter]: address, [nodeId]: ownAddress }))),
   };
+  // Later starts can have another working directory.
+  for (const name of pathFlags) if (stored[name]) stored[name] = resolve(String(stored[name]));
   writeSecretFile(secretFileIn(options.dataDir), clusterSecrets);
   if (!given.has('auth-token-file') && authTokens) writeSecretFile(tokenFile, authTokens);
   writeSecretFile(config, [JSON.stringify(stored, null, 2)]);
