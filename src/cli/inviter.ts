@@ -195,7 +195,7 @@ function commonOptionsOf(options: MemberOptions): Admission['options'] {
 }
 
 /** A single member that listens on all interfaces has no configured address for other machines. */
-function reachableAddress({ peers, nodeId, peerHost, restAddress }: MemberOptions): string {
+export function reachableAddress({ peers, nodeId, peerHost, restAddress }: MemberOptions): string {
   const configured = peers.get(nodeId) ?? '';
   const { host, port } = parseAddress(configured);
   if (!isLoopback(host) || isLoopback(peerHost) || peers.size > 1) return configured;

@@ -22,7 +22,7 @@ import { DiskFiles } from '../storage/files.ts';
 import { freeBytesIn } from '../storage/free-space.ts';
 import { memoryStorage } from '../storage/memory-files.ts';
 import { GrpcTransport } from '../transport/grpc-transport.ts';
-import { Inviter } from './inviter.ts';
+import { Inviter, reachableAddress } from './inviter.ts';
 import { operationsOf } from './member-operations.ts';
 import { version } from './version.ts';
 
@@ -149,7 +149,7 @@ export function settingsOf(options: MemberOptions): MemberSettings {
   return {
     ...options,
     initialVoters: [...options.peers.keys()].sort(),
-    peerAddress: options.peers.get(options.nodeId) ?? '',
+    peerAddress: reachableAddress(options),
     listenMs: canHaveBeenJoined(options) ? listenBeforeFoundingMs : 0,
     ttlPolicy: {
       heartbeatIntervalSeconds: options.heartbeatIntervalSeconds,

@@ -84,6 +84,14 @@ test('a new member waits for others that know it, but not on loopback or without
   expect(listenMs({ 'peer-host': '0.0.0.0' }, false)).toBe(0);
 });
 
+test('a member that began alone tells later members an address at which they reach it', () => {
+  const addressWith = (flags: Record<string, string>) =>
+    settingsOf(readOptions({ flags, environment: {} })).peerAddress;
+  expect(addressWith({ 'peer-host': '10.0.0.1' })).toBe('10.0.0.1:8503');
+  expect(addressWith({ host: '0.0.0.0', 'rest-address': 'http://registry:8500' })).toBe('registry:8503');
+  expect(addressWith({})).toBe('127.0.0.1:8503');
+});
+
 test('members find out that one of them missed a step in replacing the cluster secret', () => {
   const options = readOptions({ flags: {}, environment: {} });
   const digests = (...clusterSecrets: string[]) => settingsOf({ ...options, clusterSecrets }).optionDigests ?? [];
