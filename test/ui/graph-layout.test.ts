@@ -31,6 +31,21 @@ it('places each service in the column of its step, without overlaps', () => {
   expect(places.shop?.y).toBe(27);
 });
 
+it('draws trees without crossings', () => {
+  const names = (step: number, count: number) => Array.from({ length: count }, (_, i) => `s${step}-${i}`);
+  const columns = [3, 7, 19].map((count, i) => ({ step: i + 1, names: names(i + 1, count) }));
+  const lines = [
+    ...names(2, 7).map((to, i) => ({ from: `s1-${(i * 2) % 3}`, to })),
+    ...names(3, 19).map((to, i) => ({ from: `s2-${(i * 3) % 7}`, to })),
+  ];
+  const { places } = layoutOf({ columns, lines });
+  const ends = lines.map(({ from, to }) => ({ ...places[from], end: places[to]?.y ?? 0 }));
+  const crossing = ends.filter((one) =>
+    ends.some((other) => one.column === other.column && (one.y ?? 0) < (other.y ?? 0) && one.end > other.end),
+  );
+  expect(crossing).toEqual([]);
+});
+
 it('leads lines through the columns between two services', () => {
   const { passes, height } = layoutOf({
     columns: [
@@ -83,7 +98,7 @@ it('places services with the names of built-in properties', () => {
   expect(Object.keys(places)).toEqual(['constructor', 'shop']);
 });
 
-it('draws no diagram of more services than somebody can read: arranging 5,000 takes half a minute', () => {
+it('draws no diagram of more services than somebody can read', () => {
   const graphOf = (count: number) => {
     const names = Array.from({ length: count }, (_, i) => `service-${i}`);
     return { services: [], edges: [], startup_order: [names], cycles: [], missing: [] };

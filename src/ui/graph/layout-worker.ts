@@ -1,5 +1,5 @@
 import type { Drawing } from './drawing.ts';
 import { layoutOf } from './layout.ts';
 
-/** Hundreds of services take a second, in which the page has to respond. */
+/** A thousand services take longer than the page may block input. */
 addEventListener('message', ({ data }: MessageEvent<Drawing>) => postMessage(layoutOf(data)));

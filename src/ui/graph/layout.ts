@@ -1,109 +1,111 @@
-import { type EdgeLabel, Graph, type GraphLabel, layout, type NodeLabel } from '@dagrejs/dagre';
 import { type Drawing, keyOf, type Layout, serviceHeight } from './drawing.ts';
 
 /** A service, or a place where lines pass a column. */
 interface Row {
   readonly column: number;
   readonly height: number;
-  readonly neighbours: Row[];
+  readonly neighbours: Set<Row>;
   y: number;
 }
 
 const passHeight = 7;
 
-/** How often each service moves towards those that it is connected to. */
-const rounds = 20;
-
-/** Dagre keeps nodes in plain objects, which have a `constructor` already. */
-function nodeOf(service: string): string {
-  return `${service}.`;
-}
+/**
+ * Each sweep moves rows towards the mean of their neighbours (the barycentre method of Sugiyama, Tagawa and Toda, 1981). The first
+ * ones look only at the column before, which removes crossings. The last ones keep the order, and straighten the lines.
+ */
+const sweeps = { oneSided: 7, sorting: 11, all: 20 };
 
 /** Lines from one service share their way through the columns. Otherwise most of a large graph would be lines. */
 export function layoutOf({ columns, lines }: Drawing): Layout {
   const rows = new Map<string, Row>();
-  const add = (name: string, column: number, height: number) => {
-    rows.set(name, { column, height, neighbours: [], y: 0 });
+  const rowOf = (name: string, column: number, height: number) => {
+    const row = rows.get(name) ?? { column, height, neighbours: new Set(), y: 0 };
+    rows.set(name, row);
+    return row;
   };
-  columns.forEach(({ names }, column) => {
-    for (const name of names) add(nodeOf(name), column, serviceHeight);
-  });
-  const ways = new Map<string, readonly string[]>();
+  const services = columns.flatMap(({ names }, column) =>
+    names.map((name) => [name, rowOf(name, column, serviceHeight)] as const),
+  );
+  const ways = new Map<string, readonly Row[]>();
   for (const line of lines) {
-    const [first, last] = [rows.get(nodeOf(line.from)), rows.get(nodeOf(line.to))];
+    const [first, last] = [rows.get(line.from), rows.get(line.to)];
     // Services that depend on each other are in one column.
     if (!first || !last || first.column >= last.column) continue;
-    const way = [nodeOf(line.from)];
+    const passes: Row[] = [];
     for (let column = first.column + 1; column < last.column; column++) {
-      const pass = `${line.from}>${column}`;
-      if (!rows.has(pass)) add(pass, column, passHeight);
-      way.push(pass);
+      passes.push(rowOf(`${line.from}>${column}`, column, passHeight));
     }
-    ways.set(keyOf(line), [...way, nodeOf(line.to)]);
+    let before = first;
+    for (const row of [...passes, last]) {
+      before.neighbours.add(row);
+      row.neighbours.add(before);
+      before = row;
+    }
+    ways.set(keyOf(line), passes);
   }
-  const height = place(rows, [...ways.values()]);
-  const yOf = (node: string) => rows.get(node)?.y ?? 0;
   return {
-    height,
-    places: Object.fromEntries(
-      columns.flatMap(({ names }, column) => names.map((name) => [name, { column, y: yOf(nodeOf(name)) }])),
-    ),
-    passes: Object.fromEntries([...ways].map(([key, way]) => [key, way.slice(1, -1).map(yOf)])),
+    height: place(inColumns([...rows.values()])),
+    places: Object.fromEntries(services.map(([name, { column, y }]) => [name, { column, y }])),
+    passes: Object.fromEntries([...ways].map(([key, passes]) => [key, passes.map(({ y }) => y)])),
   };
 }
 
-/** @returns the height of the highest column */
-function place(rows: ReadonlyMap<string, Row>, ways: readonly (readonly string[])[]): number {
-  const graph = new Graph<GraphLabel, NodeLabel, EdgeLabel>();
-  graph.setGraph({
-    rankdir: 'LR',
-    nodesep: 0,
-    edgesep: 0,
-    // Dagre keeps every second rank for labels of edges.
-    ranker: (ranked: typeof graph) => {
-      for (const name of ranked.nodes()) ranked.node(name).rank = 2 * (rows.get(name)?.column ?? 0);
-    },
-  });
-  for (const [name, { height }] of rows) graph.setNode(name, { width: 0, height });
-  for (const way of ways) graph.setPath([...way], {});
-  layout(graph);
-  for (const { v, w } of graph.edges()) {
-    const [from, to] = [rows.get(v), rows.get(w)];
-    if (!from || !to) continue;
-    from.neighbours.push(to);
-    to.neighbours.push(from);
-  }
+/** In the order of a depth-first search, in which the lines of a tree do not cross. */
+function inColumns(rows: readonly Row[]): readonly Row[][] {
   const columns: Row[][] = [];
-  for (const [name, row] of rows) {
-    row.y = graph.node(name).y ?? 0;
+  const seen = new Set<Row>();
+  const open = rows.toReversed();
+  for (let row = open.pop(); row; row = open.pop()) {
+    if (seen.has(row)) continue;
+    seen.add(row);
     columns[row.column] ??= [];
     columns[row.column]?.push(row);
+    for (const next of [...row.neighbours].reverse()) if (next.column > row.column) open.push(next);
   }
-  for (const column of columns) column.sort((a, b) => a.y - b.y);
-  return compact(columns);
+  return columns.filter(Boolean);
 }
 
-/**
- * Dagre keeps lines straight and leaves large gaps for that. Here, all columns fit into the height of the highest one, and
- * keep the order that dagre found.
- */
-function compact(columns: readonly (readonly Row[])[]): number {
+/** @returns the height of the highest column, into which all others fit */
+function place(columns: readonly Row[][]): number {
   const total = Math.max(0, ...columns.map((column) => column.reduce((sum, { height }) => sum + height, 0)));
-  for (let round = 0; round < rounds; round++) {
-    for (const column of round % 2 === 0 ? columns : columns.toReversed()) {
-      let top = 0;
+  for (const column of columns) {
+    for (const [i, row] of column.entries()) row.y = ((i + 0.5) * total) / column.length;
+  }
+  for (let sweep = 0; sweep < sweeps.all; sweep++) {
+    const isForward = sweep % 2 === 0;
+    const isSorting = sweep < sweeps.sorting && columns.some(hasCrossing);
+    for (const column of isForward ? columns : columns.toReversed()) {
       for (const row of column) {
-        const { neighbours, height } = row;
-        const wanted = neighbours.reduce((sum, { y }) => sum + y, 0) / neighbours.length || row.y;
-        row.y = Math.max(wanted, top + height / 2);
-        top = row.y + height / 2;
+        const isBefore = (other: Row) => other.column < row.column === isForward;
+        const near = [...row.neighbours].filter((other) => sweep >= sweeps.oneSided || isBefore(other));
+        row.y = near.reduce((sum, { y }) => sum + y, 0) / near.length || row.y;
       }
-      let bottom = total;
-      for (const row of column.toReversed()) {
-        row.y = Math.min(row.y, bottom - row.height / 2);
-        bottom = row.y - row.height / 2;
-      }
+      if (isSorting) column.sort((one, other) => one.y - other.y);
+      separate(column, total);
     }
   }
   return total;
+}
+
+/** Among the lines to the next column. */
+function hasCrossing(column: readonly Row[]): boolean {
+  const ends = column.flatMap((row) =>
+    [...row.neighbours].flatMap((next) => (next.column > row.column ? next.y : [])).sort((one, other) => one - other),
+  );
+  return ends.some((y, i) => y < (ends[i - 1] ?? y));
+}
+
+/** Moves rows apart until none overlaps another, or the edge. */
+function separate(column: readonly Row[], total: number): void {
+  let top = 0;
+  for (const row of column) {
+    row.y = Math.max(row.y, top + row.height / 2);
+    top = row.y + row.height / 2;
+  }
+  let bottom = total;
+  for (const row of column.toReversed()) {
+    row.y = Math.min(row.y, bottom - row.height / 2);
+    bottom = row.y - row.height / 2;
+  }
 }

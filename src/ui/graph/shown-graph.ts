@@ -98,7 +98,7 @@ export function mostNeeded({ edges }: DependencyGraph): readonly string[] {
   return [...dependents].sort(([, one], [, other]) => other - one).map(([name]) => name);
 }
 
-/** Nobody can read a diagram of more services, and arranging thousands takes the browser half a minute. */
+/** Nobody can read a diagram of more services. */
 const maxDrawn = 1_000;
 
 /** One column for each start-up step. @returns `null` if there are too many services */
