@@ -49,5 +49,7 @@ describeInBrowser('a cluster whose members all respond', () => {
       body.replace('"instances_up":3', '"instances_up":0').replace('"instances_unknown":0', '"instances_unknown":3'),
     );
     expect(await page.getByRole('heading', { name: /^billing 1/ }).textContent()).toContain('3 of 3 unknown');
+    await page.getByRole('link', { name: 'Services', exact: true }).first().click();
+    await page.getByRole('row', { name: /^unknown billing unknown / }).waitFor();
   });
 });

@@ -54,9 +54,12 @@ const columns: Readonly<Record<string, Column>> = {
     class: 'number',
     // As the cells show it: shares, which are below 1, and then numbers.
     key: ({ instances, instances_up: up }, removed) => (up === instances + removed ? up : up / (instances + removed)),
-    show: ({ instances, instances_up, instances_unhealthy }, { removed }) =>
+    show: ({ instances, instances_up, instances_unhealthy, instances_unknown }, { removed }) =>
       instances_up === instances + removed ? (
         count(instances)
+      ) : instances_unknown === instances + removed ? (
+        // After a restart of the cluster, clients still call them. "0 of 3" would look like an outage.
+        <span class="soft">unknown</span>
       ) : (
         <span class={instances_unhealthy + removed > 0 ? 'warn' : 'soft'}>
           {count(instances_up)} of {count(instances + removed)}
