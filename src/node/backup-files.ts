@@ -80,7 +80,7 @@ export async function readBackupFile(
   } catch (error) {
     if (!(error instanceof StorageDamagedError)) throw error;
     throw new BackupError(
-      `This is not a complete backup: ${error.message}. The file is cut short, was changed, or is something else. Copy it again from where it was saved, or use another backup.`,
+      `This is not a complete backup: ${error.message}. The file is cut short, was changed, or is something else. Unpack it if it is compressed, copy it again from where it was saved, or use another backup.`,
     );
   }
 }

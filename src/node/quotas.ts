@@ -148,8 +148,9 @@ export class Quotas {
 
   #rejecting(unit: keyof Amount, error: typeof full): RegistryError {
     const option = optionOf[unit];
+    const share = error === full ? '' : ': one client address has as much of it as is left for all others';
     this.#rejected(
-      `This member rejected registrations with 429 in the last minute, because of ${option}. ${advice} ${option} on all members.`,
+      `This member rejected registrations with 429 in the last minute, because of ${option}${share}. ${advice} ${option} on all members.`,
     );
     return error(unit, this.limit);
   }
