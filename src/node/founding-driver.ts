@@ -130,7 +130,11 @@ export class FoundingDriver {
 
   /** The core counts by name. A member that rejoined must not vote or acknowledge in place of its lost directory (node id reuse). */
   wouldBeMiscounted(from: NodeId, incarnation: string, { type }: PeerMessage): boolean {
-    if (!countedResponses.has(type)) return false;
+    return countedResponses.has(type) && this.isSuccessor(from, incarnation);
+  }
+
+  /** Whether this data directory took the place of the one that this member's log has under that name. */
+  isSuccessor(from: NodeId, incarnation: string): boolean {
     const directories = directoriesOf(this.founders, this.#host.membership());
     return directories.some((each) => each.id === from && each.incarnation !== incarnation);
   }

@@ -373,7 +373,9 @@ export class Member {
         break;
       case 'member-report': {
         this.#parts.localCluster.heard(from, message, machine);
-        this.#parts.raft.reportApplied(from, message.appliedIndex);
+        // Otherwise the lost directory, if it returns, is told that it has acknowledged these entries.
+        if (!this.#parts.founding.isSuccessor(from, incarnation))
+          this.#parts.raft.reportApplied(from, message.appliedIndex);
         const difference = compareHistory(this.status(), this.#parts.state, message);
         if (difference) this.#send(from, difference);
         break;

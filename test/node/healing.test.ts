@@ -196,16 +196,21 @@ describe('a new data directory with the name of a member', () => {
     const introduction = { configured: ids, founders, founded: true, joins: false, address: 'b:1' };
     const known = { vouches: false, commitIndex: 0, commitTerm: 0, acknowledgedTerm: 0, acknowledgedIndex: 0 };
     const requests: string[] = [];
-    const receive = (_from: string, _incarnation: string, { type }: PeerMessage) => {
-      if (type !== 'pre-vote-request' && type !== 'vote-request') return;
-      requests.push(type);
+    const acknowledged: number[] = [];
+    const receive = (_from: string, _incarnation: string, message: PeerMessage) => {
+      if (message.type !== 'pre-vote-request' && message.type !== 'vote-request') return;
+      requests.push(message.type);
+      acknowledged.push(message.acknowledgedIndex);
       successor.send('a', { type: 'introduction', ...introduction, membership: later, appliedIndex: 99 });
+      successor.send('a', { ...cluster.member('a').cluster.ownReport(), appliedIndex: 99 });
       successor.send('a', { type: 'pre-vote-response', from: 'b', to: 'a', term: term + 1, granted: true, ...known });
     };
     const handler = { receive, connected() {}, unreachable() {}, exited() {}, refused() {} };
     await successor.start({ clusterId: 'test', nodeId: 'b', incarnation: 'new' }, handler);
     await expect.poll(() => requests.length, { timeout: 10_000 }).toBeGreaterThan(2);
     expect(requests).not.toContain('vote-request');
+    // The lost directory would take this as proof that it has lost entries.
+    expect(acknowledged).not.toContain(99);
 
     // It may lead, because a learns of the change only from a leader.
     const append = { prevLogIndex: 0, prevLogTerm: 0, commitIndex: 0, entries: [] };

@@ -140,7 +140,8 @@ test('a single member grows to three and five members with invitations, replaces
     [4, fourth],
     [5, fifth],
   ] as const) {
-    expect(await ask('remove', `node-${number}`)).toMatchObject({ code: 0 });
+    const { code, err } = await ask('remove', `node-${number}`);
+    expect(code, err).toBe(0);
     await kill(child);
   }
   await kill(sixth.child);

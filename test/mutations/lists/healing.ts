@@ -18,8 +18,8 @@ export const healingMutations: readonly Mutation[] = [
     problem: 9,
     title: 'A member that missed a rejoin counts the new directory for the lost one',
     file: 'src/node/founding-driver.ts',
-    search: 'if (!countedResponses.has(type)) return false;',
-    replacement: 'if (type) return false;',
+    search: 'return countedResponses.has(type) && this.isSuccessor(from, incarnation);',
+    replacement: 'return false;',
     caughtBy: [member],
   },
   {
