@@ -344,7 +344,7 @@ export const memberMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A list that takes several turns is said to be of the revision at its end',
-    file: 'src/node/local-registry.ts',
+    file: 'src/node/local-reads.ts',
     search:
       'return { ...answer, value: { instances: await this.#recordsOf(instances, options, requester), total, next } };',
     replacement:
