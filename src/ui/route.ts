@@ -7,21 +7,24 @@ export interface Route {
   /** A service or a revision, for instance. */
   readonly subject: string | null;
   readonly query: Readonly<Record<string, string>>;
+  /** Parameters with several values. The API uses all of them, but the query has only the last. */
+  readonly repeated: readonly string[];
 }
 
 export function parseRoute(hash: string): Route {
-  const [path = '', query] = hash.replace(/^#?\/?/, '').split('?', 2);
+  const [path = '', ...rest] = hash.replace(/^#?\/?/, '').split('?');
   const [page = '', subject] = path.split('/', 2);
+  // A link from a template, such as that of a dashboard, has empty values for filters that are not set.
+  const parameters = [...new URLSearchParams(rest.join('?'))]
+    .filter(([, value]) => value !== '')
+    .map(([key, value]) => [key, key === 'name' || key === 'service' ? value.toLowerCase() : value] as const);
+  const query = Object.fromEntries(parameters);
   return {
     page,
     // Names of services have no capital letters, but people write them with some.
     subject: subject ? decoded(subject).toLowerCase() : null,
-    query: Object.fromEntries(
-      // A link from a template, such as that of a dashboard, has empty values for filters that are not set.
-      [...new URLSearchParams(query)]
-        .filter(([, value]) => value !== '')
-        .map(([key, value]) => [key, key === 'name' ? value.toLowerCase() : value]),
-    ),
+    query,
+    repeated: [...new Set(parameters.filter(([key, value]) => query[key] !== value).map(([key]) => key))],
   };
 }
 

@@ -54,6 +54,19 @@ describeInBrowser('the web UI, with unusual URLs and instances', () => {
     await page.getByText('This page cannot filter by version.').waitFor();
   });
 
+  it('says that it uses only the last value of a repeated filter', async () => {
+    await using registry = await startWith([...instancesOf('billing', 1), ...instancesOf('mail', 1)]);
+    await using page = await openUi(registry.url, { path: '/timeline?service=billing&service=Mail' });
+    await page.getByRole('heading', { name: '1 change of mail' }).waitFor();
+    await page.getByText('This page uses only the last value of service.').waitFor();
+  });
+
+  it('keeps a question mark in the value of a filter', async () => {
+    await using registry = await startWith(instancesOf('mail', 1, { metadata: { owner: 'who?' } }));
+    await using page = await openUi(registry.url, { path: '/services?owner=who?' });
+    expect(await page.getByRole('combobox', { name: 'Owner' }).inputValue()).toBe('who?');
+  });
+
   it('shows the weights of the instances if one has its own', async () => {
     await using registry = await startWith(instancesOf('mail', 2));
     await fetch(`${registry.url}/v1/services/mail/mail-1/maintenance`, {

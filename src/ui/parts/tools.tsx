@@ -2,6 +2,7 @@ import type { ComponentChildren } from 'preact';
 import { useLayoutEffect, useRef } from 'preact/hooks';
 import type { Environment } from '../../registry/records.ts';
 import { respondingUrl } from '../live/freshness.ts';
+import { route } from '../route.ts';
 import { CopyButton } from './copy.tsx';
 import './tools.css';
 
@@ -17,10 +18,12 @@ interface ToolsProps {
 /** The line above a list. */
 export function Tools({ request, ignored, children }: ToolsProps) {
   const url = respondingUrl.value + request;
+  const repeated = route.value.repeated.filter((key) => !ignored.includes(key));
   return (
     <div class="tools">
       {children}
       {ignored.length > 0 && <span class="warn">This page cannot filter by {ignored.join(', ')}.</span>}
+      {repeated.length > 0 && <span class="warn">This page uses only the last value of {repeated.join(', ')}.</span>}
       <span class="request">
         <a class="mono soft" href={url} target="_blank" rel="noreferrer" title={`GET ${request}`}>
           GET {request}
