@@ -217,7 +217,8 @@ function Heartbeat({ instance, nextRemovalAt }: LeaseProps) {
   // Without a connection, the headline says how old the page is.
   const atMs = isLost.value ? shownAtMs.value : nowMs.value;
   const age = Math.max(0, (atMs + clockOffsetMs.value - Date.parse(last_heartbeat)) / 1_000);
-  const isRemovedNext = status === 'unhealthy' && hasLeader.value;
+  // Only the registry knows how long leases stood still, and it says so only for the worst problems.
+  const isRemovedNext = status === 'unhealthy' && hasLeader.value && nextRemovalAt !== null;
   const leftSeconds = ttl.remove_after - used({ instance, nextRemovalAt });
   return (
     <time dateTime={last_heartbeat} title={exactTime(last_heartbeat)}>

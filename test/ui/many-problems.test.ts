@@ -1,0 +1,16 @@
+import { expect, it } from 'vitest';
+import { describeInBrowser, openUi } from './browser.ts';
+import { instancesOf, longLease, startWith } from './registry.ts';
+
+describeInBrowser('a service that is not among the worst 100 problems', () => {
+  it('has no countdown, because the registry does not say when its instance is removed', async () => {
+    const ttl = { ...longLease, heartbeat_interval: 10, unhealthy_after: 30 };
+    const instances = Array.from({ length: 101 }, (_, i) => instancesOf(`s-${i}`, 1)).flat();
+    await using registry = await startWith(instances.map((instance) => ({ ...instance, ttl })));
+    await registry.advance(31_000);
+    const lastProblem = async () => (await registry.overview()).problems[100]?.service;
+    await expect.poll(lastProblem, { timeout: 20_000 }).toBeDefined();
+    await using page = await openUi(registry.url, { path: `/services/${await lastProblem()}` });
+    expect(await page.locator('.service-instances tbody time').last().textContent()).toMatch(/ ago$/);
+  });
+});
