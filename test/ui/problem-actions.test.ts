@@ -40,6 +40,16 @@ describeInBrowser('the action of a problem', () => {
     await page.locator('.startup').getByRole('link', { name: '2 of 2 up, none in production' }).waitFor();
   });
 
+  it('does not call a service in staging broken because of an outage in production', async () => {
+    await using registry = await startWith([
+      ...instancesOf('billing', 1, { metadata: { environment: 'production', dependencies: ['ledger'] } }),
+      ...instancesOf('lab', 1, { metadata: { environment: 'staging', dependencies: ['ledger'] } }),
+      ...instancesOf('ledger', 1, { metadata: { environment: 'staging' } }),
+    ]);
+    await using page = await openUi(registry.url, { path: '/services/lab' });
+    expect(await page.getByRole('heading', { name: 'lab 1.0.0' }).textContent()).not.toContain('broken');
+  });
+
   it('has commands that show the history of unhealthy instances, or wait for a service', async () => {
     await using registry = await startWith([
       ...instancesOf('billing', 3, { metadata: { dependencies: ['pdf'] } }).map((each, i) =>

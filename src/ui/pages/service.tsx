@@ -84,7 +84,7 @@ export function Service({ name, query }: ServiceProps) {
   }
   return (
     <>
-      <Headline summary={summary} problem={problem} problems={overview.problems} />
+      <Headline summary={summary} instances={instances} problem={problem} problems={overview.problems} />
       <Facts instances={instances} />
       {gone}
       <div class="columns">
@@ -125,17 +125,19 @@ function noChanges({ changes, searched_back_to }: HistoryPage) {
 
 interface HeadlineProps {
   readonly summary: ServiceSummary;
+  readonly instances: readonly InstanceRecord[];
   readonly problem: Problem | undefined;
   /** Of all services, the worst first. */
   readonly problems: readonly Problem[];
 }
 
-function Headline({ summary, problem, problems }: HeadlineProps) {
+function Headline({ summary, instances, problem, problems }: HeadlineProps) {
   const { name, versions, dependents } = withLostDependents(summary, problem);
   const needed = new Set(summary.dependencies);
-  const [cause, ...otherCauses] = problems.filter(
-    (each) => each !== problem && needed.has(each.service) && breaksDependents(each),
-  );
+  const mayBeInProduction = instances.some(({ metadata }) => (metadata.environment ?? 'production') === 'production');
+  const [cause, ...otherCauses] = problems
+    .filter((each) => each !== problem && needed.has(each.service) && breaksDependents(each))
+    .filter((each) => mayBeInProduction || !isDownInProduction(each));
   return (
     <h1>
       <LostSince />
