@@ -134,21 +134,32 @@ function revisionAfter({ revision, nextLeaseId }: SnapshotHeader, wallMs: number
  * @throws BackupError, or what is wrong with the directory
  */
 export function restoreBackup(path: string, directory: string, wallMs: number): Promise<Backup> {
-  return withFile(path, (file) => restoreInto(new DiskFiles(directory), file, wallMs));
+  return withFile(path, async (file) => {
+    // Opening it for writing would add files of this user, often root, with which the member could not start.
+    await (await openUnused(new ReadOnlyFiles(directory))).close();
+    return restoreInto(new DiskFiles(directory), file, wallMs);
+  });
+}
+
+/** @throws BackupError if a member has used the directory */
+async function openUnused(files: Files): Promise<DurableStorage> {
+  const refusal = (finding: string) =>
+    new BackupError(`${finding} Move it away, or choose an empty directory with --data-dir.`);
+  const storage = new DurableStorage(files);
+  const opened = await storage.open().catch((error: unknown) => {
+    throw error instanceof DamagedDirectoryError ? refusal(error.finding) : error;
+  });
+  if (!opened) return storage;
+  await storage.close();
+  throw refusal(`${files.place} has the data of ${opened.identity.nodeId}.`);
 }
 
 export async function restoreInto(files: Files, file: BackupFile, wallMs: number): Promise<Backup> {
   const backup = await readBackupFile(file);
   const revision = revisionAfter(backup.header, wallMs);
   const numbers = { term: 0, revision, foundingRevision: revision, nextLeaseId: revision + 1 };
-  const storage = new DurableStorage(files);
+  const storage = await openUnused(files);
   try {
-    const opened = await storage.open();
-    if (opened) {
-      throw new BackupError(
-        `${files.place} has the data of ${opened.identity.nodeId}. Move it away, or choose an empty directory with --data-dir.`,
-      );
-    }
     for (const earlier of await listSnapshots(files)) await files.remove(snapshotPath(earlier));
     const staged = await StagedSnapshot.create(files, (work) => work(), { ...backup.meta, term: 0 }, 1);
     await readBackupFile(file, (chunk) => staged.append(staged.chunkCount === 0 ? withHeader(chunk, numbers) : chunk));
@@ -161,12 +172,17 @@ export async function restoreInto(files: Files, file: BackupFile, wallMs: number
 
 /** A backup of all that a stopped member has in its data directory. @throws BackupError, or what is wrong with the directory */
 export async function backUpDirectory(directory: string): Promise<AsyncIterable<Uint8Array>> {
+  const files = new ReadOnlyFiles(directory);
   if (!statSync(join(directory, memberPath), { throwIfNoEntry: false })) {
+    // Such as a directory into which a backup was restored.
+    const [snapshot] = await listSnapshots(files);
     throw new BackupError(
-      `There is no data of a cluster in ${directory}: it has no file ${memberPath}. If it contains backups, name one of them.`,
+      snapshot
+        ? `${directory} has no file ${memberPath}, but it has a snapshot. To use it, name this file instead: ${join(directory, snapshotPath(snapshot))}`
+        : `There is no data of a cluster in ${directory}: it has no file ${memberPath}. If it contains backups, name one of them.`,
     );
   }
-  const storage = new DurableStorage(new ReadOnlyFiles(directory));
+  const storage = new DurableStorage(files);
   try {
     const opened = await storage.open();
     const state = await readSnapshot(storage, systemClock);

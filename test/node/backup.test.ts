@@ -305,6 +305,31 @@ describe('a backup file', () => {
     expect(names()).not.toContain('history');
   });
 
+  test('is refused for a directory with data, which stays as it is', async () => {
+    const data = join(directory, 'data');
+    const storage = new DurableStorage(new DiskFiles(data));
+    await storage.open();
+    await storage.initialise(identity, membership);
+    await storage.close();
+    // New files would belong to root, and the member could not start with them.
+    const names = () => readdirSync(data, { recursive: true, encoding: 'utf8' }).filter((name) => !/LOG/.test(name));
+    const before = names();
+    await expect(restoreBackup(file, data, Date.now())).rejects.toThrow(/has the data of .* Move it away/);
+    writeFileSync(join(data, 'member.json'), 'damaged');
+    await expect(restoreBackup(file, data, Date.now())).rejects.toThrow(
+      /is damaged .*member\.json[^.]*\. Move it away/,
+    );
+    expect(names()).toEqual(before);
+  });
+
+  test('is named if its directory has no member yet', async () => {
+    const data = join(directory, 'data');
+    await restoreBackup(file, data, Date.now());
+    const { err } = await run(['snapshot', 'inspect', data]);
+    const [, named = ''] = /name this file instead: (\S+)/.exec(err) ?? [];
+    expect((await run(['snapshot', 'inspect', named])).code).toBe(0);
+  });
+
   test('is recognised by its beginning, so that a later one can replace it', async () => {
     writeFileSync(file, readFileSync(file).subarray(0, 40));
     expect(await beginsLikeBackup(file)).toBe(true);
