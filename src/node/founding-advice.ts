@@ -139,7 +139,7 @@ function adviceOnLostData(
 ): string {
   const remaining = voters.filter((id) => !replaced.includes(id));
   if (remaining.length * 2 > voters.length) {
-    const stopped = stoppedPeers(unconnected, replaced);
+    const stopped = stoppedPeers(unconnected, replaced).filter((id) => voters.includes(id));
     const first = stopped.length === 0 ? '' : `, so first start ${names(stopped)}`;
     const works = `The cluster works without ${names(replaced)} while a majority of the members takes part${first}.`;
     return `${works} ${putBack(replaced)} Otherwise, ${replaceAdvice(replaced)}`;

@@ -610,6 +610,9 @@ describe('a founded member', () => {
     expect(hearing(founded, { b2: {} }).advice(0, unconnected)).toMatch(withoutB);
     const replaced = hearing({ self: 'b2' }, { a1: { founders: firstDisks, founded: true } });
     expect(replaced.advice(0, unconnected)).toMatch(withoutB);
+    // A member without a vote does not help.
+    const withStandby = new Map([...unconnected, ['d', { ...unanswered, isMisaddressed: false }]]);
+    expect(replaced.advice(0, withStandby)).toMatch(withoutB);
   });
 
   test('recommends no rebuild when a member without a vote lost its directory, too', () => {
