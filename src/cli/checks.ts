@@ -58,7 +58,7 @@ export function lacksMajority({ leader, members }: ClusterStatus): boolean {
 
 export const lastResort = 'if they are lost for good, see "Back up and restore" in docs/operations.md';
 
-function ofRedundancy(cluster: ClusterStatus): Verdict {
+function ofRedundancy(cluster: ClusterStatus): Verdict | null {
   const { members, failures_tolerated: tolerated } = cluster;
   const voters = members.filter(({ voter }) => voter).length;
   const state = `${voters} ${voters === 1 ? 'voter' : 'voters'}, ${renderTolerance(tolerated)}`;
@@ -66,6 +66,8 @@ function ofRedundancy(cluster: ClusterStatus): Verdict {
   if (lacksMajority(cluster)) {
     return ['problem', `Fewer than a majority of the ${voters} voters respond. Start the others. Only ${lastResort}.`];
   }
+  // The cluster has already stopped, and its advice says why.
+  if (cluster.leader === null) return null;
   if (tolerated < Math.floor((voters - 1) / 2)) {
     return ['problem', `${state}, because members are stopped, cut off or far behind. Do not stop another one.`];
   }

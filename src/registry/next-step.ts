@@ -3,6 +3,8 @@ import type { ClusterStatus } from './service.ts';
 
 type Known = Pick<ClusterStatus, 'node' | 'advice' | 'leader' | 'members' | 'failures_tolerated'>;
 
+export const nothingToDo = 'Nothing to do.';
+
 /** What to do about a cluster of which at least one member responds. */
 export function nextStep({ node, advice, leader, members, failures_tolerated: tolerated }: Known): string {
   const steps: string[] = [];
@@ -18,13 +20,15 @@ export function nextStep({ node, advice, leader, members, failures_tolerated: to
   if (steps.length > 0) return steps.join(' ');
   const learners = members.filter((member) => !member.voter && !isStandbyOrReplica(member)).map(({ id }) => id);
   if (learners.length > 0) return `Wait: ${learners.join(' and ')} will vote after receiving all data.`;
+  const voters = members.filter(({ voter }) => voter).length;
+  // Before the versions: an upgrade of the next member would stop the cluster.
+  if (voters > 2 && tolerated === 0)
+    return 'Wait until all members are up to date. Then the cluster tolerates a failure.';
   if (new Set(members.map(({ version }) => version)).size > 1) {
     return 'The members run different versions. Update the others as well.';
   }
-  if (tolerated > 0) return 'Nothing to do. If a member fails, the others continue.';
-  const voters = members.filter(({ voter }) => voter).length;
-  if (voters > 2) return 'Wait until all members are up to date. Then the cluster tolerates a failure.';
-  const state = voters === 2 ? 'The cluster stops if either voter fails.' : 'Nothing to do.';
+  if (tolerated > 0) return `${nothingToDo} If a member fails, the others continue.`;
+  const state = voters === 2 ? 'The cluster stops if either voter fails.' : nothingToDo;
   return `${state} To tolerate a failure, add members to this cluster until it has three.`;
 }
 

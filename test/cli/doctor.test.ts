@@ -140,6 +140,25 @@ test('a bundle replaces an earlier bundle, but no other file', async () => {
   expect(readFileSync(file, 'utf8')).toBe('{"node-id": "node-1"}');
 });
 
+test('does not speak of tolerated failures without a leader', async () => {
+  reported = servers.map(() => ({ role: 'waiting' }));
+  responses = servers.map(() => ({ leader: null, failures_tolerated: 0, advice: 'Restore a backup.' }));
+  expect(await complaints()).toEqual([
+    1,
+    'cluster: problem: Restore a backup.',
+    ...[1, 2, 3].map((i) => expect.stringMatching(`^node-${i}: warning: waiting`)),
+  ]);
+});
+
+test('status ends with the next step if all members run and no failure is tolerated', async () => {
+  const status = async () => (await run(['status', '--url', urls[0] ?? ''])).out;
+  responses[0] = { failures_tolerated: 0 };
+  reported[2] = { version: '0.2.0' };
+  expect(await status()).toMatch(/\n\nNext step: Wait until all members are up to date\./);
+  reported[2] = { voter: false, member_role: 'replica' };
+  expect(await status()).toMatch(/\n\nNext step: The cluster stops if either voter fails\./);
+});
+
 test('status ends with the next step for a stopped member', async () => {
   const status = async () => (await run(['status', '--url', urls[0] ?? ''])).out;
   expect(await status()).not.toContain('Next step');

@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 import { roleOf } from '../../registry/member-role.ts';
-import { stepsForUnreachable } from '../../registry/next-step.ts';
+import { nextStep, nothingToDo, stepsForUnreachable } from '../../registry/next-step.ts';
 import type { Overview, Problem } from '../../registry/overview.ts';
 import type { ClusterStatus, MemberStatus } from '../../registry/service.ts';
 import { lacksMajority, lastResort } from '../checks.ts';
@@ -52,10 +52,11 @@ export function renderStatus(status: ClusterStatus, overview: Overview | null, c
   return `${heading}\n${level}\n\n${advice}${renderTable(columns, status.members, colour)}\n${services}${renderNextStep(status)}`;
 }
 
-/** Members have no advice about one that has stopped, as long as the cluster works. */
+/** What the advice, which is shown above, does not say. */
 function renderNextStep(status: ClusterStatus): string {
-  const steps = status.leader === null ? [] : stepsForUnreachable(status);
-  return steps.length === 0 ? '' : `\nNext step: ${printable(steps.join(' '))}\n`;
+  if (status.leader === null) return '';
+  const step = status.advice === null ? nextStep(status) : stepsForUnreachable(status).join(' ');
+  return step === '' || step.startsWith(nothingToDo) ? '' : `\nNext step: ${printable(step)}\n`;
 }
 
 function renderOverview(overview: Overview, colour: boolean): string {
