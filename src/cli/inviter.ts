@@ -72,6 +72,14 @@ export class Inviter {
 
   /** @throws RegistryError */
   async invite(request: InvitationRequest): Promise<Invitation> {
+    // Both secrets give a valid admin token, and a new member gets both.
+    if ((this.#options.clusterSecrets?.length ?? 0) > 1) {
+      throw new RegistryError(
+        'validation_error',
+        'This member has two cluster secrets, so an invitation could give the new one to somebody who knows the old one. ' +
+          'First complete "Replace the secret" in docs/security.md, or start the new member with "serve --join true".',
+      );
+    }
     // Without a majority nobody can be added, and this member may not know all names.
     await this.#member.registry.level();
     const { replaces, valid_seconds } = request;

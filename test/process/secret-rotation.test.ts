@@ -2,6 +2,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { connect } from 'node:tls';
 import { afterEach, expect, test } from 'vitest';
+import { adminTokenOf } from '../../src/api/auth.ts';
 import { clientOptions, peerTls } from '../../src/transport/peer-tls.ts';
 import { type Cluster, clusterSecret, startCluster } from './cluster.ts';
 import { HeartbeatingService } from './heartbeats.ts';
@@ -32,6 +33,11 @@ function accepts({ members: [member] }: Cluster, secret: string): Promise<boolea
   });
 }
 
+async function invite(url: string, secret: string): Promise<number> {
+  const headers = { authorization: `Bearer ${adminTokenOf(secret)}`, 'content-type': 'application/json' };
+  return (await fetch(`${url}/v1/cluster/invitations`, { method: 'POST', headers, body: '{}' })).status;
+}
+
 test('the cluster secret is replaced in three restarts of each member, while the cluster serves', async () => {
   const running = await startCluster({ manual: true, env: { MANIFEST_CLUSTER_SECRET: '' } });
   cluster = running;
@@ -56,7 +62,10 @@ test('the cluster secret is replaced in three restarts of each member, while the
         what: `member ${i} to be ready in step ${step + 1}`,
       });
     }
+    // An invitation would give the new secret to somebody who has only the old one.
+    expect(await invite(running.url(0), clusterSecret)).toBe(secrets.length > 1 ? 400 : 401);
   }
+  expect(await invite(running.url(0), nextSecret)).toBe(201);
   await service.stop();
   expect(service.losses).toEqual([]);
   expect([await accepts(running, clusterSecret), await accepts(running, nextSecret)]).toEqual([false, true]);
