@@ -5,7 +5,7 @@ import type { CopyDetector } from './copy-detector.ts';
 import type { FigureKeeper } from './figure-keeper.ts';
 import type { LocalClusterHost, LocalClusterSettings } from './local-cluster.ts';
 import { type MemberReports, reachableMs } from './member-reports.ts';
-import { canLoseNewVoter, votesSoon } from './membership-keeper.ts';
+import { canLoseNewVoter, canLoseReplacement, votesSoon } from './membership-keeper.ts';
 import { memoryBudget } from './memory-budget.ts';
 import { roomForNewInstances } from './quotas.ts';
 import { isUpToDate } from './read-gate.ts';
@@ -206,7 +206,11 @@ export class ClusterAdvice {
       );
     }
     const running = voters.filter((id) => this.#reports.hears(id));
-    const added = learners.filter((id) => votesSoon(membership, id) && this.#reports.hears(id));
+    const canReplace = (id: NodeId) => {
+      const stays = (voter: NodeId) => voter !== this.#reports.of(id)?.report.replaces;
+      return !voters.every(stays) && canLoseReplacement(voters.filter(stays), running.filter(stays));
+    };
+    const added = learners.filter((id) => votesSoon(membership, id) && this.#reports.hears(id) && !canReplace(id));
     if (added.length === 0 || canLoseNewVoter(voters, running, added)) return null;
     const missing = voters.filter((id) => !running.includes(id));
     return (

@@ -194,9 +194,7 @@ export class MembershipKeeper {
     }
     if (isReplica) return false;
     const others = without(membership.voters, old);
-    const working = this.#working(others, status);
-    // As for any new voter: while another one is missing, the majority must not depend on the new member.
-    if (working.length < others.length && working.length * 2 <= others.length + 1) return false;
+    if (!canLoseReplacement(others, this.#working(others, status))) return false;
     const successor = old === status.id ? successorOf(status, this.#host) : null;
     if (successor !== null) this.#host.core.transferLeadership(successor);
     else {
@@ -294,6 +292,14 @@ export function canLoseNewVoter(
   added: readonly NodeId[],
 ): boolean {
   return voters.length === 1 || (active.length + added.length - 1) * 2 > voters.length + added.length;
+}
+
+/**
+ * As for any new voter: while another one is missing, the majority must not depend on the new member.
+ * @param others the voters without the member that is replaced
+ */
+export function canLoseReplacement(others: readonly NodeId[], active: readonly NodeId[]): boolean {
+  return active.length === others.length || active.length * 2 > others.length + 1;
 }
 
 /** Why a request cannot be carried out with these members; `null` if it can. */

@@ -745,6 +745,17 @@ test('a member that has just started names no other member as not running', () =
   expect(cluster.advice).toContain('d does not vote yet, because c does not run');
 });
 
+test.each([
+  ['c', null],
+  ['a', expect.stringContaining('d does not vote yet, because c does not run')],
+])('a replacement of %s waits for a stopped member only if this is another one', (replaces, advice) => {
+  nowMs += 4_000;
+  levelAtMs = nowMs;
+  cluster.heard('a', reportOf());
+  cluster.heard('d', reportOf({ replaces }));
+  expect(cluster.advice).toEqual(advice);
+});
+
 test('members whose disks are almost full are named before they stop', () => {
   freeDiskBytes = 300 * 2 ** 20;
   cluster.heard('a', reportOf());
