@@ -18,7 +18,7 @@ export function nextStep({ node, advice, leader, members, failures_tolerated: to
   }
   steps.push(...stepsForUnreachable({ advice, members }));
   if (steps.length > 0) return steps.join(' ');
-  const learners = members.filter((member) => !member.voter && !isStandbyOrReplica(member)).map(({ id }) => id);
+  const learners = learnersOf(members);
   if (learners.length > 0) return `Wait: ${learners.join(' and ')} will vote after receiving all data.`;
   const voters = members.filter(({ voter }) => voter).length;
   // Before the versions: an upgrade of the next member would stop the cluster.
@@ -39,7 +39,9 @@ export function stepsForUnreachable({ advice, members }: Pick<Known, 'advice' | 
   // A restart is not enough for a member that has lost files or has a full disk.
   const words = advice?.split(/[.,:]?(?: |$)/) ?? [];
   const named = silent.filter((id) => words.includes(id));
-  const others = silent.filter((id) => !named.includes(id));
+  // The replacement of a learner would be one more voter.
+  const learners = learnersOf(members).filter((id) => silent.includes(id) && !named.includes(id));
+  const others = silent.filter((id) => !named.includes(id) && !learners.includes(id));
   if (named.length > 0) {
     steps.push(`${named.join(' and ')} ${named.length === 1 ? 'does' : 'do'} not respond: follow this advice first.`);
     const restartable = named.filter((id) => !forbidsRestart(advice, id));
@@ -51,7 +53,13 @@ export function stepsForUnreachable({ advice, members }: Pick<Known, 'advice' | 
       `Restart ${others.join(' and ')}, or restore the connection. ${others.length === 1 ? 'If its data is lost, replace it' : 'Replace those whose data is lost'}.`,
     );
   }
+  for (const id of learners)
+    steps.push(`Restart ${id}, or restore the connection. If you no longer need it, remove it.`);
   return steps;
+}
+
+function learnersOf(members: Known['members']): readonly string[] {
+  return members.filter((member) => !member.voter && !isStandbyOrReplica(member)).map(({ id }) => id);
 }
 
 /** Whether the advice says that this member has lost files that it needs to start. */

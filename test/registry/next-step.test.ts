@@ -86,3 +86,12 @@ it('says what to do if silent members are lost for good', () => {
   const outage = { ...status, leader: null, advice: 'no leader: fewer than a majority of the members are running' };
   expect(nextStep({ ...outage, members: running(1) })).toMatch(/lost for good, see "Back up and restore"/);
 });
+
+it('does not recommend to replace a silent learner: its replacement would be one more voter', () => {
+  const { members, ...status } = statusOf(4, 0);
+  const two = members.map((member, i) => ({ ...member, reachable: i < 2, voter: i < 3 }));
+  expect(nextStep({ ...status, members: two })).toBe(
+    'Restart node-3, or restore the connection. If its data is lost, replace it. ' +
+      'Restart node-4, or restore the connection. If you no longer need it, remove it.',
+  );
+});
