@@ -1,6 +1,8 @@
 import { execFileSync } from 'node:child_process';
 import { EventEmitter } from 'node:events';
 import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest';
@@ -99,6 +101,17 @@ test('a removal states how many failures the cluster tolerates afterwards', asyn
   await scripted.stop();
   expect([code, out]).toEqual([0, expect.stringMatching(/\nWithout n3: 2 voters, no more failures tolerated\.\n$/)]);
   expect(scripted.requests.map(({ method }) => method)).toEqual(['GET', 'DELETE']);
+});
+
+test('a removal warns if the cluster then needs a drained member', async () => {
+  const [template] = statusOf().members;
+  const members = [1, 2, 3].map((i) => ({ ...template, id: `n${i}`, reachable: true, drained: i === 2 }));
+  const scripted = await ScriptedMember.start(() => ({ body: statusOf('n1', { members, failures_tolerated: 1 }) }));
+  const dryRun = async (id: string) => (await member(secret, 'remove', id, '--dry-run', '--url', scripted.url)).out;
+  const [other, drained] = [await dryRun('n3'), await dryRun('n2')];
+  await scripted.stop();
+  expect(other).toContain('Do not stop n2 now');
+  expect(drained).not.toContain('Do not stop');
 });
 
 test('a member that does not respond delays its own removal only briefly', async () => {
@@ -271,4 +284,14 @@ test('a removal that one member could not confirm is not reported as a wrong nam
   const { code, err } = await member(secret, 'remove', 'node-9', '--url', `${first.url},${second.url}`);
   await Promise.all([first.stop(), second.stop()]);
   expect([code, err]).toEqual([4, `error: ${body.message}\n`]);
+});
+
+test('a backup whose connection breaks says so, and leaves no file', async () => {
+  const server = createServer((_request, response) => response.write('part', () => response.destroy()));
+  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
+  onTestFinished(() => void server.close());
+  const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const { code, err } = await run(['snapshot', 'save', join(folder, 'backup'), '--url', url]);
+  expect([code, err]).toEqual([4, expect.stringContaining('the member stopped sending the backup')]);
+  expect(readdirSync(folder)).toEqual([]);
 });

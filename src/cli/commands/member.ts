@@ -1,6 +1,7 @@
 import { json } from 'node:stream/consumers';
 import { type Command, Option } from 'commander';
 import type { Invitation } from '../../api/api-options.ts';
+import { neededAdvice } from '../../node/advice-text.ts';
 import { problemWith } from '../../node/membership-keeper.ts';
 import { refuseLossOfQuorum } from '../../node/operator-requests.ts';
 import { initialMembership } from '../../raft/membership.ts';
@@ -186,5 +187,8 @@ async function effectOfRemoval(remove: string, flags: OperatorFlags): Promise<st
   const counts = members.some((member) => member.id === remove && member.voter && canCommit(member));
   const smallerMajority = Math.floor(voters.length / 2) - Math.floor(left / 2);
   const tolerated = Math.max(0, failures_tolerated - Number(counts) + smallerMajority);
-  return `Without ${remove}: ${left} ${left === 1 ? 'voter' : 'voters'}, ${renderTolerance(tolerated)}.`;
+  const effect = `Without ${remove}: ${left} ${left === 1 ? 'voter' : 'voters'}, ${renderTolerance(tolerated)}.`;
+  // Their operators were told that they can be stopped.
+  const drained = members.flatMap(({ id, voter, drained }) => (voter && drained && id !== remove ? id : []));
+  return [effect, neededAdvice(drained, tolerated) ?? []].flat().join(' ');
 }

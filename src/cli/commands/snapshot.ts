@@ -135,13 +135,26 @@ async function run(action: Action, file: string, flags: SnapshotFlags, io: Comma
       const parts = await callAsOperator(flags, { method: 'GET', path: '/v1/snapshot' });
       const stopping = new AbortController();
       void watchStopSignals(io.signals).first.then((name) => stopping.abort(new CommandError(`stopped by ${name}`)));
-      return saveBackup(file, parts, stopping.signal);
+      return saveBackup(file, explainingBreak(parts), stopping.signal);
     }
     case 'inspect':
       return isDirectory(file) ? inspectDirectory(file) : readBackup(file);
     case 'restore':
       process.umask(privateUmask);
       return restore(file, dataDirFrom({ ...flags }));
+  }
+}
+
+/** The error of `fetch` says only "terminated". */
+async function* explainingBreak(parts: AsyncIterable<Uint8Array>): AsyncIterable<Uint8Array> {
+  try {
+    yield* parts;
+  } catch {
+    throw new CommandError(
+      'the member stopped sending the backup, so nothing was saved',
+      exitCodes.unavailable,
+      'run the command again, with the addresses of all members in --url',
+    );
   }
 }
 
