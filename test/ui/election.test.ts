@@ -15,6 +15,12 @@ it('takes it as normal that a cluster has no leader for a moment after a failure
   expect(isElecting(statusOf(2, true, false, false), 1)).toBe(true);
 });
 
+it('does not count a member that has lost its data towards a majority', () => {
+  const { node, members } = statusOf(500, true, true, false);
+  const withWaiting = members.map((member, i) => (i === 1 ? { ...member, role: 'waiting' as const } : member));
+  expect(isElecting({ node, members: withWaiting }, 1)).toBe(false);
+});
+
 it('takes it as a problem if most members are missing, or if the election takes long', () => {
   expect(isElecting(statusOf(500, true, false, false), 1)).toBe(false);
   expect(isElecting(statusOf(500, true, true, true), 20)).toBe(false);

@@ -19,7 +19,7 @@ export function isElecting(
   secondsWithout: number,
 ): boolean {
   const voters = members.filter(({ voter }) => voter);
-  const missing = voters.filter(({ reachable }) => !reachable).length;
+  const missing = voters.filter(({ reachable, role }) => !reachable || role === 'waiting').length;
   // A member that has just started has not heard from the others yet.
   const hasStarted = members.some(({ id, uptime_seconds }) => id === node && uptime_seconds < maxSeconds);
   return secondsWithout < maxSeconds && (hasStarted || missing * 2 < voters.length);
