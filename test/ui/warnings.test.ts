@@ -42,6 +42,22 @@ describeInBrowser('a cluster whose members all respond', () => {
     expect(await page.getByRole('tabpanel').textContent()).toContain('member drain node-2 --undo');
   });
 
+  it('offers to replace a member that has lost its data before one that is only stopped, and shows no uptime of it', async () => {
+    await using registry = await startWith([]);
+    await using page = await openUi(registry.url, { path: '/cluster' });
+    await reloadWithStatus(page, (status) => ({
+      ...status,
+      members: [
+        ...status.members,
+        { ...status.members[0], id: 'node-2', role: 'follower', reachable: false },
+        { ...status.members[0], id: 'node-3', role: 'waiting', version: '', uptime_seconds: 0 },
+      ],
+    }));
+    expect(await page.getByRole('tabpanel').textContent()).toContain('member replace node-3');
+    const cells = page.getByRole('row', { name: 'node-3 waiting' }).getByRole('cell');
+    expect(await cells.nth(6).textContent()).toBe('–');
+  });
+
   it('does not present a service as down while its instances are unknown', async () => {
     await using registry = await startWith(instancesOf('billing', 3));
     await using page = await openUi(registry.url, { path: '/services/billing' });

@@ -81,9 +81,11 @@ export default Cluster;
 
 function ChangeMembers({ status }: { readonly status: ClusterStatus }) {
   const { members, leader, node } = status;
+  // A voter that has lost its data comes first: one that is only stopped may have the data that the cluster needs.
+  const withoutData = members.find(({ voter, role }) => voter && role === 'waiting');
   // The choice does not follow the status: a command must not get another target just before it is copied.
   const [id, choose] = useState(
-    (unreachable(members)[0] ?? members.find(({ drained }) => drained))?.id ?? leader ?? node,
+    (withoutData ?? unreachable(members)[0] ?? members.find(({ drained }) => drained))?.id ?? leader ?? node,
   );
   return (
     <Commands title="Change members" tabs="Command" programs={memberCommands(respondingUrl.value, status, id)}>
@@ -181,7 +183,7 @@ function Members({ members }: { readonly members: readonly MemberStatus[] }) {
             <td class="number">{member.lag === null ? '–' : count(member.lag)}</td>
             <td class="number">{member.applied_index === 0 ? '–' : count(member.applied_index)}</td>
             <td class="number wide">{member.figures?.sync_ms ? `${member.figures.sync_ms} ms` : '–'}</td>
-            <td class="number wide">{member.reachable ? duration(member.uptime_seconds) : '–'}</td>
+            <td class="number wide">{member.reachable && member.version ? duration(member.uptime_seconds) : '–'}</td>
             <td class="wide">{member.version}</td>
             <td class="wide mono">{member.rest_address}</td>
           </tr>
