@@ -148,6 +148,19 @@ describeInBrowser('an incident on all pages', () => {
     expect(await page.getByText('may match').count()).toBe(0);
   });
 
+  it('mentions a service that has left production, and whose other instances do not match the owner', async () => {
+    const ttl = { heartbeat_interval: 10, unhealthy_after: 30, remove_after: 60 };
+    const owned = { environment: 'production', owner: 'finance' } as const;
+    await using registry = await startWith([
+      ...instancesOf('pay', 2, { metadata: { environment: 'staging' } }).slice(1),
+      ...instancesOf('pay', 1, { metadata: owned }).map((each) => ({ ...each, ttl })),
+    ]);
+    await registry.advance(120_000);
+    await using page = await openUi(registry.url, { path: '/services?owner=finance' });
+    await page.getByText('No matching services.').waitFor();
+    expect(await page.getByText('1 service without instances in production may match as well.').count()).toBe(1);
+  });
+
   it('lists a service that production needs and that runs only in staging among the problems of production', async () => {
     await using registry = await startWith([
       ...instancesOf('pay', 1, { metadata: { environment: 'staging' } }),

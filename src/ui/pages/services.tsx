@@ -91,7 +91,7 @@ function AllServices({ query }: { readonly query: Query }) {
   const isWithGone = used.every(
     (filter) => ['name', 'environment'].includes(filter) || query[filter] === needsAttention,
   );
-  const listed = useMemo(() => new Set(query.environment ? services.map(({ name }) => name) : []), [services, query]);
+  const listed = useMemo(() => new Set(used.length > 0 ? services.map(({ name }) => name) : []), [services, query]);
   const isCandidate = ({ service }: Problem) => service.startsWith(query.name ?? '') && !listed.has(service);
   const isGone = (problem: Problem) => isCandidate(problem) && hasNoInstances(problem, query.environment);
   const gone = useMemo(() => (isWithGone ? problems.filter(isGone) : []), [problems, query, listed]);
@@ -106,7 +106,13 @@ function AllServices({ query }: { readonly query: Query }) {
   // The overview does not always name the environments of the instances that a service has lost.
   const mayHaveLeft = ({ instances, instances_expired, environments }: Problem) =>
     instances === 0 || (query.environment && instances_expired > 0 && environments.length === 0);
-  const unlisted = problems.filter((problem) => isGone(problem) || (isCandidate(problem) && mayHaveLeft(problem)));
+  // Its instances in other environments can have another owner or other tags.
+  const hasLeftProduction = (problem: Problem) =>
+    !isWithGone && !query.environment && hasNoInstances(problem, 'production');
+  const unlisted = problems.filter(
+    (problem) => isGone(problem) || (isCandidate(problem) && (mayHaveLeft(problem) || hasLeftProduction(problem))),
+  );
+  const leftEnvironment = query.environment ?? (unlisted.some(({ instances }) => instances > 0) ? 'production' : null);
   // Their owners are unknown, for instance. Without a word, a team would miss the services that are down completely.
   const mayMatch = !query.status || query.status === needsAttention ? unlisted.length - gone.length : 0;
   const request = requestFor(query, problems, found?.total ?? 0);
@@ -135,7 +141,7 @@ function AllServices({ query }: { readonly query: Query }) {
       )}
       {mayMatch > 0 && !error && (
         <p class="soft links">
-          {counted(mayMatch, 'service')} without instances{query.environment && ` in ${query.environment}`} may match as
+          {counted(mayMatch, 'service')} without instances{leftEnvironment && ` in ${leftEnvironment}`} may match as
           well. <a href={linkTo('services', null, { name: query.name, status: needsAttention })}>Show them</a>
         </p>
       )}
