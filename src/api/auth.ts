@@ -64,8 +64,8 @@ export function adminGuard(
     throw new RegistryError(
       'unauthorized',
       token
-        ? 'The admin token is wrong. "chora-manifest" derives it from the cluster secret. Name the file with the secret of the members: --cluster-secret-file.'
-        : 'This request requires the admin token, which "chora-manifest" derives from the cluster secret. Name the file with the secret: --cluster-secret-file.',
+        ? 'The admin token is wrong. "chora-manifest" derives it from the cluster secret, and "member token" prints it. Name the file with the secret of the members: --cluster-secret-file.'
+        : 'This request requires the admin token, which "chora-manifest" derives from the cluster secret, and "member token" prints. Name the file with the secret: --cluster-secret-file.',
       { details: { required: 'admin_token' } },
     );
   };

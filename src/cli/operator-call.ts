@@ -28,11 +28,13 @@ export interface OperatorFlags {
 
 /** Options of commands that only operators may use, who know the cluster secret. */
 export function addOperatorOptions(command: Command): Command {
+  return addSecretOptions(command.addOption(urlOption())).hook('preAction', useAddressOfConfig);
+}
+
+export function addSecretOptions(command: Command): Command {
   return command
-    .addOption(urlOption())
     .option('--cluster-secret-file <FILE>', 'the secret of the members, from which the admin token is derived')
-    .option('--config <FILE>', 'options of the member, as in "chora-manifest serve --config"')
-    .hook('preAction', useAddressOfConfig);
+    .option('--config <FILE>', 'options of the member, as in "chora-manifest serve --config"');
 }
 
 /** A member that listens on its own address or port does not respond at the default of --url. */
@@ -131,7 +133,7 @@ const hintFor = ({ details }: RegistryError) =>
     : 'set MANIFEST_AUTH_TOKEN to the auth-token of the member, or use --config';
 
 /** Those of `serve` and of `dev`, because both can have used this folder. A secret that the operator names replaces both. */
-function operatorTokensOf({ config, clusterSecretFile }: OperatorFlags): readonly string[] {
+export function operatorTokensOf({ config, clusterSecretFile }: Omit<OperatorFlags, 'url'>): readonly string[] {
   const ofDev = existsSync(secretFileIn(devDirectory)) ? [{ dataDir: devDirectory }] : [];
   const tokens = [{}, ...ofDev].flatMap((place) => {
     const { clusterSecrets, authTokens } = memberOptionsFrom({

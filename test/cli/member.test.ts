@@ -295,3 +295,12 @@ test('a backup whose connection breaks says so, and leaves no file', async () =>
   expect([code, err]).toEqual([4, expect.stringContaining('the member stopped sending the backup')]);
   expect(readdirSync(folder)).toEqual([]);
 });
+
+test('other programs can change the members with the token that "member token" prints', async () => {
+  const file = join(folder, 'secret');
+  writeFileSync(file, secret);
+  const { out } = await run(['member', 'token', '--cluster-secret-file', file]);
+  const headers = { authorization: `Bearer ${out.trim()}` };
+  expect((await fetch(`${face.url}/v1/cluster/leader/node-3`, { method: 'PUT', headers })).ok).toBe(true);
+  expect(asked.at(-1)).toBe('lead node-3');
+});

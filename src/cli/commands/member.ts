@@ -14,7 +14,13 @@ import type { CommandIo } from '../command-io.ts';
 import { planCluster } from '../dev-plan.ts';
 import { CommandError, exitCodes, exitCodesHelp } from '../exit-codes.ts';
 import { bestOf, longestWaitMs, otherViews, renderRemoval, renderTolerance, viewsOf } from '../member-views.ts';
-import { addOperatorOptions, callAsOperator, type OperatorFlags } from '../operator-call.ts';
+import {
+  addOperatorOptions,
+  addSecretOptions,
+  callAsOperator,
+  type OperatorFlags,
+  operatorTokensOf,
+} from '../operator-call.ts';
 
 interface InviteFlags extends OperatorFlags {
   readonly role?: MemberRole;
@@ -112,6 +118,22 @@ ${secretHelp}`,
     .action(async (id: string, flags: OperatorFlags) => {
       await callAsOperator(flags, { method: 'PUT', path: `/v1/cluster/leader/${encodeURIComponent(id)}` });
       io.write(`${id} leads the cluster.\n`);
+    });
+
+  addSecretOptions(member.command('token'))
+    .summary('print the admin token, for REST and gRPC')
+    .description(
+      'Prints the token for backups and changes of the members over REST and gRPC. Send it as "Authorization: Bearer TOKEN". ' +
+        'Protect it like the cluster secret.',
+    )
+    .addHelpText(
+      'after',
+      `\nExamples:\n  $ chora-manifest member token --cluster-secret-file cluster-secret\n\n${secretHelp}`,
+    )
+    .action((flags: Omit<OperatorFlags, 'url'>) => {
+      const [token] = operatorTokensOf(flags);
+      if (!token) throw new CommandError('no cluster secret was found', exitCodes.usage, 'add --cluster-secret-file');
+      io.write(`${token}\n`);
     });
 }
 
