@@ -304,3 +304,15 @@ test('other programs can change the members with the token that "member token" p
   expect((await fetch(`${face.url}/v1/cluster/leader/node-3`, { method: 'PUT', headers })).ok).toBe(true);
   expect(asked.at(-1)).toBe('lead node-3');
 });
+
+test('if --url names only the member that is to be removed, another member of its cluster is asked', async () => {
+  const start = (node: string, more = {}) =>
+    ScriptedMember.start(() => ({ body: statusOf('node-1', { node, ...more }) }));
+  const others = await Promise.all([start('node-2', { cluster_identity: 'beef' }), start('node-3')]);
+  const members = statusOf().members.map((each, i) => ({ ...each, rest_address: others[i - 1]?.url ?? '' }));
+  const leaving = await start('node-1', { members });
+  const { code } = await member(secret, 'remove', 'node-1', '--url', leaving.url);
+  const all = [leaving, ...others];
+  await Promise.all(all.map((each) => each.stop()));
+  expect([code, ...all.map(({ last }) => last.method)]).toEqual([0, 'GET', 'GET', 'DELETE']);
+});

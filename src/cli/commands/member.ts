@@ -13,7 +13,15 @@ import { parseAddress } from '../../transport/address.ts';
 import type { CommandIo } from '../command-io.ts';
 import { planCluster } from '../dev-plan.ts';
 import { CommandError, exitCodes, exitCodesHelp } from '../exit-codes.ts';
-import { bestOf, longestWaitMs, otherViews, renderRemoval, renderTolerance, viewsOf } from '../member-views.ts';
+import {
+  bestOf,
+  longestWaitMs,
+  otherViews,
+  renderRemoval,
+  renderTolerance,
+  type View,
+  viewsOf,
+} from '../member-views.ts';
 import {
   addOperatorOptions,
   addSecretOptions,
@@ -95,10 +103,15 @@ ${secretHelp}`,
     .argument(...memberArgument)
     .option('--dry-run', 'change nothing, and show how many failures the cluster would tolerate')
     .action(async (id: string, flags: OperatorFlags & { readonly dryRun?: boolean }) => {
-      if (flags.dryRun) return io.write(`${await effectOfRemoval(id, flags)} Nothing was changed.\n`);
+      const views = await viewsOf(flags, longestWaitMs);
+      if (flags.dryRun) return io.write(`${await effectOfRemoval(id, views, flags)} Nothing was changed.\n`);
       // Afterwards, the only address can be that of the removed member. Whether the removal is allowed, the leader decides.
-      const effect = await effectOfRemoval(id, flags).catch(() => unknownEffect);
-      await callAsOperator(flags, { method: 'DELETE', path: `/v1/cluster/members/${encodeURIComponent(id)}` });
+      const effect = await effectOfRemoval(id, views, flags).catch(() => unknownEffect);
+      const url = (await addressOfOther(id, views)) ?? flags.url;
+      await callAsOperator(
+        { ...flags, url },
+        { method: 'DELETE', path: `/v1/cluster/members/${encodeURIComponent(id)}` },
+      );
       io.write(`${renderRemoval(id)}\n${effect}\n`);
     });
 
@@ -197,9 +210,21 @@ async function drain(id: string, flags: OperatorFlags & { readonly undo?: boolea
   return `${id} is drained. ${isNeeded ? 'Do not stop it yet: the cluster tolerates no failure.' : 'You can stop it now.'}\n`;
 }
 
+/** A member cannot confirm its own removal. If no other one in --url responds, this finds one. */
+async function addressOfOther(leaving: string, views: readonly View[]): Promise<string | undefined> {
+  const [own, ...more] = views.flatMap(({ status }) => status ?? []);
+  if (own?.node !== leaving || more.length > 0) return undefined;
+  // As for a drain, the admin token must not go to another program at the address of a member.
+  const [, other] =
+    [...(await otherViews(own, views, longestWaitMs))].find(
+      ([id, { status }]) => status?.leader && status.node === id && status.cluster_identity === own.cluster_identity,
+    ) ?? [];
+  return other?.address;
+}
+
 /** @throws CommandError, RegistryError if the removal would be refused */
-async function effectOfRemoval(remove: string, flags: OperatorFlags): Promise<string> {
-  const { members, failures_tolerated } = bestOf(await viewsOf(flags, longestWaitMs), flags.url);
+async function effectOfRemoval(remove: string, views: readonly View[], flags: OperatorFlags): Promise<string> {
+  const { members, failures_tolerated } = bestOf(views, flags.url);
   const idsOf = (isVoter: boolean) => members.flatMap(({ id, voter }) => (voter === isVoter ? id : []));
   const voters = idsOf(true);
   const problem = problemWith({ remove, lead: '' }, { ...initialMembership(voters), learners: idsOf(false) });
