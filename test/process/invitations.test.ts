@@ -160,7 +160,8 @@ test('a single member grows to three and five members with invitations, replaces
   await lost.prints('Check that the members can connect to 127.0.0.1:1.');
   await expect.poll(async () => (await statusOf(second)).advice, { timeout: 60_000 }).toMatch(/^node-9 runs and waits/);
   await kill(lost.child);
-  start([...lost.words, '--peer-address', `127.0.0.1:${lost.flags.at(-1)}`]);
+  const corrected = start([...lost.words, '--peer-address', `127.0.0.1:${lost.flags.at(-1)}`]);
+  await corrected.prints('node-9 has joined the cluster');
   const isReady = () => fetch(`${lost.url}/readyz`).then(({ ok }) => ok);
   await expect.poll(isReady, { timeout: 60_000 }).toBe(true);
 }, 240_000);

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { accessSync, constants, existsSync, readdirSync, readFileSync } from 'node:fs';
+import { accessSync, constants, existsSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import type { Command } from 'commander';
 import { addressOf, isEveryInterface } from '../../config/addresses.ts';
@@ -96,27 +96,31 @@ async function joinAndServe(address: string, invitation: string, flags: JoinFlag
   const config = resolve(options.dataDir, 'options.json');
   const usedFile = join(options.dataDir, 'invitation.sha256');
   const used = createHash('sha256').update(invitation).digest('hex');
+  // Exists until the operator has seen the end of the progress, which can take several starts.
+  const joiningFile = join(options.dataDir, 'joining');
+  const show = (line: string) => io.writeError(`${line}\n`);
   if (existsSync(usedFile) && readFileSync(usedFile, 'utf8').trim() === used) {
     storeNewAddress(flags, config);
-    return serve({ ...flags, config });
-  }
-  try {
-    await prepare(options);
-    await acceptInvitation(address, invitation, flags, options, config);
-    // Last, so that an interrupted first start never counts as complete.
-    writeSecretFile(usedFile, [used]);
-  } catch (error) {
-    throw error instanceof CommandError ? error : new CommandError((error as Error).message);
-  }
-  const show = (line: string) => io.writeError(`${line}\n`);
-  show(
-    `The invitation was accepted. To restart this member, repeat this command, or run: chora-manifest serve --config ${config}`,
-  );
-  await serve({ ...flags, config }, ({ member }, stored) => {
-    // The member continues to join without this report.
-    showJoining(member, stored, show).catch((error: Error) =>
-      show(`Cannot show the progress (${error.message}). See "chora-manifest status".`),
+  } else {
+    try {
+      await prepare(options);
+      await acceptInvitation(address, invitation, flags, options, config);
+      writeSecretFile(joiningFile, []);
+      // Last, so that an interrupted first start never counts as complete.
+      writeSecretFile(usedFile, [used]);
+    } catch (error) {
+      throw error instanceof CommandError ? error : new CommandError((error as Error).message);
+    }
+    show(
+      `The invitation was accepted. To restart this member, repeat this command, or run: chora-manifest serve --config ${config}`,
     );
+  }
+  await serve({ ...flags, config }, ({ member }, stored) => {
+    if (!existsSync(joiningFile)) return;
+    // The member continues to join without this report.
+    showJoining(member, stored, show)
+      .then(() => rmSync(joiningFile, { force: true }))
+      .catch((error: Error) => show(`Cannot show the progress (${error.message}). See "chora-manifest status".`));
   });
 }
 
