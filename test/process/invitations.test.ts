@@ -1,6 +1,15 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, readdirSync, readFileSync, realpathSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import {
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  realpathSync,
+  renameSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
@@ -164,4 +173,11 @@ test('a single member grows to three and five members with invitations, replaces
   await corrected.prints('node-9 has joined the cluster');
   const isReady = () => fetch(`${lost.url}/readyz`).then(({ ok }) => ok);
   await expect.poll(isReady, { timeout: 60_000 }).toBe(true);
+
+  await kill(corrected.child);
+  renameSync(join(folder, '9'), join(folder, 'moved'));
+  await start(['serve', '--config', 'moved/options.json']).prints('if you moved or copied the directory');
+  const moved = start([...corrected.words, '--data-dir', 'moved']);
+  await expect.poll(() => isReady().catch(() => false), { timeout: 60_000 }).toBe(true);
+  expect(moved.output.err).not.toContain('has joined');
 }, 240_000);

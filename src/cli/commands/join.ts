@@ -100,6 +100,7 @@ async function joinAndServe(address: string, invitation: string, flags: JoinFlag
   const joiningFile = join(options.dataDir, 'joining');
   const show = (line: string) => io.writeError(`${line}\n`);
   if (existsSync(usedFile) && readFileSync(usedFile, 'utf8').trim() === used) {
+    storeNewDirectory(resolve(options.dataDir), config);
     storeNewAddress(flags, config);
   } else {
     try {
@@ -122,6 +123,15 @@ async function joinAndServe(address: string, invitation: string, flags: JoinFlag
       .then(() => rmSync(joiningFile, { force: true }))
       .catch((error: Error) => show(`Cannot show the progress (${error.message}). See "chora-manifest status".`));
   });
+}
+
+/** After the data directory was moved or copied, its options still name the old one, and the token in it. */
+function storeNewDirectory(dataDir: string, config: string): void {
+  const before = gatherOptions({ flags: {}, environment: {}, configFile: config }, []).get('data-dir')?.text;
+  if (before === undefined || before === dataDir) return;
+  const stored = JSON.parse(readFileSync(config, 'utf8'));
+  if (stored['auth-token-file'] === join(before, 'auth-token')) stored['auth-token-file'] = join(dataDir, 'auth-token');
+  writeSecretFile(config, [JSON.stringify({ ...stored, 'data-dir': dataDir }, null, 2)]);
 }
 
 /** The invitation is used up, so a wrong address has to be corrected without it. @throws CommandError */

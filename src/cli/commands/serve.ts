@@ -1,7 +1,9 @@
+import { existsSync, realpathSync, statSync } from 'node:fs';
+import { dirname, join } from 'node:path';
 import { type Command, Option } from 'commander';
 import type { Logger } from 'pino';
 import { describeOptions, warningsOf } from '../../config/describe-options.ts';
-import type { OptionSources } from '../../config/given-options.ts';
+import { gatherOptions, type OptionSources } from '../../config/given-options.ts';
 import { createLogger } from '../../config/logger.ts';
 import { configVariable, type OptionSpec, optionTable, variableOf } from '../../config/option-table.ts';
 import { type MemberOptions, OptionsError, readDataDir, readOptions } from '../../config/options.ts';
@@ -70,6 +72,7 @@ export async function serve(
   flags: ServeFlags,
   started?: (member: RunningMember, options: MemberOptions) => void,
 ): Promise<void> {
+  refuseOptionsOfMovedDirectory(flags);
   const options = memberOptionsFrom(flags);
   process.umask(privateUmask);
   const logger = createLogger(options.logLevel, { node: options.nodeId });
@@ -107,6 +110,23 @@ export async function serve(
   }
   if (failure) throw failure;
   logger.info('stopped');
+}
+
+/** `join` stores the options in the data directory. With those of a copy, the member would use the original. @throws CommandError */
+function refuseOptionsOfMovedDirectory(flags: ServeFlags): void {
+  const file = flags.config ?? process.env[configVariable];
+  // A pipe can be read only once, and a here-document has no path.
+  if (!file || !existsSync(file) || !statSync(file).isFile() || statSync(file).nlink === 0) return;
+  const directory = dirname(realpathSync(file));
+  if (!existsSync(join(directory, 'invitation.sha256'))) return;
+  const sources = { flags: givenFlags(flags), environment: process.env, configFile: file };
+  const given = gatherOptions(sources, []).get('data-dir');
+  if (given?.form !== 'file' || (existsSync(given.text) && realpathSync(given.text) === directory)) return;
+  throw new CommandError(
+    `${file} is in the data directory ${directory}, but its "data-dir" is ${given.text}`,
+    exitCodes.usage,
+    'if you moved or copied the directory, correct "data-dir" and "auth-token-file" in this file',
+  );
 }
 
 /** By the name of the option. */
