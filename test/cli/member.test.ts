@@ -316,3 +316,9 @@ test('if --url names only the member that is to be removed, another member of it
   await Promise.all(all.map((each) => each.stop()));
   expect([code, ...all.map(({ last }) => last.method)]).toEqual([0, 'GET', 'GET', 'DELETE']);
 });
+
+test('a backup is not read from a pipe', async () => {
+  execFileSync('mkfifo', [join(folder, 'pipe')]);
+  const { code, err } = await run(['snapshot', 'inspect', join(folder, 'pipe')]);
+  expect([code, err]).toEqual([2, expect.stringContaining('Write the backup to a file first')]);
+});

@@ -129,6 +129,9 @@ async function runAndReport(action: Action, file: string, flags: SnapshotFlags, 
 }
 
 async function run(action: Action, file: string, flags: SnapshotFlags, io: CommandIo): Promise<Backup> {
+  if (action !== 'save' && statSync(file, { throwIfNoEntry: false })?.isFIFO()) {
+    throw new CommandError(`"${file}" is a pipe. Write the backup to a file first.`, exitCodes.usage);
+  }
   switch (action) {
     case 'save': {
       await requirePlaceForBackup(file);
