@@ -32,6 +32,15 @@ describeInBrowser('a cluster whose members all respond', () => {
     await page.locator('.cluster h1 .warn', { hasText: 'Needs attention.' }).waitFor();
   });
 
+  it('does not speak of an election again on the next page, when it has had no leader for long', async () => {
+    await using registry = await startWith(instancesOf('billing', 1));
+    await using page = await openUi(registry.url);
+    await reloadWithStatus(page, (status) => ({ ...status, leader: null }));
+    await page.getByRole('heading', { name: 'no leader.' }).waitFor();
+    await page.getByRole('link', { name: 'Cluster', exact: true }).first().click();
+    expect(await page.locator('.cluster h1').textContent()).toContain('no leader.');
+  });
+
   it('offers to end the drain of a member, and not to drain the leader as well', async () => {
     await using registry = await startWith([]);
     await using page = await openUi(registry.url, { path: '/cluster' });

@@ -29,6 +29,9 @@ export const isLost = computed(() => state.value === 'lost');
 /** Without a leader, no instance is removed, and the members have only the last known state of the services. */
 export const hasLeader = computed(() => !isLost.value && connection.value.ledAtMs >= connection.value.heardAtMs);
 
+/** Since when this tab has seen members without a leader, whichever page it showed. */
+export const leaderlessSinceMs = computed(() => (hasLeader.value || isLost.value ? Infinity : Date.now()));
+
 /** When what is shown of the services was up to date. */
 export const knownAtMs = computed(() => Math.min(shownAtMs.value, connection.value.ledAtMs));
 

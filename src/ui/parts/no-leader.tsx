@@ -1,6 +1,7 @@
 import { useState } from 'preact/hooks';
 import type { ClusterStatus } from '../../registry/service.ts';
 import { nowMs } from '../live/clock.ts';
+import { leaderlessSinceMs } from '../live/freshness.ts';
 import { linkTo } from '../route.ts';
 import { isElecting, isRemoved } from './election.ts';
 import { NamesOf } from './short-name.tsx';
@@ -8,7 +9,8 @@ import { counted } from './time.tsx';
 
 /** The headline of a cluster without a leader, or of a member that has none. */
 export function NoLeader({ status }: { readonly status: ClusterStatus }) {
-  const [sinceMs] = useState(Date.now());
+  const [shownMs] = useState(Date.now());
+  const sinceMs = Math.min(shownMs, leaderlessSinceMs.value);
   const { node, members } = status;
   const missing = members.filter(({ reachable }) => !reachable);
   if (isRemoved(status)) return <span class="bad">{node} was removed from the cluster.</span>;
