@@ -38,6 +38,12 @@ describeInBrowser('the action of a problem', () => {
     await page.getByRole('heading', { name: 'no instance up in production' }).waitFor();
     await page.goto(`${registry.url}/ui/#/graph`);
     await page.locator('.startup').getByRole('link', { name: '2 of 2 up, none in production' }).waitFor();
+    expect(await page.locator('h1').textContent()).toContain('ledger has no instance up in production.');
+    await page.goto(`${registry.url}/ui/#/services`);
+    const outage = page.getByRole('row', { name: 'ledger' }).getByText('none in production');
+    await outage.waitFor();
+    await page.getByRole('combobox', { name: 'Environment' }).selectOption('staging');
+    await outage.waitFor({ state: 'detached' });
   });
 
   it('does not call a service in staging broken because of an outage in production', async () => {

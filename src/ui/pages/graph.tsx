@@ -23,6 +23,7 @@ import { useView } from '../live/use-view.ts';
 import { Loading } from '../parts/loading.tsx';
 import { LostSince } from '../parts/lost-bar.tsx';
 import { usePointer } from '../parts/pointer.ts';
+import { isDownInProduction } from '../parts/service-icon.ts';
 import { classOfName } from '../parts/short-name.tsx';
 import { count, counted } from '../parts/time.tsx';
 import { useWholeList } from '../parts/whole-list.ts';
@@ -122,7 +123,7 @@ function Graph({ graph, problems, subject, query }: GraphProps) {
   }, [subject]);
   return (
     <>
-      <Headline graph={graph} />
+      <Headline graph={graph} problems={problems} />
       <div class="outage">
         <p class="links" aria-live="polite" ref={text}>
           {outage ? (
@@ -177,9 +178,10 @@ function isRelated(name: string, { name: selected, affected, needed }: Outage): 
   return name === selected || affected.has(name) || needed.has(name);
 }
 
-function Headline({ graph: { services, startup_order, cycles } }: { readonly graph: DependencyGraph }) {
+function Headline({ graph: { services, startup_order, cycles }, problems }: Pick<GraphProps, 'graph' | 'problems'>) {
   const missing = missingOf({ services });
   const down = services.filter(({ status }) => status === 'unhealthy').map(({ name }) => name);
+  const downInProduction = problems.filter(isDownInProduction).map(({ service }) => service);
   const registered = services.length - missing.length;
   const [cycle = []] = cycles;
   return (
@@ -194,13 +196,8 @@ function Headline({ graph: { services, startup_order, cycles } }: { readonly gra
           {missing.length === 1 ? ' is' : ' are'} missing.
         </span>
       )}
-      {down.length > 0 && (
-        <span class="warn">
-          {' '}
-          <Failed names={down} />
-          {down.length === 1 ? ' has' : ' have'} no instance up.
-        </span>
-      )}
+      <Down names={down} />
+      <Down names={downInProduction} where=" in production" />
       {cycles.length > 0 && (
         <span class="warn">
           {' '}
@@ -208,6 +205,17 @@ function Headline({ graph: { services, startup_order, cycles } }: { readonly gra
         </span>
       )}
     </h1>
+  );
+}
+
+function Down({ names, where }: { readonly names: readonly string[]; readonly where?: string }) {
+  if (names.length === 0) return null;
+  return (
+    <span class="warn">
+      {' '}
+      <Failed names={names} />
+      {names.length === 1 ? ' has' : ' have'} no instance up{where}.
+    </span>
   );
 }
 

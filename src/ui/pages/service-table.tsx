@@ -6,7 +6,7 @@ import { useHeldOrder } from '../parts/held-order.ts';
 import { Icon, type IconName } from '../parts/icon.tsx';
 import { InstanceId } from '../parts/instance-id.tsx';
 import { compareNaturally } from '../parts/natural-order.ts';
-import { iconOfService } from '../parts/service-icon.ts';
+import { iconOfService, isDownInProduction } from '../parts/service-icon.ts';
 import { Strokes } from '../parts/strokes.tsx';
 import { count, Since } from '../parts/time.tsx';
 import { useVisibleRows } from '../parts/visible-rows.ts';
@@ -30,7 +30,7 @@ interface Column {
   readonly isDescendingFirst?: true;
   readonly show: (
     service: ServiceSummary,
-    row: { maxStrokes: number; icon: IconName; removed: number },
+    row: { maxStrokes: number; icon: IconName; removed: number; hidesOutage: boolean },
   ) => ComponentChildren;
 }
 
@@ -70,7 +70,8 @@ const columns: Readonly<Record<string, Column>> = {
     title: 'Instances',
     key: ({ instances }) => instances,
     isDescendingFirst: true,
-    show: (service, { maxStrokes, removed }) => {
+    show: (service, { maxStrokes, removed, hidesOutage }) => {
+      if (hidesOutage) return <span class="bad">none in production</span>;
       const { instances, instances_up, instances_unhealthy, instances_unknown, instances_draining } = service;
       const unhealthy = Math.min(maxStrokes, instances_unhealthy);
       const missing = Math.min(maxStrokes - unhealthy, removed);
@@ -243,7 +244,12 @@ export function ServiceTable({ services, shown, gone, problems, query }: TablePr
               ('service' in row ? (
                 <GoneCells problem={row} />
               ) : (
-                <ServiceCells service={row} maxStrokes={maxStrokes} problem={problems.get(row.name)} />
+                <ServiceCells
+                  service={row}
+                  maxStrokes={maxStrokes}
+                  problem={problems.get(row.name)}
+                  environment={query.environment}
+                />
               ))}
           </tr>
         ))}
@@ -279,24 +285,28 @@ interface ServiceCellsProps {
   readonly service: ServiceSummary;
   readonly maxStrokes: number;
   readonly problem: Problem | undefined;
+  /** The only one whose instances are counted. */
+  readonly environment: string | undefined;
 }
 
 /** A service that has not changed is not drawn again. */
-function ServiceCells({ service, maxStrokes, problem }: ServiceCellsProps) {
+function ServiceCells({ service, maxStrokes, problem, environment }: ServiceCellsProps) {
   const removed = problem?.instances_expired ?? 0;
   const icon = iconOfService(service, problem);
   const strokes = strokesOf(service, removed, maxStrokes);
+  // The sum of all environments looks like the loss of one replica, or like no problem.
+  const hidesOutage = !environment && problem !== undefined && isDownInProduction(problem);
   return useMemo(
     () => (
       <>
         {Object.entries(columns).map(([name, { class: className, show }]) => (
           <td key={name} class={className}>
-            {show(service, { maxStrokes: strokes, icon, removed })}
+            {show(service, { maxStrokes: strokes, icon, removed, hidesOutage })}
           </td>
         ))}
       </>
     ),
-    [service, strokes, icon, removed],
+    [service, strokes, icon, removed, hidesOutage],
   );
 }
 
