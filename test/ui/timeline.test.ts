@@ -182,6 +182,13 @@ describeInBrowser('the timeline', () => {
     await page.getByRole('heading', { name: `${(await history()).total} changes` }).waitFor();
   });
 
+  it('replaces the service of a link with the name that somebody types', async () => {
+    await using page = await openUi(registry.url, { path: '/timeline?service=mail&instance_id=mail-1' });
+    await page.getByRole('searchbox', { name: 'Name starts with' }).fill('bil');
+    await page.getByRole('heading', { name: `${(await history('?name=bil')).total} changes in` }).waitFor();
+    expect(new URL(page.url()).hash).toBe('#/timeline?name=bil');
+  });
+
   it('keeps what somebody types into the filter, also while it is no name', async () => {
     await using page = await openUi(registry.url, { path: '/timeline' });
     const field = page.getByRole('searchbox', { name: 'Name starts with' });

@@ -51,12 +51,16 @@ export function Filters({ query, revision }: FiltersProps) {
   const change = (filter: string, value: string) => {
     replaceRoute(linkTo('timeline', revision, { ...used, [filter]: value }));
   };
+  // The service or instance of a link has no field, and together with another name it would match nothing.
+  const changeName = (name: string) => {
+    replaceRoute(linkTo('timeline', revision, { ...used, service: '', instance_id: '', name }));
+  };
   const select = (filter: (typeof filters)[number], title: string, options: readonly (readonly [string, string])[]) => (
     <Choice title={title} value={query[filter]} options={options} onChoose={(value) => change(filter, value)} />
   );
   return (
     <>
-      <NameFilter value={query.name} onChange={(name) => change('name', name)} />
+      <NameFilter value={query.name} onChange={changeName} />
       {select('type', 'Change', types)}
       {select('status', 'Status', statuses)}
       {select('environment', 'Environment', environments)}
