@@ -37,6 +37,14 @@ test('a URL with a path has a host to search for, and words can be a name with h
   for (const text of ['http://10.0.0.2:8080', 'billing', '10.0.0.2/orders']) expect(alternativeTo(text)).toBe(null);
 });
 
+test('a version can be written like a Git tag', () => {
+  expect(alternativeTo('v1.10.0')).toBe('1.10.0');
+  expect(fitOf('1.10.0', 'v1.10.0')).toBeGreaterThan(0);
+  expect(fitOf('1.10.0', 'v1.1')).toBe(0);
+  expect(fitOf('http://api/v1.10', 'v1.10')).toBeGreaterThan(0);
+  expect(alternativeTo('v2-gateway')).toBe(null);
+});
+
 test.each([
   ['gate', ['service gateway', 'instance gateway-1', 'instance gateway-2'], 'gateway'],
   ['job-1', ['instance job-1', 'instance job-12'], 'job-1'],

@@ -10,6 +10,8 @@ export interface Fitting extends Pick<SearchHit, 'kind'> {
 const digitAtEnd = /\d$/;
 const digitAtStart = /^\d/;
 const dottedNumber = /^\d+\./;
+/** Git tags and images have it, and registered versions do not. */
+const versionPrefix = /^v(?=\d+\.\d)/i;
 const endOfAddress = /^$|^[/?#]/;
 
 /**
@@ -30,7 +32,12 @@ export function fitOf(match: string, text: string): number {
 }
 
 function plain(text: string): string {
-  return withHyphens(text.toLowerCase().replace(/^\w+:\/\//, ''));
+  return withHyphens(
+    text
+      .toLowerCase()
+      .replace(/^\w+:\/\//, '')
+      .replace(versionPrefix, ''),
+  );
 }
 
 /** Names have no spaces, but people say them with some. */
@@ -40,10 +47,10 @@ function withHyphens(text: string): string {
 
 /**
  * What to search for if nothing contains a text: the host of a URL with a path, because registered addresses often end before the
- * path, or a name with hyphens. `null` if there is nothing else.
+ * path, a version without `v`, or a name with hyphens. `null` if there is nothing else.
  */
 export function alternativeTo(text: string): string | null {
-  const other = /^\w+:\/\/([^/?#]+)[/?#]/.exec(text)?.[1] ?? withHyphens(text);
+  const other = /^\w+:\/\/([^/?#]+)[/?#]/.exec(text)?.[1] ?? withHyphens(text.replace(versionPrefix, ''));
   return other === text ? null : other;
 }
 
