@@ -101,6 +101,6 @@ describeInBrowser('the web UI, with unusual URLs and instances', () => {
     await using registry = await startWith(instancesOf('mail', 2, { metadata: { environment: 'production' } }));
     await registry.update({ name: 'mail', id: 'mail-1', metadata: { environment: 'staging' } });
     await using page = await openUi(registry.url, { path: '/services/mail' });
-    await page.getByText('These programs use instances of all environments.').waitFor();
+    await page.locator('.commands').getByText('These programs use instances of all environments.').waitFor();
   });
 });

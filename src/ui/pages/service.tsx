@@ -100,12 +100,14 @@ export function Service({ name, query }: ServiceProps) {
           {changes}
         </div>
         <div>
-          <Commands title="Connect" programs={commandsFor(respondingUrl.value, name, instances)} />
-          {new Set(instances.flatMap(({ metadata }) => metadata.environment ?? [])).size > 1 && (
-            <p class="soft">
-              These programs use instances of all environments. To use one, filter the list of instances by environment.
-            </p>
-          )}
+          <Commands title="Connect" programs={commandsFor(respondingUrl.value, name, instances)}>
+            {new Set(instances.flatMap(({ metadata }) => metadata.environment ?? [])).size > 1 && (
+              <p class="soft">
+                These programs use instances of all environments. To use one, filter the list of instances by
+                environment.
+              </p>
+            )}
+          </Commands>
           <Dependencies name={name} isKnown broken={problem ? [problem] : []} />
           <Watchers name={name} />
         </div>
