@@ -77,7 +77,7 @@ it('leads a line around a longer name, which would hide it', () => {
 
 it('draws services that depend on each other side by side', () => {
   const { places } = layoutOf({
-    columns: [{ step: 1, names: ['critic', 'planner'] }],
+    columns: [{ step: 1, names: ['critic', 'mail', 'planner'] }],
     lines: [
       { from: 'critic', to: 'planner' },
       { from: 'planner', to: 'critic' },

@@ -30,8 +30,7 @@ export function layoutOf({ columns, lines }: Drawing): Layout {
   const ways = new Map<string, readonly Row[]>();
   for (const line of lines) {
     const [first, last] = [rows.get(line.from), rows.get(line.to)];
-    // Services that depend on each other are in one column.
-    if (!first || !last || first.column >= last.column) continue;
+    if (!first || !last || first === last || first.column > last.column) continue;
     const passes: Row[] = [];
     for (let column = first.column + 1; column < last.column; column++) {
       passes.push(rowOf(`${line.from}>${column}`, column, passHeight));
@@ -42,7 +41,8 @@ export function layoutOf({ columns, lines }: Drawing): Layout {
       row.neighbours.add(before);
       before = row;
     }
-    ways.set(keyOf(line), passes);
+    // Services that depend on each other are in one column.
+    if (first.column < last.column) ways.set(keyOf(line), passes);
   }
   return {
     height: place(inColumns([...rows.values()])),
@@ -61,7 +61,7 @@ function inColumns(rows: readonly Row[]): readonly Row[][] {
     seen.add(row);
     columns[row.column] ??= [];
     columns[row.column]?.push(row);
-    for (const next of [...row.neighbours].reverse()) if (next.column > row.column) open.push(next);
+    for (const next of [...row.neighbours].reverse()) if (next.column >= row.column) open.push(next);
   }
   return columns.filter(Boolean);
 }
@@ -77,7 +77,7 @@ function place(columns: readonly Row[][]): number {
     const isSorting = sweep < sweeps.sorting && columns.some(hasCrossing);
     for (const column of isForward ? columns : columns.toReversed()) {
       for (const row of column) {
-        const isBefore = (other: Row) => other.column < row.column === isForward;
+        const isBefore = (other: Row) => (isForward ? other.column <= row.column : other.column >= row.column);
         const near = [...row.neighbours].filter((other) => sweep >= sweeps.oneSided || isBefore(other));
         row.y = near.reduce((sum, { y }) => sum + y, 0) / near.length || row.y;
       }
