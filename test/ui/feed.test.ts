@@ -337,3 +337,26 @@ it('forgets pages that are gone, also in browsers that do not report closed port
   expect(gone.received.length).toBe(before);
   open.show();
 });
+
+it('names another member for commands while the member of the page is cut off from the leader', async () => {
+  const roles = ['follower', 'leader'];
+  members = await ScriptedMembers.start(
+    2,
+    ({ path }) => (path.startsWith('/v1/catalog') ? 'hang' : { status: 200, body: overviewOf(1) }),
+    (member, urls) => ({
+      node: `node-${member + 1}`,
+      leader: 'node-2',
+      cluster_identity: 'one',
+      members: urls.map((url, i) => ({ id: `node-${i + 1}`, role: roles[i], reachable: true, rest_address: url })),
+      state: { revision: 1 },
+    }),
+  );
+  const [origin, other] = members.urls;
+  vi.stubGlobal('location', { origin, hostname: '127.0.0.1', pathname: '/ui/' });
+  const page = openPage(new Feed());
+  page.show(overview);
+  await waitForConnection(page, ({ url }) => url === origin);
+  roles[0] = 'pre-candidate';
+  await expect.poll(() => page.connection()?.url, { timeout: 15_000 }).toBe(other);
+  page.show();
+});

@@ -252,10 +252,12 @@ export class Feed {
   }
 
   /** The address of the page, unless its member has failed. The client notices that only if it uses this member. */
-  #respondingUrl({ members }: ClusterStatus): string | null {
-    const responding = this.#calls.workingMembers.filter(({ node }) =>
-      members.some(({ id, reachable }) => reachable && id === (node ?? id)),
+  #respondingUrl({ members, leader }: ClusterStatus): string | null {
+    // A member that does not hear from the leader can still be reachable. It rejects commands.
+    const serving = members.filter(
+      ({ reachable, role }) => reachable && (leader === null || role === 'leader' || role === 'follower'),
     );
+    const responding = this.#calls.workingMembers.filter(({ node }) => serving.some(({ id }) => id === (node ?? id)));
     return (responding.find(({ isGiven }) => isGiven) ?? responding[0])?.address ?? null;
   }
 
