@@ -211,6 +211,10 @@ describeInBrowser('a page that stays open', () => {
       await call(cluster.url(0), 'POST', '/v1/services', registration('mail', 'mail-1'));
       await page.locator('.change').getByText('mail-1').waitFor();
       expect(await page.locator('main').textContent()).not.toContain('billing');
+      await page.getByRole('link', { name: 'Overview' }).click();
+      await page.locator('.problems').waitFor();
+      expect(await page.locator('.problems').textContent()).toContain('A new cluster has replaced');
+      expect(await page.locator('h1').textContent()).not.toContain('all up');
     } finally {
       await cluster.stop();
     }

@@ -7,7 +7,7 @@ import type { FailedRegion, Overview, Problem, ProblemKind } from '../../registr
 import type { ClusterStatus } from '../../registry/service.ts';
 import { nowMs } from '../live/clock.ts';
 import { hasLeader, isLost } from '../live/freshness.ts';
-import { useView } from '../live/use-view.ts';
+import { replacedClusters, useView } from '../live/use-view.ts';
 import { useHeldOrder } from '../parts/held-order.ts';
 import { Icon, type IconName } from '../parts/icon.tsx';
 import { isDownInProduction } from '../parts/service-icon.ts';
@@ -55,6 +55,7 @@ export function Problems({ status, overview, history }: ProblemsProps) {
   const hasClusterProblem = status.advice !== null || silent.length > 0;
   const causes = [
     ...(hasClusterProblem && !isLost.value ? [<Advice key="cluster" status={status} />] : []),
+    ...(replacedClusters.value > 0 ? [<NewCluster key="new cluster" />] : []),
     ...(unknown > 0 ? [<Unreported key="unreported" />] : []),
     ...overview.failed_regions.map((failed) => <FailedRegionText key={`region ${failed.region}`} failed={failed} />),
   ];
@@ -79,6 +80,7 @@ export function Problems({ status, overview, history }: ProblemsProps) {
       {/* Screen readers announce it when it changes. The list has countdowns, and the headline changes with each registration. */}
       <p class="spoken" role="status">
         {status.advice !== null && 'The cluster needs attention. '}
+        {replacedClusters.value > 0 && 'A new cluster has begun. '}
         {silent.length > 0 && `Not reachable: ${silent.join(', ')}. `}
         {total > 0
           ? `Services with problems: ${count(total)}. Worst: ${problems[0]?.service}.`
@@ -124,6 +126,24 @@ function Advice({ status }: { readonly status: ClusterStatus }) {
           </a>
         </p>
         <p>{nextStep(status)}</p>
+      </div>
+    </>
+  );
+}
+
+/** Otherwise the loss of all data would look like the end of all problems. */
+function NewCluster() {
+  return (
+    <>
+      <Icon name="unhealthy" isNamed={false} />
+      <div>
+        <p>
+          <b>A new cluster has replaced the one that this page showed</b>
+        </p>
+        <p class="soft">
+          Its members began without data, or with a backup. Services that have not registered again can be missing, with
+          their problems. Check that all your services are listed. Then reload this page to remove this message.
+        </p>
       </div>
     </>
   );

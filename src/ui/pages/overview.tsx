@@ -5,7 +5,7 @@ import type { Overview as OverviewValue } from '../../registry/overview.ts';
 import type { ClusterStatus } from '../../registry/service.ts';
 import type { Page } from '../app.tsx';
 import { hasLeader, isLost } from '../live/freshness.ts';
-import { useView } from '../live/use-view.ts';
+import { replacedClusters, useView } from '../live/use-view.ts';
 import { ChangeList } from '../parts/change-list.tsx';
 import { countedServices } from '../parts/counted-services.ts';
 import { Loading } from '../parts/loading.tsx';
@@ -80,6 +80,8 @@ function Headline({ status, overview }: { readonly status: ClusterStatus; readon
       </h1>
     );
   }
+  // Otherwise the registry may not know about services that have failed.
+  const isComplete = writeBlockers(status).length === 0 && replacedClusters.value === 0;
   return (
     <h1 ref={headline}>
       <ClusterState status={status} /> <LostSince />
@@ -104,7 +106,7 @@ function Headline({ status, overview }: { readonly status: ClusterStatus; readon
           </a>
         </>
       )}
-      {problems + unknown === 0 && instances > 0 && writeBlockers(status).length === 0 && ', all up'}.
+      {problems + unknown === 0 && instances > 0 && isComplete && ', all up'}.
     </h1>
   );
 }
