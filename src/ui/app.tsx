@@ -1,11 +1,12 @@
 import type { FunctionComponent } from 'preact';
 import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
-import { isLost, isStatusOnly } from './live/freshness.ts';
+import { isLost, isStatusOnly, respondingUrl } from './live/freshness.ts';
 import { replacedClusters } from './live/use-view.ts';
 import './kept-focus.ts';
 import { Loading } from './parts/loading.tsx';
 import { LostBar } from './parts/lost-bar.tsx';
 import { pageTitles, TopBar } from './parts/top-bar.tsx';
+import { registryUrl } from './registry-url.ts';
 import { type Route, route, visits } from './route.ts';
 import { restoreScrollPosition } from './scroll-position.ts';
 import './selected-text.ts';
@@ -39,9 +40,16 @@ const NotLoaded: Page = () =>
   ) : (
     <>
       <h1>This page could not be loaded.</h1>
-      <button type="button" class="action" onClick={() => location.reload()}>
-        Reload
-      </button>
+      {respondingUrl.value === registryUrl() ? (
+        <button type="button" class="action" onClick={() => location.reload()}>
+          Reload
+        </button>
+      ) : (
+        // The member that served this page has failed, so a reload would show an error of the browser.
+        <a class="action" href={`${respondingUrl.value}/ui/${location.hash}`}>
+          Open it at another member
+        </a>
+      )}
     </>
   );
 
@@ -61,7 +69,7 @@ function usePage(name: string): Page | null {
     return () => {
       isWanted = false;
     };
-  }, [name, isLost.value]);
+  }, [name, isLost.value, respondingUrl.value]);
   return loaded?.name === name ? loaded.page : null;
 }
 

@@ -238,4 +238,24 @@ describeInBrowser('a page that stays open', () => {
       await cluster.stop();
     }
   });
+
+  it('offers a page at another member if its own has failed before the page was loaded', async () => {
+    const cluster = await startCluster();
+    try {
+      const own = ((await cluster.leader()) + 1) % 3;
+      await call(cluster.url(own), 'POST', '/v1/services', registration('billing', 'billing-1'));
+      await using page = await openUi(cluster.url(own));
+      // As if the member failed before the other pages are loaded.
+      await page.route(`${cluster.url(own)}/ui/assets/cluster-*`, (route) => route.abort());
+      await cluster.ready();
+      await page.reload();
+      await page.getByRole('heading', { name: 'tolerates 1 failure.' }).waitFor();
+      await cluster.kill(own);
+      await page.getByRole('link', { name: 'Cluster', exact: true }).first().click();
+      await page.getByRole('link', { name: 'Open it at another member' }).click();
+      await page.getByRole('heading', { name: 'Log and snapshots' }).waitFor();
+    } finally {
+      await cluster.stop();
+    }
+  });
 });
