@@ -7,7 +7,7 @@ import { Loading } from './parts/loading.tsx';
 import { LostBar } from './parts/lost-bar.tsx';
 import { pageTitles, TopBar } from './parts/top-bar.tsx';
 import { registryUrl } from './registry-url.ts';
-import { type Route, route, visits } from './route.ts';
+import { type Route, route, unknownParameters, visits } from './route.ts';
 import { restoreScrollPosition } from './scroll-position.ts';
 import './selected-text.ts';
 
@@ -73,6 +73,14 @@ function usePage(name: string): Page | null {
   return loaded?.name === name ? loaded.page : null;
 }
 
+/** Parameters that a page does not use. The lists of services and changes name theirs beside their filters. */
+function ignoredParameters({ page, subject, query }: Route): readonly string[] {
+  if (page === '') return unknownParameters(query, []);
+  if (page === 'graph') return unknownParameters(query, ['show']);
+  if (page === 'cluster') return unknownParameters(query, ['member']);
+  return page === 'services' && subject !== null ? unknownParameters(query, ['instance']) : [];
+}
+
 export function App() {
   const { page, subject, query } = route.value;
   // Other pages would stay empty. The page of the cluster says what to do.
@@ -98,11 +106,13 @@ export function App() {
     isFirst.current = false;
     return restoreScrollPosition();
   }, [page, shown, list]);
+  const ignored = ignoredParameters(route.value);
   return (
     <div class={isLost.value ? 'lost' : ''}>
       <TopBar page={page} />
       <LostBar />
       <main tabIndex={-1} ref={main}>
+        {ignored.length > 0 && <p class="warn">This page cannot filter by {ignored.join(', ')}.</p>}
         {Page ? <Page key={replacedClusters.value} subject={subject} query={query} /> : <Loading />}
       </main>
     </div>

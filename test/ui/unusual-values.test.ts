@@ -103,4 +103,14 @@ describeInBrowser('the web UI, with unusual URLs and instances', () => {
     await using page = await openUi(registry.url, { path: '/services/mail' });
     await page.locator('.commands').getByText('These programs use instances of all environments.').waitFor();
   });
+
+  it('names filters in the URL of pages that have none', async () => {
+    await using registry = await startWith(instancesOf('mail', 1));
+    await using page = await openUi(registry.url);
+    const paths = { environment: '/?', owner: '/graph/mail?show=all&', status: '/services/mail?instance=mail-1&' };
+    for (const [filter, path] of Object.entries(paths)) {
+      await page.goto(`${registry.url}/ui/#${path}${filter}=other`);
+      await page.getByText(`This page cannot filter by ${filter}.`).waitFor();
+    }
+  });
 });
