@@ -104,6 +104,7 @@ function Revision({ revision, query }: { readonly revision: number; readonly que
       {change ? (
         <span class="soft">
           <Since time={change.at} suffix=" ago" />
+          {subjectOf(query) && `, among the changes${subjectOf(query)}`}
         </span>
       ) : (
         isCurrent && (
