@@ -187,4 +187,25 @@ describeInBrowser('the page of the cluster', () => {
       await cluster.stop();
     }
   });
+
+  it('draws no commit times where a member has none', async () => {
+    await using registry = await startTestRegistry();
+    await using page = await openUi(registry.url, { path: '/cluster' });
+    await page.addInitScript('delete globalThis.SharedWorker');
+    const json = await get<FigureHistory>(registry.url, '/v1/cluster/figures');
+    const own = json.members['node-1'];
+    const commit_ms = own?.commit_ms.map((_, i, all) => (i < 5 || i >= all.length - 5 ? 10 : null));
+    await page.route('**/v1/cluster/figures*', (route) =>
+      route.fulfill({ json: { ...json, members: { 'node-1': { ...own, commit_ms } } } }),
+    );
+    await page.reload();
+    await page.locator('figure', { hasText: 'Commit p99' }).locator('canvas').waitFor();
+    const isDrawnAt = (share: number) =>
+      page.evaluate(`(() => {
+        const canvas = document.querySelectorAll('canvas')[2];
+        return canvas.getContext('2d').getImageData(canvas.width * ${share}, 0, 1, canvas.height).data.some(Boolean);
+      })()`);
+    await expect.poll(() => isDrawnAt(0.02), { timeout: shownMs }).toBe(true);
+    expect(await isDrawnAt(0.5)).toBe(false);
+  });
 });

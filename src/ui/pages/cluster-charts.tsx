@@ -12,14 +12,12 @@ interface Charted {
   readonly figure: LoadFigure;
   readonly title: string;
   readonly show: (value: number) => string;
-  /** Often has no value. The line connects those that there are. */
-  readonly isSparse?: true;
 }
 
 const charted: readonly Charted[] = [
   { figure: 'heartbeats_per_second', title: 'Heartbeats, all members', show: (value) => `${short(value)} /s` },
   { figure: 'writes_per_second', title: 'Writes, all members', show: (value) => `${short(value)} /s` },
-  { figure: 'commit_ms', title: 'Commit p99', show: (value) => `${short(value)} ms`, isSparse: true },
+  { figure: 'commit_ms', title: 'Commit p99', show: (value) => `${short(value)} ms` },
   { figure: 'event_loop_delay_ms', title: 'Event loop delay p99', show: (value) => `${short(value)} ms` },
   { figure: 'watchers', title: 'Watchers', show: short },
   { figure: 'memory_bytes', title: 'Memory', show: size },
@@ -43,7 +41,7 @@ export function Charts({ history, member }: ChartsProps) {
   const ids = [...others, member];
   return (
     <div class="charts">
-      {charted.map(({ figure, title, show, isSparse = false }) => {
+      {charted.map(({ figure, title, show }) => {
         const lines: readonly Line[] =
           figure === 'heartbeats_per_second' || figure === 'writes_per_second'
             ? [history[figure]]
@@ -69,7 +67,6 @@ export function Charts({ history, member }: ChartsProps) {
             <Chart
               key={lines.length}
               lines={lines}
-              isSparse={isSparse}
               onPoint={(position) => {
                 pointed.value = position;
               }}
@@ -84,11 +81,10 @@ export function Charts({ history, member }: ChartsProps) {
 interface ChartProps {
   /** The last one stands out. */
   readonly lines: readonly Line[];
-  readonly isSparse: boolean;
   readonly onPoint: (position: number | null) => void;
 }
 
-function Chart({ lines, isSparse, onPoint }: ChartProps) {
+function Chart({ lines, onPoint }: ChartProps) {
   const place = useRef<HTMLDivElement>(null);
   const plot = useRef<uPlot | null>(null);
   const data = [(lines[0] ?? []).map((_, position) => position), ...lines] as uPlot.AlignedData;
@@ -102,7 +98,6 @@ function Chart({ lines, isSparse, onPoint }: ChartProps) {
     const series = lines.map((_, position) => ({
       stroke: position === lines.length - 1 ? colours.main : colours.other,
       width: 1.5,
-      spanGaps: isSparse,
       points: { show: false },
     }));
     const drawn = new uPlot(
