@@ -157,4 +157,12 @@ describeInBrowser('the web UI', () => {
     await page.getByText('from chora_manifest_client import').waitFor();
     expect(page.errors).toEqual([]);
   });
+
+  it('opens the search with Ctrl+K while Caps Lock is on', async () => {
+    await using registry = await startTestRegistry();
+    await using page = await openUi(registry.url);
+    await page.getByText('Live from node-1').waitFor();
+    await page.keyboard.press('ControlOrMeta+K');
+    expect(await page.evaluate('document.activeElement.ariaLabel')).toBe('Search');
+  });
 });

@@ -25,8 +25,8 @@ const isMac = navigator.userAgent.includes('Mac OS');
 const slashKey = 'manifest-slash';
 
 /** Ctrl+K, or Command+K on a Mac, works everywhere. The slash works only outside of fields. */
-function isShortcut({ key, ctrlKey, metaKey, target }: KeyboardEvent, usesSlash: boolean): boolean {
-  if (key === 'k') return isMac ? metaKey : ctrlKey;
+function isShortcut({ key, ctrlKey, metaKey, shiftKey, target }: KeyboardEvent, usesSlash: boolean): boolean {
+  if (key === 'k' || (key === 'K' && !shiftKey)) return isMac ? metaKey : ctrlKey;
   const isTyping = target instanceof Element && target.matches('input:not([type=checkbox]), textarea, select');
   return key === '/' && usesSlash && !ctrlKey && !metaKey && !isTyping;
 }
