@@ -165,4 +165,14 @@ describeInBrowser('the web UI', () => {
     await page.keyboard.press('ControlOrMeta+K');
     expect(await page.evaluate('document.activeElement.ariaLabel')).toBe('Search');
   });
+
+  it('follows the theme that is chosen in another tab', async () => {
+    await using registry = await startTestRegistry();
+    await using page = await openUi(registry.url);
+    await page.getByText('Live from node-1').waitFor();
+    const other = await page.context().newPage();
+    await other.goto(page.url());
+    await other.getByRole('button', { name: 'Dark theme' }).click();
+    await page.getByRole('button', { name: 'Dark theme', pressed: true }).waitFor();
+  });
 });

@@ -14,6 +14,11 @@ prefersDark.addEventListener('change', ({ matches }) => {
   preferred.value = matches ? 'dark' : 'light';
 });
 
+// Another tab has chosen a theme.
+addEventListener('storage', () => {
+  chosen.value = recall('localStorage', 'theme') as Theme | null;
+});
+
 effect(() => {
   if (chosen.value) document.documentElement.dataset.theme = chosen.value;
   else delete document.documentElement.dataset.theme;
