@@ -65,6 +65,18 @@ describeInBrowser('an incident on all pages', () => {
     await page.locator('.related').getByRole('link', { name: 'billing' }).waitFor();
   });
 
+  it('says that a healthy service is needed by one that has expired, as the graph does', async () => {
+    const ttl = { heartbeat_interval: 10, unhealthy_after: 30, remove_after: 90 };
+    const shop = instancesOf('shop', 1, { metadata: { dependencies: ['billing'] } });
+    const crashed = billing.map((each) => ({ ...each, ttl }));
+    await using registry = await startWith([...instancesOf('database', 1), ...crashed, ...shop]);
+    await registry.advance(120_000);
+    await using page = await openUi(registry.url, { path: '/services/database' });
+    await page.getByRole('heading', { name: /^database .*needed by 1$/ }).waitFor();
+    await page.locator('.related').getByRole('link', { name: 'billing' }).waitFor();
+    await page.locator('.related').getByRole('link', { name: 'and 1 indirectly' }).waitFor();
+  });
+
   it('announces a new problem and the recovery to screen readers', async () => {
     await using registry = await startWith([...billing, ...silent]);
     await using page = await openUi(registry.url);

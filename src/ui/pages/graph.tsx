@@ -1,24 +1,14 @@
 import { Fragment } from 'preact';
 import { useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
 import type { DependencyGraph, RelatedService } from '../../registry/dependencies.ts';
-import type { HistoryPage, HistoryQuery } from '../../registry/history.ts';
 import type { Problem } from '../../registry/overview.ts';
 import type { Page } from '../app.tsx';
 import { Diagram } from '../graph/diagram.tsx';
 import { type Drawing, serviceHeight } from '../graph/drawing.ts';
 import { ServiceLink } from '../graph/service-link.tsx';
-import {
-  type Broken,
-  drawingOf,
-  mostNeeded,
-  neededBy,
-  type Outage,
-  outageOf,
-  type ShownService,
-  servicesOf,
-  withMissing,
-} from '../graph/shown-graph.ts';
+import { drawingOf, mostNeeded, type Outage, outageOf, type ShownService, servicesOf } from '../graph/shown-graph.ts';
 import { useLayout } from '../graph/use-layout.ts';
+import { missingOf, useShownGraph } from '../graph/use-shown-graph.ts';
 import { useView } from '../live/use-view.ts';
 import { Loading } from '../parts/loading.tsx';
 import { LostSince } from '../parts/lost-bar.tsx';
@@ -47,36 +37,9 @@ const shownCycles = 5;
 /** Names in a sentence. */
 const maxNames = 8;
 
-/** Missing services whose last instance tells what they needed. Their names must fit into a URL. */
-const maxLookedUp = 100;
-const removed: HistoryQuery = { types: ['deregistered', 'expired'], grouped: true };
-
-/** What missing services needed, as far as it is in the graph. Without it, they would seem to start first. */
-function lastNeeds({ services }: DependencyGraph, removals: HistoryPage | null): readonly Broken[] {
-  const known = new Set(services.map(({ name }) => name));
-  // The latest change of each service.
-  const last = new Map((removals?.changes ?? []).toReversed().map(({ record }) => [record.name, record]));
-  return [...last.values()].flatMap(neededBy).filter(({ service }) => known.has(service));
-}
-
-function missingOf({ services }: Pick<DependencyGraph, 'services'>): readonly string[] {
-  return services.filter(({ status }) => status === 'missing').map(({ name }) => name);
-}
-
 const GraphPage: Page = ({ subject, query }) => {
-  const { value: registered } = useView('dependencies', []);
+  const graph = useShownGraph();
   const { value: overview } = useView('overview', []);
-  const known = useMemo(
-    () => registered && overview && withMissing(registered, overview.problems),
-    [registered, overview?.problems],
-  );
-  const missing = known ? missingOf(known).slice(0, maxLookedUp) : [];
-  const { value: removals } = useView('history', missing.length > 0 ? [{ ...removed, services: missing }] : null);
-  const graph = useMemo(
-    () =>
-      registered && overview && known && withMissing(registered, [...overview.problems, ...lastNeeds(known, removals)]),
-    [known, removals],
-  );
   if (!graph) return <Loading />;
   if (graph.services.length === 0) return <h1>No services are registered yet.</h1>;
   return <Graph graph={graph} problems={overview?.problems ?? []} subject={subject} query={query} />;

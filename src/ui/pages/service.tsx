@@ -1,11 +1,11 @@
 import type { ComponentChildren } from 'preact';
 import { useRef } from 'preact/hooks';
-import { type RelatedService, related } from '../../registry/dependencies.ts';
+import { type DependencyGraph, type RelatedService, related } from '../../registry/dependencies.ts';
 import type { HistoryPage, PastChange } from '../../registry/history.ts';
 import type { Problem } from '../../registry/overview.ts';
 import type { InstanceRecord } from '../../registry/records.ts';
 import type { ServiceSummary } from '../../registry/service.ts';
-import { type Broken, neededBy, withMissing } from '../graph/shown-graph.ts';
+import { useShownGraph } from '../graph/use-shown-graph.ts';
 import { respondingUrl } from '../live/freshness.ts';
 import { useView } from '../live/use-view.ts';
 import { ChangeList } from '../parts/change-list.tsx';
@@ -50,6 +50,8 @@ export function Service({ name, query }: ServiceProps) {
   const { value: catalog } = useView('catalog', [{ services: [name] }]);
   const { value: overview } = useView('overview', []);
   const history = useView('history', [{ services: [name], grouped: true }]);
+  const [last] = history.value?.changes ?? [];
+  const graph = useShownGraph(catalog?.services.length === 0 ? last?.record : undefined);
   if (error) return <h1>{`Cannot show ${name}: ${error.message}`}</h1>;
   if (!instances || !catalog || !overview) return <Loading />;
   const [summary] = catalog.services;
@@ -66,25 +68,20 @@ export function Service({ name, query }: ServiceProps) {
   );
   const problem = overview.problems.find(({ service }) => service === name);
   if (!summary) {
-    const [last] = history.value?.changes ?? [];
     return (
       <>
         <Unregistered name={name} problem={problem} history={history.value} />
         {gone}
         <div class="columns">
           {changes}
-          <Dependencies
-            name={name}
-            isKnown={last !== undefined}
-            broken={[...overview.problems, ...(last ? neededBy(last.record) : [])]}
-          />
+          <Dependencies name={name} isKnown={last !== undefined} graph={graph} />
         </div>
       </>
     );
   }
   return (
     <>
-      <Headline summary={summary} instances={instances} problem={problem} problems={overview.problems} />
+      <Headline summary={summary} instances={instances} problem={problem} problems={overview.problems} graph={graph} />
       <Facts instances={instances} />
       {gone}
       <div class="columns">
@@ -108,7 +105,7 @@ export function Service({ name, query }: ServiceProps) {
               </p>
             )}
           </Commands>
-          <Dependencies name={name} isKnown broken={problem ? [problem] : []} />
+          <Dependencies name={name} isKnown graph={graph} />
           <Watchers name={name} />
         </div>
       </div>
@@ -131,10 +128,14 @@ interface HeadlineProps {
   readonly problem: Problem | undefined;
   /** Of all services, the worst first. */
   readonly problems: readonly Problem[];
+  readonly graph: DependencyGraph | null;
 }
 
-function Headline({ summary, instances, problem, problems }: HeadlineProps) {
-  const { name, versions, dependents } = withLostDependents(summary, problem);
+function Headline({ summary, instances, problem, problems, graph }: HeadlineProps) {
+  const { name, versions } = summary;
+  // A dependent that has crashed needs this service to start again, and only the graph has it while this one is healthy.
+  const inGraph = graph?.edges.filter(({ from, to }) => to === name && from !== name).length ?? 0;
+  const dependents = Math.max(inGraph, withLostDependents(summary, problem).dependents);
   const needed = new Set(summary.dependencies);
   const mayBeInProduction = instances.some(({ metadata }) => (metadata.environment ?? 'production') === 'production');
   const [cause, ...otherCauses] = problems
@@ -265,14 +266,11 @@ interface DependenciesProps {
   readonly name: string;
   /** Otherwise nobody knows what it needs. */
   readonly isKnown: boolean;
-  /** Services that are gone are not in the graph of the registry. */
-  readonly broken: readonly Broken[];
+  readonly graph: DependencyGraph | null;
 }
 
-function Dependencies({ name, isKnown, broken }: DependenciesProps) {
-  const { value: registered } = useView('dependencies', []);
-  if (!registered) return null;
-  const graph = withMissing(registered, broken);
+function Dependencies({ name, isKnown, graph }: DependenciesProps) {
+  if (!graph) return null;
   const needs = related(graph, name, 'dependencies', false);
   const neededBy = related(graph, name, 'dependents', true);
   const direct = neededBy.filter((service) => service.direct);
