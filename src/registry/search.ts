@@ -24,12 +24,15 @@ const kinds: readonly SearchHit['kind'][] = ['service', ...sharedKinds, 'instanc
 export class TextSearch {
   readonly #text: string;
   readonly #lowerCase: string;
+  /** `2.0` does not mean `1.2.0`, whose instances could fill all places. */
+  readonly #beginsVersion: boolean;
   readonly #limit: number;
   readonly #hits: { readonly rank: number; readonly hit: SearchHit }[] = [];
 
   constructor(text: string, limit: number) {
     this.#text = text;
     this.#lowerCase = text.toLowerCase();
+    this.#beginsVersion = /^\d+\./.test(text);
     this.#limit = limit;
   }
 
@@ -114,7 +117,8 @@ export class TextSearch {
       const address = interfaces[type];
       if (address !== undefined && this.#isIn(address)) return address;
     }
-    return this.#isIn(version) ? version : undefined;
+    const isInVersion = this.#beginsVersion ? version.toLowerCase().startsWith(this.#lowerCase) : this.#isIn(version);
+    return isInVersion ? version : undefined;
   }
 
   #isIn(value: string): boolean {

@@ -38,6 +38,15 @@ test('an instance with exactly this id is found among thousands that contain it'
   expect(new Set(search('7', 100).map((hit) => JSON.stringify(hit))).size).toBe(100);
 });
 
+test('the beginning of a version does not find the end of other versions', () => {
+  for (const [name, version] of Object.entries({ old: '1.2.0', recent: '2.0.0-rc.1' })) {
+    const command = { type: 'register', validateDependencies: false } as const;
+    machine.apply({ ...command, registration: { ...registration(name, 'x'), version } });
+  }
+  expect(found('2.0', 1)).toEqual(['instance 2.0.0-rc.1']);
+  expect(found('RC.1')).toEqual(['instance 2.0.0-rc.1']);
+});
+
 test('tags, owners and regions have the number of their services', () => {
   for (const name of ['a', 'b'])
     for (const id of ['1', '2']) machine.register(name, id, { tags: ['core'], owner: 'us', region: 'eu-2' });
