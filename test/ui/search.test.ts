@@ -113,6 +113,21 @@ describeInBrowser('the search', () => {
     }
   });
 
+  it('says that it does not search environments', async () => {
+    await using registry = await startWith(instancesOf('mail', 1, { metadata: { environment: 'staging' } }));
+    await using page = await openUi(registry.url);
+    await page.getByRole('combobox', { name: 'Search' }).fill('staging');
+    await page.getByRole('status').getByText('Environments and other metadata are not searched').waitFor();
+  });
+
+  it('names the service of an instance whose id does not', async () => {
+    const instances = [...instancesOf('mail', 1), ...instancesOf('shop', 1)];
+    await using registry = await startWith(instances.map((each) => ({ ...each, id: 'host-7' })));
+    await using page = await openUi(registry.url);
+    await page.getByRole('combobox', { name: 'Search' }).fill('host-7');
+    for (const name of ['mail', 'shop']) await page.getByRole('option', { name: `host-7 of ${name}` }).waitFor();
+  });
+
   it('opens nothing that was not selected when Enter was pressed', async () => {
     await using registry = await startWith(instancesOf('mail', 1));
     await using page = await openUi(registry.url);

@@ -139,6 +139,7 @@ export function Search() {
           {!isComplete && isLost.value && <p class="soft">The search gets no response</p>}
           <div role="status">
             {isComplete && hits.every(({ past }) => past) && <p class="soft">Nothing registered matches</p>}
+            {isComplete && hits.length === 0 && <p class="soft">Environments and other metadata are not searched</p>}
             {hits.length > visibleHits && (
               <p class="soft">{hits.length < maxHits ? `${hits.length} results` : `The first ${maxHits} results`}</p>
             )}
@@ -218,12 +219,15 @@ function HitText({ hit, service, problem }: HitTextProps) {
   const { kind, title, match, services, past } = hit;
   const icon = iconOf({ hit, service, problem });
   const all = (service?.instances ?? 0) + (problem?.instances_expired ?? 0);
+  // Several services can have an instance with the same id.
+  const lacksService = kind === 'instance' && !title.includes(hit.service ?? '');
   const isPartlyUp = service && service.instances_up < all;
   return (
     <>
       {icon ? <Icon name={icon} isNamed={!past} /> : <span class="soft kind">{kind !== 'service' && kind}</span>}
       <span class="title">{title}</span>
       <span class="soft detail">
+        {lacksService && `of ${hit.service}${past || match !== title ? ', ' : ''}`}
         {past && (
           <>
             {past.type === 'expired' ? 'removed' : 'deregistered'} <Since time={past.at} suffix=" ago" />
