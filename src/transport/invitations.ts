@@ -30,6 +30,7 @@ export type Admit = (request: unknown) => object;
 interface OpenInvitation {
   readonly key: string;
   readonly serverNames: ServerNames;
+  /** Monotonic: a wall clock that is corrected must neither end nor extend an invitation. */
   readonly expiresAtMs: number;
   readonly admit: Admit;
   readonly name: string | undefined;
@@ -49,7 +50,7 @@ export class Invitations {
    */
   create(secret: string, clusterId: string, validMs: number, admit: Admit, name?: string): string {
     const key = randomBytes(24).toString('base64url');
-    this.#open.add({ key, serverNames: serverNamesOf(key), expiresAtMs: Date.now() + validMs, admit, name });
+    this.#open.add({ key, serverNames: serverNamesOf(key), expiresAtMs: performance.now() + validMs, admit, name });
     const [oldest] = this.#open;
     if (oldest && this.#open.size > mostInvitations) this.#open.delete(oldest);
     return `mjt_${fingerprintOf(deriveAuthorityKey(secret, clusterId))}.${key}`;
@@ -66,7 +67,7 @@ export class Invitations {
   }
 
   #isValid(invitation: OpenInvitation): boolean {
-    if (Date.now() >= invitation.expiresAtMs) this.#open.delete(invitation);
+    if (performance.now() >= invitation.expiresAtMs) this.#open.delete(invitation);
     return this.#open.has(invitation);
   }
 

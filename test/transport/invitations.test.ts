@@ -35,7 +35,7 @@ const use = (invitation: string) => redeem(address, invitation, (from) => ({ fro
 const refusal = /does not accept the invitation/;
 
 test('reserves a name only until its invitation expires', () => {
-  vi.useFakeTimers({ toFake: ['Date'] });
+  vi.useFakeTimers({ toFake: ['performance'] });
   invitations.create(secret, 'test', 60_000, admit, 'node-4');
   expect(['node-4', 'node-5'].map((name) => invitations.reserves(name))).toEqual([true, false]);
   vi.advanceTimersByTime(60_000);
@@ -79,9 +79,16 @@ test('of two connections with the same invitation, one is admitted', async () =>
 });
 
 test('an invitation expires', async () => {
+  vi.useFakeTimers({ toFake: ['performance'] });
+  const invitation = invite();
+  vi.advanceTimersByTime(60_000);
+  await expect(use(invitation)).rejects.toThrow(refusal);
+});
+
+test('an invitation stays valid when the wall clock jumps', async () => {
   const invitation = invite();
   vi.useFakeTimers({ toFake: ['Date'], now: Date.now() + 60_000 });
-  await expect(use(invitation)).rejects.toThrow(refusal);
+  await use(invitation);
 });
 
 test('a member keeps a limited number of invitations', async () => {
