@@ -88,7 +88,7 @@ test('a member that began alone tells later members an address at which they rea
   const addressWith = (flags: Record<string, string>) =>
     settingsOf(readOptions({ flags, environment: {} })).peerAddress;
   expect(addressWith({ 'peer-host': '10.0.0.1' })).toBe('10.0.0.1:8503');
-  expect(addressWith({ host: '0.0.0.0', 'rest-address': 'http://registry:8500' })).toBe('registry:8503');
+  expect(addressWith({ host: '0.0.0.0', 'rest-address': 'http://one.example.com:8500' })).toBe('one.example.com:8503');
   expect(addressWith({})).toBe('127.0.0.1:8503');
 });
 
