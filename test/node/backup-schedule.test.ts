@@ -103,7 +103,7 @@ test('says that backups fail until one is saved, but does not blame the disk for
   expect(await failsAfter()).toBe(false);
 });
 
-test('stopping abandons a backup that makes no progress', async () => {
+async function withHangingBackup(): Promise<BackupSchedule> {
   const schedule = newSchedule();
   await new Promise<void>((begun) => {
     source.backUp = async () =>
@@ -113,20 +113,17 @@ test('stopping abandons a backup that makes no progress', async () => {
       })();
     schedule.start();
   });
+  return schedule;
+}
+
+test('stopping abandons a backup that makes no progress', async () => {
+  const schedule = await withHangingBackup();
   await schedule.stop();
   expect([files(), warnings]).toEqual([[], []]);
 });
 
 test('says that backups fail if one hangs in the middle', async () => {
-  const schedule = newSchedule();
-  await new Promise<void>((begun) => {
-    source.backUp = async () =>
-      (async function* () {
-        yield Buffer.from('beginning');
-        await new Promise(() => begun());
-      })();
-    schedule.start();
-  });
+  const schedule = await withHangingBackup();
   await clock.pass(61_000, 1_000);
   expect(schedule.cannotSave).toBe(true);
   await schedule.stop();
