@@ -1,5 +1,6 @@
 import { memberIds } from '../raft/membership.ts';
 import type { NodeId, RaftStatus } from '../raft/types.ts';
+import { doNotRestart, noMajority } from '../registry/next-step.ts';
 import { combined, names, removeCommand, transferCommand } from './advice-text.ts';
 import type { CopyDetector } from './copy-detector.ts';
 import type { FigureKeeper } from './figure-keeper.ts';
@@ -175,7 +176,7 @@ export class ClusterAdvice {
       return 'no leader: this member has not received the data of the cluster yet. Ask another member what is missing';
     }
     return (
-      'no leader: fewer than a majority of the members are running and connected. Start the missing members or restore the ' +
+      `no leader: ${noMajority} and connected. Start the missing members or restore the ` +
       `connections to them: ${missing.join(', ')}`
     );
   }
@@ -284,7 +285,7 @@ export class ClusterAdvice {
     if (missing.length === 0) return null;
     const { nodeId } = this.#settings;
     return (
-      `Files were deleted or changed in the data directory of ${nodeId}: ${names(missing)}. Do not restart ${nodeId}, because it needs them to start. ` +
+      `Files were deleted or changed in the data directory of ${nodeId}: ${names(missing)}. ${doNotRestart(nodeId)}, because it needs them to start. ` +
       `First save a backup with "chora-manifest snapshot save". Then replace ${nodeId}, or restore the backup if a majority of the members lost files.`
     );
   }

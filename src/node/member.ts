@@ -9,12 +9,12 @@ import type { OpenedStorage } from '../storage/storage.ts';
 import type { OperatorRequest, PeerMessage } from '../transport/transport.ts';
 import { encodeBackup } from './backup.ts';
 import type { MemberEnvironment } from './environment.ts';
-import { compareHistory, stopOnDifferentHistory } from './history-comparison.ts';
 import type { LocalCluster } from './local-cluster.ts';
 import type { LocalRegistry } from './local-registry.ts';
 import { memberInstance } from './members-service.ts';
 import { carryOut, drain, type Wish } from './operator-requests.ts';
 import { Parts, type PartsHost } from './parts.ts';
+import { PeerInbox } from './peer-inbox.ts';
 import type { Quotas } from './quotas.ts';
 import { isUpToDate } from './read-gate.ts';
 import type { RejectedHeartbeats } from './rejected-heartbeats.ts';
@@ -48,6 +48,7 @@ export class Member {
   readonly #settings: MemberSettings;
   readonly #environment: MemberEnvironment;
   readonly #parts: Parts;
+  readonly #inbox: PeerInbox;
   /** Whether the last leader failed, instead of handing over to this member. */
   #hasLostLeader = false;
   #turnScheduled = false;
@@ -109,6 +110,7 @@ export class Member {
       wholeState: () => this.#wholeState(),
     };
     this.#parts = new Parts(host, settings, environment, opened, state);
+    this.#inbox = new PeerInbox(host, this.#parts, environment.metrics);
     this.registry = this.#parts.local;
     this.cluster = this.#parts.localCluster;
     this.quotas = this.#parts.quotas;
@@ -346,55 +348,7 @@ export class Member {
   #receive(from: NodeId, incarnation: string, message: PeerMessage, machine: string): void {
     if (this.#stopped || this.#failure) return;
     this.#reportMissedTicks();
-    if (message.type === 'introduction') {
-      this.#parts.founding.receive(from, incarnation, message, machine);
-      return;
-    }
-    if (!this.#parts.founding.admits(from, incarnation)) {
-      // The status of a member that waits shows who takes part.
-      if (message.type === 'member-report' && !this.#parts.founding.isFounded)
-        this.#parts.localCluster.heard(from, message, machine);
-      return;
-    }
-    if (this.#parts.founding.wouldBeMiscounted(from, incarnation, message)) return;
-    switch (message.type) {
-      case 'forward-commands':
-        this.#environment.metrics.forwarded(message.commands.length);
-        this.#parts.proposals.receive(from, message);
-        break;
-      case 'forward-rejected':
-        this.#parts.writes.receiveRejected(message);
-        break;
-      case 'snapshot-chunk':
-        this.#parts.snapshots.receiveChunk(from, message);
-        break;
-      case 'snapshot-ack':
-        this.#parts.snapshots.receiveAck(from, message);
-        break;
-      case 'member-report': {
-        this.#parts.localCluster.heard(from, message, machine);
-        // Otherwise the lost directory, if it returns, is told that it has acknowledged these entries.
-        if (!this.#parts.founding.isSuccessor(from, incarnation))
-          this.#parts.raft.reportApplied(from, message.appliedIndex);
-        const difference = compareHistory(this.status(), this.#parts.state, message);
-        if (difference) this.#send(from, difference);
-        break;
-      }
-      case 'operator-request':
-        this.#parts.membership.request(message);
-        break;
-      case 'different-history':
-        stopOnDifferentHistory(this.status(), from, message);
-        break;
-      case 'pre-vote-request':
-      case 'vote-request':
-        // Otherwise members that have not received the backup could begin without it.
-        if (message.lastLogIndex > 0 || !this.#parts.founding.isRestored) this.#parts.raft.step(message);
-        break;
-      default:
-        this.#parts.raft.step(message);
-    }
-    this.#wake();
+    this.#inbox.receive(from, incarnation, message, machine);
   }
 
   #unreachable(peer: NodeId): void {

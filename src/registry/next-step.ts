@@ -5,13 +5,17 @@ type Known = Pick<ClusterStatus, 'node' | 'advice' | 'leader' | 'members' | 'fai
 
 export const nothingToDo = 'Nothing to do.';
 
+/** Members write these phrases into their advice. The next step depends on them, also across releases. */
+export const noMajority = 'fewer than a majority of the members are running';
+export const doNotRestart = (id: string) => `Do not restart ${id}`;
+
 /** What to do about a cluster of which at least one member responds. */
 export function nextStep({ node, advice, leader, members, failures_tolerated: tolerated }: Known): string {
   const steps: string[] = [];
   if (advice !== null) steps.push(asSentences(advice, node, members));
   // Without a leader, the advice is about them.
   if (advice !== null && leader === null) {
-    if (advice.includes('fewer than a majority')) {
+    if (advice.includes(noMajority)) {
       steps.push('Only if these members are lost for good, see "Back up and restore" in docs/operations.md.');
     }
     return steps.join(' ');
@@ -64,7 +68,7 @@ function learnersOf(members: Known['members']): readonly string[] {
 
 /** Whether the advice says that this member has lost files that it needs to start. */
 export function forbidsRestart(advice: string | null, id: string): boolean {
-  return [',', '.'].some((end) => advice?.includes(`Do not restart ${id}${end}`));
+  return [',', '.'].some((end) => advice?.includes(doNotRestart(id) + end));
 }
 
 /** The page reads from any member, so "this member" need not be the one in its address. */

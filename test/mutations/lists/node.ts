@@ -5,8 +5,8 @@ export const memberMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'Members that have not received the backup of a restored cluster elect each other',
-    file: 'src/node/member.ts',
-    search: 'if (message.lastLogIndex > 0 || !this.#parts.founding.isRestored) ',
+    file: 'src/node/peer-inbox.ts',
+    search: 'if (message.lastLogIndex > 0 || !founding.isRestored) ',
     replacement: '',
     caughtBy: [
       { test: 'test/node/backup.test.ts', named: 'do not begin without it' },
@@ -173,8 +173,8 @@ export const memberMutations: readonly Mutation[] = [
     problem: 36,
     title: 'A member that was paused handles a message before it counts the time of the pause',
     file: 'src/node/member.ts',
-    search: "    this.#reportMissedTicks();\n    if (message.type === 'introduction') {",
-    replacement: "    if (message.type === 'introduction') {",
+    search: '    this.#reportMissedTicks();\n    this.#inbox.receive(',
+    replacement: '    this.#inbox.receive(',
     caughtBy: [{ test: 'test/node/member.test.ts', named: 'vouches for nothing, also before its first tick' }],
   },
   {

@@ -1,0 +1,69 @@
+import type { NodeId } from '../raft/types.ts';
+import type { PeerMessage } from '../transport/transport.ts';
+import type { MemberEnvironment } from './environment.ts';
+import { compareHistory, stopOnDifferentHistory } from './history-comparison.ts';
+import type { Parts, PartsHost } from './parts.ts';
+
+/** Decides whether a message of another member counts, and gives it to the part that it is for. */
+export class PeerInbox {
+  readonly #host: Pick<PartsHost, 'send' | 'wake'>;
+  readonly #parts: Parts;
+  readonly #metrics: MemberEnvironment['metrics'];
+
+  constructor(host: Pick<PartsHost, 'send' | 'wake'>, parts: Parts, metrics: MemberEnvironment['metrics']) {
+    this.#host = host;
+    this.#parts = parts;
+    this.#metrics = metrics;
+  }
+
+  receive(from: NodeId, incarnation: string, message: PeerMessage, machine: string): void {
+    const { founding, localCluster, membership, proposals, raft, snapshots, state, writes } = this.#parts;
+    if (message.type === 'introduction') {
+      founding.receive(from, incarnation, message, machine);
+      return;
+    }
+    if (!founding.admits(from, incarnation)) {
+      // The status of a member that waits shows who takes part.
+      if (message.type === 'member-report' && !founding.isFounded) localCluster.heard(from, message, machine);
+      return;
+    }
+    if (founding.wouldBeMiscounted(from, incarnation, message)) return;
+    switch (message.type) {
+      case 'forward-commands':
+        this.#metrics.forwarded(message.commands.length);
+        proposals.receive(from, message);
+        break;
+      case 'forward-rejected':
+        writes.receiveRejected(message);
+        break;
+      case 'snapshot-chunk':
+        snapshots.receiveChunk(from, message);
+        break;
+      case 'snapshot-ack':
+        snapshots.receiveAck(from, message);
+        break;
+      case 'member-report': {
+        localCluster.heard(from, message, machine);
+        // Otherwise the lost directory, if it returns, is told that it has acknowledged these entries.
+        if (!founding.isSuccessor(from, incarnation)) raft.reportApplied(from, message.appliedIndex);
+        const difference = compareHistory(raft.status(), state, message);
+        if (difference) this.#host.send(from, difference);
+        break;
+      }
+      case 'operator-request':
+        membership.request(message);
+        break;
+      case 'different-history':
+        stopOnDifferentHistory(raft.status(), from, message);
+        break;
+      case 'pre-vote-request':
+      case 'vote-request':
+        // Otherwise members that have not received the backup could begin without it.
+        if (message.lastLogIndex > 0 || !founding.isRestored) raft.step(message);
+        break;
+      default:
+        raft.step(message);
+    }
+    this.#host.wake();
+  }
+}
