@@ -16,10 +16,23 @@ export interface MessageCodec<T extends object> {
   decode(bytes: Uint8Array): T;
 }
 
+/** About two for each field. Members send batches of 64 KiB, or one longer message with at most 10,000 fields. */
+const mostNumbers = 100_000;
+
 /** Fails on fields that the schema does not have. protobufjs calls `skipType` for these and for nothing else. */
 class StrictReader extends protobuf.BufferReader {
   override skipType(): never {
     throw new Error('It has a field that this version does not know.');
+  }
+}
+
+/** Counts tags, lengths and 32-bit numbers. Two bytes can become an object of several hundred. */
+class LimitedReader extends protobuf.BufferReader {
+  #numbersLeft = mostNumbers;
+
+  override uint32(): number {
+    if (this.#numbersLeft-- === 0) throw new Error('It has too many fields.');
+    return super.uint32();
   }
 }
 
@@ -41,8 +54,12 @@ export function loadCodec<T extends object>(
     roots.set(fileName, root);
   }
   const type = root.lookupType(fullName);
-  const readerOf = (bytes: Uint8Array) =>
-    unknownFields === 'skip' ? bytes : new StrictReader(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength));
+  const readerOf = (bytes: Uint8Array) => {
+    // Each number takes at least one byte.
+    if (unknownFields === 'skip' && bytes.length <= mostNumbers) return bytes;
+    const Reader = unknownFields === 'skip' ? LimitedReader : StrictReader;
+    return new Reader(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength));
+  };
   return {
     encode: (message) => type.encode(message as Record<string, unknown>).finish(),
     decode: (bytes) =>

@@ -123,6 +123,18 @@ describe('bytes that are no batch', () => {
     }
   });
 
+  it('are an error when they have so many fields that decoding could exhaust the heap', () => {
+    const empty = Array<object>(60_000).fill({});
+    for (const messages of [empty, [{ appendRequest: { entries: empty } }]]) {
+      expect(() => void decodeBatch(wire.encode({ messages }))).toThrow('too many fields');
+    }
+  });
+
+  it('are no error when they reject all writes that a member can have in progress', () => {
+    const requestIds = Array<string>(10_000).fill('r'.repeat(64));
+    expect(decodeBatch(wire.encode({ messages: [{ forwardRejected: { requestIds } }] })).messages).toHaveLength(1);
+  });
+
   it('are an error when a member reports a role that is none', () => {
     const bytes = wire.encode({ messages: [{ memberReport: { role: 'emperor' } }] });
     expect(() => decodeBatch(bytes)).toThrow("'emperor'");
