@@ -1,4 +1,5 @@
-import type { Entry, EntryKind, Role } from '../raft/types.ts';
+import { memberIds } from '../raft/membership.ts';
+import type { Entry, EntryKind, Membership, Role } from '../raft/types.ts';
 import type { PeerIdentity, PeerMessage } from '../transport/transport.ts';
 import { loadCodec } from './load-proto.ts';
 import { inOwnMemory } from './own-memory.ts';
@@ -63,6 +64,9 @@ const kindsByName = new Map<unknown, EntryKind>([
 ]);
 
 const roles: ReadonlySet<unknown> = new Set<Role>(['follower', 'pre-candidate', 'candidate', 'leader']);
+
+/** More than the peer port has connections for. The receiver of an introduction connects to each member in it. */
+const mostMembers = 100;
 
 /** Payloads are copied once, into the batch. */
 export function encodeBatch({ sender, to, protocolVersion, messages }: PeerBatch): Uint8Array {
@@ -134,6 +138,8 @@ function fromWire(type: PeerMessage['type'], fields: Fields, from: string, to: s
       if (!(fields.snapshot as Fields | null)?.membership) throw new Error('A snapshot chunk names no snapshot.');
       return message({});
     case 'introduction':
+      if (fields.membership && memberIds(fields.membership as Membership).length > mostMembers)
+        throw new Error(`An introduction names more than ${mostMembers} members.`);
       return message(fields.role ? { joins: true } : {});
     case 'forward-commands':
     case 'forward-rejected':

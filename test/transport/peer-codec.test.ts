@@ -135,6 +135,12 @@ describe('bytes that are no batch', () => {
     expect(decodeBatch(wire.encode({ messages: [{ forwardRejected: { requestIds } }] })).messages).toHaveLength(1);
   });
 
+  it('are an error when an introduction names more members than a cluster can have', () => {
+    const learners = Array.from({ length: 5_000 }, (_, i) => `node-${i}`);
+    const bytes = wire.encode({ messages: [{ introduction: { membership: { voters: ['a'], learners } } }] });
+    expect(() => void decodeBatch(bytes)).toThrow('more than 100 members');
+  });
+
   it('are an error when a member reports a role that is none', () => {
     const bytes = wire.encode({ messages: [{ memberReport: { role: 'emperor' } }] });
     expect(() => decodeBatch(bytes)).toThrow("'emperor'");
