@@ -68,6 +68,9 @@ const roles: ReadonlySet<unknown> = new Set<Role>(['follower', 'pre-candidate', 
 /** More than the peer port has connections for. The receiver of an introduction connects to each member in it. */
 const mostMembers = 100;
 
+/** The status shows reported times, and dates end at about eight times this value. */
+const latestMs = 1e15;
+
 /** Payloads are copied once, into the batch. */
 export function encodeBatch({ sender, to, protocolVersion, messages }: PeerBatch): Uint8Array {
   return codec.encode({
@@ -133,6 +136,9 @@ function fromWire(type: PeerMessage['type'], fields: Fields, from: string, to: s
     case 'member-report':
       if (!roles.has(fields.role))
         throw new Error(`A member reports the role '${String(fields.role)}', which is none.`);
+      for (const field of ['wallMs', 'leadsSinceMs', 'snapshotWallMs']) {
+        if (!(Math.abs(fields[field] as number) < latestMs)) throw new Error(`A member reports no time as ${field}.`);
+      }
       return message({ leaderId: fields.leaderId || null });
     case 'snapshot-chunk':
       if (!(fields.snapshot as Fields | null)?.membership) throw new Error('A snapshot chunk names no snapshot.');

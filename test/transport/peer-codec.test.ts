@@ -141,6 +141,13 @@ describe('bytes that are no batch', () => {
     expect(() => void decodeBatch(bytes)).toThrow('more than 100 members');
   });
 
+  it.each(['wallMs', 'leadsSinceMs', 'snapshotWallMs'])('are an error when %s of a report is no time', (field) => {
+    for (const value of [Number.NaN, 1e300, -1e300]) {
+      const bytes = wire.encode({ messages: [{ memberReport: { role: 'follower', [field]: value } }] });
+      expect(() => decodeBatch(bytes)).toThrow(field);
+    }
+  });
+
   it('are an error when a member reports a role that is none', () => {
     const bytes = wire.encode({ messages: [{ memberReport: { role: 'emperor' } }] });
     expect(() => decodeBatch(bytes)).toThrow("'emperor'");
