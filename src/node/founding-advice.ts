@@ -388,13 +388,24 @@ function isFounderOrJoined({ self, founders, membership }: Situation): boolean {
 
 /** --peers names other members than the cluster has. */
 function adviceOnPeers(
-  { self, configured, founders, membership }: Situation,
+  { self, configured, founders, membership, heard }: Situation,
   members: readonly NodeId[],
 ): string | null {
   const joined = membership?.joined.map(({ id }) => id) ?? [];
   // Members that joined and left may still be named.
   const known = [...idsOf(founders), ...joined];
   const others = configured.filter((id) => !known.includes(id));
+  // Each may have run alone before. Only the operator knows which data matters, so none of them stops.
+  const serving = others.filter((id) => {
+    const peer = heard.get(id);
+    return peer?.founded && !areSameFounders(peer.founders, founders);
+  });
+  if (serving.length > 0) {
+    return (
+      `--peers also names ${names(serving)}, which ${serving.length === 1 ? 'serves another cluster' : 'do not belong to this cluster and serve clients'}, so the registrations differ by member. Choose the cluster that continues, and stop the other members at once. ` +
+      'Move their data away, and start them with --join true. Their services register again.'
+    );
+  }
   if (others.length > 0) {
     const them = others.length === 1 ? 'it' : 'them';
     return `The data of this member belongs to a cluster of ${names(members)}. --peers also names ${names(others)}. To add ${them} to the cluster, start ${them} with --join true.`;

@@ -396,6 +396,12 @@ describe('a founded member', () => {
       /belongs to a cluster of a\. --peers also names b and c\. To add them to the cluster, start them with --join true\.$/,
     ],
     [
+      'it was alone, like another member that it is configured with',
+      { founders: disks('a1'), hasVoted: true },
+      { b1: { founders: disks('b1'), founded: true }, c1: {} },
+      /^--peers also names b, which serves another cluster, so the registrations differ by member\. Choose the cluster that continues/,
+    ],
+    [
       'it was not stopped for a rebuild',
       founded,
       { b2: {}, c2: {} },
