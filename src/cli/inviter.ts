@@ -118,7 +118,7 @@ export class Inviter {
     if (peers.size > 1 || storage !== 'disk') {
       throw new RegistryError(
         'validation_error',
-        'New members need a cluster secret. Create one with "chora-manifest secret", and restart all members with --cluster-secret-file.',
+        'New members need a cluster secret. Create one with "chora-manifest secret --file cluster-secret", and restart all members with --cluster-secret-file.',
       );
     }
     const clusterSecrets = [this.#newSecret];

@@ -53,7 +53,7 @@ export function warningsOf(options: MemberOptions, nodeVersion = process.version
   }
   if (clusterSecrets === null && peers.size > 1) {
     warnings.push(
-      'cluster-secret: not set, so every process on this machine can act as a member; create one with: chora-manifest secret',
+      'cluster-secret: not set, so every process on this machine can act as a member; create one with: chora-manifest secret --file cluster-secret',
     );
   }
   if (isEveryInterface(host) && /^https?:\/\/localhost[:/]/.test(options.restAddress)) {

@@ -140,6 +140,6 @@ export const clusterSecret = z
   .string()
   .regex(
     /^([\x21-\x7e]{32,})?$/,
-    'must hold at least 32 characters without spaces; create one with: chora-manifest secret',
+    'must hold at least 32 characters without spaces; create one with: chora-manifest secret --file cluster-secret',
   )
   .transform((text) => (text === '' ? null : [text]));

@@ -442,7 +442,7 @@ describe('a cluster secret', () => {
   });
 
   it.each([
-    ['short', 'hush-hush', 'at least 32 characters'],
+    ['short', 'hush-hush', 'at least 32 characters without spaces; create one with: chora-manifest secret --file'],
     ['of two words', `${secret} ${next}`, 'without spaces'],
     ['three times', `${secret}\n${next}\n${next}x`, 'at most 2 are allowed'],
     ['not', '\n', 'the file is empty'],
