@@ -45,7 +45,8 @@ class PeerNameError extends Error {
   override readonly name = 'PeerNameError';
 }
 
-export const notTls = 'it does not use TLS: start it with the cluster secret';
+export const notTls =
+  'it does not use TLS: start it with the cluster secret, and check that peers has peer ports, not client ports';
 
 export const otherSecret = 'it has another cluster-secret or cluster-id, or an address in peers is wrong';
 

@@ -41,7 +41,7 @@ describe('members with different secrets', () => {
     [
       'no secret',
       null,
-      'it does not use TLS: start it with the cluster secret',
+      'it does not use TLS: start it with the cluster secret, and check that peers has peer ports, not client ports',
       'it requires TLS, and this member has no cluster-secret',
     ],
   ])('exchange nothing, and both name the cause: %s', async (_what, secrets, reason, ownReason) => {
