@@ -81,7 +81,10 @@ export function commandErrorOf(error: RegistryError, url: string, isGiven: boole
   const { code, message, details } = error;
   // A registration that is repeated without its generated id is a second instance.
   const id = code === 'outcome_unknown' && details?.instance_id ? ` The id is ${details.instance_id}.` : '';
-  const [exitCode, hint = null] = outcomes(isGiven ? ` --url ${url}` : '')[code];
+  const [exitCode, usual = null] = outcomes(isGiven ? ` --url ${url}` : '')[code];
+  // A member with --host does not listen at the default address, so "status" would fail in the same way.
+  const isUnreached = !isGiven && message.startsWith(`${url} cannot be reached`);
+  const hint = isUnreached ? 'set --url to the REST address of a member that runs: its --host and --rest-port' : usual;
   return new CommandError(
     `${message}${id} [${code}]`,
     exitCode,

@@ -119,6 +119,13 @@ describe('the exit code', () => {
     }
   });
 
+  it('is 4 if a command for operators reaches nobody, with a hint to name the member', async () => {
+    const environment = { MANIFEST_URL: `http://127.0.0.1:${await closedPort()}` };
+    const { code, err } = await run(['member', 'replace', 'node-2'], { environment });
+    expect(code).toBe(4);
+    expect(err).toContain('\nhint: set --url to the REST address of a member that runs');
+  });
+
   it('is 4 if a member has no leader, without a hint to start another registry', async () => {
     const { url } = await member(noLeader);
     const { code, err } = await run(['list', '--timeout', '1', '--url', url]);
