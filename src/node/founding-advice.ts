@@ -395,14 +395,15 @@ function adviceOnPeers(
   // Members that joined and left may still be named.
   const known = [...idsOf(founders), ...joined];
   const others = configured.filter((id) => !known.includes(id));
-  // Each may have run alone before. Only the operator knows which data matters, so none of them stops.
+  // Each may have run alone before. Only the operator knows which data matters.
   const serving = others.filter((id) => {
     const peer = heard.get(id);
     return peer?.founded && !areSameFounders(peer.founders, founders);
   });
   if (serving.length > 0) {
     return (
-      `--peers also names ${names(serving)}, which ${serving.length === 1 ? 'serves another cluster' : 'do not belong to this cluster and serve clients'}, so the registrations differ by member. Choose the cluster that continues, and stop the other members at once. ` +
+      `--peers also names ${names(serving)}, which ${serving.length === 1 ? 'has' : 'have'} the data of another cluster. Meanwhile, members that are alone in their cluster serve no clients. ` +
+      'Choose the cluster that continues, and stop the other members. ' +
       'Move their data away, and start them with --join true. Their services register again.'
     );
   }

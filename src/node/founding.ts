@@ -95,7 +95,25 @@ export class Founding {
 
   /** Whether clients may use the data, and others may join. */
   isServing(nowMs: number): boolean {
+    return this.#hasCluster(nowMs) && !this.#hasRival(nowMs);
+  }
+
+  #hasCluster(nowMs: number): boolean {
     return this.#isFounded && !this.#isWrongDirectory(nowMs) && !this.#isListening(nowMs);
+  }
+
+  /**
+   * Whether this member is alone, and is configured as one cluster with a member of another one. Clients would get different
+   * registrations from the two. A cluster of several members continues, so that a directory from a test cannot stop it.
+   */
+  #hasRival(nowMs: number): boolean {
+    const { self, configured } = this.#settings;
+    if (!this.#members.isAlone || configured.length === 1) return false;
+    return [...this.#recent(nowMs)].some(([id, peer]) => {
+      // `Displacement` decides about a cluster that has this member.
+      const isOther = peer.founded && !areSameFounders(peer.founders, this.founders) && !this.#isReplacedIn(peer);
+      return isOther && configured.includes(id) && peer.configured.includes(self.id);
+    });
   }
 
   /** Whether this member is alone in its cluster, and belongs to another one. */
@@ -180,7 +198,8 @@ export class Founding {
       type: 'introduction',
       configured: this.#settings.configured,
       founders,
-      founded: this.isServing(nowMs),
+      // Also with a rival: it would serve again otherwise.
+      founded: this.#hasCluster(nowMs),
       restored: this.#settings.self.restored,
       joins: this.wantsToJoin || lostDirectory !== undefined,
       role: founders.length === 0 ? this.#settings.role : undefined,
@@ -350,7 +369,7 @@ export class Founding {
     const isWaiting = isWrong || (this.#isReplaced && !this.#isFounded);
     const heard = isWaiting ? this.#heard : this.#recent(nowMs);
     const known = { self, configured, joins, founders, membership, heard, unconnected, silent, active, displacedBy };
-    return this.isServing(nowMs) ? adviceToMember({ ...known, generation }) : adviceToNewMember(known);
+    return this.#hasCluster(nowMs) ? adviceToMember({ ...known, generation }) : adviceToNewMember(known);
   }
 
   #recent(nowMs: number): ReadonlyMap<NodeId, HeardIntroduction> {

@@ -399,7 +399,7 @@ describe('a founded member', () => {
       'it was alone, like another member that it is configured with',
       { founders: disks('a1'), hasVoted: true },
       { b1: { founders: disks('b1'), founded: true }, c1: {} },
-      /^--peers also names b, which serves another cluster, so the registrations differ by member\. Choose the cluster that continues/,
+      /^--peers also names b, which has the data of another cluster\. .* Choose the cluster that continues/,
     ],
     [
       'it was not stopped for a rebuild',

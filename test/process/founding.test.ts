@@ -92,6 +92,29 @@ test('a cluster of one that is started with --peers keeps its data, and can be r
   for (const i of [0, 1, 2]) expect(await idsAt(i)).toEqual(['third']);
 });
 
+test('members that each ran alone serve no clients with the same --peers, until an operator chooses one', async () => {
+  cluster = await startCluster({ manual: true });
+  const registered = (i: number, id: string) =>
+    waitFor(async () => ((await register(i, id).catch(() => 0)) === 201 ? true : undefined), {
+      timeoutMs: 30_000,
+      what: `${member(i).id} to register ${id}`,
+    });
+  for (const i of [0, 1]) {
+    cluster.startMember(i, { MANIFEST_PEERS: '' });
+    await registered(i, `alone-${i}`);
+    await cluster.kill(i, 'SIGTERM');
+  }
+
+  for (const i of [0, 1]) cluster.startMember(i);
+  for (const i of [0, 1]) await expectAdvice(i, /has the data of another cluster.*Choose the cluster that continues/);
+
+  await cluster.kill(1, 'SIGTERM');
+  empty(1);
+  cluster.startMember(1, { MANIFEST_JOIN: 'true' });
+  await registered(1, 'joined');
+  for (const i of [0, 1]) expect((await idsAt(i)).sort()).toEqual(['alone-0', 'joined']);
+});
+
 test('members with emptied data directories wait, and the cluster can be rebuilt as they say', async () => {
   cluster = await startCluster();
   expect(await register(0, 'first')).toBe(201);
