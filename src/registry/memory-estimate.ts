@@ -18,6 +18,12 @@ const bytesPerNumberedMember = 7 * bytesPerValue;
 /** V8 describes all objects that have the same names in the same order together. Names can be new in each object. */
 const bytesPerShape = 180;
 
+/** V8 also describes each beginning of such a list of names. So each further name costs this. */
+const bytesPerNameOfShape = 140;
+
+/** The first names of the metadata and the interfaces. Most instances have the same ones. */
+const commonNames = 8;
+
 /** The index entries for a tag, dependency, version or other value that no other instance has. */
 export const bytesPerIndexedValue = 320;
 
@@ -80,10 +86,12 @@ function estimateValues(value: unknown, shapes = new Set<string>()): number {
   let bytes = bytesPerValue * members.length;
   if (!isArray) {
     const names = Object.keys(value);
-    const shape = names.join();
-    if (!shapes.has(shape)) bytes += bytesPerShape;
+    const numbered = numberedIn(names);
+    const furtherNames = Math.max(0, names.length - numbered - (shapes.size === 0 ? commonNames : 1));
+    const shape = JSON.stringify(names);
+    if (!shapes.has(shape)) bytes += bytesPerShape + bytesPerNameOfShape * furtherNames;
     shapes.add(shape);
-    bytes += bytesPerNumberedMember * numberedIn(names);
+    bytes += bytesPerNumberedMember * numbered;
   }
   for (const member of members) bytes += estimateValues(member, shapes);
   return bytes;

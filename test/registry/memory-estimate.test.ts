@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { encodeCommand } from '../../src/registry/commands.ts';
 import { memoryOf, registrationFromJson } from '../../src/registry/logged-registration.ts';
-import type { Metadata } from '../../src/registry/records.ts';
+import type { Metadata, Registration } from '../../src/registry/records.ts';
 import { RegistryState } from '../../src/registry/registry-state.ts';
 import { heapUsed } from '../garbage.ts';
 import { MachineDriver, registration } from './machine-driver.ts';
@@ -52,18 +52,41 @@ test('a registration takes as much from the log as before it is written there', 
 
 const ofLength = (count: number, first: number) => Array.from({ length: count }, (_, i) => (first + i).toString(36));
 
+/** Of a state with 10 MB of these registrations. */
+function heapPerEstimate(registrationOf: (i: number) => Registration): number {
+  const before = heapUsed();
+  const state = new RegistryState();
+  for (let i = 1; state.memoryBytes < 10_000_000; i++) {
+    const command = { type: 'register', registration: registrationOf(i), validateDependencies: false } as const;
+    state.apply(i, encodeCommand('', command, { wallMs: 0, leaseMs: 0 }));
+  }
+  return (heapUsed() - before) / state.memoryBytes;
+}
+
 // A member that restores a snapshot has two states. It ran out of memory within the quota.
 test.each<[string, (service: number) => Metadata]>([
   ['dependencies of their own', (service) => ({ dependencies: ofLength(256, 256 * service) })],
   ['dependencies that two of them share', (service) => ({ dependencies: ofLength(129, 129 * (service >> 1)) })],
   ['dependencies that many of them share', (service) => ({ dependencies: ofLength(129, 129 * (service >> 7)) })],
 ])('services with %s take hardly more heap than estimated', (_, metadataOf) => {
-  const before = heapUsed();
-  const state = new RegistryState();
-  for (let i = 1; state.memoryBytes < 10_000_000; i++) {
-    const sent = registration(`service-${i}`, 'one', metadataOf(i));
-    const command = { type: 'register', registration: sent, validateDependencies: false } as const;
-    state.apply(i, encodeCommand('', command, { wallMs: 0, leaseMs: 0 }));
-  }
-  expect((heapUsed() - before) / state.memoryBytes).toBeLessThan(1.2);
+  expect(heapPerEstimate((i) => registration(`service-${i}`, 'one', metadataOf(i)))).toBeLessThan(1.2);
+});
+
+const newNames = (count: number, first: number) =>
+  Object.fromEntries(ofLength(count, first).map((name) => [`k${name}`, {}]));
+
+// Such records took more than twice their estimate.
+test.each<[string, (instance: number) => Metadata]>([
+  ['120 names', (instance) => newNames(120, 120 * instance)],
+  [
+    'objects with 8 names',
+    (instance) => ({ a: Array.from({ length: 40 }, (_, i) => newNames(8, 8 * (40 * instance + i))) }),
+  ],
+])('records with %s of their own take hardly more heap than estimated', (_, metadataOf) => {
+  expect(heapPerEstimate((i) => registration('billing', `i-${i}`, metadataOf(i)))).toBeLessThan(1.2);
+});
+
+test('objects whose names differ only in their commas are estimated as different shapes', () => {
+  const estimate = (second: object) => memoryOf(registration('billing', 'one', { a: [{ 'a,b': 0, c: 0 }, second] }));
+  expect(estimate({ a: 0, 'b,c': 0 })).toBe(estimate({ x: 0, 'y,z': 0 }));
 });
