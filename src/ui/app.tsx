@@ -27,6 +27,9 @@ setTimeout(() => {
   for (const load of Object.values(pages)) load().catch(() => undefined);
 }, 10_000);
 
+/** The request for a file never fails while its member hangs. */
+const loadingMs = 3_000;
+
 const NotFound: Page = () => (
   <h1>
     No such page. <a href="#/">Overview</a>
@@ -60,12 +63,14 @@ function usePage(name: string): Page | null {
     let isWanted = true;
     const show = (page: Page) => isWanted && setLoaded({ name, page });
     const load = Object.hasOwn(pages, name) ? pages[name] : undefined;
-    if (load) {
-      load().then(
+    // While its member responds, the connection is only slow.
+    const timer = setTimeout(() => respondingUrl.value !== registryUrl() && show(NotLoaded), loadingMs);
+    (load?.() ?? Promise.resolve({ default: NotFound }))
+      .then(
         ({ default: page }) => show(page),
         () => show(NotLoaded),
-      );
-    } else show(NotFound);
+      )
+      .finally(() => clearTimeout(timer));
     return () => {
       isWanted = false;
     };

@@ -258,4 +258,26 @@ describeInBrowser('a page that stays open', () => {
       await cluster.stop();
     }
   });
+
+  it('offers a page at another member while its own hangs, and shows the page when it continues', async () => {
+    const cluster = await startCluster();
+    try {
+      const own = ((await cluster.leader()) + 1) % 3;
+      await call(cluster.url(own), 'POST', '/v1/services', registration('billing', 'billing-1'));
+      await cluster.ready();
+      await using page = await openUi(cluster.url(own), { path: '/services/billing' });
+      // The page knows all members when it has asked each of them for its watchers.
+      await page
+        .locator('section:has(.watchers)')
+        .getByText(/^(none|\d clients?)$/)
+        .waitFor();
+      await cluster.kill(own, 'SIGSTOP');
+      await page.getByRole('link', { name: 'Cluster', exact: true }).first().click();
+      await page.getByRole('link', { name: 'Open it at another member' }).waitFor({ timeout: 30_000 });
+      await cluster.kill(own, 'SIGCONT');
+      await page.getByRole('heading', { name: 'Log and snapshots' }).waitFor();
+    } finally {
+      await cluster.stop();
+    }
+  });
 });
