@@ -100,7 +100,10 @@ export class Members {
       for (const known of this.#members) if (known.failures > 0) void this.#check(known);
       return working;
     }
-    return soonestOf(this.#members);
+    // One that has failed for longer may still respond. But one that has rejected a request is the better chance.
+    const isSilent = this.#members.every(({ hasRejected }) => !hasRejected);
+    const unasked = this.#members.filter(({ address }) => !asked?.has(address));
+    return soonestOf(isSilent && unasked.length > 0 ? unasked : this.#members);
   }
 
   /**

@@ -290,3 +290,17 @@ test('a call asks the last member before it returns to one that has passed its c
   });
   expect(await result).toBe('accepted');
 });
+
+test('a call that gets no response asks each member once, also one that has failed for longer', async () => {
+  const attempts = new Attempts(restTransport, ['http://a', 'http://b', 'http://c'], { discover: false, retries: 0 });
+  onTestFinished(() => attempts.close());
+  const [, , isolated] = attempts.members.working;
+  if (!isolated) throw new Error('There are three members.');
+  // A member without a majority fails each check.
+  for (let i = 0; i < 8; i++) attempts.members.failed(isolated, Number.POSITIVE_INFINITY);
+  const result = attempts.call({}, { isWrite: false }, async (member) => {
+    if (member !== isolated.member) throw new RegistryError('service_unavailable', 'The connection was refused.');
+    return 'no leader';
+  });
+  expect(await result).toBe('no leader');
+});

@@ -128,6 +128,15 @@ class Choice(unittest.TestCase):
             rests.append(round(members.rest_seconds(members.choose()), 3))
         self.assertEqual(rests, [0.1, 0.2, 0.4, 0.8, 1.6, 3.2, 5.0, 5.0])
 
+    def test_asks_each_member_once_while_none_responds(self) -> None:
+        members = self.members(A, B)
+        down, isolated = members._members
+        for known in (down, isolated, isolated, isolated):
+            members.failed(known, self.time.now)
+        self.assertIs(members.choose([down]), isolated)
+        members.failed(down, self.time.now, busy(0.01))
+        self.assertIs(members.choose([down]), down, "it responds, and the other one may hang")
+
     def test_calls_that_fail_together_are_one_failure(self) -> None:
         members = self.members(A)
         sent_at = self.time.now

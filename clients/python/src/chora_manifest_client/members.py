@@ -109,7 +109,9 @@ class Members:
         members = self._members
         working = min((known for known in members if known.failures == 0), key=asked.__contains__, default=None)
         if working is None:
-            return min(members, key=lambda known: known.rests_until)
+            # One that has failed for longer may still respond. But one that has rejected a request is the better chance.
+            is_silent = not any(known.has_rejected for known in members)
+            return min(members, key=lambda known: (is_silent and known in asked, known.rests_until))
         self._check_rested(members)
         return working
 

@@ -133,9 +133,9 @@ class RegistryCalls:
         last: Optional[ManifestError] = None
         asked: List[KnownMember] = []
         while (attempts_left := (self._retries + 1) * self.members.count - len(asked)) > 0:
-            known = self.members.choose(asked) if asked else self.members.choose_first()
-            if last is not None and not self._may_retry_at(known, last, deadline):
+            if last is not None and not self._may_retry_at(self.members.choose(), last, deadline):
                 break
+            known = self.members.choose(asked) if asked else self.members.choose_first()
             self.check_open()
             sent_at = now()
             left_seconds = max(0.001, deadline - sent_at)
