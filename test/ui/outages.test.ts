@@ -37,7 +37,7 @@ describeInBrowser('a page that stays open', () => {
       await page.getByRole('link', { name: 'Cluster', exact: true }).first().click();
       await page.getByRole('heading', { name: 'Next step' }).waitFor();
       await page.getByRole('link', { name: 'Overview' }).click();
-      await page.getByRole('heading', { name: 'Needs attention' }).waitFor();
+      await page.getByRole('heading', { name: 'Needs attention', exact: true }).waitFor();
 
       const [second = 0, third = 0] = [0, 1, 2].filter((i) => i !== leader);
       await cluster.kill(second);

@@ -218,7 +218,7 @@ describeInBrowser('the overview', () => {
     await page.addInitScript('delete globalThis.SharedWorker');
     await advise(page);
     await page.reload();
-    await page.getByRole('heading', { name: 'Needs attention' }).waitFor();
+    await page.getByRole('heading', { name: 'Needs attention', exact: true }).waitFor();
     expect(await page.locator('.problems li').first().textContent()).toMatch(/^ClusterAlmost no disk space is left/);
     await page.locator('.problems').getByRole('link', { name: 'Cluster' }).click();
     await page.getByRole('heading', { name: 'Next step' }).waitFor();

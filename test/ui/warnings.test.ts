@@ -28,6 +28,9 @@ describeInBrowser('a cluster whose members all respond', () => {
     await reloadWithStatus(page, (status) => ({ ...status, advice: 'node-1 cannot save backups.' }));
     await page.getByText('node-1 cannot save backups.').waitFor();
     expect(await page.locator('.problems').getByRole('status').textContent()).toContain('The cluster needs attention.');
+    expect(await page.locator('h1').textContent()).toMatch(/of 1 service; the cluster needs attention\.$/);
+    await page.getByRole('link', { name: 'Services', exact: true }).first().click();
+    await page.getByRole('heading', { name: 'all are up; the cluster needs attention' }).waitFor();
     await page.getByRole('link', { name: 'Cluster', exact: true }).first().click();
     await page.locator('.cluster h1 .warn', { hasText: 'Needs attention.' }).waitFor();
   });

@@ -7,6 +7,7 @@ import type { Page } from '../app.tsx';
 import { hasLeader, isLost } from '../live/freshness.ts';
 import { replacedClusters, useView } from '../live/use-view.ts';
 import { ChangeList } from '../parts/change-list.tsx';
+import { ClusterAttention, hasAdvice } from '../parts/cluster-attention.tsx';
 import { countedServices } from '../parts/counted-services.ts';
 import { Loading } from '../parts/loading.tsx';
 import { LostSince } from '../parts/lost-bar.tsx';
@@ -106,7 +107,10 @@ function Headline({ status, overview }: { readonly status: ClusterStatus; readon
           </a>
         </>
       )}
-      {problems + unknown === 0 && instances > 0 && isComplete && ', all up'}.
+      {problems + unknown === 0 &&
+        isComplete &&
+        (hasAdvice(status) ? <ClusterAttention /> : instances > 0 && ', all up')}
+      .
     </h1>
   );
 }

@@ -5,6 +5,7 @@ import type { CatalogQuery, ServiceSummary } from '../../registry/service.ts';
 import type { Page } from '../app.tsx';
 import { hasLeader } from '../live/freshness.ts';
 import { useView } from '../live/use-view.ts';
+import { ClusterAttention, hasAdvice } from '../parts/cluster-attention.tsx';
 import { countedServices, numberOfServices } from '../parts/counted-services.ts';
 import { Loading } from '../parts/loading.tsx';
 import { LostSince } from '../parts/lost-bar.tsx';
@@ -180,6 +181,7 @@ function AllServices({ query }: { readonly query: Query }) {
 
 function Headline({ overview }: { readonly overview: Overview }) {
   const { instances, instances_up, problems_total } = overview;
+  const { value: status } = useView('status', []);
   const isFine = problems_total === 0;
   const are = hasLeader.value ? 'are' : 'were';
   return (
@@ -190,6 +192,7 @@ function Headline({ overview }: { readonly overview: Overview }) {
       </span>
       {isFine && instances_up === instances && `all ${are} up`}
       {isFine && instances_up < instances && `${count(instances_up)} ${are} up`}
+      {isFine && hasAdvice(status) && <ClusterAttention />}
       {!isFine && (
         <a class="warn" href={linkTo('services', null, { status: needsAttention })}>
           {counted(problems_total, 'service')} {!hasLeader.value ? 'needed' : problems_total === 1 ? 'needs' : 'need'}{' '}

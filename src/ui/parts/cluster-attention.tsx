@@ -1,0 +1,20 @@
+import type { ClusterStatus } from '../../registry/service.ts';
+import { hasLeader } from '../live/freshness.ts';
+import { linkTo } from '../route.ts';
+
+/** All instances can be up while the cluster rejects new ones. Without a leader, the headline says that its data is old. */
+export function hasAdvice(status: ClusterStatus | null): boolean {
+  return hasLeader.value && status !== null && status.advice !== null;
+}
+
+/** The end of a headline that would say that all is well. */
+export function ClusterAttention() {
+  return (
+    <>
+      ;{' '}
+      <a class="warn" href={linkTo('cluster')}>
+        the cluster needs attention
+      </a>
+    </>
+  );
+}
