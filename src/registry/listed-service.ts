@@ -345,11 +345,13 @@ export class ListedService {
   }
 
   /** Whether it has the status, and for each other condition an instance that meets it. */
-  meets({ status, tags = [], interface: type, environment, metadata }: CatalogConditions): boolean {
+  meets({ status, tags = [], interface: type, environment, version, metadata }: CatalogConditions): boolean {
     return (
       tags.every((tag) => this.#tags.countOf(tag) > 0) &&
       (type === undefined || this.#interfaces.countOf(type) > 0) &&
       (environment === undefined || this.sizeIn(environment) > 0) &&
+      (version === undefined || this.#versions.countOf(version) > 0) &&
+      (metadata?.region === undefined || this.#regions.countOf(metadata.region) > 0) &&
       (metadata?.owner === undefined || this.#owners.countOf(metadata.owner) > 0) &&
       (status === undefined || status === (environment === undefined ? this : this.summaryIn(environment)).status)
     );

@@ -46,6 +46,12 @@ const version = z
   .max(100, 'must have at most 100 characters')
   .refine((text) => rangeOf(text) !== null, 'must be a version such as "1.2.3" or a range such as "^1.2" or ">=2 <4"');
 
+/** For the catalog: matching a range against all versions of all services would block the member. */
+const exactVersion = z
+  .string()
+  .max(256, 'must have at most 256 characters')
+  .regex(/^\d+\.\d+\.\d+([-+]\S+)?$/, 'must be an exact version such as "1.2.3", because the catalog accepts no range');
+
 /** Keys of the metadata that have a parameter of their own beside `metadata.KEY`. */
 const metadataParameters = ['region', 'owner'] as const;
 
@@ -136,6 +142,7 @@ export function parseCatalogQuery(raw: Raw, alsoAllowed: readonly string[] = [])
     tags: tagsOf(raw),
     interface: optional(raw, 'interface', interfaceType),
     environment: optional(raw, 'environment', environment),
+    version: optional(raw, 'version', exactVersion),
     metadata: metadataOf(raw),
     limit: wholeNumber(raw, 'limit', catalogLimit),
     cursor: optional(raw, 'cursor', cursor),

@@ -95,6 +95,8 @@ export const catalogFilters = [
   'tag',
   'interface',
   'environment',
+  'version',
+  'region',
   'owner',
 ] as const satisfies readonly FilterParameter[];
 

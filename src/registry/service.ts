@@ -101,8 +101,10 @@ export interface CatalogConditions {
   readonly interface?: string | undefined;
   /** An instance has this environment. The status, the versions and the numbers are then those of this environment. */
   readonly environment?: string | undefined;
-  /** An instance has this owner. */
-  readonly metadata?: { readonly owner?: string } | undefined;
+  /** An instance has exactly this version. Ranges are rejected. */
+  readonly version?: string | undefined;
+  /** An instance has this owner, and an instance is in this region. */
+  readonly metadata?: { readonly owner?: string; readonly region?: string } | undefined;
 }
 
 /** Which services of the catalog to return. Validated by `parseCatalogQuery`. */

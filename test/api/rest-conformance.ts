@@ -498,13 +498,15 @@ export function restConformance(where: string, start: Start, skipped: readonly s
         for (const filter of ['tag=core', 'owner=payments', 'interface=CLI', 'status=up&limit=10000&tag=core']) {
           expect((await ask({ path: `/v1/catalog?${filter}` })).body).toEqual([billing]);
         }
-        for (const filter of ['status=unhealthy', 'environment=staging']) {
+        for (const filter of ['status=unhealthy', 'environment=staging', 'version=9.9.9', 'region=nowhere']) {
           expect((await ask({ path: `/v1/catalog?${filter}` })).body).toEqual([]);
         }
         const known = { 'if-none-match': whole.headers.etag ?? '' };
         expect((await ask({ path: '/v1/catalog', headers: known })).status).toBe(304);
-        const refused = await ask({ path: '/v1/catalog?region=eu' });
-        expect([refused.status, errorOf(refused)]).toEqual([400, { error: 'invalid_parameter', field: 'region' }]);
+        const refused = await ask({ path: '/v1/catalog?dependency=ledger' });
+        expect([refused.status, errorOf(refused)]).toEqual([400, { error: 'invalid_parameter', field: 'dependency' }]);
+        const range = await ask({ path: '/v1/catalog?version=1.x' });
+        expect([range.status, errorOf(range).field]).toEqual([400, 'version']);
       });
 
       test('the overview with what is registered, and the services that need attention', async () => {

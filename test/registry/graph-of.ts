@@ -52,7 +52,7 @@ export function summariesOf(instances: Iterable<Listed>): ServiceSummary[] {
 /** Whether a summary with all its values meets the conditions. */
 export function meetsConditions(
   service: ServiceSummary,
-  { status, tags, interface: type, environment, metadata }: CatalogConditions,
+  { status, tags, interface: type, environment, version, metadata }: CatalogConditions,
   instances: readonly Listed[],
 ) {
   const own = instances.filter(({ registration }) => registration.name === service.name);
@@ -61,6 +61,8 @@ export function meetsConditions(
     status === undefined || service.status === status,
     (tags ?? []).every((tag) => service.tags.includes(tag)),
     type === undefined || service.interfaces.includes(type),
+    version === undefined || own.some(({ registration }) => registration.version === version),
+    metadata?.region === undefined || own.some(({ registration }) => registration.metadata.region === metadata.region),
     metadata?.owner === undefined || service.owners.includes(metadata.owner),
   ].every(Boolean);
 }

@@ -50,8 +50,8 @@ describeInBrowser('unusual values', () => {
 describeInBrowser('the web UI, with unusual URLs and instances', () => {
   it.each(['services', 'timeline'])('names filters in the URL that the page %s does not have', async (name) => {
     await using registry = await startWith(instancesOf('mail', 1));
-    await using page = await openUi(registry.url, { path: `/${name}?name=mail&version=2.0.0` });
-    await page.getByText('This page cannot filter by version.').waitFor();
+    await using page = await openUi(registry.url, { path: `/${name}?name=mail&dependency=billing` });
+    await page.getByText('This page cannot filter by dependency.').waitFor();
   });
 
   it('says that it uses only the last value of a repeated filter', async () => {

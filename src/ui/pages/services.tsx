@@ -9,8 +9,9 @@ import { ClusterAttention, hasAdvice } from '../parts/cluster-attention.tsx';
 import { countedServices, numberOfServices } from '../parts/counted-services.ts';
 import { Loading } from '../parts/loading.tsx';
 import { LostSince } from '../parts/lost-bar.tsx';
+import { compareNaturally } from '../parts/natural-order.ts';
 import { count, counted } from '../parts/time.tsx';
-import { Choice, environments, NameFilter, Tools } from '../parts/tools.tsx';
+import { Choice, environments, NameFilter, TextFilter, Tools } from '../parts/tools.tsx';
 import { linkTo, type Route, replaceRoute, unknownParameters } from '../route.ts';
 import { Service } from './service.tsx';
 import { ServiceTable } from './service-table.tsx';
@@ -26,14 +27,17 @@ const defaultLimit = 1_000;
 /** So many names fit into a URL. With more problems, the page reads all matching services and picks them. */
 const maxNamed = 100;
 
+/** Thousands of options would block input. The URL can name the others. */
+const maxVersions = 200;
+
 /** The filters of `GET /v1/catalog`, by the names that they have there. The URL of this page has the same. */
-const filters = ['name', 'status', 'tag', 'interface', 'environment', 'owner'] as const;
+const filters = ['name', 'status', 'tag', 'interface', 'environment', 'owner', 'version', 'region'] as const;
 
 /** Not a status of the API: the services that `GET /v1/overview` names as problems. */
 const needsAttention = 'attention';
 
 function queryFor(
-  { name, status, tag, interface: type, environment, owner }: Query,
+  { name, status, tag, interface: type, environment, owner, version, region }: Query,
   problems: readonly Problem[],
 ): CatalogQuery {
   return {
@@ -42,7 +46,8 @@ function queryFor(
     tags: tag ? [tag] : undefined,
     interface: type,
     environment,
-    metadata: owner ? { owner } : undefined,
+    version,
+    metadata: owner || region ? { ...(owner && { owner }), ...(region && { region }) } : undefined,
     ...(status === needsAttention
       ? { services: problems.length > maxNamed ? undefined : problems.map(({ service }) => service) }
       : { status: status as QueryableStatus | undefined }),
@@ -216,6 +221,10 @@ function Filters({ query, all }: FiltersProps) {
       tag: valuesOf(({ tags }) => tags),
       interface: valuesOf(({ interfaces }) => interfaces),
       owner: valuesOf(({ owners }) => owners),
+      version: valuesOf(({ versions }) => versions)
+        .sort(compareNaturally)
+        .reverse()
+        .slice(0, maxVersions),
     };
   }, [all]);
   const change = (filter: string, value: string) => {
@@ -241,6 +250,8 @@ function Filters({ query, all }: FiltersProps) {
       {select('owner', 'Owner', chosen('owner'))}
       {select('tag', 'Tag', chosen('tag'))}
       {select('interface', 'Interface', chosen('interface'))}
+      {select('version', 'Version', chosen('version'))}
+      <TextFilter title="Region" value={query.region} onChange={(region) => change('region', region)} />
     </>
   );
 }

@@ -34,30 +34,33 @@ export function Tools({ request, ignored, children }: ToolsProps) {
   );
 }
 
-interface NameFilterProps {
+interface TextFilterProps {
+  readonly title: string;
   readonly value: string | undefined;
   readonly onChange: (value: string) => void;
+  readonly isLowerCase?: boolean;
 }
 
 /** Names have no capital letters, but phones begin with one. */
-function nameIn({ value }: HTMLInputElement): string {
-  return value.trim().toLowerCase();
+export function NameFilter(props: Pick<TextFilterProps, 'value' | 'onChange'>) {
+  return <TextFilter title="Name starts with" isLowerCase {...props} />;
 }
 
-export function NameFilter({ value = '', onChange }: NameFilterProps) {
+export function TextFilter({ title, value = '', onChange, isLowerCase }: TextFilterProps) {
   const field = useRef<HTMLInputElement>(null);
+  const textIn = (input: HTMLInputElement) => (isLowerCase ? input.value.toLowerCase() : input.value).trim();
   // Only if something else changes the filter: a new value would move the cursor while somebody types.
   useLayoutEffect(() => {
-    if (field.current && nameIn(field.current) !== value) field.current.value = value;
+    if (field.current && textIn(field.current) !== value) field.current.value = value;
   }, [value]);
   return (
     <input
       ref={field}
       type="search"
-      placeholder="Name starts with"
-      aria-label="Name starts with"
+      placeholder={title}
+      aria-label={title}
       autocapitalize="none"
-      onInput={({ currentTarget }) => onChange(nameIn(currentTarget))}
+      onInput={({ currentTarget }) => onChange(textIn(currentTarget))}
     />
   );
 }

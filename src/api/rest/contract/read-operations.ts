@@ -21,7 +21,7 @@ export const getCatalog = {
   prefixes: ['/v1'],
   summary: 'List services',
   description:
-    'Returns all services with their versions and the number of instances in each status, sorted by name. status selects services by their own status; tag, interface, environment and owner select services with an instance that has the value. With environment, the status, the versions and the numbers of instances are those of that environment.',
+    'Returns all services with their versions and the number of instances in each status, sorted by name. status selects services by their own status; tag, interface, environment, version, region and owner select services with an instance that has the value. Here, version must be an exact version, not a range. With environment, the status, the versions and the numbers of instances are those of that environment.',
   query: [...catalogFilters, 'limit', 'cursor', 'consistency', ...holdParameters],
   limit: catalogLimit.default(maxLimit),
   responses: readResponses('Services.', 'Catalog', ['X-Total-Count', 'X-Manifest-Cursor', 'Link']),

@@ -1,0 +1,25 @@
+import type { Page } from 'playwright-core';
+import { expect, it } from 'vitest';
+import { describeInBrowser, openUi } from './browser.ts';
+import { instancesOf, startWith } from './registry.ts';
+
+async function expectListed(page: Page, names: readonly string[]): Promise<void> {
+  await expect.poll(() => page.locator('table.services td b').allTextContents(), { timeout: 20_000 }).toEqual(names);
+}
+
+describeInBrowser('the list of services', () => {
+  it('filters by version and region, and has both in its URL', async () => {
+    await using registry = await startWith([
+      ...instancesOf('billing', 1, { version: '2.0.0', metadata: { region: 'EU' } }),
+      ...instancesOf('mail', 1, { version: '2.0.0', metadata: { region: 'US' } }),
+      ...instancesOf('shop', 1, { metadata: { region: 'EU' } }),
+    ]);
+    await using page = await openUi(registry.url, { path: '/services?region=EU' });
+    await expectListed(page, ['billing', 'shop']);
+    await page.getByRole('combobox', { name: 'Version' }).selectOption('2.0.0');
+    await expectListed(page, ['billing']);
+    await page.getByRole('searchbox', { name: 'Region' }).fill('US');
+    await expectListed(page, ['mail']);
+    expect(page.url()).toContain('#/services?region=US&version=2.0.0');
+  });
+});
