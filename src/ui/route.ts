@@ -19,12 +19,16 @@ export function parseRoute(hash: string): Route {
     .filter(([, value]) => value !== '')
     .map(([key, value]) => [key, key === 'name' || key === 'service' ? value.toLowerCase() : value] as const);
   const query = Object.fromEntries(parameters);
+  // The list of services requires all tags. A tag has no comma.
+  const tags = page === 'services' ? parameters.filter(([key]) => key === 'tag') : [];
+  if (tags.length > 0) query.tag = tags.map(([, tag]) => tag).join();
+  const unused = parameters.filter((each) => !tags.includes(each) && query[each[0]] !== each[1]);
   return {
     page,
     // Names of services have no capital letters, but people write them with some.
     subject: subject ? decoded(subject).toLowerCase() : null,
     query,
-    repeated: [...new Set(parameters.filter(([key, value]) => query[key] !== value).map(([key]) => key))],
+    repeated: [...new Set(unused.map(([key]) => key))],
   };
 }
 

@@ -22,4 +22,16 @@ describeInBrowser('the list of services', () => {
     await expectListed(page, ['mail']);
     expect(page.url()).toContain('#/services?region=US&version=2.0.0');
   });
+
+  it('requires all tags in its URL, as the API does', async () => {
+    await using registry = await startWith([
+      ...instancesOf('billing', 1, { metadata: { tags: ['core', 'pci'] } }),
+      ...instancesOf('mail', 1, { metadata: { tags: ['pci'] } }),
+    ]);
+    await using page = await openUi(registry.url, { path: '/services?tag=core&tag=pci' });
+    await expectListed(page, ['billing']);
+    await page.getByRole('button', { name: 'Owner' }).click();
+    expect(await page.locator('.request a').textContent()).toBe('GET /v1/catalog?tag=core&tag=pci');
+    expect(await page.locator('.tools .warn').count()).toBe(0);
+  });
 });

@@ -43,7 +43,7 @@ function queryFor(
   return {
     limit,
     name,
-    tags: tag ? [tag] : undefined,
+    tags: tag?.split(','),
     interface: type,
     environment,
     version,
@@ -63,6 +63,8 @@ function requestFor(query: Query, problems: readonly Problem[], total: number): 
     const value = query[filter];
     if (filter === 'status' && value === needsAttention) {
       for (const { service } of problems) parameters.append('service', service);
+    } else if (filter === 'tag') {
+      for (const tag of value?.split(',') ?? []) parameters.append('tag', tag);
     } else if (value) parameters.set(filter, value);
   }
   if (total > defaultLimit) parameters.set('limit', String(limit));
