@@ -6,8 +6,9 @@ import { nextStep } from '../../registry/next-step.ts';
 import type { FailedRegion, Overview, Problem, ProblemKind } from '../../registry/overview.ts';
 import type { ClusterStatus } from '../../registry/service.ts';
 import { nowMs } from '../live/clock.ts';
-import { hasLeader, isLost } from '../live/freshness.ts';
+import { hasLeader, isLost, leaderlessSinceMs } from '../live/freshness.ts';
 import { replacedClusters, useView } from '../live/use-view.ts';
+import { isElecting } from '../parts/election.ts';
 import { useHeldOrder } from '../parts/held-order.ts';
 import { Icon, type IconName } from '../parts/icon.tsx';
 import { isDownInProduction } from '../parts/service-icon.ts';
@@ -116,9 +117,15 @@ export function Problems({ status, overview, history }: ProblemsProps) {
 
 /** What is wrong with the cluster itself can stop all services from finding each other. */
 function Advice({ status }: { readonly status: ClusterStatus }) {
+  const isStopped =
+    status.leader === null
+      ? !isElecting(status, (nowMs.value - leaderlessSinceMs.value) / 1_000)
+      : writeBlockers(status).length > 0;
+  // The present state began with the latest loss of a member. The API has no time for other advice.
+  const silentMs = status.members.flatMap(({ reachable, last_contact_ms: ms }) => (reachable ? [] : (ms ?? [])));
   return (
     <>
-      <Icon name="unhealthy" isNamed={false} />
+      <Icon name={isStopped ? 'missing' : 'unhealthy'} isNamed={false} />
       <div>
         <p>
           <a href={linkTo('cluster')}>
@@ -127,6 +134,14 @@ function Advice({ status }: { readonly status: ClusterStatus }) {
         </p>
         <p>{nextStep(status)}</p>
       </div>
+      {silentMs.length > 0 && (
+        <>
+          <span class="history" />
+          <div class="since">
+            <Since time={new Date(Date.parse(status.at) - Math.min(...silentMs)).toISOString()} />
+          </div>
+        </>
+      )}
     </>
   );
 }
