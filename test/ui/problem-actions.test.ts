@@ -29,7 +29,7 @@ describeInBrowser('the action of a problem', () => {
     await using page = await openUi(registry.url);
     expect(await open(page, 'Start it', 'ledger')).toContain('wait ledger --environment production');
     expect((await page.locator('.problems li').allInnerTexts()).join()).toMatch(
-      /^ledger no instance up in production\s+None registered in production, 2 of 2 up in staging\.\s+Breaks billing in production\./,
+      /^ledger no instance up in production\s+None registered in production, 2 of 2 up in staging\.\s+Breaks billing in production\. The list covers all environments\./,
     );
     expect(await page.locator('.strip .bad').textContent()).toBe('ledger');
     await page.goto(`${registry.url}/ui/#/services/billing`);

@@ -34,4 +34,11 @@ describeInBrowser('the list of services', () => {
     expect(await page.locator('.request a').textContent()).toBe('GET /v1/catalog?tag=core&tag=pci');
     expect(await page.locator('.tools .warn').count()).toBe(0);
   });
+
+  it('says which services "Needed by" counts', async () => {
+    await using registry = await startWith(instancesOf('billing', 1));
+    await using page = await openUi(registry.url, { path: '/services' });
+    const title = await page.getByRole('columnheader', { name: 'Needed by' }).getAttribute('title');
+    expect(title).toMatch(/^Registered services .* in all environments\./);
+  });
 });

@@ -316,7 +316,7 @@ function Impact({ problem }: { readonly problem: Problem }) {
         </Fragment>
       ))}
       {others > 0 && ` and ${count(others)} more`}
-      {isDownInProduction(problem) && ' in production'}.
+      {isDownInProduction(problem) && ' in production. The list covers all environments'}.
     </>
   );
 }

@@ -23,6 +23,7 @@ const strokesOfDraining = 10;
 
 interface Column {
   readonly title: string;
+  readonly explanation?: string;
   /** Services are sorted by it. */
   readonly key: (service: ServiceSummary, removed: number) => string | number;
   readonly class?: string;
@@ -121,6 +122,8 @@ const columns: Readonly<Record<string, Column>> = {
   },
   dependents: {
     title: 'Needed by',
+    explanation:
+      'Registered services that need it directly, in all environments. If it has a problem, also services whose last instances expired.',
     class: 'wide number',
     key: ({ dependents }) => dependents,
     isDescendingFirst: true,
@@ -213,13 +216,18 @@ export function ServiceTable({ services, shown, gone, problems, query }: TablePr
   const table = useRef<HTMLTableElement>(null);
   const maxStrokes = useMaxStrokes(table);
   const order = orderOf(query.sort);
-  const titleOf = ([name, { title, class: className, isDescendingFirst }]: readonly [string, Column]) => {
+  const titleOf = ([name, { title, explanation, class: className, isDescendingFirst }]: readonly [string, Column]) => {
     const isSorted = order.name === name;
     const isDescending = isSorted ? !order.isDescending : isDescendingFirst;
     const next = linkTo('services', null, { ...query, sort: isDescending ? `-${name}` : name });
     const direction = order.isDescending ? 'descending' : 'ascending';
     return (
-      <th key={name} class={`${name} ${className ?? ''}`} aria-sort={isSorted ? direction : undefined}>
+      <th
+        key={name}
+        title={explanation}
+        class={`${name} ${className ?? ''}`}
+        aria-sort={isSorted ? direction : undefined}
+      >
         <button type="button" onClick={() => replaceRoute(next)}>
           {title}
           {isSorted && <span aria-hidden="true">{order.isDescending ? ' ↓' : ' ↑'}</span>}
