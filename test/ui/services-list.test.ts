@@ -41,4 +41,10 @@ describeInBrowser('the list of services', () => {
     const title = await page.getByRole('columnheader', { name: 'Needed by' }).getAttribute('title');
     expect(title).toMatch(/^Registered services .* in all environments\./);
   });
+
+  it('sorts the numbers in names by their value', async () => {
+    await using registry = await startWith(['svc-10', 'svc-8', 'svc-9'].flatMap((name) => instancesOf(name, 1)));
+    await using page = await openUi(registry.url, { path: '/services' });
+    await expectListed(page, ['svc-8', 'svc-9', 'svc-10']);
+  });
 });

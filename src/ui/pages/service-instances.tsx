@@ -1,5 +1,5 @@
 import { Fragment } from 'preact';
-import { useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
+import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { fieldsOf } from '../../registry/differences.ts';
 import { defaultWeight } from '../../registry/maintenance.ts';
 import type { InstanceRecord, Ttl } from '../../registry/records.ts';
@@ -12,7 +12,7 @@ import { FieldName } from '../parts/field-name.tsx';
 import { useHeldOrder } from '../parts/held-order.ts';
 import { Icon } from '../parts/icon.tsx';
 import { InstanceId, isLongId } from '../parts/instance-id.tsx';
-import { compareNaturally } from '../parts/natural-order.ts';
+import { useNaturalOrder } from '../parts/natural-order.ts';
 import { clockOffsetMs, count, duration, exactDuration, exactTime, inSeconds, Since } from '../parts/time.tsx';
 import { linkTo, replaceRoute } from '../route.ts';
 import { usedSeconds } from './lease.ts';
@@ -52,7 +52,7 @@ export function Instances({ service, instances, versionCounts, nextRemovalAt, fa
   useLayoutEffect(() => table.current?.querySelector('.details')?.scrollIntoView({ block: 'nearest' }), [open]);
   const orderOf = (instance: InstanceRecord) => rankOf(instance) - (failing.includes(instance.id) ? 0.5 : 0);
   const countOf = ({ version }: InstanceRecord) => versionCounts[version] ?? 0;
-  const byId = useSortedById(instances);
+  const byId = useNaturalOrder(instances, ({ id }) => id);
   const sorted = byId.toSorted((one, other) => orderOf(one) - orderOf(other) || countOf(one) - countOf(other));
   const [rows, events, removed] = useHeldOrder(sorted, ({ id }) => id);
   const shown = rows.filter(({ id }, i) => i < limit || id === open);
@@ -132,16 +132,6 @@ export function Instances({ service, instances, versionCounts, nextRemovalAt, fa
       )}
     </section>
   );
-}
-
-/** Begins with the order from before. Sorting thousands anew with each heartbeat would block input. */
-function useSortedById(instances: readonly InstanceRecord[]): readonly InstanceRecord[] {
-  const ids = useRef<readonly string[]>([]);
-  return useMemo(() => {
-    const byId = new Map(instances.map((instance) => [instance.id, instance]));
-    ids.current = [...new Set([...ids.current, ...byId.keys()])].filter((id) => byId.has(id)).sort(compareNaturally);
-    return ids.current.flatMap((id) => byId.get(id) ?? []);
-  }, [instances]);
 }
 
 function isEqual(one: Ttl, other: Ttl): boolean {

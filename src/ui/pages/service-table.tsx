@@ -5,7 +5,7 @@ import type { ServiceSummary } from '../../registry/service.ts';
 import { useHeldOrder } from '../parts/held-order.ts';
 import { Icon, type IconName } from '../parts/icon.tsx';
 import { InstanceId } from '../parts/instance-id.tsx';
-import { compareNaturally } from '../parts/natural-order.ts';
+import { compareNaturally, useNaturalOrder } from '../parts/natural-order.ts';
 import { iconOfService, isDownInProduction } from '../parts/service-icon.ts';
 import { Strokes } from '../parts/strokes.tsx';
 import { count, Since } from '../parts/time.tsx';
@@ -188,7 +188,6 @@ function nameOf(row: Row): string {
 }
 
 interface TableProps {
-  /** Sorted by name. */
   readonly services: readonly ServiceSummary[];
   /** The filters and the sorting. With others, the rows move also while the pointer is on one. */
   readonly shown: string;
@@ -206,10 +205,11 @@ export function withLostDependents(service: ServiceSummary, problem: Problem | u
 }
 
 export function ServiceTable({ services, shown, gone, problems, query }: TableProps) {
+  const byName = useNaturalOrder(services, ({ name }) => name);
   const sorted = useMemo<readonly Row[]>(() => {
-    const registered = services.map((service) => withLostDependents(service, problems.get(service.name)));
+    const registered = byName.map((service) => withLostDependents(service, problems.get(service.name)));
     return [...gone, ...inOrder(registered, problems, query.sort)];
-  }, [gone, services, problems, query.sort]);
+  }, [gone, byName, problems, query.sort]);
   const [rows, events, removed] = useHeldOrder(sorted, nameOf, shown);
   const names = useMemo(() => rows.map(nameOf), [rows]);
   const { body, begin, end, isFilled, abovePx, belowPx } = useVisibleRows(names);

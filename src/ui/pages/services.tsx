@@ -218,13 +218,13 @@ interface FiltersProps {
 
 function Filters({ query, all }: FiltersProps) {
   const choices = useMemo(() => {
-    const valuesOf = (list: (service: ServiceSummary) => readonly string[]) => [...new Set(all.flatMap(list))].sort();
+    const valuesOf = (list: (service: ServiceSummary) => readonly string[]) =>
+      [...new Set(all.flatMap(list))].sort(compareNaturally);
     return {
       tag: valuesOf(({ tags }) => tags),
       interface: valuesOf(({ interfaces }) => interfaces),
       owner: valuesOf(({ owners }) => owners),
       version: valuesOf(({ versions }) => versions)
-        .sort(compareNaturally)
         .reverse()
         .slice(0, maxVersions),
     };
