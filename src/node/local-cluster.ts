@@ -1,5 +1,5 @@
 import { memberIds } from '../raft/membership.ts';
-import type { NodeId, RaftStatus } from '../raft/types.ts';
+import type { Founder, NodeId, RaftStatus } from '../raft/types.ts';
 import { writeBlockers } from '../registry/commit-ability.ts';
 import { type FigureHistory, type Load, loadFigures, type MemberFigures } from '../registry/figures.ts';
 import { latestLevel } from '../registry/levels.ts';
@@ -21,7 +21,7 @@ import { ClusterAdvice } from './cluster-advice.ts';
 import { CopyDetector } from './copy-detector.ts';
 import { FigureKeeper, type LoadValues } from './figure-keeper.ts';
 import { type HeardReport, MemberReports } from './member-reports.ts';
-import { isRejoining, memberRoleOf, successorOf } from './membership-keeper.ts';
+import { adviceOnReplacement, isRejoining, memberRoleOf, successorOf } from './membership-keeper.ts';
 import { isUpToDate } from './read-gate.ts';
 import { SharedWork } from './shared-work.ts';
 import type { Watcher } from './subscription.ts';
@@ -35,6 +35,7 @@ export interface LocalClusterHost {
     readonly isServing: boolean;
     readonly advice: string | null;
     readonly clusterIdentity: string | null;
+    readonly founders: readonly Founder[];
     /** Whether the cluster began with a backup. */
     readonly isRestored: boolean;
     /** Whether `peer` runs and waits until it can take part in a cluster. */
@@ -295,11 +296,19 @@ export class LocalCluster implements ClusterService {
       tolerated,
     );
     const blocked = blockedWritesAdvice(writeBlockers({ leader: raft.leaderId, members }));
+    const unplaced = learners.map((id) => adviceOnReplacement(id, raft.membership, founding.founders, this));
     return {
       at: this.#byLeader(this.#host.wallMs()),
       cluster_id: this.#settings.clusterId,
       cluster_identity: founding.clusterIdentity,
-      advice: combined([blocked, this.advice, this.#advice.onClients, ...drained.map(drainedAdvice), needed]),
+      advice: combined([
+        blocked,
+        this.advice,
+        ...unplaced,
+        this.#advice.onClients,
+        ...drained.map(drainedAdvice),
+        needed,
+      ]),
       node: this.#settings.nodeId,
       leader: raft.leaderId,
       leader_since: timestampOf(leader?.term === raft.term ? leader.leadsSinceMs : 0),

@@ -5,6 +5,7 @@ import type { MemberRole } from '../registry/member-role.ts';
 import { isAddress } from '../transport/address.ts';
 import { RepeatedReasons } from '../transport/repeated-reasons.ts';
 import type { OperatorRequest } from '../transport/transport.ts';
+import { removeCommand } from './advice-text.ts';
 import { directoriesOf } from './known-members.ts';
 
 /** A learner with fewer missing entries than this can vote without delaying writes. */
@@ -145,12 +146,19 @@ export class MembershipKeeper {
       if (old === null) continue;
       if (isMember(membership, old)) {
         if (this.#replace(old, id, status)) return;
-      } else if (votesSoon(membership, id)) ready.push(id);
+      } else if (votesSoon(membership, id) && this.#mayVote(id, old, ready, membership)) ready.push(id);
     }
     const [standby] = caughtUp.filter((id) => learnerRoleOf(membership, id) === 'standby');
     if (ready.length > 0 && canLoseNewVoter(membership.voters, this.#working(membership.voters, status), ready))
       this.#promote(ready, membership);
     else if (standby !== undefined) this.#replaceLostVoter(standby, status);
+  }
+
+  /** @param ready those that get their vote in the same change */
+  #mayVote(id: NodeId, old: NodeId, ready: readonly NodeId[], membership: Membership): boolean {
+    const advice = adviceOnReplacement(id, membership, this.#host.founders(), this.#host);
+    if (advice !== null && this.#refusals.isDue('replaces')) this.#logger.warn({ peer: id }, advice);
+    return advice === null && (old === '' || !ready.some((other) => this.#host.replacedBy(other) === old));
   }
 
   #promote(ready: readonly NodeId[], membership: Membership): void {
@@ -263,6 +271,30 @@ export function memberRoleOf(membership: Membership, id: NodeId): MemberRole {
 
 export function votesSoon(membership: Membership, id: NodeId): boolean {
   return membership.learners.includes(id) && memberRoleOf(membership, id) === 'voter';
+}
+
+/** Whether this member waits for its first vote. One that lost its data still has its place. */
+export function isNewLearner(membership: Membership, id: NodeId): boolean {
+  return membership.learners.includes(id) && !learnerRoleOf(membership, id);
+}
+
+/** Why this learner has no place to take, and would be one more voter; `null` if it may vote. */
+export function adviceOnReplacement(
+  id: NodeId,
+  membership: Membership,
+  founders: readonly Founder[],
+  host: Pick<MembershipHost, 'replacedBy'>,
+): string | null {
+  const old = isNewLearner(membership, id) ? host.replacedBy(id) : null;
+  if (!old || isMember(membership, old)) return null;
+  const otherwise = `To add ${id} as one more voter, restart it without "replaces" in its options.`;
+  if (!directoriesOf(founders, membership).some((each) => each.id === old)) {
+    return `${id} gets no vote, because its --replaces names "${old}", which was never a member. Restart it with the correct name. ${otherwise}`;
+  }
+  // A member that was only removed still needs its replacement.
+  const first = memberIds(membership).find((each) => !isNewLearner(membership, each) && host.replacedBy(each) === old);
+  if (first === undefined) return null;
+  return `${id} gets no vote, because ${first} has already replaced ${old}. Run ${removeCommand(id)}. ${otherwise}`;
 }
 
 /** Whether this member lost its data, and the cluster still depends on all the others as if it were away. */

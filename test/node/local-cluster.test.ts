@@ -90,7 +90,14 @@ beforeEach(() => {
   historyFailure = null;
   areBackupsFailing = false;
   pauses = 0;
-  founding = { isServing: true, advice: null, clusterIdentity: 'd00d', isRestored: false, isWaiting: () => false };
+  founding = {
+    isServing: true,
+    advice: null,
+    clusterIdentity: 'd00d',
+    founders: [],
+    isRestored: false,
+    isWaiting: () => false,
+  };
   load = {
     heartbeats_per_second: 12.5,
     writes_per_second: 0,

@@ -111,10 +111,17 @@ test('a leader whose own disk hangs does not remove a member that the cluster ne
   expect(core.transferLeadership).toHaveBeenCalled();
 });
 
+/** `x` was removed. */
+const founders = () => [{ id: 'x', incarnation: '' }];
+
 /** What the leader `a` does when the learner `n` has caught up. */
 function afterTick(voters: readonly string[], replaces: string | null, stopped: readonly string[] = []) {
   const peers = Object.fromEntries(stopped.map((id) => [id, { recentlyActive: false }]));
-  const { keeper, core, status } = leading(voters, { ...peers, n: {} }, { replacedBy: () => replaces });
+  const { keeper, core, status } = leading(
+    voters,
+    { ...peers, n: {} },
+    { founders, replacedBy: (id) => (id === 'n' ? replaces : '') },
+  );
   if (replaces === 's') status.membership.joined = [{ id: 's', incarnation: '', address: '', role: 'standby' }];
   status.membership.learners = ['n', ...status.membership.joined.map(({ id }) => id)];
   keeper.tick();
@@ -134,7 +141,16 @@ test.each([
   ['takes the place of the only member', 'a', 'a', '', ['voters n']],
   ['does not vote if the old member has become a standby', 'abc', 's', '', ['voters abc standby n']],
   ['is added if the old member has left', 'abc', 'x', '', ['voters abcn']],
+  ['gets no vote if the old member never existed', 'abc', 'y', '', []],
   ['gets no vote before it has reported whom it replaces', 'abc', null, '', []],
 ])('a replacement %s', (_title, voters, replaces, stopped, expected) => {
   expect(afterTick([...voters], replaces, [...stopped])).toEqual(expected);
+});
+
+test('only one of two replacements of a removed member gets its vote', () => {
+  const replacedBy = (id: string) => ('mn'.includes(id) ? 'x' : '');
+  const { keeper, core, status } = leading(['a', 'b'], { m: {}, n: {} }, { founders, replacedBy });
+  status.membership.learners = ['m', 'n'];
+  keeper.tick();
+  expect(core.changeMembership).toHaveBeenCalledWith(expect.objectContaining({ voters: ['a', 'b', 'm'] }));
 });

@@ -362,3 +362,33 @@ test('a member joins no cluster that another one has left over from an earlier t
   await votersAre((voters) => voters.includes('e'), 'a');
   expect(voters('d')).toEqual(['d']);
 });
+
+/** Starts new members that all take the place of `old`. */
+async function replace(old: string, ...added: readonly string[]): Promise<void> {
+  for (const id of added) {
+    cluster.disks.set(id, new MemoryDisk());
+    cluster.settingsOf.set(id, { joins: true, replaces: old });
+  }
+  await cluster.startWith([...ids, ...added], ...added);
+}
+
+const adviceOf = (id: string) => async () => (await cluster.member(id).cluster.status()).advice ?? '';
+
+test('the second replacement of a member gets no vote, and the status says why', async () => {
+  await founded();
+  await cluster.stop('c');
+  await replace('c', 'd', 'e');
+  await expect
+    .poll(adviceOf('a'), { timeout: 10_000 })
+    .toMatch(/[de] gets no vote, because [de] has already replaced c/);
+  await expect.poll(() => cluster.logged.join(), { timeout: 10_000 }).toContain('has already replaced c');
+  expect(voters('a')).toHaveLength(3);
+});
+
+test('the replacement of a misspelled member gets no vote, and the status says why', async () => {
+  await founded();
+  await replace('x', 'd');
+  await expect.poll(adviceOf('d'), { timeout: 10_000 }).toContain('d gets no vote, because its --replaces names "x"');
+  await expect.poll(() => cluster.logged.join(), { timeout: 10_000 }).toContain('which was never a member');
+  expect(voters('a')).toEqual(ids);
+});

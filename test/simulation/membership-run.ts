@@ -1,5 +1,5 @@
 import { directoriesOf } from '../../src/node/known-members.ts';
-import { memberRoleOf, votesSoon } from '../../src/node/membership-keeper.ts';
+import { adviceOnReplacement, memberRoleOf, votesSoon } from '../../src/node/membership-keeper.ts';
 import { isJoint, isMember, memberIds } from '../../src/raft/membership.ts';
 import type { Membership, NodeId, RaftStatus } from '../../src/raft/types.ts';
 import { Disturbances } from './disturbances.ts';
@@ -269,11 +269,17 @@ export class MembershipRun {
     });
     const dead = this.#dead.filter((id) => isMember(membership, id));
     for (const id of dead) if (!replacing.includes(id)) this.#remove(id, leader);
+    // As the status advises for the second replacement of a member.
+    const invitations = { replacedBy: (id: NodeId) => this.#checks.invited.get(id)?.replaces ?? '' };
+    const founders = leader.disk.member?.founders ?? [];
+    for (const id of membership.learners) {
+      if (adviceOnReplacement(id, membership, founders, invitations)) this.#remove(id, leader);
+    }
     if (replacing.length > 0) return `${replacing.join(' ')} is not replaced`;
     if (dead.length > 0) return `${dead.join(' ')} is not removed`;
     if (isJoint(membership) || memberIds(membership).some((id) => votesSoon(membership, id)))
       return 'a change is not complete';
-    const directories = directoriesOf(leader.disk.member?.founders ?? [], membership);
+    const directories = directoriesOf(founders, membership);
     const hasPlace = ({ id, disk }: Host) =>
       directories.some((each) => each.id === id && each.incarnation === disk.member?.identity.incarnation);
     const silent = this.#hosts.find(

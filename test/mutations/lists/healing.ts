@@ -82,8 +82,8 @@ export const healingMutations: readonly Mutation[] = [
     problem: null,
     title: 'A replica or a standby gets a vote when it has caught up',
     file: 'src/node/membership-keeper.ts',
-    search: 'if (votesSoon(membership, id)) ready.push(id);',
-    replacement: 'ready.push(id);',
+    search: 'votesSoon(membership, id) && this.#mayVote',
+    replacement: 'this.#mayVote',
     caughtBy: [member, simulator],
   },
   {
