@@ -21,7 +21,7 @@ import { ClusterAdvice } from './cluster-advice.ts';
 import { CopyDetector } from './copy-detector.ts';
 import { FigureKeeper, type LoadValues } from './figure-keeper.ts';
 import { type HeardReport, MemberReports } from './member-reports.ts';
-import { adviceOnReplacement, isRejoining, memberRoleOf, successorOf } from './membership-keeper.ts';
+import { adviceOnReplacement, isNewLearner, isRejoining, memberRoleOf, successorOf } from './membership-keeper.ts';
 import { isUpToDate } from './read-gate.ts';
 import { SharedWork } from './shared-work.ts';
 import type { Watcher } from './subscription.ts';
@@ -256,7 +256,10 @@ export class LocalCluster implements ClusterService {
     const isWaiting = (id: NodeId) =>
       id === this.#settings.nodeId ? !founding.isServing : !reports.get(id)?.reachable && founding.isWaiting(id);
     const members = ids.map((id) => {
-      const roles = { voter: !learners.includes(id), member_role: memberRoleOf(raft.membership, id) };
+      const old = this.replacedBy(id) ?? '';
+      // The option stays set after the replacement.
+      const replaces = isNewLearner(raft.membership, id) || ids.includes(old) ? old : '';
+      const roles = { voter: !learners.includes(id), member_role: memberRoleOf(raft.membership, id), replaces };
       const report = reports.get(id) ?? null;
       const load = this.#figures.latestOf(id);
       if (!isWaiting(id)) {
@@ -387,7 +390,7 @@ function memberStatus(
   id: NodeId,
   heard: HeardReport | null,
   leaderCommit: number | null,
-  roles: Pick<MemberStatus, 'voter' | 'member_role'>,
+  roles: Pick<MemberStatus, 'voter' | 'member_role' | 'replaces'>,
   load: Load | null,
 ): MemberStatus {
   const report = heard?.report;

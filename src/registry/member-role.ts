@@ -11,9 +11,11 @@ export function isStandbyOrReplica({ member_role: role }: Pick<MemberStatus, 'me
 }
 
 /** The role of a member, for people. A learner does not vote yet. */
-export function roleOf(member: Pick<MemberStatus, 'role' | 'reachable' | 'voter' | 'member_role' | 'drained'>): string {
-  const { role, reachable, voter, member_role, drained } = member;
+export function roleOf(
+  member: Pick<MemberStatus, 'role' | 'reachable' | 'voter' | 'member_role' | 'replaces' | 'drained'>,
+): string {
+  const { role, reachable, voter, member_role, replaces, drained } = member;
   const kind = isStandbyOrReplica(member) ? member_role : !voter && 'learner';
-  const notes = [kind, drained && 'drained'].filter(Boolean).join(', ');
+  const notes = [kind, replaces && `replaces ${replaces}`, drained && 'drained'].filter(Boolean).join(', ');
   return `${reachable ? role : 'unreachable'}${notes && ` (${notes})`}`;
 }

@@ -242,6 +242,8 @@ export interface MemberStatus {
   readonly voter: boolean;
   /** `voter`, `standby` or `replica`. A `voter` that does not vote yet is a learner. */
   readonly member_role: string;
+  /** The member whose place it waits to take; empty for none. */
+  readonly replaces: string;
   /** An operator has drained it, and may stop it soon. */
   readonly drained: boolean;
   readonly term: number;

@@ -183,3 +183,8 @@ test('also checks a member that the given one does not know', async () => {
   responses[0] = { leader: null, members: members.slice(0, 2) };
   expect(await complaints()).toEqual([1, expect.stringMatching(/^node-1: problem: .* has no leader/)]);
 });
+
+test('status shows whom a learner replaces', async () => {
+  reported[2] = { voter: false, replaces: 'node-2' };
+  expect((await run(['status', '--url', urls[0] ?? ''])).out).toMatch(/node-3 +follower \(learner, replaces node-2\)/);
+});

@@ -122,6 +122,7 @@ export function statusOf(leader: string | null = 'node-1', more: Readonly<Record
     last_contact_ms: null,
     voter: true,
     member_role: 'voter',
+    replaces: '',
     drained: false,
     term: 4,
     commit_index: 120,

@@ -169,6 +169,7 @@ describe('the status of the cluster', () => {
       last_contact_ms: 0,
       voter: true,
       member_role: 'voter',
+      replaces: '',
       drained: false,
       term: 3,
       commit_index: 100,

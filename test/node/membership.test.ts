@@ -374,6 +374,17 @@ async function replace(old: string, ...added: readonly string[]): Promise<void> 
 
 const adviceOf = (id: string) => async () => (await cluster.member(id).cluster.status()).advice ?? '';
 
+test('the status shows whom a learner replaces, until it votes', async () => {
+  await founded();
+  await cluster.stop('b');
+  await isMissed('b');
+  await replace('c', 'd');
+  const shown = async () => (await cluster.member('a').cluster.status()).members.find(({ id }) => id === 'd');
+  await expect.poll(shown, { timeout: 10_000 }).toMatchObject({ voter: false, replaces: 'c' });
+  await cluster.start('b');
+  await expect.poll(shown, { timeout: 10_000 }).toMatchObject({ voter: true, replaces: '' });
+});
+
 test('the second replacement of a member gets no vote, and the status says why', async () => {
   await founded();
   await cluster.stop('c');

@@ -58,6 +58,7 @@ const member = fieldsOf<MemberStatus>()({
     ),
   voter: z.boolean().describe('Whether it votes now.'),
   member_role: z.string().describe('voter; standby: replaces a lost voter; replica: never votes.'),
+  replaces: z.string().describe('The member whose place it waits to take. Empty for none.'),
   drained: z.boolean().describe('Whether an operator has drained it, and may stop it soon.'),
   term: count,
   commit_index: count,

@@ -228,6 +228,7 @@ const cluster: ClusterStatus = {
       last_contact_ms: null,
       voter: true,
       member_role: 'voter',
+      replaces: '',
       drained: false,
       term: 3,
       commit_index: 120,

@@ -408,7 +408,7 @@ class RestApi:
         revision = self.state.revision
         member = {
             "id": "test", "role": "leader", "reachable": True, "voter": True, "member_role": "voter",
-            "drained": False, "last_contact_ms": None,
+            "replaces": "", "drained": False, "last_contact_ms": None,
             "term": 1, "commit_index": revision,
             "applied_index": revision, "lag": 0, "version": __version__,
             "uptime_seconds": int(clock.monotonic() - self._began), "rest_address": self.url, "grpc_address": "",
