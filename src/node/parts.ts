@@ -126,6 +126,7 @@ export class Parts {
     const nowMs = () => clock.monotonicMs();
     const wake = () => host.wake();
     const failed = (error: unknown) => host.fail(error);
+    const hasLeft = () => this.founding.hasLeft(settings.nodeId);
     const hasRoles = () => this.state.featureLevel >= memberRolesLevel;
     this.founding = new FoundingDriver(
       {
@@ -182,6 +183,7 @@ export class Parts {
         nowMs,
         wake,
         leadership: () => this.standing,
+        hasLeft,
         appliedIndex: () => this.state.appliedIndex,
         send: (to, message) => {
           if (to === settings.nodeId) this.proposals.receive(to, message);
@@ -202,6 +204,7 @@ export class Parts {
         readIndex: (context) => this.raft.readIndex(context),
         appliedIndex: () => this.state.appliedIndex,
         leaderId: () => this.standing.leaderId,
+        hasLeft,
       },
       random.integer(2 ** 20) * 2 ** 32,
     );

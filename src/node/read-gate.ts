@@ -33,6 +33,8 @@ export interface ReadGateHost {
   appliedIndex(): number;
   /** As this member knows it. */
   leaderId(): NodeId | null;
+  /** Whether this member was removed from the cluster. */
+  hasLeft?(): boolean;
   wake(): void;
 }
 
@@ -128,7 +130,7 @@ export class ReadGate {
     const isFollowing = !isLeaderless && isUpToDate(this.#levelAtMs, nowMs);
     const inTime = ({ fail, patientUntilMs, deadlineMs }: WaitingRead) => {
       if (nowMs < (isFollowing ? deadlineMs : patientUntilMs)) return true;
-      fail(isLeaderless ? noLeader() : unconfirmed());
+      fail(isLeaderless ? noLeader(this.#host.hasLeft?.()) : unconfirmed());
       return false;
     };
     this.#arriving = [...this.#arriving, ...this.#retryLater].filter(inTime);

@@ -39,6 +39,8 @@ export interface WriteQueueHost {
   nowMs(): number;
   /** Whom to hand writes to, as this member knows it. */
   leadership(): { readonly leaderId: NodeId | null; readonly term: number };
+  /** Whether this member was removed from the cluster. */
+  hasLeft?(): boolean;
   /** What this member has applied. */
   appliedIndex(): number;
   /** @param to the leader, which may be this member */
@@ -231,7 +233,7 @@ export class WriteQueue {
     for (const write of writes) {
       const leaderless =
         write.leaderlessSinceMs !== null && nowMs - write.leaderlessSinceMs >= this.#limits.leaderWaitMs;
-      if (leaderless || nowMs >= write.deadlineMs) this.#endWith(write, noLeader());
+      if (leaderless || nowMs >= write.deadlineMs) this.#endWith(write, noLeader(this.#host.hasLeft?.()));
     }
   }
 
@@ -295,10 +297,12 @@ export function refusal(result: CommandResult): RegistryError {
 }
 
 /** The certain failure: the write reached no leader. */
-export function noLeader(): RegistryError {
+export function noLeader(hasLeft = false): RegistryError {
   return new RegistryError(
     'service_unavailable',
-    'No leader could be reached. A majority of the members must be running and connected. Retry in a moment.',
+    hasLeft
+      ? 'This member was removed from the cluster. Use the address of another member.'
+      : 'No leader could be reached. A majority of the members must be running and connected. Retry in a moment.',
     { retryAfterSeconds: 1 },
   );
 }

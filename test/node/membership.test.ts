@@ -258,6 +258,11 @@ test('a removed member says so, and disturbs nobody', async () => {
   await cluster.member(other).carryOut({ remove: removed });
   const advice = async () => (await cluster.member(removed).cluster.status()).advice ?? '';
   await expect.poll(advice, { timeout: 10_000 }).toContain(`${removed} was removed from the cluster`);
+  const { registry } = cluster.member(removed);
+  const refusal = { code: 'service_unavailable', message: expect.stringContaining('was removed from the cluster') };
+  await expect.poll(() => cluster.member(removed).status().leaderId, { timeout: 10_000 }).toBeNull();
+  await expect(registry.list({})).rejects.toMatchObject(refusal);
+  await expect(registry.register(registration('web'))).rejects.toMatchObject(refusal);
   const { term } = cluster.member(other).status();
   await cluster.member(other).registry.register(registration('web'));
   expect(cluster.member(other).status().term).toBe(term);
