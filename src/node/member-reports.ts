@@ -6,6 +6,9 @@ export const reachableMs = 3_500;
 
 const keptRestarts = 10;
 
+/** Reports are a second apart. Two that waited and arrive together differ by more than this in their delay. */
+const steadyMs = 500;
+
 export interface HeardReport {
   readonly report: MemberReport;
   readonly atMs: number;
@@ -21,6 +24,12 @@ export interface HeardReport {
   readonly reachable: boolean;
 }
 
+interface Arrival {
+  readonly arrivedMs: number;
+  /** As `clockAheadMs`, but also of a report that was delayed. */
+  readonly measuredMs: number;
+}
+
 interface Own {
   nowMs(): number;
   wallMs(): number;
@@ -31,7 +40,7 @@ interface Own {
 export class MemberReports {
   readonly #nodeId: NodeId;
   readonly #own: Own;
-  readonly #others = new Map<NodeId, Omit<HeardReport, 'reachable' | 'ageMs'> & { readonly arrivedMs: number }>();
+  readonly #others = new Map<NodeId, Omit<HeardReport, 'reachable' | 'ageMs'> & Arrival>();
 
   constructor(nodeId: NodeId, own: Own) {
     this.#nodeId = nodeId;
@@ -49,12 +58,15 @@ export class MemberReports {
     const isCopy = last && last.machine !== machine && last.report.leaderId !== null && report.leaderId === null;
     if (isCopy && last.reachable) return;
     // The first report after a pause of this member can be as old as the pause: the sender's clock would seem to be behind.
-    const mayBeOld = last !== null && !last.reachable;
-    const clockAheadMs = mayBeOld ? last.clockAheadMs : report.wallMs - this.#own.wallMs();
+    // So can the next ones, also under overload. A clock counts as further behind only if two reports agree.
+    const measuredMs = report.wallMs - this.#own.wallMs();
+    const isSteady = Math.abs(measuredMs - (this.#others.get(from)?.measuredMs ?? measuredMs)) < steadyMs;
+    const mayBeOld = last !== null && (!last.reachable || (measuredMs < last.clockAheadMs && !isSteady));
+    const clockAheadMs = mayBeOld ? last.clockAheadMs : measuredMs;
     const atMs = this.#own.nowMs();
     const hasRestarted = last !== null && report.uptimeSeconds < last.report.uptimeSeconds;
     const restartsAtMs = [...(last?.restartsAtMs ?? []), ...(hasRestarted ? [atMs] : [])].slice(-keptRestarts);
-    this.#others.set(from, { report, atMs, arrivedMs: atMs, clockAheadMs, machine, restartsAtMs });
+    this.#others.set(from, { report, atMs, arrivedMs: atMs, measuredMs, clockAheadMs, machine, restartsAtMs });
   }
 
   /** The process has ended. It is reachable again when the next one reports. */

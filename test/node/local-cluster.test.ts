@@ -679,6 +679,15 @@ describe("the clock of this machine is compared with the other members' clocks:"
     }
   });
 
+  test('reports that an overloaded member delivers late and all at once say nothing about its clock', () => {
+    cluster.heard('a', reportOf({ wallMs }));
+    nowMs += 14_000;
+    for (let ageMs = 13_000; ageMs >= 0; ageMs -= 1_000) {
+      cluster.heard('a', reportOf({ wallMs: wallMs - ageMs }));
+      expect(cluster.clockOffsetMs).toBeCloseTo(0);
+    }
+  });
+
   test('old reports do not count', () => {
     cluster.heard('a', reportOf({ wallMs: wallMs + yearMs }));
     nowMs += 4_000;
