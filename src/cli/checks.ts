@@ -21,9 +21,15 @@ type Verdict = readonly [Finding['result'], details: string];
 export function findingsOf(given: readonly View[], discovered: ReadonlyMap<string, View>, url: string): Finding[] {
   const cluster = clusterOf(given, discovered, url);
   const viewOf = (id: string) => given.find(({ status }) => status?.node === id) ?? discovered.get(id);
-  const others = given.filter(
+  const unmatched = given.filter(
     (view) => !cluster.members.some((member) => viewOf(member.id) === view || isStopped(member, view)),
   );
+  // A member that has not reported since the others started has no known address. It can have any that does not respond.
+  const unlocated = cluster.members.filter(
+    ({ id, reachable, rest_address }) => !reachable && !rest_address && !viewOf(id),
+  );
+  const responding = unmatched.filter(({ status }) => status !== null);
+  const others = unmatched.length - responding.length <= unlocated.length ? responding : unmatched;
   const verdicts: (readonly [check: string, Verdict | null])[] = [
     ['cluster', ofCluster(cluster)],
     ['redundancy', ofRedundancy(cluster)],

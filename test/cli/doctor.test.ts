@@ -80,12 +80,15 @@ test('names a stopped member and the lost redundancy', async () => {
   ]);
 });
 
-test('names a stopped member once, also if --url has its address', async () => {
-  await servers[2]?.stop();
-  reported[2] = { reachable: false };
-  const { out } = await doctor('--url', urls.join(','));
-  expect(out.match(/^\S+(?= +problem)/gm)).toEqual(['node-3']);
-});
+test.each([{}, { rest_address: '' }])(
+  'names a stopped member once, also if --url has its address (%o)',
+  async (known) => {
+    await servers[2]?.stop();
+    reported[2] = { reachable: false, ...known };
+    const { out } = await doctor('--url', urls.join(','));
+    expect(out.match(/^\S+(?= +problem)/gm)).toEqual(['node-3']);
+  },
+);
 
 test('does not take a learner that was given up for a lost voter', async () => {
   await servers[2]?.stop();
