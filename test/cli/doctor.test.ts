@@ -133,6 +133,18 @@ test('writes a bundle with the responses of all members, and sends the token onl
   expect(hasToken).toEqual([true, false, false]);
 });
 
+test('writes a bundle with the errors if no member responds', async () => {
+  const folder = mkdtempSync(join(tmpdir(), 'manifest-doctor-'));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  await servers[0]?.stop();
+  const file = join(folder, 'bundle.json');
+  expect(await run(['doctor', '--url', urls[0] ?? '', '--bundle', file])).toMatchObject({
+    code: 4,
+    err: expect.stringContaining('no member responded'),
+  });
+  expect(JSON.parse(readFileSync(file, 'utf8')).members).toEqual([{ address: urls[0], error: expect.any(String) }]);
+});
+
 test('a bundle replaces an earlier bundle, but no other file', async () => {
   const folder = mkdtempSync(join(tmpdir(), 'manifest-doctor-'));
   onTestFinished(() => rmSync(folder, { recursive: true }));

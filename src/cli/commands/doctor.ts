@@ -47,6 +47,9 @@ ${exitCodesHelp}`,
 async function examine(flags: DoctorFlags, io: CommandIo): Promise<void> {
   const timeoutMs = durationMsOf(flags.timeout, '--timeout');
   const given = await viewsOf(flags, timeoutMs);
+  // The next step fails then, and the errors are all that a bug report can have.
+  if (flags.bundle !== undefined && given.every(({ status }) => status === null))
+    await writeBundle(flags.bundle, [], given);
   const discovered = await discover(given, flags.url, timeoutMs);
   const findings = findingsOf(given, discovered, flags.url);
   io.write((await renderData(findings, flags.output)) ?? `${renderTable(columns, findings, io.colour)}\n`);
