@@ -4,11 +4,10 @@ import type { Command } from 'commander';
 import { adminTokenOf } from '../api/auth.ts';
 import { Ending } from '../client/ending.ts';
 import { failureOf, type RestRequest, read, send, textOf } from '../client/rest/requests.ts';
-import { addressOf, isEveryInterface } from '../config/addresses.ts';
-import { configVariable } from '../config/option-table.ts';
 import { secretFileIn } from '../config/secret-files.ts';
 import { RegistryError } from '../registry/errors.ts';
 import { memberOptionsFrom } from './commands/serve.ts';
+import { addConfigOption, useAddressOfConfig } from './config-option.ts';
 import { membersIn, urlOption } from './connection-options.ts';
 import { devDirectory } from './dev-plan.ts';
 import { CommandError, exitCodes } from './exit-codes.ts';
@@ -32,18 +31,9 @@ export function addOperatorOptions(command: Command): Command {
 }
 
 export function addSecretOptions(command: Command): Command {
-  return command
-    .option('--cluster-secret-file <FILE>', 'the secret of the members, from which the admin token is derived')
-    .option('--config <FILE>', 'options of the member, as in "chora-manifest serve --config"');
-}
-
-/** A member that listens on its own address or port does not respond at the default of --url. */
-function useAddressOfConfig(command: Command): void {
-  const { config = process.env[configVariable], clusterSecretFile } = command.opts<OperatorFlags>();
-  if (!config || command.getOptionValueSource('url') !== 'default') return;
-  const { host, restPort } = memberOptionsFrom({ config, clusterSecretFile });
-  const url = `http://${addressOf(isEveryInterface(host) ? 'localhost' : host, restPort)}`;
-  command.setOptionValueWithSource('url', url, 'config');
+  return addConfigOption(
+    command.option('--cluster-secret-file <FILE>', 'the secret of the members, from which the admin token is derived'),
+  );
 }
 
 /**

@@ -203,3 +203,11 @@ test('status shows whom a learner replaces', async () => {
   reported[2] = { voter: false, replaces: 'node-2' };
   expect((await run(['status', '--url', urls[0] ?? ''])).out).toMatch(/node-3 +follower \(learner, replaces node-2\)/);
 });
+
+test.each(['status', 'doctor'])('%s uses the address in the --config file of a member', async (command) => {
+  const folder = mkdtempSync(join(tmpdir(), 'manifest-doctor-'));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  const file = join(folder, 'manifest.json');
+  writeFileSync(file, JSON.stringify({ 'rest-port': Number(new URL(urls[0] ?? '').port) }));
+  expect(await run([command, '--config', file])).toMatchObject({ code: 0, out: expect.stringContaining('node-3') });
+});

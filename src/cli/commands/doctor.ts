@@ -3,6 +3,7 @@ import { readFile, writeFile } from 'node:fs/promises';
 import type { Command } from 'commander';
 import { clusterOf, type Finding, findingsOf } from '../checks.ts';
 import type { CommandIo } from '../command-io.ts';
+import { addConfigOption, useAddressOfConfig } from '../config-option.ts';
 import { addConnectionOptions, type ConnectionFlags } from '../connection-options.ts';
 import { CommandError, exitCodes, exitCodesHelp } from '../exit-codes.ts';
 import { durationMsOf } from '../flag-values.ts';
@@ -23,7 +24,8 @@ const columns: readonly Column<Finding>[] = [
 ];
 
 export function addDoctorCommand(program: Command, io: CommandIo): void {
-  addConnectionOptions(program.command('doctor'))
+  addConfigOption(addConnectionOptions(program.command('doctor')))
+    .hook('preAction', useAddressOfConfig)
     .summary('check all members, and name each problem and its fix')
     .description(
       'Finds all members from the addresses in --url, and asks each of them about its disk, clock, memory, options and ' +

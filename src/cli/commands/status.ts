@@ -5,6 +5,7 @@ import type { Overview, Problem } from '../../registry/overview.ts';
 import type { ClusterStatus, MemberStatus } from '../../registry/service.ts';
 import { lacksMajority, lastResort } from '../checks.ts';
 import type { CommandIo } from '../command-io.ts';
+import { addConfigOption, useAddressOfConfig } from '../config-option.ts';
 import { addConnectionOptions, type ConnectionFlags } from '../connection-options.ts';
 import { CommandError, exitCodes, exitCodesHelp } from '../exit-codes.ts';
 import { durationMsOf } from '../flag-values.ts';
@@ -101,7 +102,8 @@ function dependentsOf({ dependents, dependents_total }: Problem): string {
 }
 
 export function addStatusCommand(program: Command, io: CommandIo): void {
-  addConnectionOptions(program.command('status'))
+  addConfigOption(addConnectionOptions(program.command('status')))
+    .hook('preAction', useAddressOfConfig)
     .summary('show the members of the cluster and the services that need attention')
     .description(
       'Shows the members of the cluster, its leader, how far each member has replicated the log, and the services that need ' +
