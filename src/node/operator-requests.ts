@@ -40,8 +40,9 @@ export async function carryOut(wish: Wish, host: OperatorHost): Promise<void> {
   if (remove && members.every(({ reachable, version }) => reachable || version)) refuseLossOfQuorum(remove, members);
   // While this member joins, it has an earlier membership, in which those that joined later seem to be removed.
   await host.level();
-  const problem = problemWith(request, host.status().membership);
-  if (problem !== null) throw new RegistryError('not_found', problem);
+  const { membership: current } = host.status();
+  const problem = problemWith(request, current);
+  if (problem !== null) throw new RegistryError(isMember(current, remove) ? 'validation_error' : 'not_found', problem);
   if (remove === host.status().id) {
     throw new RegistryError('validation_error', `${remove} cannot confirm that it was removed. Ask another member.`);
   }
@@ -125,13 +126,19 @@ function refuseNeededMember(status: ClusterStatus, goesFirst: (id: NodeId) => bo
 /** @throws RegistryError if too few voters would run with or without this member */
 export function refuseLossOfQuorum(remove: NodeId, members: readonly MemberStatus[]): void {
   const reason = lossOfQuorum(remove, members);
-  if (reason !== null) throw new RegistryError('validation_error', reason);
+  if (reason !== null)
+    throw new RegistryError(isMajorityStopped(members) ? 'service_unavailable' : 'validation_error', reason);
+}
+
+function isMajorityStopped(members: readonly MemberStatus[]): boolean {
+  const voters = members.filter(({ voter }) => voter);
+  return voters.length > 0 && voters.filter(({ reachable }) => reachable).length * 2 <= voters.length;
 }
 
 function lossOfQuorum(remove: NodeId, members: readonly MemberStatus[]): string | null {
   const voters = members.filter(({ voter }) => voter);
   const stopped = voters.filter(({ reachable }) => !reachable);
-  if (stopped.length > 0 && stopped.length * 2 >= voters.length) {
+  if (isMajorityStopped(members)) {
     return (
       `Fewer than a majority of the members are running, so none can be removed. Start ${names(stopped.map(({ id }) => id))}. ` +
       'If they are lost for good, see "Back up and restore" in docs/operations.md.'

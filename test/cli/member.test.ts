@@ -80,7 +80,8 @@ test.each([
   [4, 1, 'n1', 0, 'Without n1: 3 voters, no more failures tolerated.'],
   [3, 1, 'n1', 2, 'the cluster would stop. First start n3'],
   [3, 0, 'n9', 3, 'There is no member "n9".'],
-  [1, 0, 'n1', 3, 'n1 is the only voting member.'],
+  [1, 0, 'n1', 2, 'n1 is the only voting member.'],
+  [3, 2, 'n3', 4, 'Fewer than a majority of the members are running'],
 ])('a dry run with %i voters, %i of them stopped, removes nothing (%s)', async (voters, stopped, id, code, text) => {
   const [template] = statusOf().members;
   const running = voters - stopped;

@@ -92,6 +92,10 @@ test('refers to the restore when a majority is lost, because no member can be re
   }
 });
 
+test('reports a lost majority as unavailable, because the request is valid', async () => {
+  await expect(carryOut({ remove: 'c' }, hostWithout('b', 'c'))).rejects.toMatchObject({ code: 'service_unavailable' });
+});
+
 test('does not report a refusal if the majority is lost after the leader was asked', async () => {
   let { members } = hostWithout('c');
   const ask = () => {
@@ -113,5 +117,8 @@ test('says that the only member cannot be removed, and names no others to start'
     members: async () => [{ id: 'a', voter: true, reachable: true, version: '1.0.0' } as MemberStatus],
     ask: () => {},
   };
-  await expect(carryOut({ remove: 'a' }, host)).rejects.toThrow('a is the only voting member.');
+  await expect(carryOut({ remove: 'a' }, host)).rejects.toMatchObject({
+    code: 'validation_error',
+    message: expect.stringContaining('a is the only voting member.'),
+  });
 });

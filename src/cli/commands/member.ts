@@ -228,7 +228,7 @@ async function effectOfRemoval(remove: string, views: readonly View[], flags: Op
   const idsOf = (isVoter: boolean) => members.flatMap(({ id, voter }) => (voter === isVoter ? id : []));
   const voters = idsOf(true);
   const problem = problemWith({ remove, lead: '' }, { ...initialMembership(voters), learners: idsOf(false) });
-  if (problem !== null) throw new CommandError(problem, exitCodes.notFound);
+  if (problem !== null) throw new CommandError(problem, voters.includes(remove) ? exitCodes.usage : exitCodes.notFound);
   refuseLossOfQuorum(remove, members);
   const left = voters.filter((id) => id !== remove).length;
   const counts = members.some((member) => member.id === remove && member.voter && canCommit(member));
