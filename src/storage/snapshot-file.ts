@@ -164,7 +164,10 @@ async function readRecord(file: Pick<DataFile, 'read'>, offset: number, path: st
   const sizeBytes = header.length === headerBytes ? header.readUInt32LE(4) : Number.POSITIVE_INFINITY;
   const content = await file.read(offset + headerBytes, Math.min(sizeBytes, maxContentBytes));
   if (content.length < sizeBytes || checksum(content, checksum(header.subarray(4))) !== header.readUInt32LE()) {
-    throw new StorageDamagedError(`${path} is damaged at byte ${offset}`);
+    // A checksum covers a whole record, so the exact byte is unknown.
+    const end = offset + header.length + content.length;
+    const place = end === offset ? `at byte ${end}, where it ends too early` : `between byte ${offset} and byte ${end}`;
+    throw new StorageDamagedError(`${path} is damaged ${place}`);
   }
   return { content, isDescription: header[8] === 1 };
 }

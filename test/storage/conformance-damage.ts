@@ -57,10 +57,10 @@ export function describeDamage(lives: () => Lives): void {
       ['an altered member.json', 'member.json fails its checksum', (c) => flip(c, 'member.json', 40)],
       ['a missing member.json', 'the file member.json is missing', (c) => c.delete('member.json')],
       ['the log of another member', 'write 4 was completed', ofAnotherMember],
-      ['an altered snapshot', `${snapshot} is damaged at byte 0`, (c) => flip(c, snapshot, 100)],
+      ['an altered snapshot', `${snapshot} is damaged between byte 0 and byte `, (c) => flip(c, snapshot, 100)],
       [
         'a snapshot cut short',
-        `${snapshot} is damaged at byte`,
+        `${snapshot} is damaged between byte`,
         (c) => c.set(snapshot, file(c, snapshot).subarray(0, -1)),
       ],
       [
