@@ -31,8 +31,6 @@ export function warningsOf(options: MemberOptions, nodeVersion = process.version
   // A member that joins a cluster need not name all of them.
   if (peers.size % 2 === 0 && !joins) {
     warnings.push(`peers: ${peers.size} members tolerate no more failures than ${peers.size - 1}; use an odd number`);
-  } else if (peers.size === 1) {
-    warnings.push('peers: with one member there is no failover; three members tolerate the failure of one');
   }
   const ownAddress = peers.get(nodeId) ?? '';
   if (!ownAddress.endsWith(`:${peerPort}`)) {

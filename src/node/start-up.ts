@@ -1,4 +1,4 @@
-import { initialMembership } from '../raft/membership.ts';
+import { initialMembership, memberIds } from '../raft/membership.ts';
 import type { RegistryState } from '../registry/registry-state.ts';
 import { isDamage } from '../storage/failures.ts';
 import { type OpenedStorage, StorageDamagedError, type StorageIdentity } from '../storage/storage.ts';
@@ -74,6 +74,12 @@ export async function openOrInitialise(
   if (founders.length === 0 && restored.hardState.term > 0) {
     await storage.close();
     throw new StorageDamagedError('The data of this member is damaged: the list of founders is missing.');
+  }
+  // The options do not show members that joined later.
+  const hadOthers =
+    memberIds(restored.snapshot.membership).length > 1 || restored.entries.some(({ kind }) => kind === 'membership');
+  if (initialVoters.length === 1 && !hadOthers) {
+    logger.warn('peers: with one member there is no failover; three members tolerate the failure of one');
   }
   // Until its cluster is founded, a member follows its configuration; afterwards the stored membership counts (membership persistence).
   if (founders.length > 0) return opened;

@@ -39,6 +39,10 @@ describe('what is allowed and deserves a warning', () => {
     expect(warningsOf(read({ ...flags, 'cluster-secret': secret }), '22.0.0')).toEqual([]);
   });
 
+  it('is not a single peer, because others can have joined', () => {
+    expect(warningsOf(read({}), '22.0.0')).toEqual([]);
+  });
+
   it('is an end-of-life release line of Node.js', () => {
     expect(warningsOf(read({}), '20.20.2').at(-1)).toContain('Node.js 20.20.2 is end-of-life');
   });
@@ -49,7 +53,6 @@ describe('what is allowed and deserves a warning', () => {
       { peers: `${three},node-4=10.0.0.4:8503` },
       '4 members tolerate no more failures than 3',
     ],
-    ['a cluster of one', {}, 'there is no failover'],
     ['a peer port that is not its own', { peers: three, 'peer-port': '9503' }, 'peer-port is 9503'],
     ['a peer port that the others cannot reach', { peers: three }, 'listens only on 127.0.0.1'],
     ['no token beyond loopback', { host: '0.0.0.0' }, 'MANIFEST_AUTH_TOKEN'],

@@ -73,6 +73,9 @@ test('grows from one member to three', async () => {
   await votersAre((ids) => ids.join() === 'a,b,c', 'a');
   await cluster.stop('a');
   await cluster.member('b').registry.register(registration('web'));
+  // Only the first start warns, although the options are the same.
+  await cluster.startWith(['a'], 'a');
+  expect(cluster.logged.filter((line) => line.includes('there is no failover'))).toHaveLength(1);
 });
 
 test('a member that was started alone and lost its disk after others had joined founds no cluster of its own', async () => {
