@@ -48,7 +48,9 @@ class PeerNameError extends Error {
 export const notTls =
   'it does not use TLS: start it with the cluster secret, and check that peers has peer ports, not client ports';
 
-export const otherSecret = 'it has another cluster-secret or cluster-id, or an address in peers is wrong';
+/** A handshake for another member fails like one with another secret, because its proof includes the name. */
+export const otherSecret =
+  'it has another cluster-secret or cluster-id, or an address in peers is wrong or belongs to a replaced member';
 
 /** What the other side did, by the code of the handshake's error. */
 const causes: ReadonlyMap<string, string> = new Map([

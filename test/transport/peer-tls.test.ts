@@ -34,7 +34,8 @@ async function startWith(secrets: readonly string[] | null, address: string): Pr
 }
 
 describe('members with different secrets', () => {
-  const other = 'it has another cluster-secret or cluster-id, or an address in peers is wrong';
+  const other =
+    'it has another cluster-secret or cluster-id, or an address in peers is wrong or belongs to a replaced member';
 
   it.each<[string, readonly string[] | null, string, string]>([
     ['another secret', [otherSecret], other, other],
@@ -89,7 +90,7 @@ it('a member sends nothing to another member that answers at the address of its 
   });
   expect(a.heard.refusals).toContainEqual({
     peer: 'b',
-    reason: expect.stringMatching(/an address in peers is wrong$/),
+    reason: expect.stringMatching(/an address in peers is wrong or belongs to a replaced member$/),
   });
   expect(x.heard.received).toStrictEqual([]);
 });
