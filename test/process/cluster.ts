@@ -23,6 +23,12 @@ const memberFlags = [...v8Flags, '--use-openssl-ca'];
 /** Between two attempts to reach members that start or elect a leader. */
 const everyMs = 100;
 
+/**
+ * For tests that expect each request to succeed while the majority needs all running members. On a busy machine, a member can
+ * stall for longer than the default limits. An operator's command waits 30 s.
+ */
+export const patientRequests = { MANIFEST_REQUEST_TIMEOUT_MS: '25000', MANIFEST_LEADER_WAIT_MS: '25000' };
+
 export interface ClusterOptions {
   readonly nodes?: number;
   /** Variables for every member, such as `MANIFEST_UNHEALTHY_AFTER`. */

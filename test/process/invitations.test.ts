@@ -16,7 +16,7 @@ import { afterAll, expect, test } from 'vitest';
 import type { ClusterStatus } from '../../src/registry/service.ts';
 import { run as runCommand } from '../cli/command-line.ts';
 import { v8Flags } from '../v8-flags.ts';
-import { fastProgram, freePorts } from './cluster.ts';
+import { fastProgram, freePorts, patientRequests } from './cluster.ts';
 import { waitFor } from './wait-for.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'manifest-invitations-'));
@@ -33,7 +33,7 @@ async function kill(child: ChildProcess): Promise<void> {
 }
 
 function start(words: readonly string[]) {
-  const child = spawn(process.execPath, [...v8Flags, fastProgram(), ...words], { cwd: folder, env: {} });
+  const child = spawn(process.execPath, [...v8Flags, fastProgram(), ...words], { cwd: folder, env: patientRequests });
   children.push(child);
   const output = { out: '', err: '' };
   child.stdout.on('data', (text) => (output.out += text));

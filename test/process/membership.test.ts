@@ -1,7 +1,7 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { type Cluster, clusterSecret, fastProgram, startCluster } from './cluster.ts';
+import { type Cluster, clusterSecret, fastProgram, patientRequests, startCluster } from './cluster.ts';
 import { call } from './rest.ts';
 import { waitFor } from './wait-for.ts';
 
@@ -20,7 +20,7 @@ async function votersAre(i: number, expected: readonly string[]): Promise<void> 
 }
 
 beforeAll(async () => {
-  cluster = await startCluster({ nodes: 5, manual: true });
+  cluster = await startCluster({ nodes: 5, manual: true, env: patientRequests });
   for (const i of [0, 1, 2]) cluster.startMember(i, { MANIFEST_PEERS: peers(0, 1, 2) });
   await cluster.leader(60_000);
 });
