@@ -11,6 +11,7 @@ const searches = ['test/simulation/**', 'test/storage/{crash,every-byte}.test.ts
 const isolated = [
   'test/api/stuck-clients',
   'test/client/grpc-lookup',
+  'test/node/hanging-backup-disk',
   'test/storage/disk-files',
   'test/transport/listen-address',
 ].map((path) => `${path}.test.ts`);
