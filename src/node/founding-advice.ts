@@ -108,7 +108,11 @@ function adviceToJoiningMember({ self, configured, founders, heard, unconnected 
   }
   if (members.length === 0 && heard.size > 0) {
     const found = `${names([...heard.keys()])} ${heard.size === 1 ? 'runs and belongs' : 'run and belong'} to no cluster yet.`;
-    return `${found} This member waits for a cluster that it can join. To found a new cluster, start all members without --join.`;
+    return [
+      `${found} This member waits for a cluster that it can join.`,
+      ...problemsOf(others, unconnected),
+      'To found a new cluster, start all members without --join.',
+    ].join(' ');
   }
   if (members.length === 0) {
     return [
@@ -290,10 +294,13 @@ function missingMembers(situation: Situation): string | null {
 }
 
 /** Such as a member that hears from the old cluster, which this one does not know. */
-function unconfirmed({ founders, heard }: Situation): string | null {
+function unconfirmed({ founders, heard, unconnected }: Situation): string | null {
   const ids = [...heard].flatMap(([id, peer]) => (peer.founders.length === 0 ? [id] : []));
   if (founders.length === 0 || ids.length === 0) return null;
-  return `The cluster begins when ${names(ids)} ${ids.length === 1 ? 'agrees' : 'agree'}. If this takes longer than a few seconds, the status of ${names(ids)} says why.`;
+  return [
+    `The cluster begins when ${names(ids)} ${ids.length === 1 ? 'agrees' : 'agree'}. If this takes longer than a few seconds, the status of ${names(ids)} says why.`,
+    ...problemsOf(ids, unconnected),
+  ].join(' ');
 }
 
 /** For the operator of a member that takes part: which members do not, and what to do. `null` when all is well. */

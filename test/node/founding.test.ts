@@ -273,6 +273,8 @@ describe('a new data directory', () => {
     const founding = hearing({ founders: firstDisks }, { b1: { founders: firstDisks }, c1: {} });
     expect(founding.isFounded).toBe(false);
     expect(founding.advice(0)).toMatch(/^The cluster begins when c agrees\. .* the status of c says why\.$/);
+    const unconnected = new Map([['c', { ...unanswered, isMisaddressed: true }]]);
+    expect(founding.advice(0, unconnected)).toContain('No connection to c: it does not answer at h:1');
   });
 
   test('says that there is no cluster to join', () => {
@@ -289,6 +291,10 @@ describe('a new data directory', () => {
     expect(founding.advice(0)).toContain('--peers names b and c. It has to name all members, and an address of a that');
     founding.heard('b', 'b1', says({ joins: true }), 0);
     expect(founding.advice(0)).toContain('b runs and belongs to no cluster yet.');
+    const refused = { kind: 'refused', message: 'it has another cluster-secret', isMisaddressed: false } as const;
+    expect(founding.advice(0, new Map([['c', refused]]))).toContain(
+      'No connection to c: it has another cluster-secret.',
+    );
   });
 
   test('joins the cluster that has added it, unless peers belong to different ones', () => {
