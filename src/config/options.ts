@@ -108,12 +108,11 @@ function readSecretFile<T>(
 /** @throws OptionsError when other machines could reach a port that lets anybody act as a member */
 function requireClusterSecret({ peers, peerHost, clusterSecrets, joins }: MemberOptions): void {
   if (clusterSecrets !== null || (!joins && (peers.size === 1 || isLoopback(peerHost)))) return;
-  if (joins) throw new OptionsError(['join: needs the cluster-secret of the cluster, in --cluster-secret-file']);
-  throw new OptionsError([
-    `cluster-secret: members that listen beyond loopback (${peerHost}) need one, or anybody could join the cluster. ` +
-      'Create it once, copy it to every member, and give it to them with --cluster-secret-file:\n' +
-      '    chora-manifest secret --file cluster-secret',
-  ]);
+  const problem = joins
+    ? 'join: needs the cluster-secret of the cluster, in --cluster-secret-file. If the cluster has none, create one, and restart all its members with this option, too:'
+    : `cluster-secret: members that listen beyond loopback (${peerHost}) need one, or anybody could join the cluster. ` +
+      'Create it once, copy it to every member, and give it to them with --cluster-secret-file:';
+  throw new OptionsError([`${problem}\n    chora-manifest secret --file cluster-secret`]);
 }
 
 /** @throws OptionsError when clients would know the cluster secret, and send it in plaintext with each write */

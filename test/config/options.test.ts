@@ -459,3 +459,10 @@ it('finds the data directory of a member whose secret was moved away, as before 
   expect(() => readOptions(sources)).toThrow(OptionsError);
   expect(readDataDir(sources)).toBe(directory);
 });
+
+it('says how to join a cluster that has no secret yet', () => {
+  const flags = { join: 'true', peers: 'node-1=127.0.0.1:8503,node-2=127.0.0.1:8513', 'data-dir': directory };
+  expect(problemsOf({ flags }).join('\n')).toMatch(
+    /If the cluster has none.*restart.*\n +chora-manifest secret --file/,
+  );
+});
