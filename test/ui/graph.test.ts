@@ -67,6 +67,14 @@ describeInBrowser('the graph', () => {
     await expectAccessible(page);
   });
 
+  it('lists svc-8 before svc-10 in a step', async () => {
+    await using own = await startTestRegistry();
+    await register(own.url, { base: [], 'svc-10': ['base'], 'svc-8': ['base'] });
+    await using page = await openUi(own.url, { path: '/graph', size: 'phone' });
+    await page.getByRole('heading', { name: 'Start-up order' }).waitFor();
+    expect(await page.locator('dt:text-is("Step 2") ~ dd').allTextContents()).toEqual(['svc-8', 'svc-10']);
+  });
+
   it('still shows only related services after another one is selected', async () => {
     await using page = await openUi(registry.url, { path: '/graph/billing?show=related' });
     await page.locator('.outage').getByRole('link', { name: 'accounts' }).click();

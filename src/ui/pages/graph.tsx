@@ -12,6 +12,7 @@ import { missingOf, useShownGraph } from '../graph/use-shown-graph.ts';
 import { useView } from '../live/use-view.ts';
 import { Loading } from '../parts/loading.tsx';
 import { LostSince } from '../parts/lost-bar.tsx';
+import { useNaturalOrder } from '../parts/natural-order.ts';
 import { usePointer } from '../parts/pointer.ts';
 import { isDownInProduction } from '../parts/service-icon.ts';
 import { classOfName } from '../parts/short-name.tsx';
@@ -403,7 +404,8 @@ interface StepProps extends Pick<StepsProps, 'services' | 'outage' | 'query'> {
   readonly names: readonly string[];
 }
 
-function Step({ title, names, services, outage, query }: StepProps) {
+function Step({ title, names: unordered, services, outage, query }: StepProps) {
+  const names = useNaturalOrder(unordered, (name) => name);
   const list = useRef<HTMLDivElement>(null);
   const isHidden = (name: string, i: number) =>
     i >= shownInStep && services.get(name)?.icon === 'up' && name !== outage?.name;
