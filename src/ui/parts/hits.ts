@@ -94,7 +94,7 @@ function useRemoved(text: string | null) {
 function hitOf(hit: SearchHit & Pick<Hit, 'past'>, text: string): Hit {
   const { kind, service, instance, match } = hit;
   const link =
-    // The list of services has no filter for regions.
+    // The list of services omits those that have lost all instances in the region.
     kind === 'region'
       ? linkTo('timeline', null, { region: match })
       : kind === 'tag' || kind === 'owner'
