@@ -9,6 +9,7 @@ import type { MemberOptions } from '../config/options.ts';
 import { BackupSchedule } from '../node/backup-schedule.ts';
 import { EventArchive } from '../node/event-archive.ts';
 import { Member } from '../node/member.ts';
+import { MemberAddresses } from '../node/member-addresses.ts';
 import { processBudget } from '../node/memory-budget.ts';
 import { heapLimitBytes } from '../node/process-heap.ts';
 import { SelfRegistration } from '../node/self-registration.ts';
@@ -100,6 +101,7 @@ export async function serveMember(options: MemberOptions, logger: Logger): Promi
     settings.optionDigests = settingsOf(changed).optionDigests;
   });
 
+  const addresses = new MemberAddresses(member.cluster, member.registry, () => systemClock.monotonicMs());
   const apis = {
     registry: member.registry,
     cluster: member.cluster,
@@ -107,7 +109,7 @@ export async function serveMember(options: MemberOptions, logger: Logger): Promi
     heartbeatRejected: (client: string) => member.rejectedHeartbeats.add(client),
     passTokenOn: false,
     allowedHosts: hostNamesOf(options),
-    memberAddresses: () => member.cluster.restAddresses,
+    memberAddresses: () => addresses.list(),
     operations: operationsOf({ nodeId, member, inviter, clusterSecrets: () => clusterSecrets, setListed }),
     logger,
     metrics,

@@ -238,9 +238,10 @@ export class LocalCluster implements ClusterService {
   }
 
   /** Of this member, and of all others. It is empty for those that have not reported since this member started. */
-  get restAddresses(): readonly string[] {
+  get restAddresses(): ReadonlyMap<NodeId, string> {
     const others = memberIds(this.#host.raft().membership).filter((id) => id !== this.#settings.nodeId);
-    return [this.#settings.restAddress, ...others.map((id) => this.#reports.of(id)?.report.restAddress ?? '')];
+    const reported = others.map((id) => [id, this.#reports.of(id)?.report.restAddress ?? ''] as const);
+    return new Map([[this.#settings.nodeId, this.#settings.restAddress], ...reported]);
   }
 
   async status(options: StatusOptions = {}): Promise<ClusterStatus> {

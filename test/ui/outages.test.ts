@@ -69,6 +69,32 @@ describeInBrowser('a page that stays open', () => {
     }
   });
 
+  // A member that is killed stays listed for a while. One that is stopped is only in the history.
+  it.each(['SIGKILL', 'SIGTERM'] as const)(
+    'follows a restart without the member of the page, after %s',
+    async (signal) => {
+      const cluster = await startCluster();
+      try {
+        const listed = async () => (await fetch(`${cluster.url(1)}/v1/services/manifest/instances`)).text();
+        await expect.poll(listed, { timeout: 60_000 }).toContain(cluster.url(0));
+        await using page = await openUi(cluster.url(0), { path: '/services/manifest' });
+        // The page knows all members when it has asked each of them for its watchers.
+        await page
+          .locator('section:has(.watchers)')
+          .getByText(/^(none|\d clients?)$/)
+          .waitFor();
+        await cluster.kill(0, signal);
+        for (const i of [1, 2]) await cluster.kill(i);
+        await page.getByText('No member responds.').waitFor();
+        for (const i of [1, 2]) cluster.startMember(i);
+        await cluster.leader(60_000);
+        await page.getByText('Live from').waitFor({ timeout: 30_000 });
+      } finally {
+        await cluster.stop();
+      }
+    },
+  );
+
   it('names a member that responds in commands and links, after the member of the page has failed', async () => {
     const cluster = await startCluster();
     try {
