@@ -9,6 +9,7 @@ import { findingLostDependents, type LostDependents } from './lost-dependents.ts
 import type { Instance, RegistryEvent } from './machine.ts';
 import type { Overview, Problem, ProblemKind } from './overview.ts';
 import {
+  expiredMs as failuresCountMs,
   findingFailures,
   findingFailuresOf,
   findingFirstStop,
@@ -45,6 +46,7 @@ const noFailures: RecentFailures = { expired: [], flapping: new Set() };
 /** Where the state stands. */
 export interface Moment {
   readonly revision: number;
+  readonly foundingRevision: number;
   readonly wallMs: number;
   readonly leaseMs: number;
 }
@@ -196,6 +198,7 @@ export function* makingOverview(catalog: Catalog, now: Moment, history: EventHis
     if (pace.isOver()) yield;
     if (!detailed.has(summary.service)) problems.push({ ...summary, ...noDetails });
   }
+  const hasGap = history.startRevision > now.foundingRevision && history.startMs > wallMs - failuresCountMs;
   const overview: Overview = {
     at: formatTimestamp(wallMs),
     services: catalog.services,
@@ -207,6 +210,7 @@ export function* makingOverview(catalog: Catalog, now: Moment, history: EventHis
     failed_regions,
     problems,
     problems_total: worst.total + others,
+    failures_known_since: hasGap ? timestampOf(history.startMs, wallMs) : null,
   };
   return { value: overview, revision: firstRevision };
 }

@@ -75,6 +75,8 @@ export interface Overview {
   /** The worst 100 first, worst first. The others, at most 10,000 in all, have only their kind and their numbers. */
   readonly problems: readonly Problem[];
   readonly problems_total: number;
+  /** Instances that were removed before this time are missing in `problems`; `null` if the member knows the whole last hour. */
+  readonly failures_known_since: string | null;
 }
 
 /** What matches a search. */

@@ -83,7 +83,10 @@ export interface GetDependenciesResponse
 type ProblemMessage = Omit<Problem, 'last_seen' | 'removal_at' | 'since'> &
   Partial<Pick<Problem, 'last_seen' | 'removal_at' | 'since'>>;
 
-export interface GetOverviewResponse extends QueryResponse, Omit<Overview, 'failed_regions' | 'problems'> {
+export interface GetOverviewResponse
+  extends QueryResponse,
+    Omit<Overview, 'failed_regions' | 'problems' | 'failures_known_since'> {
+  readonly failures_known_since?: string | null;
   readonly failed_regions: readonly (Omit<FailedRegion, 'since'> & Partial<FailedRegion>)[];
   readonly problems: readonly ProblemMessage[];
 }
@@ -152,6 +155,7 @@ export function fromGetOverviewResponse(response: GetOverviewResponse): ReadResp
   const { revision: _, leader: __, staleness: ___, failed_regions, problems, ...totals } = response;
   return fromQueryResponse(response, {
     ...totals,
+    failures_known_since: totals.failures_known_since ?? null,
     failed_regions: failed_regions.map(({ since = null, ...failed }) => ({ ...failed, since })),
     problems: problems.map(({ last_seen = null, removal_at = null, since = null, ...problem }) => {
       return { ...problem, last_seen, removal_at, since };

@@ -347,7 +347,7 @@ export class FakeRegistry implements RegistryService, ClusterService {
       });
     }
     const nowMs = startMs + this.#seconds * 1_000;
-    const moment = { revision: this.#revision, wallMs: nowMs, leaseMs: nowMs };
+    const moment = { revision: this.#revision, foundingRevision: 0, wallMs: nowMs, leaseMs: nowMs };
     return this.#answer(
       inOneGo(makingOverview(catalog, moment, new EventHistory({ revision: 0, wallMs: startMs }, 1, 1))).value,
       options,

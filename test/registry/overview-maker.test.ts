@@ -29,7 +29,19 @@ test('counts services and instances, and finds no problem if all are up', () => 
     failed_regions: [],
     problems: [],
     problems_total: 0,
+    failures_known_since: null,
   });
+});
+
+test('says since when it knows the failures, until its history covers an hour', () => {
+  machine.register('web', 'a');
+  const { state } = machine;
+  const since = (agoMs: number) => {
+    const history = new EventHistory({ revision: state.revision, wallMs: state.wallMs - agoMs }, 10, 1_000);
+    return inOneGo(state.describing(history)).value.failures_known_since;
+  };
+  expect(since(20_000)).toBe('2023-11-14T22:13:00.000Z');
+  expect(since(3_600_000)).toBeNull();
 });
 
 test('lists services that break others first, then services that are down, then unhealthy ones', () => {

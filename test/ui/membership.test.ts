@@ -2,6 +2,7 @@ import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { expect, it } from 'vitest';
 import { type Cluster, clusterSecret, fastProgram, startCluster } from '../process/cluster.ts';
+import { call, registration } from '../process/rest.ts';
 import { waitFor } from '../process/wait-for.ts';
 import { describeInBrowser, openUi } from './browser.ts';
 
@@ -52,6 +53,40 @@ describeInBrowser('a page that stays open while the members change', () => {
       expect(await page.getByRole('tabpanel').textContent()).toContain('member invite');
       await cluster.kill(1);
       await page.getByText('These commands need a leader.').waitFor();
+    } finally {
+      await cluster.stop();
+    }
+  });
+
+  it('does not say that all is well at a member that has missed an outage', async () => {
+    const cluster = await startCluster({ env: { MANIFEST_SNAPSHOT_EVERY_ENTRIES: '20', MANIFEST_KEEP_ENTRIES: '1' } });
+    try {
+      await cluster.kill(2);
+      const register = (body: object) => call(cluster.url(0), 'POST', '/v1/services', body);
+      const overviewAt = async (i: number) => (await fetch(`${cluster.url(i)}/v1/overview`)).json();
+      const ttl = { heartbeat_interval: 1, unhealthy_after: 2, remove_after: 3 };
+      const patient = { timeout: 60_000 };
+      await expect
+        .poll(async () => (await register({ ...registration('web', 'web-1'), ttl })).status, patient)
+        .toBe(201);
+      const problems = expect.arrayContaining([expect.objectContaining({ service: 'web', kind: 'expired' })]);
+      await expect.poll(() => overviewAt(0), patient).toMatchObject({ problems, failures_known_since: null });
+      // Afterwards, node-3 gets a snapshot instead of the changes.
+      for (let i = 0; i < 100; i++) await register(registration(`billing-${i}`, `billing-${i}`));
+      cluster.startMember(2);
+      await cluster.ready();
+      await using page = await openUi(cluster.url(2));
+      // Playwright cannot block the requests of a shared worker.
+      await page.addInitScript('delete globalThis.SharedWorker');
+      for (const i of [0, 1]) await page.route(`${cluster.url(i)}/**`, (route) => route.abort());
+      await page.reload();
+      await page.getByRole('heading', { name: /103 instances of 101 services(, all up)?\.$/ }).waitFor();
+      expect(await page.locator('h1').textContent()).not.toContain('all up');
+      await page
+        .getByText(/^Failures before \d\d:\d\d:\d\d can be missing here/)
+        .getByRole('link')
+        .click();
+      expect(await page.getByLabel('Change', { exact: true }).inputValue()).toBe('expired');
     } finally {
       await cluster.stop();
     }

@@ -536,30 +536,6 @@ describeInBrowser('the overview', () => {
     await page.getByRole('link', { name: 'Older changes' }).waitFor();
   });
 
-  it('leads to instances that were removed before the member restarted', async () => {
-    const services = Array.from({ length: 101 }, (_, i) => instancesOf(`billing-${i}`, 1));
-    await using registry = await startWith(services.flat());
-    await using page = await openUi(registry.url);
-    await page.getByText('All 101 instances are up.').waitFor();
-    await page.locator('li.change').first().waitFor();
-    await page.waitForTimeout(1_000);
-    expect(await page.getByText('Instances that were removed before').count()).toBe(0);
-    // Playwright cannot respond to the requests of a shared worker.
-    await page.addInitScript('delete globalThis.SharedWorker');
-    await page.route(/v1.history.*before=/, async (route) => {
-      const url = route
-        .request()
-        .url()
-        .replace(/before=\d+/, '');
-      await route.fulfill({ response: await route.fetch({ url }) });
-    });
-    await page.reload();
-    const hint = page.getByText(/^Instances that were removed before \d\d:\d\d:\d\d are only in the timeline\.$/);
-    await hint.getByRole('link').click();
-    await page.getByRole('heading', { name: '0 changes in' }).waitFor();
-    expect(await page.getByLabel('Change', { exact: true }).inputValue()).toBe('expired');
-  });
-
   it('shows how to register the first service, with a command that works', async () => {
     await using registry = await startTestRegistry();
     await using page = await openUi(registry.url);

@@ -1,29 +1,18 @@
 import { Fragment } from 'preact';
 import { useState } from 'preact/hooks';
 import { writeBlockers } from '../../registry/commit-ability.ts';
-import type { HistoryPage } from '../../registry/history.ts';
 import { nextStep } from '../../registry/next-step.ts';
 import type { FailedRegion, Overview, Problem, ProblemKind } from '../../registry/overview.ts';
 import type { ClusterStatus } from '../../registry/service.ts';
 import { nowMs } from '../live/clock.ts';
 import { hasLeader, isLost, leaderlessSinceMs } from '../live/freshness.ts';
-import { replacedClusters, useView } from '../live/use-view.ts';
+import { replacedClusters } from '../live/use-view.ts';
 import { isElecting } from '../parts/election.ts';
 import { useHeldOrder } from '../parts/held-order.ts';
 import { Icon, type IconName } from '../parts/icon.tsx';
 import { isDownInProduction } from '../parts/service-icon.ts';
 import { Skippable } from '../parts/skippable.tsx';
-import {
-  clockOffsetMs,
-  clockTime,
-  count,
-  counted,
-  exactTime,
-  inSeconds,
-  Since,
-  secondsSince,
-  secondsUntil,
-} from '../parts/time.tsx';
+import { clockOffsetMs, clockTime, count, counted, exactTime, inSeconds, Since, secondsUntil } from '../parts/time.tsx';
 import { linkTo } from '../route.ts';
 import { ActionCommands, actionFor } from './overview-action.tsx';
 import { Unreported } from './overview-unreported.tsx';
@@ -39,18 +28,13 @@ const problemIcons: Readonly<Record<ProblemKind, IconName>> = {
   flapping: 'unhealthy',
 };
 
-/** Removed instances are a problem for this long. */
-const expiredSeconds = 3_600;
-
 interface ProblemsProps {
   readonly status: ClusterStatus;
   readonly overview: Overview;
-  /** The latest changes, also of services without a problem. */
-  readonly history: HistoryPage | null;
 }
 
 /** What needs attention, the worst first. */
-export function Problems({ status, overview, history }: ProblemsProps) {
+export function Problems({ status, overview }: ProblemsProps) {
   const { problems, problems_total: total, instances, instances_unknown: unknown } = overview;
   const silent = status.members.filter(({ reachable }) => !reachable).map(({ id }) => id);
   const hasClusterProblem = status.advice !== null || silent.length > 0;
@@ -110,7 +94,7 @@ export function Problems({ status, overview, history }: ProblemsProps) {
           </a>
         </p>
       )}
-      {history && <Forgotten history={history} />}
+      {overview.failures_known_since && <Forgotten before={overview.failures_known_since} />}
     </section>
   );
 }
@@ -189,16 +173,12 @@ function FailedRegionText({ failed }: { readonly failed: FailedRegion }) {
   );
 }
 
-/** After a restart, a member does not know which instances were removed long before. The timeline has them. */
-function Forgotten({ history: { begins_at, begins_after } }: { readonly history: HistoryPage }) {
-  const mayMatter = secondsSince(begins_at) <= expiredSeconds;
-  const { value: older } = useView('history', mayMatter ? [{ before: begins_after + 1, limit: 1 }] : null);
-  // The registry itself may be new.
-  if (!mayMatter || !older?.changes.length) return null;
+/** A member that got a snapshot does not know which instances were removed before. */
+function Forgotten({ before }: { readonly before: string }) {
   return (
-    <p class="soft links more">
-      Instances that were removed before {clockTime(begins_at)} are only in the{' '}
-      <a href={linkTo('timeline', null, { type: 'expired' })}>timeline</a>.
+    <p class="warn links more">
+      Failures before {clockTime(before)} can be missing here. Check that all your services are listed, or look at the{' '}
+      <a href={linkTo('timeline', null, { type: 'expired' })}>timeline</a> of a member that has run for longer.
     </p>
   );
 }

@@ -33,7 +33,8 @@ const Overview: Page = () => {
   const changes = useView('history', [{ grouped: true }]);
   if (!status || !overview || !catalog) return <Loading />;
   // Members register themselves. If all other services have failed, they are problems.
-  const isEmpty = overview.problems_total === 0 && catalog.services.every(({ name }) => name === 'manifest');
+  const hasNoFailures = overview.problems_total === 0 && !overview.failures_known_since;
+  const isEmpty = hasNoFailures && catalog.services.every(({ name }) => name === 'manifest');
   // The changes decide which of two different pages follows.
   if (isEmpty && canRegister(status) && !changes.value && !changes.error) return <Loading />;
   if (isEmpty && canRegister(status) && changes.value?.changes.every(({ record }) => record.name === 'manifest')) {
@@ -44,7 +45,7 @@ const Overview: Page = () => {
       <Headline status={status} overview={overview} />
       <Strip overview={overview} services={catalog.services} />
       <div class="overview">
-        <Problems status={status} overview={overview} history={changes.value} />
+        <Problems status={status} overview={overview} />
         <div class="changes">
           <ChangeList view={changes} limit={changesShown}>
             <a class="action" href={linkTo('timeline')}>
@@ -109,7 +110,7 @@ function Headline({ status, overview }: { readonly status: ClusterStatus; readon
       )}
       {problems + unknown === 0 &&
         isComplete &&
-        (hasAdvice(status) ? <ClusterAttention /> : instances > 0 && ', all up')}
+        (hasAdvice(status) ? <ClusterAttention /> : instances > 0 && !overview.failures_known_since && ', all up')}
       .
     </h1>
   );

@@ -149,6 +149,8 @@ class Overview(TypedDict):
     #: The worst 100 first, worst first. The others, at most 10,000 in all, have only their kind and their numbers.
     problems: List[Problem]
     problems_total: int
+    #: Instances removed before this time are missing in ``problems``; None if the member knows the whole last hour.
+    failures_known_since: Optional[str]
 
 
 class HealthReport(TypedDict, total=False):

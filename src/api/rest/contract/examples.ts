@@ -192,6 +192,7 @@ const overview: Overview = {
     },
   ],
   problems_total: 2,
+  failures_known_since: null,
 };
 
 const health: HealthReport = {

@@ -366,6 +366,11 @@ export const schemas = {
         'The worst 100 first, worst first. The others, at most 10,000 in all, have only their kind and their numbers.',
       ),
     problems_total: count,
+    failures_known_since: timestamp
+      .nullable()
+      .describe(
+        'Instances that were removed before this time are missing in problems; null if the member knows the whole last hour.',
+      ),
   }),
   ...clusterSchemas,
   PrometheusTargets: z.array(

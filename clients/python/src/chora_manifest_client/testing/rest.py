@@ -484,7 +484,7 @@ class RestApi:
         return self._shown(call, {
             "at": time_text(self.state.now()), "services": len(services), "services_missing": len(missing),
             "instances": len(statuses), **_counts(statuses), "failed_regions": _failed_regions(self.state.find(Filter())),
-            "problems": problems[:100], "problems_total": len(problems),
+            "problems": problems[:100], "problems_total": len(problems), "failures_known_since": None,
         })  # fmt: skip
 
     def _problem(self, name: str, kind: str, counts: Record, needs: Mapping[str, Sequence[str]]) -> Record:
