@@ -1,4 +1,5 @@
 import { execFile } from 'node:child_process';
+import { rm } from 'node:fs/promises';
 import { promisify } from 'node:util';
 import { expect, it } from 'vitest';
 import { type Cluster, clusterSecret, fastProgram, startCluster } from '../process/cluster.ts';
@@ -87,6 +88,25 @@ describeInBrowser('a page that stays open while the members change', () => {
         .getByRole('link')
         .click();
       expect(await page.getByLabel('Change', { exact: true }).inputValue()).toBe('expired');
+    } finally {
+      await cluster.stop();
+    }
+  });
+
+  it('leads from a member that has lost its data to the members that show the services', async () => {
+    const cluster = await startCluster();
+    try {
+      await cluster.kill(0);
+      await rm(cluster.members[0]?.dataDirectory ?? '', { recursive: true });
+      cluster.startMember(0);
+      const isRunning = async () => (await call(cluster.url(0), 'GET', '/livez')).status === 200 || undefined;
+      await waitFor(isRunning, { timeoutMs: 60_000, what: 'the member without data' });
+      await using page = await openUi(cluster.url(0), { path: '/services' });
+      await page.getByRole('heading', { name: 'node-1 is waiting.' }).waitFor();
+      await page.getByRole('cell', { name: 'leader', exact: true }).waitFor();
+      await expect.poll(() => page.locator('.commands').textContent()).not.toContain('need a leader');
+      await page.locator('.next').getByRole('link', { name: 'node-2' }).click();
+      await page.getByRole('heading', { name: /^1 service/ }).waitFor();
     } finally {
       await cluster.stop();
     }

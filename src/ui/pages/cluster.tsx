@@ -69,7 +69,19 @@ const Cluster: Page = ({ query }) => {
           </div>
           <p class="next links">
             {isLost.value ? <Reconnect /> : nextStep(status)}
-            {(isLost.value || isRemoved(status)) && <OtherMembers members={status.members} />}
+            {isLost.value || isRemoved(status) ? (
+              // Members let only the pages of current members read. To the page of a removed one, they seem to have failed.
+              <OtherMembers members={status.members}>
+                If the member at this address was removed, continue at
+              </OtherMembers>
+            ) : (
+              isWaiting(status) &&
+              anyLeads(status) && (
+                <OtherMembers members={status.members.filter(({ reachable }) => reachable)}>
+                  To see the services, continue at
+                </OtherMembers>
+              )
+            )}
           </p>
         </section>
       </div>
@@ -99,12 +111,17 @@ function ChangeMembers({ status }: { readonly status: ClusterStatus }) {
             {members.every((member) => member.id !== id) && <option value={id}>{id} (removed)</option>}
           </select>
         </label>{' '}
-        {leader === null && 'These commands need a leader. '}
+        {leader === null && !anyLeads(status) && 'These commands need a leader. '}
         Add <code>--cluster-secret-file FILE</code> with the secret of the members. With <code>npm start</code>, you do
         not need it.
       </p>
     </Commands>
   );
+}
+
+/** A member that waits has no leader, although the others can have one. */
+function anyLeads({ members }: ClusterStatus): boolean {
+  return members.some(({ reachable, role }) => reachable && role === 'leader');
 }
 
 function Reconnect() {

@@ -2,15 +2,21 @@ import { Fragment } from 'preact';
 import { addressFrom } from '../../registry/loopback.ts';
 import type { MemberStatus } from '../../registry/service.ts';
 
-/** Members let only the pages of current members read. To the page of a removed one, they seem to have failed. */
-export function OtherMembers({ members }: { readonly members: readonly MemberStatus[] }) {
+interface OtherMembersProps {
+  readonly members: readonly MemberStatus[];
+  /** The words before the links. */
+  readonly children: string;
+}
+
+/** Links to the same page at the other members. */
+export function OtherMembers({ members, children }: OtherMembersProps) {
   const others = members
     .map(({ id, rest_address }) => ({ id, url: addressFrom(location.hostname, rest_address) }))
     .filter(({ url }) => /^https?:/.test(url) && url !== location.origin);
   if (others.length === 0) return null;
   return (
     <>
-      {' If the member at this address was removed, continue at '}
+      {` ${children} `}
       {others.map(({ id, url }, i) => (
         <Fragment key={id}>
           {i > 0 && (i === others.length - 1 ? ' or ' : ', ')}
