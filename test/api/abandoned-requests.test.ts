@@ -3,6 +3,7 @@ import http from 'node:http';
 import { Metadata } from '@grpc/grpc-js';
 import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
 import { Account, AdmissionGate } from '../../src/api/admission.ts';
+import { ResponseRoom } from '../../src/api/long-responses.ts';
 import { RegistryError } from '../../src/registry/errors.ts';
 import { startGrpc, startInside } from './faces.ts';
 import { FakeRegistry } from './fake-registry.ts';
@@ -32,7 +33,7 @@ function slowRegistry() {
   });
   const read = vi.fn(() => never);
   const watch = () => ({ [Symbol.asyncIterator]: () => ({ next: read }) });
-  Object.assign(fake, { figures: read, history: read, watch });
+  Object.assign(fake, { figures: read, history: read, list: read, watch });
   return { fake, read, end: () => end(new RegistryError('service_unavailable', 'The test is over.')) };
 }
 
@@ -56,6 +57,24 @@ test.each([
   end();
   await expect.poll(() => close).toHaveBeenCalled();
 });
+
+test.each(['/v1/services', '/v1/history'])(
+  'a response keeps its memory while it is built for a client that is gone: %s',
+  async (path) => {
+    const { fake, read, end } = slowRegistry();
+    const face = await startInside({}, fake);
+    onTestFinished(() => face.close());
+    const abandon = vi.spyOn(Account.prototype, 'abandon');
+    const release = vi.spyOn(ResponseRoom.prototype, 'release');
+    const request = http.get(`${face.url}${path}`).on('error', () => {});
+    await expect.poll(() => read).toHaveBeenCalled();
+    request.destroy();
+    await expect.poll(() => abandon).toHaveBeenCalled();
+    expect(release).not.toHaveBeenCalled();
+    end();
+    await expect.poll(() => release).toHaveBeenCalled();
+  },
+);
 
 const long = { filter: { services: Array.from({ length: 200 }, (_, i) => String(i).padEnd(50, 'a')) } };
 

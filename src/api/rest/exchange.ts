@@ -72,11 +72,14 @@ export class Exchange {
   release(isSent: boolean): void {
     const { account, work } = this;
     this.#leaveConnection();
-    this.room?.release();
     this.body?.release();
     this.#response?.release();
     if (!isSent) account?.abandon();
-    const end = () => account?.close();
+    const end = () => {
+      // A response is built also if its client is gone. Without its room, any number would be built at once.
+      this.room?.release();
+      account?.close();
+    };
     if (work) work.then(end, end);
     else end();
   }
