@@ -78,9 +78,9 @@ export function* findingFailuresOf(
   const stopsOf = new Map<string, RegistryEvent[]>();
   const shortLived: RegistryEvent[] = [];
   for (const event of history.ofService(service)) {
-    if (event.atMs <= nowMs - expiredMs) break;
     if (pace.isOver()) yield;
-    if (isFarAhead(event, nowMs)) continue;
+    // An event with a wrong time says nothing about the age of earlier ones.
+    if (event.atMs <= nowMs - expiredMs || isFarAhead(event, nowMs)) continue;
     if (event.type === 'expired') expired.push(event);
     if (event.type === 'registered' || event.type === 'deregistered') startsAndStops.push(event);
     if (event.atMs <= nowMs - flappingMs || !isStop(event)) continue;

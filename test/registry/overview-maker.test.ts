@@ -406,6 +406,17 @@ test('does not list a failure for a year because the clock of a leader was a yea
   expect(overview().problems).toMatchObject([{ service: 'web', affected: ['b'] }]);
 });
 
+test('keeps a failure after one change by a leader whose clock was a year behind', () => {
+  const yearMs = 365 * 86_400_000;
+  const [failing = 0] = ['a', 'b'].map((id) => machine.register('web', id).lease_id);
+  machine.expire(failing, 'removed');
+  machine.wallMs -= yearMs;
+  machine.register('web', 'b');
+  machine.wallMs += yearMs;
+  machine.register('other', 'a');
+  expect(overview().problems).toMatchObject([{ service: 'web', kind: 'expired', affected: ['a'] }]);
+});
+
 test('lists a service whose only instance expired, although no other service depends on it', () => {
   const { lease_id } = machine.register('web', 'a');
   machine.expire(lease_id, 'removed');
