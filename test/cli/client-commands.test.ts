@@ -322,6 +322,8 @@ describe('status', () => {
     ]);
     shown = { ...overview, instances_up: 3, problems: [], problems_total: 0 };
     expect((await linesOf()).at(-3)).toBe('3 of 3 instances up, no service needs attention');
+    shown = { ...shown, failures_known_since: '2026-01-01T12:00:00.000Z' };
+    expect((await linesOf()).at(-3)).toMatch(/^Failures before 2026-01-01T12:00:00.000Z can be missing/);
   });
 
   it('ends with 4 when nobody leads, and still shows the members', async () => {

@@ -21,6 +21,7 @@ describeInBrowser('the list of services', () => {
     await page.getByRole('searchbox', { name: 'Region' }).fill('US');
     await expectListed(page, ['mail']);
     expect(page.url()).toContain('#/services?region=US&version=2.0.0');
+    await page.getByText('Each row counts all instances of its service.').waitFor();
   });
 
   it('requires all tags in its URL, as the API does', async () => {

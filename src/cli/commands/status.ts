@@ -48,7 +48,7 @@ export function renderStatus(status: ClusterStatus, overview: Overview | null, c
       : `leader ${paint(printable(status.leader), 'green', colour)}, ${renderTolerance(status.failures_tolerated)}`;
   const heading = `${running} of ${total} ${total === 1 ? 'member' : 'members'}, ${leader}`;
   const advice = status.advice ? `${paint(printable(status.advice), 'red', colour)}\n\n` : '';
-  const services = overview ? `\n${renderOverview(overview, colour)}` : '';
+  const services = overview ? `\n${renderOverview(overview, colour)}${renderGap(overview)}` : '';
   const level = `feature level ${status.feature_level}`;
   return `${heading}\n${level}\n\n${advice}${renderTable(columns, status.members, colour)}\n${services}${renderNextStep(status)}`;
 }
@@ -72,6 +72,11 @@ function renderOverview(overview: Overview, colour: boolean): string {
     return `${paint(`region ${printable(region)}: ${state}`, 'red', colour)}, ${services} services affected\n`;
   });
   return `${up}, ${needs}\n${regions.join('')}\n${renderTable(problemColumns(overview), shown, colour)}\n${more}`;
+}
+
+/** A member that got a snapshot does not know which instances were removed before. */
+function renderGap({ failures_known_since: since }: Overview): string {
+  return since ? `Failures before ${since} can be missing. Ask a member that has run for longer.\n` : '';
 }
 
 function problemColumns({ at }: Overview): readonly Column<Problem>[] {

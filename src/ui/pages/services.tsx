@@ -147,6 +147,11 @@ function AllServices({ query }: { readonly query: Query }) {
       {query.environment && !error && problems.some(({ instances_expired }) => instances_expired > 0) && (
         <p class="soft">Removed instances are counted in all environments.</p>
       )}
+      {(query.version || query.region) && !error && (
+        <p class="soft">
+          Only registered instances match a version or region. Each row counts all instances of its service.
+        </p>
+      )}
       {mayMatch > 0 && !error && (
         <p class="soft links">
           {counted(mayMatch, 'service')} without instances{leftEnvironment && ` in ${leftEnvironment}`} may match as
