@@ -8,6 +8,12 @@ const mostConnections = 16_384;
  */
 const shareOfPort = 0.3;
 
+/** Needed however low the limit is: 128 for handshakes on the peer port, and 64 for the program, its disk and its peers. */
+const reservedFiles = 192;
+
+/** A member with a tiny limit still serves some clients. */
+const fewestConnections = 8;
+
 /**
  * Of the heap for each connection of a port. Node keeps up to 16 KB of an incomplete header section, which nothing else counts.
  * Both ports can be full, and take less than half of the heap then.
@@ -16,7 +22,8 @@ const heapPerConnection = 48 * 1024;
 
 /** Connections that a client port may have. @param openFiles that this process may have */
 export function connectionLimit(openFiles: number = openFilesLimit(), heapBytes: number = heapLimitBytes): number {
-  return Math.max(1, Math.floor(Math.min(mostConnections, openFiles * shareOfPort, heapBytes / heapPerConnection)));
+  const files = Math.min(openFiles * shareOfPort, (openFiles - reservedFiles) / 2);
+  return Math.max(fewestConnections, Math.floor(Math.min(mostConnections, files, heapBytes / heapPerConnection)));
 }
 
 /** Node raises the soft limit to the hard limit when it starts. */

@@ -391,6 +391,11 @@ describe('connections beyond the limit', () => {
     expect(connectionLimit()).toBeGreaterThan(0);
   });
 
+  test.each([256, 300, 400])('leave files for the peer port and the program if %i files may be open', (openFiles) => {
+    // Measured: a member of five has 44 files open without clients. Both stages of the peer handshake take 64 more.
+    expect(2 * connectionLimit(openFiles) + 44 + 2 * 64).toBeLessThan(openFiles);
+  });
+
   test('are counted without looking up the names of connected hosts', () => {
     const getReport = vi.spyOn(process.report, 'getReport');
     connectionLimit();
