@@ -43,6 +43,14 @@ export function warningsOf(options: MemberOptions, nodeVersion = process.version
       `peers: the other members use ${ownAddress}, but this member listens only on ${peerHost}; set host or peer-host`,
     );
   }
+  // The handshakes then fail as they do with another secret, so nothing else points to the node-id.
+  const listensOn = `${peerHost}:${peerPort}`;
+  const owner = [...peers].find(([id, address]) => id !== nodeId && address === listensOn)?.[0];
+  if (owner !== undefined) {
+    warnings.push(
+      `node-id: this member is ${nodeId}, but it listens on ${listensOn}, which peers gives to ${owner}; correct node-id or peers`,
+    );
+  }
   if (authTokens === null && !isLoopback(host)) {
     warnings.push('auth-token: not set, so anybody who can reach this member can write; set MANIFEST_AUTH_TOKEN');
   }

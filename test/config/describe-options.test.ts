@@ -55,6 +55,11 @@ describe('what is allowed and deserves a warning', () => {
     ],
     ['a peer port that is not its own', { peers: three, 'peer-port': '9503' }, 'peer-port is 9503'],
     ['a peer port that the others cannot reach', { peers: three }, 'listens only on 127.0.0.1'],
+    [
+      'the address of another member',
+      { peers: three, host: '10.0.0.2', 'cluster-secret': secret },
+      'node-id: this member is node-1, but it listens on 10.0.0.2:8503, which peers gives to node-2',
+    ],
     ['no token beyond loopback', { host: '0.0.0.0' }, 'MANIFEST_AUTH_TOKEN'],
     ['no cluster secret on loopback', { peers: three }, 'every process on this machine can act as a member'],
     ['an address that nobody else can reach', { host: '0.0.0.0' }, 'MANIFEST_REST_ADDRESS'],
