@@ -112,20 +112,28 @@ describeInBrowser('a page that stays open while the members change', () => {
     }
   });
 
-  it('leads to the remaining members after its own member was removed', async () => {
-    const cluster = await startCluster();
-    try {
-      await using page = await openUi(cluster.url(0), { path: '/cluster' });
-      await page.getByText('Live from').waitFor();
-      const env = { MANIFEST_URL: cluster.url(1), MANIFEST_CLUSTER_SECRET: clusterSecret };
-      await promisify(execFile)(process.execPath, [fastProgram(), 'member', 'remove', 'node-1'], { env });
-      await cluster.kill(0);
-      await page.getByText('No member responds.').waitFor();
-      await page.locator('.next').getByRole('link', { name: 'node-2' }).click();
-      await page.getByRole('heading', { name: /^2 members, leader/ }).waitFor();
-      expect(page.url()).toBe(`${cluster.url(1)}/ui/#/cluster`);
-    } finally {
-      await cluster.stop();
-    }
-  });
+  it.each(['/cluster', '/'])(
+    'leads from %s to the remaining members after its own member was removed',
+    async (path) => {
+      const cluster = await startCluster();
+      try {
+        await using page = await openUi(cluster.url(0), { path });
+        await page.getByText('Live from').waitFor();
+        // The files of the other pages are loaded a little later.
+        const hasFiles =
+          "performance.getEntriesByType('resource').some(({ name }) => /cluster-[^/]*\\.js$/.test(name))";
+        await expect.poll(() => page.evaluate(hasFiles), { timeout: 60_000 }).toBe(true);
+        const env = { MANIFEST_URL: cluster.url(1), MANIFEST_CLUSTER_SECRET: clusterSecret };
+        await promisify(execFile)(process.execPath, [fastProgram(), 'member', 'remove', 'node-1'], { env });
+        await cluster.kill(0);
+        await page.getByText('No member responds.').waitFor();
+        await page.getByRole('link', { name: 'Next step' }).click();
+        await page.locator('.next').getByRole('link', { name: 'node-2' }).click();
+        await page.getByRole('heading', { name: /^2 members, leader/ }).waitFor();
+        expect(page.url()).toBe(`${cluster.url(1)}/ui/#/cluster`);
+      } finally {
+        await cluster.stop();
+      }
+    },
+  );
 });

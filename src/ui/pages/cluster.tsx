@@ -30,7 +30,8 @@ const recentSeconds = 600;
 const Cluster: Page = ({ query }) => {
   const { value: status } = useView('status', []);
   const { value: figures } = useView('figures', [], 1_000);
-  if (!status || !figures) return <Loading />;
+  // The figures are read only while this page is open. Without a connection, its advice is needed also without them.
+  if (!status || (!figures && !isLost.value)) return <Loading />;
   const ids = status.members.map(({ id }) => id);
   const shown = [query.member, status.leader, status.node].find((id) => id && ids.includes(id)) ?? ids[0] ?? '';
   return (
@@ -39,23 +40,25 @@ const Cluster: Page = ({ query }) => {
       <div class="members">
         <Members members={status.members} />
       </div>
-      <section class="load">
-        <div class="heading">
-          <h2>Last {duration((figures.members[shown]?.memory_bytes.length ?? 0) * figures.interval_seconds)}</h2>
-          {ids.map((id) => (
-            <a
-              key={id}
-              href={linkTo('cluster', null, { member: id })}
-              class={id === shown ? 'live' : 'soft'}
-              aria-current={id === shown ? 'true' : undefined}
-            >
-              {id}
-              {id === status.leader && ', leader'}
-            </a>
-          ))}
-        </div>
-        <Charts history={figures} member={shown} />
-      </section>
+      {figures && (
+        <section class="load">
+          <div class="heading">
+            <h2>Last {duration((figures.members[shown]?.memory_bytes.length ?? 0) * figures.interval_seconds)}</h2>
+            {ids.map((id) => (
+              <a
+                key={id}
+                href={linkTo('cluster', null, { member: id })}
+                class={id === shown ? 'live' : 'soft'}
+                aria-current={id === shown ? 'true' : undefined}
+              >
+                {id}
+                {id === status.leader && ', leader'}
+              </a>
+            ))}
+          </div>
+          <Charts history={figures} member={shown} />
+        </section>
+      )}
       <div class="columns">
         <section>
           <div class="heading">

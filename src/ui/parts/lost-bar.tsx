@@ -3,6 +3,7 @@ import { nowMs } from '../live/clock.ts';
 import { connection, hasLeader, isLost, knownAtMs } from '../live/freshness.ts';
 import { isOffline } from '../live/network.ts';
 import { retryNow } from '../live/use-view.ts';
+import { linkTo } from '../route.ts';
 import { duration } from './time.tsx';
 import './lost-bar.css';
 
@@ -38,6 +39,8 @@ function Bar() {
     <div class="lost-bar">
       <b role="alert">{isOffline() ? 'This device is offline.' : whatToDo}</b>
       <span>Data from {timeSince(knownAtMs.value)} ago.</span>
+      {/* The members can be running: they do not respond to the page of a removed member. */}
+      {state === 'lost' && !needsLogin && <a href={linkTo('cluster')}>Next step</a>}
       <span class="wide reason" title={reason}>
         {reason}
       </span>
