@@ -171,7 +171,7 @@ describeInBrowser('the page of the cluster', () => {
       await text(`MANIFEST_URL=${cluster.url(first)},${cluster.url(leader)} npx chora-manifest member remove`);
       await page.getByRole('tab', { name: 'Add' }).click();
       await text('member invite');
-      await text('tolerates no more failure.');
+      await text('tolerates no more failures.');
       await text(`Restart ${idOf(second)}, or restore the connection`);
       await expectAccessible(page);
 

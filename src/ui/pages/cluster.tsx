@@ -139,7 +139,7 @@ function Headline({ status }: { readonly status: ClusterStatus }) {
   const { node, members, leader, leader_since: since, failures_tolerated: tolerated } = status;
   const silent = unreachable(members);
   const more = silent.some(({ voter }) => voter) ? 'more ' : '';
-  const tolerates = `tolerates ${tolerated === 0 ? `no ${more}failure` : counted(tolerated, `${more}failure`)}.`;
+  const tolerates = `tolerates ${tolerated === 0 ? (more ? 'no more failures' : 'no failure') : counted(tolerated, `${more}failure`)}.`;
   if ((leader === null && !isWaiting(status)) || writeBlockers(status).length > 0) {
     return (
       <h1>
