@@ -165,6 +165,7 @@ describeInBrowser('the page of the cluster', () => {
       await cluster.kill(second);
       await text(`${idOf(second)} does not respond.`);
       await text(`member drain ${idOf(leader)}`);
+      await text(`The commands are for ${idOf(leader)}, not for ${idOf(second)}.`);
       await page.getByRole('combobox', { name: 'Member' }).selectOption(idOf(second));
       await text(`member replace ${idOf(second)}`);
       await page.getByRole('tab', { name: 'Remove' }).click();

@@ -47,7 +47,7 @@ describeInBrowser('an incident on all pages', () => {
     await using registry = await startWith([...billing, ...silent]);
     await registry.advance(120_000);
     await using page = await openUi(registry.url);
-    await page.getByText('Breaks billing.').getByRole('link').click();
+    await page.getByText('Breaks billing.').getByRole('link', { name: 'billing' }).click();
     await page.getByRole('heading', { name: /^billing .*; broken without database$/ }).waitFor();
     await registry.heartbeat({ name: 'database', id: 'database-1' });
     await page.getByRole('heading', { name: /^billing .* other services$/ }).waitFor();

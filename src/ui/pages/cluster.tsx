@@ -102,6 +102,7 @@ function ChangeMembers({ status }: { readonly status: ClusterStatus }) {
   const [id, choose] = useState(
     (withoutData ?? unreachable(members)[0] ?? members.find(({ drained }) => drained))?.id ?? leader ?? node,
   );
+  const silent = unreachable(members).map((member) => member.id);
   return (
     <Commands title="Change members" tabs="Command" programs={memberCommands(respondingUrl.value, status, id)}>
       <p class="soft">
@@ -114,6 +115,9 @@ function ChangeMembers({ status }: { readonly status: ClusterStatus }) {
             {members.every((member) => member.id !== id) && <option value={id}>{id} (removed)</option>}
           </select>
         </label>{' '}
+        {silent.length > 0 && !silent.includes(id) && (
+          <span class="warn">{`The commands are for ${id}, not for ${silent.join(' or ')}. `}</span>
+        )}
         {leader === null && !anyLeads(status) && 'These commands need a leader. '}
         Add <code>--cluster-secret-file FILE</code> with the secret of the members. With <code>npm start</code>, you do
         not need it.

@@ -211,7 +211,8 @@ function ProblemText({ problem }: { readonly problem: Problem }) {
             </>
           ) : (
             <>
-              <Impact problem={problem} /> <Outlook problem={problem} />
+              <Impact problem={problem} /> <Outlook problem={problem} />{' '}
+              {problem.dependents_total > 0 && <a href={linkTo('graph', service)}>Indirect impact</a>}
             </>
           )}
         </p>
