@@ -20,7 +20,10 @@ export function commandsFor(
   service: string,
   instances: readonly InstanceRecord[],
 ): Readonly<Record<string, string>> {
-  const mcp = instances.find(({ interfaces }) => /^https?:/.test(interfaces.MCP ?? ''))?.interfaces.MCP;
+  const servers = instances.filter(({ interfaces }) => /^https?:/.test(interfaces.MCP ?? ''));
+  // The configuration keeps this one address, so it must not be that of staging by chance.
+  const server = servers.find(({ metadata }) => (metadata.environment ?? 'production') === 'production') ?? servers[0];
+  const mcp = server?.interfaces.MCP;
   return {
     curl: `# instances that are up
 curl -s '${url}/v1/services/${service}/instances?status=up'

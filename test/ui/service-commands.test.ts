@@ -1,0 +1,13 @@
+import { expect, it } from 'vitest';
+import type { InstanceRecord } from '../../src/registry/records.ts';
+import { commandsFor } from '../../src/ui/pages/service-commands.ts';
+
+it('uses an instance in production for the MCP configuration', () => {
+  const instances = ['staging', 'production'].map(
+    (environment) =>
+      ({ interfaces: { MCP: `http://${environment}.test` }, metadata: { environment } }) as unknown as InstanceRecord,
+  );
+  const mcpOf = (all: readonly InstanceRecord[]) => commandsFor('http://registry.test', 'tools', all).MCP;
+  expect(mcpOf(instances)).toContain('production.test');
+  expect(mcpOf(instances.slice(0, 1))).toContain('staging.test');
+});
