@@ -127,4 +127,15 @@ describeInBrowser('the action of a problem', () => {
     await run(await open(page, 'Drain it', 'web'));
     expect(await registry.getInstances('web')).toContainEqual(expect.objectContaining({ id: '-Vx9', draining: true }));
   });
+
+  it('drains no instance that is the only one with an interface', async () => {
+    const [failing, other] = [instancesOf('web', 1), instancesOf('web', 2).slice(1)];
+    await using registry = await startWith([
+      ...failing,
+      ...other.map((each) => ({ ...each, interfaces: { gRPC: '10.0.0.2:9001' } })),
+    ]);
+    for (let i = 0; i < 3; i++) for (const each of failing) await registry.register(each);
+    await using page = await openUi(registry.url);
+    expect(await open(page, 'Drain it', 'web')).toContain('chora-manifest history web');
+  });
 });

@@ -46,8 +46,8 @@ export function actionFor(problem: Problem, failing = problem.affected): Action 
 }
 
 /**
- * Those whose requests another instance can take: not one that is drained itself, or in another environment. A process that gets a
- * new id at each start leaves ids behind that cannot be drained.
+ * Those whose requests another instance can take: not one that is drained itself, is in another environment, or lacks an
+ * interface. A process that gets a new id at each start leaves ids behind that cannot be drained.
  */
 function drainable(
   { affected, affected_total: total }: Problem,
@@ -56,11 +56,14 @@ function drainable(
   const inService = registered.filter(({ draining }) => !draining);
   const others = inService.filter(({ id, status }) => status === 'up' && !affected.includes(id));
   // The overview names only the first failing instances. The rest can be among the others.
-  const hasHealthy = (environment: string | undefined) =>
-    others.filter(({ metadata }) => metadata.environment === environment).length > total - affected.length;
-  return inService
-    .filter(({ id, metadata }) => affected.includes(id) && hasHealthy(metadata.environment))
-    .map(({ id }) => id);
+  const hasHealthy = (failing: InstanceRecord) =>
+    others.filter((other) => canReplace(other, failing)).length > total - affected.length;
+  return inService.filter((each) => affected.includes(each.id) && hasHealthy(each)).map(({ id }) => id);
+}
+
+function canReplace(other: InstanceRecord, { metadata, interfaces }: InstanceRecord): boolean {
+  const hasInterfaces = Object.keys(interfaces).every((type) => Object.hasOwn(other.interfaces, type));
+  return hasInterfaces && other.metadata.environment === metadata.environment;
 }
 
 /** The action for a problem, ready to copy. The page itself changes nothing in the registry. */
