@@ -6,6 +6,7 @@ import { expect, it } from 'vitest';
 import { startTestRegistry } from '../../src/testing/index.ts';
 import { waitFor } from '../process/wait-for.ts';
 import { describeInBrowser, expectAccessible, openUi } from './browser.ts';
+import { instancesOf, startWith } from './registry.ts';
 
 const builtUi = fileURLToPath(new URL('../../dist/ui/', import.meta.url));
 
@@ -174,5 +175,22 @@ describeInBrowser('the web UI', () => {
     await other.goto(page.url());
     await other.getByRole('button', { name: 'Dark theme' }).click();
     await page.getByRole('button', { name: 'Dark theme', pressed: true }).waitFor();
+  });
+
+  it('does not move the members on a phone when the changes arrive late', async () => {
+    await using registry = await startWith(instancesOf('mail', 1));
+    await using page = await openUi(registry.url, { size: 'phone' });
+    // Playwright cannot delay the requests of a shared worker.
+    await page.addInitScript('delete globalThis.SharedWorker');
+    let membersBefore: number | undefined;
+    await page.route('**/v1/history?*', async (route) => {
+      await page.getByRole('heading', { name: 'Needs attention' }).waitFor();
+      membersBefore ??= await page.locator('.members').count();
+      await route.continue();
+    });
+    await page.reload();
+    await page.locator('.change').first().waitFor();
+    await page.locator('.members').waitFor();
+    expect(membersBefore).toBe(0);
   });
 });

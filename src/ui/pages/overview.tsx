@@ -53,7 +53,8 @@ const Overview: Page = () => {
             </a>
           </ChangeList>
         </div>
-        <Members status={status} />
+        {/* On a phone, the changes would push them down when they arrive. */}
+        {(changes.value || changes.error || isLost.value) && <Members status={status} />}
       </div>
     </>
   );
