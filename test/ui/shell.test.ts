@@ -1,7 +1,6 @@
-import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { gzipSync } from 'node:zlib';
 import { expect, it } from 'vitest';
 import { startTestRegistry } from '../../src/testing/index.ts';
 import { waitFor } from '../process/wait-for.ts';
@@ -34,20 +33,29 @@ describeInBrowser('the web UI', () => {
     await page.getByRole('heading', { name: 'name can contain only' }).waitFor();
   });
 
-  it('loads at most 100 KB first', async () => {
-    await using registry = await startTestRegistry();
-    await using page = await openUi(registry.url);
-    await page.getByText('Live from node-1').waitFor();
-    const loaded = (await page.evaluate(
-      `performance.getEntriesByType('resource').map(({ name }) => name.slice(location.origin.length + 4))`,
-    )) as string[];
-    // Browsers do not list what a shared worker loads.
-    const worker = readdirSync(builtUi, { recursive: true }).find((file) => String(file).startsWith('assets/worker'));
-    const files = ['index.html', String(worker), ...loaded.filter((file) => existsSync(join(builtUi, file)))];
-    const bytes = files.reduce((sum, file) => sum + gzipSync(readFileSync(join(builtUi, file))).length, 0);
-    expect(files.length).toBeGreaterThan(5);
-    expect(bytes).toBeLessThan(100_000);
-  });
+  it.each(['/', '/services', '/services/web', '/graph', '/timeline', '/cluster'])(
+    'loads at most 100 KB first for %s',
+    async (path) => {
+      await using registry = await startWith(instancesOf('web', 1));
+      await using page = await openUi(registry.url, { path });
+      await page.getByText('Live from node-1').waitFor();
+      await page.locator('h1').waitFor();
+      // After 10 s, it loads the other pages.
+      const loaded = (await page.evaluate(
+        `performance.getEntriesByType('resource').filter(({ startTime }) => startTime < 10_000)
+          .map(({ name }) => name.slice(location.origin.length + 4))`,
+      )) as string[];
+      // Browsers do not list what a shared worker loads.
+      const worker = readdirSync(builtUi, { recursive: true }).find((file) => String(file).startsWith('assets/worker'));
+      const files = ['index.html', String(worker), ...loaded.filter((file) => existsSync(join(builtUi, file)))];
+      // All at once: the limit for responses that are compressed at the same time must not apply to them.
+      const responses = await Promise.all(files.map((file) => fetch(`${registry.url}/ui/${file}`)));
+      const sizes = responses.map(({ headers }) => Number(headers.get('content-length')));
+      expect(Math.min(...sizes)).toBeGreaterThan(0);
+      expect(files.length).toBeGreaterThan(5);
+      expect(sizes.reduce((sum, size) => sum + size)).toBeLessThan(100_000);
+    },
+  );
 
   it('shows no other overview before that of an empty registry', async () => {
     await using registry = await startTestRegistry();

@@ -1,4 +1,5 @@
 import { pipeline, Readable } from 'node:stream';
+import { promisify } from 'node:util';
 import { createGzip, gzip } from 'node:zlib';
 import type { FastifyInstance } from 'fastify';
 import { SharedLimit } from '../../node/shared-limit.ts';
@@ -14,6 +15,13 @@ const gzipOptions = { level: 1 };
 /** Responses that are compressed at the same time. The storage uses the same thread pool. */
 const maxAtOnce = 4;
 
+const compressedBodies = new WeakMap<object, Buffer>();
+
+/** Compresses a body that never changes as well as possible. From then on it is sent compressed, also under load. */
+export async function compressOnce(body: Buffer): Promise<void> {
+  if (isLong(body)) compressedBodies.set(body, await promisify(gzip)(body, { level: 9 }));
+}
+
 /**
  * Compresses responses to reads for clients that accept gzip. Under load some responses are sent uncompressed, so that
  * compression takes a limited part of the CPU and one client cannot use all of it.
@@ -27,8 +35,14 @@ export class Compression {
 
   addTo(app: FastifyInstance): void {
     app.addHook('onSend', (request, reply, payload, done) => {
-      if (!this.isFor(request, reply, payload)) return done(null, payload);
-      if (payload instanceof Readable) {
+      const isFor = this.isFor(request, reply, payload);
+      const compressed = Buffer.isBuffer(payload) && compressedBodies.get(payload);
+      if (compressed && acceptsGzip(request.headers['accept-encoding'])) {
+        reply.header('content-encoding', 'gzip');
+        done(null, compressed);
+      } else if (!isFor) {
+        done(null, payload);
+      } else if (payload instanceof Readable) {
         reply.header('content-encoding', 'gzip');
         done(null, pipeline(payload, createGzip(gzipOptions), this.#places.take(clientOf(request.ip))));
       } else {

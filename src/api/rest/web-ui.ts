@@ -3,6 +3,7 @@ import { extname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import { RegistryError } from '../../registry/errors.ts';
+import { compressOnce } from './compression.ts';
 import { contentTag, namesTag } from './entity-tag.ts';
 
 /** Where `npm run build` puts the web UI, seen from `src/` and from `dist/`. */
@@ -94,6 +95,7 @@ async function readFiles(directory: string): Promise<ReadonlyMap<string, StaticF
       files.map(async (file) => {
         const path = file.slice(directory.length).replaceAll('\\', '/');
         const bytes = await readFile(file);
+        await compressOnce(bytes);
         const contentType = contentTypes[extname(file)] ?? 'application/octet-stream';
         const isVersioned = path.startsWith('assets/');
         return [path, { bytes, tag: contentTag(bytes), contentType, isVersioned }] as const;
