@@ -114,4 +114,4 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The registry uses {{ $value | humanizePercentage }} of a quota"
-          description: A gateway with many instances can get 429 from here on, and everybody at 100 %. Remove instances, or raise max-instances or max-state-bytes.
+          description: A gateway with many instances can get 429 from here on, and everybody at 100 %. Remove instances, or raise the quota. A higher max-state-bytes needs more memory on all members.

@@ -146,13 +146,27 @@ export class Quotas {
     return new RegistryError(code, `${problem} Retry later, or ${remedy}`, { retryAfterSeconds });
   }
 
-  #rejecting(unit: keyof Amount, error: typeof full): RegistryError {
+  #rejecting(unit: keyof Amount, problem: string): RegistryError {
     const option = optionOf[unit];
-    const share = error === full ? '' : ': one client address has as much of it as is left for all others';
+    const share = problem === full ? '' : ': one client address has as much of it as is left for all others';
+    const advice = `Heartbeats and deregistrations still succeed. Deregister instances that are not needed, or ${this.#remedy(unit)}`;
     this.#rejected(
-      `This member rejected registrations with 429 in the last minute, because of ${option}${share}. ${advice} ${option} on all members.`,
+      `This member rejected registrations with 429 in the last minute, because of ${option}${share}. ${advice}`,
     );
-    return error(unit, this.limit);
+    return new RegistryError('rate_limit_exceeded', `${problem}: ${option} is ${this.limit[unit]}. ${advice}`, {
+      retryAfterSeconds,
+    });
+  }
+
+  /** `max-state-bytes` overrides the limit that protects the heap, so raising it alone can crash all members at once. */
+  #remedy(unit: keyof Amount): string {
+    const raise = `raise ${optionOf[unit]} on all members.`;
+    if (unit === 'instances') return raise;
+    if (this.#settings.maxStateBytes === null) {
+      return 'give all members more memory (--max-old-space-size). If you only raise max-state-bytes, they can run out of memory.';
+    }
+    const safeBytes = memoryBudget(this.#host.smallestHeapBytes()).state;
+    return `${raise} Above ${safeBytes}, give them more memory first (--max-old-space-size).`;
   }
 
   #rejected(advice: string): void {
@@ -196,21 +210,7 @@ export const nothing: Amount = { instances: 0, bytes: 0 };
 
 const optionOf = { instances: 'max-instances', bytes: 'max-state-bytes' } as const;
 
-const advice = 'Heartbeats and deregistrations still succeed. Deregister instances that are not needed, or raise';
+const full = 'The registry is full';
 
-function full(unit: keyof Amount, limit: Amount): RegistryError {
-  return refusal(
-    `The registry is full: ${optionOf[unit]} is ${limit[unit]}. ${advice} ${optionOf[unit]} on all members.`,
-  );
-}
-
-function tooMuchForOne(unit: keyof Amount, limit: Amount): RegistryError {
-  return refusal(
-    `The registry is more than half full, and this client address already has as much of it as is left for all others: ` +
-      `${optionOf[unit]} is ${limit[unit]}. ${advice} ${optionOf[unit]} on all members.`,
-  );
-}
-
-function refusal(message: string): RegistryError {
-  return new RegistryError('rate_limit_exceeded', message, { retryAfterSeconds });
-}
+const tooMuchForOne =
+  'The registry is more than half full, and this client address already has as much of it as is left for all others';

@@ -31,6 +31,19 @@ test('above a quota new instances are rejected with the option that raises it', 
   expect(check({ maxStateBytes: 5_000 })).toThrow(/max-state-bytes is 5000\..*raise max-state-bytes/);
 });
 
+test('the advice on a full registry does not lead to a quota that the heap cannot hold', () => {
+  const reserved = { instances: 0, bytes: 2 ** 40 };
+  const heapBytes = 68 * 2 ** 20;
+  const byDefault = quotas({}, heapBytes);
+  const moreMemory = /or give all members more memory \(--max-old-space-size\)\. .* only raise max-state-bytes/;
+  expect(() => byDefault.check(registration('billing', 'one'), reserved)).toThrow(moreMemory);
+  expect(byDefault.advice).toMatch(moreMemory);
+  const withOption = quotas({ maxStateBytes: 5_000 }, heapBytes);
+  expect(() => withOption.check(registration('billing', 'one'), reserved)).toThrow(
+    'raise max-state-bytes on all members. Above 2228224, give them more memory first',
+  );
+});
+
 test('the last eighth of the memory is for listed instances, which cannot exceed the quota either', () => {
   const id = (i: number) => `i-${i}`;
   for (let i = 0; i < 100; i++) machine.register('billing', id(i), long(1_000));
