@@ -89,9 +89,13 @@ export class ClusterAdvice {
     const problem = this.unhealthyReason(raft, failure);
     if (failure !== null) return problem;
     const { advice } = this.#host.founding();
+    const slowness = this.#slownessAdvice(raft);
     // Without a leader, the missing members matter more. With one, a slow member can be the cause of the problem.
-    const slowness = raft.leaderId === null ? null : this.#slownessAdvice(raft);
-    const outage = problem === null ? null : (advice ?? slowness ?? this.#withConnections(problem, raft));
+    const causeOf = (reason: string) =>
+      raft.leaderId === null
+        ? combined([this.#withConnections(reason, raft), slowness])
+        : (slowness ?? this.#withConnections(reason, raft));
+    const outage = problem === null ? null : (advice ?? causeOf(problem));
     // Also during an outage: they can be its cause, or make a restart dangerous.
     const independent = [
       // Also of members that stopped: they may not start again.

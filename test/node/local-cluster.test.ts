@@ -387,6 +387,9 @@ describe('the status of the cluster', () => {
     expect(cluster.advice).not.toContain('restart');
     raft = raftOf({ leaderId: null });
     expect(adviceWhen(500, 500)).toMatch(/^no leader/);
+    // An election never ends while the disks of a majority hang.
+    slow.delete('event_loop_delay_ms');
+    expect(adviceWhen(20, 9_000)).toMatch(/^no leader.*\. The disk of c is slow.*Check this disk\.$/);
   });
 
   test('counts a voter that has just started', async () => {
