@@ -46,7 +46,10 @@ export interface RelatedService {
   readonly direct: boolean;
 }
 
-const nothing = { status: 'missing', instances: 0, instances_up: 0, instances_unhealthy: 0, dependencies: [] } as const;
+const nothing = { status: 'missing', instances: 0, instances_up: 0, instances_unhealthy: 0 } as const;
+
+/** In one response. A few thousand registrations can name a million, which would fill the heap and take a second to sort. */
+export const maxMissing = 10_000;
 
 /** Services and arrows looked at in one go. */
 const sliceSteps = 5_000;
@@ -77,28 +80,41 @@ export function* findingRelated(
   for (const { from, to } of direction === 'dependents' ? graph.edges : []) {
     const known = dependents.get(to);
     if (known) known.push(from);
-    else dependents.set(to, [from]);
+    // A missing service depends on nothing, so the search can only begin with one.
+    else if (to === name || nodes.has(to)) dependents.set(to, [from]);
     if (pace.isOver()) yield;
   }
   const next = (each: string) =>
     (direction === 'dependents' ? dependents.get(each) : nodes.get(each)?.dependencies) ?? [];
   /** And whether it is related directly. */
   const found = new Map<string, boolean>();
+  let missing = 0;
+  const add = (each: string, direct: boolean) => {
+    if (!found.has(each) && (nodes.has(each) || missing++ < maxMissing)) found.set(each, direct);
+  };
   for (const each of next(name)) {
-    found.set(each, true);
+    add(each, true);
     if (pace.isOver()) yield;
   }
   for (const each of transitive ? found.keys() : []) {
     for (const to of next(each)) {
-      if (!found.has(to)) found.set(to, false);
+      add(to, false);
       if (pace.isOver()) yield;
     }
   }
   found.delete(name);
   const services: RelatedService[] = [];
   for (const each of [...found.keys()].sort()) {
-    const { dependencies: _, ...node } = nodes.get(each) ?? { ...nothing, name: each };
-    services.push({ ...node, direct: found.get(each) === true });
+    // A spread would make objects that take several times as much memory.
+    const { status, instances, instances_up, instances_unhealthy } = nodes.get(each) ?? nothing;
+    services.push({
+      name: each,
+      status,
+      instances,
+      instances_up,
+      instances_unhealthy,
+      direct: found.get(each) === true,
+    });
     if (pace.isOver()) yield;
   }
   return services;

@@ -1,4 +1,4 @@
-import type { DependencyEdge, DependencyGraph, ServiceNode } from './dependencies.ts';
+import { type DependencyEdge, type DependencyGraph, maxMissing, type ServiceNode } from './dependencies.ts';
 import type { RegistryState } from './registry-state.ts';
 import { Pace, type Sliced } from './slices.ts';
 
@@ -7,9 +7,6 @@ const defaultSliceSteps = 1_000;
 
 /** Dependencies in a graph. Each takes 50 bytes. If there are more, each service has its share of them. */
 const maxEdges = 1_000_000;
-
-/** Each registration can name a thousand, and to sort a million blocks the event loop for a second. */
-const maxMissing = 10_000;
 
 /** What does not depend on the health of services. */
 type GraphShape = Omit<DependencyGraph, 'services'>;

@@ -184,3 +184,12 @@ test.each(['dependencies', 'dependents'] as const)('finds many %s in slices', (d
   // Each slice looks at up to 5,000 services or arrows.
   expect(slices).toBeGreaterThanOrEqual(40_000 / 5_000);
 });
+
+test('the dependencies of a service include at most 10,000 missing services, and all registered ones', () => {
+  const needs = (i: number) => Array.from({ length: 250 }, (_, k) => `missing-${i}-${k}`).join();
+  const chain = Array.from({ length: 50 }, (_, i) => `s-${i}>${needs(i)},s-${i + 1}`);
+  const found = related(graphOf(...chain, 's-50'), 's-0', 'dependencies', true);
+  expect(found.filter(({ status }) => status === 'missing').length).toBe(10_000);
+  expect(found.filter(({ status }) => status === 'up').length).toBe(50);
+  expect(found.filter(({ direct }) => direct).length).toBe(251);
+});
