@@ -7,9 +7,6 @@ import type { Request } from './requests.ts';
 export const ways = ['many', 'unread', 'trickled', 'half-sent', 'cancelled', 'pipelined'] as const;
 export type Way = (typeof ways)[number];
 
-/** Another address than that of the clients that must not suffer. */
-const from = { host: '127.0.0.1', localAddress: '127.0.0.2' };
-
 const mostConnections = 3_000;
 const callsPerConnection = 100;
 
@@ -25,9 +22,12 @@ export class Attack {
   readonly #way: Way;
   readonly #requests: readonly Request[];
   readonly #open = new Map<net.Socket, () => number>();
+  readonly #addresses: number;
+  #connections = 0;
   sent = 0;
 
-  constructor(port: number, way: Way, requests: readonly Request[]) {
+  constructor(port: number, way: Way, requests: readonly Request[], addresses: number) {
+    this.#addresses = addresses;
     this.#port = port;
     this.#way = way;
     this.#requests = requests;
@@ -55,7 +55,9 @@ export class Attack {
   }
 
   #connect(unsentBytes: () => number): net.Socket {
-    const socket = net.connect({ ...from, port: this.#port });
+    // Not the address of the clients that must not suffer.
+    const localAddress = `127.0.0.${2 + (this.#connections++ % this.#addresses)}`;
+    const socket = net.connect({ host: '127.0.0.1', localAddress, port: this.#port });
     this.#open.set(socket, unsentBytes);
     return socket.on('error', () => {}).on('close', () => this.#open.delete(socket));
   }

@@ -7,15 +7,21 @@ import { type Condition, conditions, Target } from './target.ts';
 
 const usage = `Sends hostile requests to a member with a heap of 128 MiB. Runs on Linux.
 
-npm run attack-memory -- [PATTERN] [--each] [--seconds 2]
+npm run attack-memory -- [PATTERN] [--each] [--seconds 2] [--addresses 1]
 
-PATTERN    a regular expression for the cases, such as 'changing rest unread plain'
---each     one case for each operation. By default, a case mixes all operations
---seconds  of each case`;
+PATTERN      a regular expression for the cases, such as 'changing rest unread plain'
+--each       one case for each operation. By default, a case mixes all operations
+--seconds    of each case
+--addresses  from which the requests come, at most 250`;
 
 const { values: options, positionals } = parseArgs({
   allowPositionals: true,
-  options: { each: { type: 'boolean' }, seconds: { type: 'string', default: '2' }, help: { type: 'boolean' } },
+  options: {
+    each: { type: 'boolean' },
+    seconds: { type: 'string', default: '2' },
+    addresses: { type: 'string', default: '1' },
+    help: { type: 'boolean' },
+  },
 });
 const pattern = new RegExp(positionals[0] ?? '');
 
@@ -41,15 +47,19 @@ function* casesOf(condition: Condition, document: OpenApiDocument): Generator<Ca
   }
 }
 
+const hasGraph = (condition: Condition) => condition === 'connected' || condition === 'numerous';
+
 /** Prints one line. @returns whether the member still runs */
 async function run(target: Target, { name, condition, api, way, requests }: Case): Promise<boolean> {
   await target.memory();
   target.reliefs = 0;
   const durationMs = Number(options.seconds) * 1_000;
   const signal = AbortSignal.timeout(durationMs);
-  const attack = new Attack(target.port(api), way, requests);
+  const attack = new Attack(target.port(api), way, requests, Number(options.addresses));
   const heartbeats = target.heartbeats(signal);
-  const changes = target.change(() => condition === 'changing' && !signal.aborted);
+  const changes = hasGraph(condition)
+    ? target.changeGraph(signal)
+    : target.change(() => condition === 'changing' && !signal.aborted);
   await attack.run(api, durationMs);
   const memory = await target.memory();
   attack.close();
@@ -76,7 +86,7 @@ async function runAll(): Promise<void> {
     printRow('case', ['requests', 'peak heap', 'kept heap', 'peak RSS', 'reliefs', 'heartbeats']);
     for (const condition of conditions) {
       for (const each of casesOf(condition, document)) {
-        if (started === null || (started === 'leaderless') !== (condition === 'leaderless')) {
+        if (started !== condition && !(started === 'steady' && condition === 'changing')) {
           await target.stop();
           target = await Target.start(condition);
         }

@@ -57,7 +57,7 @@ function queryOf({ parameters }: OpenApiOperation, shape: Shape): string {
   if (shape === 'text' && has('tag')) return times(50, (i) => `tag=${String(i).padEnd(200, 'x')}`).join('&');
   if (shape === 'values') return times(2_500, (i) => `a${i.toString(36)}`).join('&');
   if (shape === 'numbers') return '1000=x';
-  return ['initial=true', 'limit=1000'].filter((pair) => has(pair.split('=')[0] ?? '')).join('&');
+  return ['initial=true', 'limit=1000', 'transitive=true'].filter((pair) => has(pair.split('=')[0] ?? '')).join('&');
 }
 
 function jsonOf(example: unknown, shape: Shape, limitBytes: number): string {

@@ -5,8 +5,11 @@ import { type Cluster, startCluster } from '../../test/process/cluster.ts';
 import { call, registration } from '../../test/process/rest.ts';
 import { largeService } from './requests.ts';
 
-/** `changing`: all records are replaced again and again. */
-export const conditions = ['steady', 'changing', 'leaderless'] as const;
+/**
+ * `changing`: all records are replaced again and again. `connected`: few services with many dependencies, and `numerous`: many
+ * small services. Both fill the quota, and one of their services changes all the time.
+ */
+export const conditions = ['steady', 'changing', 'leaderless', 'connected', 'numerous'] as const;
 export type Condition = (typeof conditions)[number];
 
 /** In MiB. `kept` is the heap after a garbage collection, the others are peaks. */
@@ -42,7 +45,9 @@ export class Target {
     if (isLeaderless) cluster.startMember(1);
     await cluster.ready();
     await call(target.url, 'POST', '/v1/services', registration('other', 'one', { ttl }));
-    await target.change(() => target.#writes < instances);
+    if (condition === 'connected') await target.#fillWithServices(255);
+    else if (condition === 'numerous') await target.#fillWithServices(1);
+    else await target.change(() => target.#writes < instances);
     if (isLeaderless) await cluster.kill(1);
     return target;
   }
@@ -79,6 +84,29 @@ export class Target {
       }
     };
     await Promise.all(Array.from({ length: 32 }, write));
+  }
+
+  /** Each depends on the next one, and on some that are missing. */
+  async #fillWithServices(missing: number): Promise<void> {
+    const nameOf = (i: number) => (i === 0 ? largeService : `s-${i}`);
+    const write = async () => {
+      for (let status = 201; status !== 429; ) {
+        const i = this.#writes++;
+        const dependencies = [nameOf(i + 1), ...Array.from({ length: missing }, (_, k) => `m-${i}-${k}`)];
+        const body = registration(nameOf(i), 'i-0', { metadata: { dependencies, owner: `o-${i}` }, ttl });
+        ({ status } = await call(this.url, 'POST', '/v1/services', body));
+      }
+    };
+    await Promise.all(Array.from({ length: 32 }, write));
+  }
+
+  /** Changes the dependencies of one service, so that responses cannot be shared. */
+  async changeGraph(signal: AbortSignal): Promise<void> {
+    for (let i = 0; !signal.aborted; i++) {
+      const body = registration('s-1', 'i-0', { metadata: { dependencies: ['s-2', `m-${i}`] }, ttl });
+      await call(this.url, 'POST', '/v1/services', body).catch(() => undefined);
+      await setTimeout(20);
+    }
   }
 
   /** Sends heartbeats of another client. @returns their status codes, 0 for no response */
