@@ -29,11 +29,18 @@ export function readTokenFile(file: string): readonly string[] {
 
 /** One secret in each line. @throws Error that says what is wrong with the file, without a secret */
 export function readClusterSecretFile(file: string): readonly string[] {
-  return readLines(file, 'secret', clusterSecret);
+  const ifMissing =
+    '; copy it from another member, or create the first one with: chora-manifest secret --file cluster-secret';
+  return readLines(file, 'secret', clusterSecret, ifMissing);
 }
 
-function readLines(file: string, what: string, schema: typeof token | typeof clusterSecret): readonly string[] {
-  const lines = readText(file, what).split(/\s*\n\s*/);
+function readLines(
+  file: string,
+  what: string,
+  schema: typeof token | typeof clusterSecret,
+  ifMissing = '',
+): readonly string[] {
+  const lines = readText(file, what, ifMissing).split(/\s*\n\s*/);
   if (lines.length > maxSecrets) {
     throw new Error(`the file has ${lines.length} ${what}s; at most ${maxSecrets} are allowed`);
   }
@@ -44,13 +51,14 @@ function readLines(file: string, what: string, schema: typeof token | typeof clu
   return lines;
 }
 
-function readText(file: string, what: string): string {
+function readText(file: string, what: string, ifMissing: string): string {
   if (looksLikeSecret(file)) throw new Error(`no such file; give the name of a file, not the ${what} itself`);
   let text: string;
   try {
     text = readFileSync(file, 'utf8').trim();
   } catch (error) {
-    throw new Error(`the file cannot be read (${error instanceof Error ? error.message : String(error)})`);
+    const { code, message } = error as NodeJS.ErrnoException;
+    throw new Error(`the file cannot be read (${message})${code === 'ENOENT' ? ifMissing : ''}`);
   }
   // An empty file is a secret that was not delivered, and does not mean "none".
   if (text === '') throw new Error(`the file is empty; write the ${what} into it`);

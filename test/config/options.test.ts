@@ -441,6 +441,11 @@ describe('a cluster secret', () => {
     expect(secretsIn(`${secret}\r\n${next}\n`)).toEqual([secret, next]);
   });
 
+  it('in a file that is missing is rejected with the way to get it', () => {
+    const text = problemsOf({ flags: { 'cluster-secret-file': join(directory, 'no-secret') } }).join('\n');
+    expect(text).toMatch(/the file cannot be read .*copy it from another member.*chora-manifest secret --file/);
+  });
+
   it.each([
     ['short', 'hush-hush', 'at least 32 characters without spaces; create one with: chora-manifest secret --file'],
     ['of two words', `${secret} ${next}`, 'without spaces'],
