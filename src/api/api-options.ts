@@ -38,6 +38,11 @@ export interface ApiOptions {
 export interface OperatorService {
   /** Operators know one of them. A cluster of one gets its first one while it runs. */
   readonly clusterSecrets: readonly string[] | null;
+  /**
+   * Programs on this machine cannot use loopback then, and connect from the member's own address. A member that listens on all
+   * addresses does not trust that address: the port forwarding of rootless containers uses it for all clients.
+   */
+  readonly listensOnOneAddress?: boolean;
   backUp(): Promise<AsyncIterable<Uint8Array>>;
   /** Resolves when the member has left the cluster. */
   removeMember(id: string): Promise<void>;

@@ -45,12 +45,12 @@ export function adminTokenOf(clusterSecret: string): string {
 export function adminGuard(
   clusterSecrets: readonly string[] | null,
   checkWrite: WriteGuard,
-): (authorization: string | undefined, address?: string) => void {
+): (authorization: string | undefined, address?: string, ownAddress?: string) => void {
   const expected = clusterSecrets?.map((secret) => digest(adminTokenOf(secret)));
   // A connection that was closed has no address.
-  return (authorization, address = '') => {
+  return (authorization, address = '', ownAddress) => {
     if (!expected) {
-      if (!isLoopback(address.replace(/^::ffff:/i, ''))) {
+      if (address !== ownAddress && !isLoopback(address.replace(/^::ffff:/i, ''))) {
         throw new RegistryError(
           'forbidden',
           'Without a cluster secret, this request is only allowed from the machine of the member.',

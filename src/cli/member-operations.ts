@@ -5,6 +5,7 @@ import type { Inviter } from './inviter.ts';
 
 export interface OperationsHost {
   readonly nodeId: string;
+  readonly listensOnOneAddress: boolean;
   readonly member: Member;
   readonly inviter: Inviter;
   clusterSecrets(): readonly string[] | null;
@@ -13,8 +14,10 @@ export interface OperationsHost {
 }
 
 /** What operators can ask of one member. */
-export function operationsOf({ nodeId, member, inviter, clusterSecrets, setListed }: OperationsHost): OperatorService {
+export function operationsOf(host: OperationsHost): OperatorService {
+  const { nodeId, listensOnOneAddress, member, inviter, clusterSecrets, setListed } = host;
   return {
+    listensOnOneAddress,
     get clusterSecrets() {
       return clusterSecrets();
     },

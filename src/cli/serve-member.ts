@@ -4,7 +4,7 @@ import { createGrpcServer } from '../api/grpc/server.ts';
 import { PrometheusMetrics } from '../api/metrics.ts';
 import { createRestGateway } from '../api/rest/gateway.ts';
 import { oneAddressOf } from '../api/rest/one-address.ts';
-import { addressOf, hostNamesOf } from '../config/addresses.ts';
+import { addressOf, hostNamesOf, isEveryInterface } from '../config/addresses.ts';
 import type { MemberOptions } from '../config/options.ts';
 import { BackupSchedule } from '../node/backup-schedule.ts';
 import { EventArchive } from '../node/event-archive.ts';
@@ -110,7 +110,14 @@ export async function serveMember(options: MemberOptions, logger: Logger): Promi
     passTokenOn: false,
     allowedHosts: hostNamesOf(options),
     memberAddresses: () => addresses.list(),
-    operations: operationsOf({ nodeId, member, inviter, clusterSecrets: () => clusterSecrets, setListed }),
+    operations: operationsOf({
+      nodeId,
+      listensOnOneAddress: !isEveryInterface(options.host),
+      member,
+      inviter,
+      clusterSecrets: () => clusterSecrets,
+      setListed,
+    }),
     logger,
     metrics,
     limits: { connections: connectionLimit() },

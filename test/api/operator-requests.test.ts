@@ -96,6 +96,14 @@ test('without a cluster secret, operators are those on the machine of the member
   }
 });
 
+test('without a cluster secret, the only address of a member is on its machine, too', () => {
+  const check = adminGuard(null, writeGuard(null));
+  expect(() => check(undefined, '10.0.0.1', '10.0.0.1')).not.toThrow();
+  expect(() => check(undefined, '10.0.0.2', '10.0.0.1')).toThrow(/only allowed from the machine of the member/);
+  // The connection was closed.
+  expect(() => check(undefined, undefined, undefined)).toThrow(/only allowed from the machine of the member/);
+});
+
 test('without a cluster secret, a local program needs the token for writes, which an invitation would reveal', async () => {
   face = await startInside({ authToken: 'of-clients', operations: operationsFor(null) });
   const request = { method: 'POST', path: '/v1/cluster/invitations', json: {} } as const;

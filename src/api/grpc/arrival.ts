@@ -81,8 +81,10 @@ class Arrival implements CallObserver {
       }
       if (isHeartbeat) this.#context.connections.hasHeartbeats(socket);
       if (this.#rules.isAdmin) {
-        const clusterSecrets = this.#context.operations?.clusterSecrets ?? null;
-        adminGuard(clusterSecrets, this.#context.guard)(this.#call.header('authorization'), socket.remoteAddress);
+        const { clusterSecrets = null, listensOnOneAddress } = this.#context.operations ?? {};
+        const ownAddress = listensOnOneAddress ? socket.localAddress : undefined;
+        const check = adminGuard(clusterSecrets, this.#context.guard);
+        check(this.#call.header('authorization'), socket.remoteAddress, ownAddress);
       }
       this.#leave = enter(this.#context, name, Math.ceil(headBytes(this.#call.head) / bytesPerPlace), isHeartbeat);
     });

@@ -115,9 +115,10 @@ export class Exchanges {
     const { exchange, headers, ip } = request;
     const client = clientOf(ip);
     if (operation.admin) {
-      const clusterSecrets = this.#options.operations?.clusterSecrets ?? null;
+      const { clusterSecrets = null, listensOnOneAddress } = this.#options.operations ?? {};
+      const ownAddress = listensOnOneAddress ? exchange.socket.localAddress : undefined;
       if (clusterSecrets === null) this.#hosts.refuseForeign(headers);
-      adminGuard(clusterSecrets, this.#checkWrite)(headers.authorization, ip);
+      adminGuard(clusterSecrets, this.#checkWrite)(headers.authorization, ip, ownAddress);
     } else if (operation.method !== 'GET') {
       this.#checkWrite(headers.authorization, admission === 'heartbeat' ? client : undefined);
     }
