@@ -13,4 +13,19 @@ describeInBrowser('a service that is not among the worst 100 problems', () => {
     await using page = await openUi(registry.url, { path: `/services/${await lastProblem()}` });
     expect(await page.locator('.service-instances tbody time').last().textContent()).toMatch(/ ago$/);
   });
+
+  it('has its gap in the strip of the overview if it is missing', async () => {
+    const ttl = { ...longLease, heartbeat_interval: 10, unhealthy_after: 30 };
+    const failing = Array.from({ length: 100 }, (_, i) => instancesOf(`s-${i}`, 1)).flat();
+    await using registry = await startWith([
+      ...failing.map((instance) => ({ ...instance, ttl })),
+      ...instancesOf('billing', 1, { metadata: { dependencies: ['pdf-export'] } }),
+    ]);
+    await registry.advance(31_000);
+    const lastProblem = async () => (await registry.overview()).problems[100]?.service;
+    await expect.poll(lastProblem, { timeout: 20_000 }).toBe('pdf-export');
+    await using page = await openUi(registry.url);
+    await page.getByTitle('billing: 1 of 1 up').waitFor();
+    expect(await page.getByTitle('pdf-export: missing').count()).toBe(1);
+  });
 });

@@ -1,5 +1,5 @@
 import { useLayoutEffect, useMemo, useRef } from 'preact/hooks';
-import type { Overview } from '../../registry/overview.ts';
+import type { Overview, Problem } from '../../registry/overview.ts';
 import type { ServiceSummary } from '../../registry/service.ts';
 import { isDownInProduction } from '../parts/service-icon.ts';
 import { Strokes } from '../parts/strokes.tsx';
@@ -45,7 +45,8 @@ export function Strip({ overview, services }: StripProps) {
     addEventListener('resize', hide);
     return () => removeEventListener('resize', hide);
   });
-  const shown = overview.services <= maxServicesInStrip ? servicesOf(services, overview) : problemsOf(overview);
+  const shown =
+    overview.services <= maxServicesInStrip ? servicesOf(services, overview) : problemsOf(overview.problems);
   return (
     <div class="strip" aria-hidden="true" ref={strip} onPointerOver={({ target }) => placeName(target as Element)}>
       {shown.map((service) => (
@@ -96,16 +97,14 @@ function servicesOf(services: readonly ServiceSummary[], overview: Overview): Sh
     const state = instances_unhealthy > 0 || removedFrom.has(name) ? 'unhealthy' : up > 0 ? 'up' : 'unknown';
     return { name, title, up: 0, unhealthy: 0, unknown: 0, missing: 0, [state]: 1 };
   });
-  const missing = problemsOf(overview)
-    .filter((problem) => problem.missing > 0)
-    .map((gone) => {
-      const removed = isEachInstance ? removedFrom.get(gone.name) : 0;
-      return removed ? { ...gone, missing: Math.min(maxGaps, removed) } : gone;
-    });
+  const missing = problemsOf(overview.problems.filter(({ instances }) => instances === 0)).map((gone) => {
+    const removed = isEachInstance ? removedFrom.get(gone.name) : 0;
+    return removed ? { ...gone, missing: Math.min(maxGaps, removed) } : gone;
+  });
   return [...shown, ...missing].sort((one, other) => (one.name < other.name ? -1 : 1));
 }
 
-function problemsOf({ problems }: Overview): Shown[] {
+function problemsOf(problems: readonly Problem[]): Shown[] {
   return problems
     .slice(0, maxProblemsInStrip)
     .map(({ service: name, kind, instances_up, instances, instances_expired: expired }) => {
