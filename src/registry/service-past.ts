@@ -82,7 +82,7 @@ export function* findingFailuresOf(
     // An event with a wrong time says nothing about the age of earlier ones.
     if (event.atMs <= nowMs - expiredMs || isFarAhead(event, nowMs)) continue;
     if (event.type === 'expired') expired.push(event);
-    if (event.type === 'registered' || event.type === 'deregistered') startsAndStops.push(event);
+    if (['registered', 'deregistered', 'expired'].includes(event.type)) startsAndStops.push(event);
     if (event.atMs <= nowMs - flappingMs || !isStop(event)) continue;
     const { id } = event.instance.registration;
     const current = listed?.find(id)?.instance;
@@ -160,7 +160,7 @@ function successionIn(shortLived: readonly RegistryEvent[]): readonly RegistryEv
 interface PastEvents {
   /** Latest first. */
   readonly expired: readonly RegistryEvent[];
-  /** Registrations and deregistrations. Oldest first. */
+  /** Registrations, deregistrations and expiries. Oldest first. */
   readonly startsAndStops: readonly RegistryEvent[];
 }
 
@@ -217,17 +217,25 @@ function placeOf({ instance }: RegistryEvent): string {
 function* findingAdded({ startsAndStops }: PastEvents, pace: Pace): Sliced<readonly RegistryEvent[]> {
   const unpaired = new Set<RegistryEvent>();
   const startOf = new Map<string, RegistryEvent>();
+  const expiredIds = new Set<string>();
   const places = new Map<string, Record<'started' | 'stopped', RegistryEvent[]>>();
   for (const event of startsAndStops) {
     if (pace.isOver()) yield;
     const { id } = event.instance.registration;
+    if (event.type === 'expired') {
+      expiredIds.add(id);
+      continue;
+    }
     const place = placeOf(event);
     const { started, stopped } = places.get(place) ?? { started: [], stopped: [] };
     places.set(place, { started, stopped });
     if (event.type === 'registered') {
-      const stop = stopped.pop();
-      if (stop && isExchange(event, stop)) continue;
-      started.push(event);
+      // An instance that returns takes its own place, and not that of a deregistered one.
+      if (!expiredIds.delete(id)) {
+        const stop = stopped.pop();
+        if (stop && isExchange(event, stop)) continue;
+        started.push(event);
+      }
       startOf.set(id, event);
       unpaired.add(event);
       continue;
@@ -264,7 +272,7 @@ function* findingTimesOfFailure(
     if (type === 'registered') for (const key of namesOf(instance)) latestStartMs.set(key, atMs);
   }
   // All instances can have the address of a load balancer: then one still sends heartbeats after the start of another.
-  for (const instance of isNeeded ? instancesOf(listed?.entries() ?? [], expired, startsAndStops) : []) {
+  for (const instance of isNeeded ? instancesOf(listed?.entries() ?? [], startsAndStops) : []) {
     if (pace.isOver(looksAtNames)) yield;
     for (const key of namesOf(instance)) {
       const startMs = latestStartMs.get(key) ?? 0;
