@@ -472,7 +472,7 @@ describeInBrowser('the overview', () => {
     await using page = await openUi(registry.url, { size: 'phone' });
     await page.getByText('web-1 is removed in').waitFor();
     await registry.close();
-    await page.getByText('web-1 was about to be removed.').waitFor();
+    await page.getByText(/web-1 was to be removed at \d\d:\d\d:\d\d\./).waitFor();
     const button = await page.getByRole('button', { name: 'Retry now' }).boundingBox();
     expect((button?.x ?? 0) + (button?.width ?? 0)).toBe(390 - 16);
   });

@@ -315,7 +315,7 @@ function Outlook({ problem }: { readonly problem: Problem }) {
   // Expired ones are gone already. The next one is a flapping instance.
   const one = total === 1 && kind !== 'expired' ? affected[0] : 'The next one';
   // Nobody knows whether it was.
-  if (isLost.value) return <>{one} was about to be removed.</>;
+  if (isLost.value) return <>{`${one} was to be removed at ${clockTime(removalAt)}.`}</>;
   if (!hasLeader.value) return <>Not removed without a leader.</>;
   return (
     <span class="warn">
