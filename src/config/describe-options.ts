@@ -1,3 +1,4 @@
+import { processBudget } from '../node/memory-budget.ts';
 import { isLoopback } from '../registry/loopback.ts';
 import { isEveryInterface } from './addresses.ts';
 import type { MemberOptions } from './member-options.ts';
@@ -64,6 +65,12 @@ export function warningsOf(options: MemberOptions, nodeVersion = process.version
   }
   if (isEveryInterface(host) && /^https?:\/\/localhost[:/]/.test(options.restAddress)) {
     warnings.push(`rest-address: only this machine can reach ${options.restAddress}; set MANIFEST_REST_ADDRESS`);
+  }
+  // The default leaves room for a second copy of the state, which only the transfer of a snapshot needs.
+  if ((options.maxStateBytes ?? 0) > 2 * processBudget.state) {
+    warnings.push(
+      `max-state-bytes: this member can run out of memory before the quota is reached; set it to ${processBudget.state} or less, or raise --max-old-space-size`,
+    );
   }
   if (storage === 'memory')
     warnings.push('storage: this member loses all data when it stops; use memory only for tests');

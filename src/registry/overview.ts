@@ -29,7 +29,7 @@ export interface Problem {
   /** Ids of the instances with the problem, at most 10. */
   readonly affected: readonly string[];
   readonly affected_total: number;
-  /** When the first of its instances failed, or the last one if none is up; `null` if the history does not reach back so far. */
+  /** When the first of its instances failed, or the last one if none is up; `null` if the history has no such change. */
   readonly since: string | null;
   /** When the next unhealthy instance will be removed unless it sends a heartbeat; `null` if there is none. */
   readonly removal_at: string | null;

@@ -48,6 +48,7 @@ describe('what is allowed and deserves a warning', () => {
   });
 
   it.each<[string, Record<string, string>, string]>([
+    ['a quota above the heap limit', { 'max-state-bytes': '100000000000' }, 'raise --max-old-space-size'],
     [
       'an even number of members',
       { peers: `${three},node-4=10.0.0.4:8503` },

@@ -334,7 +334,7 @@ describeInBrowser('the overview', () => {
     await using page = await openUi(registry.url);
     const problem = page.locator('.problems li', { hasText: 'jobs new instances keep stopping, 0 up' });
     await problem.getByText('Breaks web.').waitFor();
-    expect(await problem.getByRole('link', { name: 'Indirect impact' }).getAttribute('href')).toMatch(/^#\/graph\/./);
+    expect(await problem.getByRole('link', { name: 'Show impact' }).getAttribute('href')).toMatch(/^#\/graph\/./);
   });
 
   it('lets problems stay where they are while the pointer is on one, so that a click opens the right service', async () => {

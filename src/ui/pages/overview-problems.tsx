@@ -212,7 +212,7 @@ function ProblemText({ problem }: { readonly problem: Problem }) {
           ) : (
             <>
               <Impact problem={problem} /> <Outlook problem={problem} />{' '}
-              {problem.dependents_total > 0 && <a href={linkTo('graph', service)}>Indirect impact</a>}
+              {problem.dependents_total > 0 && <a href={linkTo('graph', service)}>Show impact</a>}
             </>
           )}
         </p>
