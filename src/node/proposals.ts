@@ -11,6 +11,7 @@ import { RegistryError } from '../registry/errors.ts';
 import type { Command, RegistryEvent, Stamp } from '../registry/machine.ts';
 import { defaultRegistryLimits } from '../registry/memories.ts';
 import type { Registration } from '../registry/records.ts';
+import { rebuildAdvice } from '../storage/failures.ts';
 import type { ForwardCommands, ForwardedCommand, ForwardedError, ForwardRejected } from '../transport/transport.ts';
 import type { LevelKeeper } from './level-keeper.ts';
 import { type Amount, memoryOfCommand, nothing, type Quotas, sizeOfRegistration, sum } from './quotas.ts';
@@ -257,8 +258,7 @@ function decodeEntry(index: number, data: Uint8Array): DecodedCommand {
   } catch (error) {
     throw new Error(
       `This release cannot apply entry ${index} of the log: ${messageOf(error)} ` +
-        `If other members run a later release, install it here too. Otherwise stop all members, empty their data ` +
-        `directories and start them again: services register again by themselves.`,
+        `If other members run a later release, install it here too. Otherwise, ${rebuildAdvice}`,
       { cause: error },
     );
   }

@@ -30,7 +30,8 @@ export function isDamage(error: unknown): error is StorageDamagedError {
 
 /** The way out when a majority of the members lost its data. */
 export const rebuildAdvice =
-  'rebuild the cluster: stop all members, empty all their data directories, and start all members. Services register again.';
+  'rebuild the cluster: stop all members, empty all their data directories, and start all members. Services register again. ' +
+  'Keep the files cluster-secret, auth-token and options.json if a directory has them, and see "Rebuild the cluster" in docs/operations.md.';
 
 export class DamagedDirectoryError extends StorageDamagedError {
   /** The message without the advice for a member. */

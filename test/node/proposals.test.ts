@@ -326,5 +326,5 @@ describe('a repeated write', () => {
 
 test('an entry that this release cannot apply is named, with what to do', () => {
   core.append(Uint8Array.of(1, 2, 3));
-  expect(() => core.applyNext()).toThrow(/entry 1 of the log.*later release.*empty their data directories/);
+  expect(() => core.applyNext()).toThrow(/entry 1 of the log.*later release.*empty all their data directories/);
 });

@@ -44,7 +44,9 @@ test('members stop at an entry that they cannot apply, and the recovery that the
   await cluster.start();
   const failure = await Promise.race(ids.map((id) => cluster.member(id).failed));
   expect(failure.message).toContain(`cannot apply entry ${index} of the log`);
-  expect(failure.message).toContain('stop all members, empty their data directories and start them again');
+  expect(failure.message).toContain('stop all members, empty all their data directories, and start all members');
+  // A member that joined with an invitation cannot start without them.
+  expect(failure.message).toContain('Keep the files cluster-secret, auth-token and options.json');
   for (const id of ids) expect(cluster.member(id).status().appliedIndex).toBeLessThan(index);
 
   await cluster.stop();
