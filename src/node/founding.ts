@@ -107,11 +107,13 @@ export class Founding {
    * registrations from the two. A cluster of several members continues, so that a directory from a test cannot stop it.
    */
   #hasRival(nowMs: number): boolean {
-    const { self, configured } = this.#settings;
+    const { self, configured, listensUntilMs } = this.#settings;
     if (!this.#members.isAlone || configured.length === 1) return false;
     return [...this.#recent(nowMs)].some(([id, peer]) => {
+      // A peer that listened at the same time as this member can have begun to serve since.
+      const mayServe = peer.founded || (peer.founders.length > 0 && peer.atMs < listensUntilMs);
       // `Displacement` decides about a cluster that has this member.
-      const isOther = peer.founded && !areSameFounders(peer.founders, this.founders) && !this.#isReplacedIn(peer);
+      const isOther = mayServe && !areSameFounders(peer.founders, this.founders) && !this.#isReplacedIn(peer);
       return isOther && configured.includes(id) && peer.configured.includes(self.id);
     });
   }

@@ -696,3 +696,21 @@ test('the identity is the same on all members and another one for each cluster',
   expect(member({ founders: disks('a1', 'b1', 'c2'), hasVoted: true }).identity('name')).not.toBe(identity);
   expect(member({ founders: firstDisks }).identity('name')).toBeNull();
 });
+
+describe('a member that was alone, and starts together with another one that was alone', () => {
+  const listenMs = 500;
+  const listening = { founders: disks('b1'), founded: false };
+  const starting = (peer: Partial<Introduction>) =>
+    hearing({ founders: disks('a1'), hasVoted: true, listenMs }, { b1: peer });
+
+  test('does not serve until it knows whether the other one does', () => {
+    const founding = starting(listening);
+    expect(founding.isServing(listenMs)).toBe(false);
+    founding.heard('b', 'b1', says(listening), listenMs + 1);
+    expect(founding.isServing(listenMs + 1)).toBe(true);
+  });
+
+  test('does not wait for a new data directory', () => {
+    expect(starting({}).isServing(listenMs)).toBe(true);
+  });
+});
