@@ -30,7 +30,10 @@ describe('chora-manifest secret', () => {
   it('does not change an existing file', async () => {
     await create();
     const before = readFileSync(file, 'utf8');
-    expect(await create()).toMatchObject({ code: 0, out: `${file} exists and was not changed.\n` });
+    expect(await create()).toMatchObject({
+      code: 0,
+      out: expect.stringMatching(/exists and was not changed. If no member or client uses it, delete it/),
+    });
     expect(readFileSync(file, 'utf8')).toBe(before);
     expect(readdirSync(directory)).toEqual(['cluster-secret']);
   });

@@ -31,7 +31,7 @@ ${exitCodesHelp}`,
       io.write(
         createSecret(file)
           ? `Created ${file} with a new secret. Copy it to every member, and use it either as --cluster-secret-file or as --auth-token-file.\n`
-          : `${file} exists and was not changed.\n`,
+          : `${file} exists and was not changed. If no member or client uses it, delete it to get a new secret.\n`,
       );
     });
 }
