@@ -68,6 +68,9 @@ const roles: ReadonlySet<unknown> = new Set<Role>(['follower', 'pre-candidate', 
 /** More than the peer port has connections for. The receiver of an introduction connects to each member in it. */
 const mostMembers = 100;
 
+/** Leaves room for later releases. The receiver keeps the figures of each report for two minutes. */
+const mostFigures = 100;
+
 /** The status shows reported times, and dates end at about eight times this value. */
 const latestMs = 1e15;
 
@@ -139,6 +142,8 @@ function fromWire(type: PeerMessage['type'], fields: Fields, from: string, to: s
       for (const field of ['wallMs', 'leadsSinceMs', 'snapshotWallMs']) {
         if (!(Math.abs(fields[field] as number) < latestMs)) throw new Error(`A member reports no time as ${field}.`);
       }
+      if ((fields.load as number[]).length > mostFigures)
+        throw new Error(`A member reports more than ${mostFigures} figures.`);
       return message({ leaderId: fields.leaderId || null });
     case 'snapshot-chunk':
       if (!(fields.snapshot as Fields | null)?.membership) throw new Error('A snapshot chunk names no snapshot.');

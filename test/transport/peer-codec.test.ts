@@ -148,6 +148,11 @@ describe('bytes that are no batch', () => {
     }
   });
 
+  it('are an error when a report has so many figures that their history could exhaust the heap', () => {
+    const bytes = wire.encode({ messages: [{ memberReport: { role: 'follower', load: Array(1_000).fill(0.5) } }] });
+    expect(() => void decodeBatch(bytes)).toThrow('more than 100 figures');
+  });
+
   it('are an error when a member reports a role that is none', () => {
     const bytes = wire.encode({ messages: [{ memberReport: { role: 'emperor' } }] });
     expect(() => decodeBatch(bytes)).toThrow("'emperor'");
