@@ -19,6 +19,9 @@ import { type Amount, memoryOfCommand, nothing, type Quotas, sizeOfRegistration,
 /** Time that one turn of the event loop spends on proposing. Decoding a large command takes up to a millisecond. */
 const maxProposeMs = 5;
 
+/** Commands of one member that wait to be proposed: twice the writes that it can have in progress. */
+const maxWaitingCommands = 20_000;
+
 /**
  * The registry recognises a repeated write only among the latest ones. A member that repeats one may have missed this many entries
  * before it restored a snapshot, and as many afterwards.
@@ -89,6 +92,8 @@ export class Proposals {
   #inheritedIndex = 0;
   /** Received and not yet proposed. */
   readonly #received: { readonly from: NodeId; readonly message: ForwardCommands }[] = [];
+  /** Number of commands in `#received`, by sender. */
+  readonly #waiting = new Map<NodeId, number>();
 
   constructor(host: ProposalsHost) {
     this.#host = host;
@@ -107,6 +112,14 @@ export class Proposals {
 
   /** Takes clients' commands, which `flush` proposes. */
   receive(from: NodeId, message: ForwardCommands): void {
+    if (message.commands.length === 0) return;
+    const waiting = (this.#waiting.get(from) ?? 0) + message.commands.length;
+    // A faulty member can send them faster than they are checked.
+    if (waiting > maxWaitingCommands) {
+      this.#host.reject(from, rejection(message.commands, null));
+      return;
+    }
+    this.#waiting.set(from, waiting);
     this.#received.push({ from, message });
   }
 
@@ -117,6 +130,7 @@ export class Proposals {
   flush(): boolean {
     const untilMs = this.#host.nowMs() + maxProposeMs;
     for (let next = this.#received.shift(); next; next = this.#received.shift()) {
+      this.#waiting.set(next.from, (this.#waiting.get(next.from) ?? 0) - next.message.commands.length);
       for (const rejected of this.propose(next.message)) this.#host.reject(next.from, rejected);
       if (this.#received.length > 0 && this.#host.nowMs() >= untilMs) return true;
     }

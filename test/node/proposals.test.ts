@@ -287,6 +287,20 @@ test('what was received is proposed for a limited time in each turn, and rejecte
   expect(core.rejected).toEqual(['b', 'c', 'b', 'a'].map((from) => [from, [`bad-${from}`]]));
 });
 
+test('a member that forwards more writes than it can have in progress gets them back, and others do not', () => {
+  const forward = (from: string, ...commands: ForwardedCommand[]) =>
+    core.proposals.receive(from, { type: 'forward-commands', commands, appliedIndex: 0 });
+  const copies = Array<ForwardedCommand>(250).fill(write('r1'));
+  for (let sent = 0; sent < 20_000; sent += copies.length) forward('b', ...copies);
+  forward('b', write('r2'));
+  forward('c', write('r3'));
+  expect(core.rejected).toEqual([['b', ['r2']]]);
+  while (core.proposals.flush());
+  forward('b', write('r4'));
+  core.proposals.flush();
+  expect(core.requestIds).toEqual(['r1', 'r3', 'r4']);
+});
+
 test('a follower sends back everything', () => {
   core.role = 'follower';
   expect(core.propose(write('r1'))).toEqual([{ type: 'forward-rejected', requestIds: ['r1'], error: null }]);
