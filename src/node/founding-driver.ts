@@ -30,6 +30,7 @@ export interface FoundingHost {
   membership(): Membership;
   send(to: NodeId, message: Introduction): void;
   connect(to: NodeId, address: string): void;
+  disconnect(from: NodeId): void;
   /** Why this member cannot send to `peer`. */
   problemWith(peer: NodeId): ConnectionProblem | null;
   /** Whether messages of a founded `peer` arrive. */
@@ -56,6 +57,8 @@ export class FoundingDriver {
   readonly #introduceEveryMs: number;
   /** Last introduction to each known peer. */
   readonly #introducedAtMs = new Map<NodeId, number>();
+  /** Peers for which `connect` was called. */
+  readonly #connectedTo = new Set<NodeId>();
   #lookAtMs = Number.NEGATIVE_INFINITY;
   #isStoring = false;
   #generation: number;
@@ -186,7 +189,17 @@ export class FoundingDriver {
   }
 
   #connectToUnconfigured(): void {
-    for (const { id, address } of this.#founding.unconfigured(this.#host.nowMs())) this.#host.connect(id, address);
+    // A faulty peer can name other members in each introduction.
+    for (const id of this.#connectedTo) {
+      if (this.#founding.knows(id)) continue;
+      this.#connectedTo.delete(id);
+      this.#introducedAtMs.delete(id);
+      this.#host.disconnect(id);
+    }
+    for (const { id, address } of this.#founding.unconfigured(this.#host.nowMs())) {
+      this.#connectedTo.add(id);
+      this.#host.connect(id, address);
+    }
   }
 
   hasLeft(id: NodeId): boolean {

@@ -145,6 +145,7 @@ export class Parts {
         },
         send: (to, message) => host.send(to, message),
         connect: (to, address) => environment.transport.connect(to, address),
+        disconnect: (from) => environment.transport.disconnect(from),
         problemWith: (peer) => environment.transport.problemWith(peer),
         hears: (peer) => this.localCluster.hears(peer),
         isLed: () => this.standing.leaderId !== null,

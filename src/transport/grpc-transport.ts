@@ -90,10 +90,15 @@ export class GrpcTransport implements Transport {
     if (!isAddress(address)) return;
     const parsed = parseAddress(address);
     if (this.#addresses.get(peer) === formatAddress(parsed)) return;
-    const before = this.#connections.get(peer);
+    this.disconnect(peer);
     const configured = this.#options.peers.get(peer);
     this.#connect(peer, parsed, ...(configured === undefined ? [] : [parseAddress(configured)]));
-    for (const connection of Object.values(before ?? {})) void connection.close(closeGraceMs);
+  }
+
+  disconnect(peer: NodeId): void {
+    for (const connection of Object.values(this.#connections.get(peer) ?? {})) void connection.close(closeGraceMs);
+    this.#connections.delete(peer);
+    this.#addresses.delete(peer);
   }
 
   /** @param others where the peer may be if it does not answer there */

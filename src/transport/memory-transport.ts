@@ -220,6 +220,10 @@ class MemoryTransport implements Transport {
     this.#station?.peers?.add(peer);
   }
 
+  disconnect(peer: NodeId): void {
+    this.#station?.peers?.delete(peer);
+  }
+
   send(to: NodeId, message: PeerMessage): void {
     if (this.#station) this.#network.deliver(this.#station, to, message);
   }

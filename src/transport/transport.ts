@@ -231,6 +231,8 @@ export interface Transport {
   start(identity: PeerIdentity, handler: TransportHandler): Promise<void>;
   /** Connects to a member that joined the cluster, or that has another address now. A configured address is tried as well. */
   connect(peer: NodeId, address: string): void;
+  /** Closes the connections to a peer and forgets it. */
+  disconnect(peer: NodeId): void;
   /** Queues a message; never blocks and never throws. Drops it, and reports `unreachable`, when the queue is full. */
   send(to: NodeId, message: PeerMessage): void;
   /** Bytes queued for a peer on one lane, or on both. */

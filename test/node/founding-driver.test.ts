@@ -37,6 +37,7 @@ test('does not blame --peers while a peer is starting or slow: its messages arri
     founded: () => {},
     joins: () => {},
     connect: () => {},
+    disconnect: () => {},
   };
   const driver = driverOf(host);
   const adviceAfter = (seconds: number) => {
@@ -82,6 +83,28 @@ test('tells a founded peer that is behind who takes part: otherwise it would rej
   expect(send).not.toHaveBeenCalled();
   driver.receive('b', 'b1', { ...introduction, appliedIndex: 8 }, '');
   expect(send).toHaveBeenCalledWith('b', expect.objectContaining({ membership, appliedIndex: 9 }));
+});
+
+test('keeps no connections to members that a faulty peer has invented and no longer names', () => {
+  const connected = new Set<string>();
+  const connect = (id: string) => connected.add(id);
+  const disconnect = (id: string) => connected.delete(id);
+  const driver = driverOf({ nowMs: () => 0, send: () => {}, connect, disconnect } as unknown as FoundingHost);
+  const real = { id: 'c', incarnation: 'c1', address: 'c.test:1' };
+  driver.applied(9, { ...initialMembership(['a', 'b', 'c']), joined: [real] });
+  const says = {
+    type: 'introduction',
+    configured: [],
+    founders,
+    founded: true,
+    restored: false,
+    joins: false,
+  } as const;
+  for (const id of ['x', 'y', 'z']) {
+    const membership = { ...initialMembership(['a', 'b', id]), joined: [{ id, incarnation: id, address: 'x.test:1' }] };
+    driver.receive('b', 'b1', { ...says, address: '', membership, appliedIndex: 9 }, '');
+  }
+  expect([...connected]).toEqual(['c', 'z']);
 });
 
 test('adds no member that has the data of another cluster, such as one that returns after a restore', () => {

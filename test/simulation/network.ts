@@ -268,6 +268,10 @@ class ProcessTransport implements Transport {
     this.#inner.connect(peer, address);
   }
 
+  disconnect(peer: NodeId): void {
+    this.#inner.disconnect(peer);
+  }
+
   send(to: NodeId, message: PeerMessage): void {
     if (!this.#process.act()) return;
     this.#sent(to, message);

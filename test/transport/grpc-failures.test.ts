@@ -68,6 +68,17 @@ it('reaches a peer at its configured address when the address that it had in the
   await connected(a, 'b', b);
 });
 
+it('forgets a peer that it disconnects from, and can connect to it again', async () => {
+  const b = await members.start('b');
+  const a = await members.start('a');
+  await connected(a, 'b', b);
+  a.transport.disconnect('b');
+  a.transport.send('b', numbered(1));
+  expect(a.transport.queuedBytes('b')).toBe(0);
+  a.transport.connect('b', `127.0.0.1:${world.portOf('b')}`);
+  await connected(a, 'b', b);
+});
+
 describe('a peer that is stopped while its connections stay open', () => {
   let proxy: PausableProxy;
   let a: Member;
