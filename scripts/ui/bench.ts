@@ -13,7 +13,9 @@ import { launchChromium, screens } from './chromium.ts';
 const usage = `Measures the web UI of a large registry: how soon a page opens, how long it blocks input, and how soon changes are
 visible in two pages and at plain SSE clients of the same member.
 
-  npm run bench:ui -- [--instances 100000] [--services 5000] [--clients 48] [--changes 200] [--members 3]`;
+  npm run bench:ui -- [--instances 100000] [--services 5000] [--clients 48] [--changes 200] [--members 3] [--trace]
+
+--trace also shows the CPU time of the longest task. Tracing makes the pages slower.`;
 
 const { values } = parseArgs({
   options: {
@@ -22,6 +24,7 @@ const { values } = parseArgs({
     clients: { type: 'string', default: '48' },
     changes: { type: 'string', default: '200' },
     members: { type: 'string', default: '3' },
+    trace: { type: 'boolean', default: false },
     help: { type: 'boolean', default: false },
   },
 });
@@ -160,7 +163,7 @@ try {
   // What loading the page blocked is measured apart.
   const loading = await Promise.all(pages.map(({ page }) => page.evaluate('globalThis.tasks.splice(0)')));
 
-  await browser.startTracing(undefined, { categories: ['toplevel', 'blink.user_timing'] });
+  if (values.trace) await browser.startTracing(undefined, { categories: ['toplevel', 'blink.user_timing'] });
   await Promise.all(pages.map(({ page }) => page.evaluate(`performance.mark('${markOfPages}')`)));
   const sentMs: number[] = [];
   for (let i = 0; i < changes; i++) {
@@ -171,7 +174,7 @@ try {
     await delay(Math.max(0, (sentMs[i] ?? 0) + changeEveryMs - Date.now()));
   }
   await delay(3_000);
-  const trace = await browser.stopTracing();
+  const trace = values.trace ? await browser.stopTracing() : null;
 
   const seen = (await Promise.all(pages.map(({ page }) => page.evaluate('globalThis.seen')))) as [number, number][][];
   const delays = sentMs.map((sent, i) => {
@@ -191,7 +194,7 @@ try {
   show('List of services opens', list.openMs);
   show('Longest task while the pages load', Math.max(0, ...(loading as number[][]).flat()));
   show('Longest task while services change and somebody types', Math.max(0, ...tasks.flat()), goals.blockedMs);
-  show('Most CPU time of one of these tasks', longestCpuMs(trace));
+  if (trace) show('Most CPU time of one of these tasks', longestCpuMs(trace));
   show(
     'A change is visible in both pages, p99',
     p99((each) => each.pages),

@@ -31,7 +31,7 @@ export const memberMutations: readonly Mutation[] = [
     replacement: '!this.hasLeft(from)',
     caughtBy: [
       { test: 'test/node/founding.test.ts', named: 'admits the data directories of the founders and no others' },
-      { simulatorSeeds: 10, from: 70 },
+      { simulatorSeeds: 30, world: 'founding' },
     ],
   },
   {

@@ -160,7 +160,10 @@ export const raftMutations: readonly Mutation[] = [
     file: 'src/raft/follower.ts',
     search: 'if (log.termAt(prevLogIndex) !== prevLogTerm) return refusal',
     replacement: 'if (prevLogIndex > log.lastIndex) return refusal',
-    caughtBy: [{ test: 'test/raft/problems/log.test.ts', named: 'prevLogTerm check:' }, { simulatorSeeds: 30 }],
+    caughtBy: [
+      { test: 'test/raft/problems/log.test.ts', named: 'prevLogTerm check:' },
+      { simulatorSeeds: 60, from: 31, world: 'faults' },
+    ],
   },
   {
     problem: 11,
