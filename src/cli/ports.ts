@@ -19,7 +19,7 @@ export async function checkPorts(ports: readonly ListeningPort[], host: string):
   const forbidden = looks.filter(({ code }) => code === 'EACCES');
   if (forbidden.length > 0) throw portsForbidden(forbidden);
   const elsewhere = looks.find(({ code }) => code === 'EADDRNOTAVAIL');
-  if (elsewhere) throw noSuchAddress(elsewhere.host);
+  if (elsewhere) throw noSuchAddress(elsewhere.host, elsewhere.host === host ? '--host' : '--peer-host');
 }
 
 export function portsInUse(ports: readonly ListeningPort[]): CommandError {
@@ -39,11 +39,11 @@ export function portsForbidden(ports: readonly ListeningPort[]): CommandError {
   );
 }
 
-export function noSuchAddress(host: string): CommandError {
+export function noSuchAddress(host: string, option = '--host'): CommandError {
   return new CommandError(
     `this machine has no address ${host}`,
     exitCodes.failure,
-    'set --host to an address of this machine, or to 0.0.0.0 for all of them',
+    `set ${option} to an address of this machine, or to 0.0.0.0 for all of them`,
   );
 }
 

@@ -47,4 +47,12 @@ describe('the ports of a process that is about to begin', () => {
       hint: expect.stringContaining('--host'),
     });
   });
+
+  it('name --peer-host if only its address belongs to another machine', async () => {
+    const ports = [{ port: 0, option: '--peer-port', host: '192.0.2.1' }];
+    await expect(checkPorts(ports, '127.0.0.1')).rejects.toMatchObject({
+      message: 'this machine has no address 192.0.2.1',
+      hint: expect.stringContaining('set --peer-host to'),
+    });
+  });
 });
