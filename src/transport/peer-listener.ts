@@ -92,6 +92,11 @@ export class PeerListener {
     this.#servers.push(server);
     server.listen(address);
     await once(server, 'listening');
+    // The options are checked by name, and a name such as node-1.localhost can have any address.
+    if (tls || address.host.startsWith('127.') || address.host === '::1') return;
+    throw new Error(
+      `${address.host} is beyond loopback, so this member needs --cluster-secret-file. Create the file once, and copy it to every member: chora-manifest secret --file cluster-secret`,
+    );
   }
 
   #createTlsServer(options: PeerTls): Server {

@@ -64,6 +64,12 @@ describe.runIf(process.platform === 'linux')('an address to listen on', () => {
     await expect(occupy('127.0.0.1')).rejects.toThrow('EADDRINUSE');
   });
 
+  it('is refused without a secret if it is beyond loopback, whatever its name is', async () => {
+    resolveTo('0.0.0.0');
+    await expect(start()).rejects.toThrow(/0\.0\.0\.0 is beyond loopback.*chora-manifest secret --file/);
+    await occupy('127.0.0.1');
+  });
+
   it('is refused where this machine has none of it', async () => {
     resolveTo('192.0.2.1');
     await expect(start()).rejects.toThrow(/Cannot listen for peers on member.test:\d+: .*EADDRNOTAVAIL/);
