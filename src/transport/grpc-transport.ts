@@ -39,6 +39,8 @@ export class GrpcTransport implements Transport {
   readonly #connections = new Map<NodeId, Readonly<Record<Lane, PeerConnection>>>();
   /** Peers whose loss is to be reported when this turn of the loop is over. */
   readonly #unreachable = new Set<NodeId>();
+  /** Peers whose address refuses connections, and whose end is not reported yet. */
+  readonly #refusing = new Set<NodeId>();
   readonly #addresses = new Map<NodeId, string>();
   /** `null` while nobody can be a peer. */
   #peerOptions: Omit<PeerConnectionOptions, 'to' | 'addresses' | 'lane'> | null = null;
@@ -72,9 +74,10 @@ export class GrpcTransport implements Transport {
     this.#peerOptions = { identity, tls, protocolVersion, limits, timings };
     const { maxReceiveBytes } = limits;
     const isPeer = (id: NodeId) => this.#connections.has(id);
+    const streamEnded = (id: NodeId) => this.#reportExited(id);
     const addresses = peers.map(([peer, address]) => [peer, parseAddress(address)] as const);
     const server = await PeerServer.listen(
-      { listenAddress, identity, isPeer, tls, protocolVersion, maxReceiveBytes, timings, invitations },
+      { listenAddress, identity, isPeer, streamEnded, tls, protocolVersion, maxReceiveBytes, timings, invitations },
       handler,
     );
     if (this.#closing) {
@@ -99,6 +102,7 @@ export class GrpcTransport implements Transport {
     for (const connection of Object.values(this.#connections.get(peer) ?? {})) void connection.close(closeGraceMs);
     this.#connections.delete(peer);
     this.#addresses.delete(peer);
+    this.#refusing.delete(peer);
   }
 
   /** @param others where the peer may be if it does not answer there */
@@ -109,13 +113,17 @@ export class GrpcTransport implements Transport {
     const reasons = new RepeatedReasons();
     const events = {
       unreachable: () => this.#reportUnreachable(peer),
-      exited: () => this.#handler?.exited(peer),
+      exited: () => {
+        this.#refusing.add(peer);
+        this.#reportExited(peer);
+      },
       refused: (reason: string) => {
         if (reasons.isDue(reason)) this.#handler?.refused(peer, reason);
       },
     };
     const open = (lane: Lane) => {
       const opened = () => {
+        this.#refusing.delete(peer);
         if (lane === 'exchange') this.#handler?.connected(peer);
       };
       return new PeerConnection({ ...options, lane }, { ...events, opened });
@@ -151,6 +159,11 @@ export class GrpcTransport implements Transport {
     const connections = [...this.#connections.values()].flatMap((byLane) => Object.values(byLane));
     await Promise.all(connections.map((connection) => connection.close(closeGraceMs)));
     this.#server?.close();
+  }
+
+  /** A firewall can refuse connections, too. A process that has ended has also closed its own streams. */
+  #reportExited(peer: NodeId): void {
+    if (!this.#server?.hasStreamFrom(peer) && this.#refusing.delete(peer)) this.#handler?.exited(peer);
   }
 
   /** Later, and once a turn: whoever is sending must not be called back in the middle of it. */

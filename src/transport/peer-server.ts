@@ -17,6 +17,8 @@ export interface PeerServerOptions {
   readonly identity: PeerIdentity;
   /** Whether this member is connected to `id`. Others can only introduce themselves, and need a certificate for it. */
   readonly isPeer: (id: NodeId) => boolean;
+  /** A stream that had messages of `id` has ended. */
+  readonly streamEnded?: (id: NodeId) => void;
   /** `null` for plaintext: then the name of a sender is not verified. */
   readonly tls: PeerTls | null;
   readonly protocolVersion: number;
@@ -43,6 +45,8 @@ export class PeerServer {
   readonly #server: grpc.Server;
   /** A refused peer tries again and again. */
   readonly #reasons = new RepeatedReasons();
+  /** Of the open streams that had messages. */
+  readonly #senders = new Map<PeerCall, NodeId>();
   #listener: PeerListener | null = null;
   #delivering = true;
 
@@ -70,6 +74,10 @@ export class PeerServer {
       throw new Error(`Cannot listen for peers on ${options.listenAddress}: ${cause}`, { cause: error });
     }
     return server;
+  }
+
+  hasStreamFrom(id: NodeId): boolean {
+    return [...this.#senders.values()].includes(id);
   }
 
   /** No message is handed on any more, whatever still arrives. */
@@ -141,6 +149,7 @@ export class PeerServer {
       const problem = checkEnvelope(batch, identity, protocolVersion, sender);
       if (problem !== null) return refuse(sender ?? nodeId, grpc.status.FAILED_PRECONDITION, problem);
       sender = nodeId;
+      if (!call.destroyed) this.#senders.set(call, nodeId);
       if (batch.unknownKinds > 0 && !saidUnknownKinds) {
         saidUnknownKinds = true;
         this.#handler.refused(nodeId, 'it sends messages of a kind that this version does not know; they are skipped');
@@ -170,6 +179,7 @@ export class PeerServer {
     });
     call.on('close', () => {
       if (sender !== null && !isOver && this.#delivering) this.#handler.unreachable(sender);
+      if (this.#senders.delete(call) && sender !== null && this.#delivering) this.#options.streamEnded?.(sender);
     });
   }
 }

@@ -45,6 +45,20 @@ it('reports that a process has ended when its address refuses connections, and n
   await eventually('the report', () => a.heard.exitedPeers.includes('b'));
 });
 
+it('reports the end of a process whose address refuses connections only when its own stream has ended', async () => {
+  const proxy = new PausableProxy(world.portOf('b'));
+  const b = await members.start('b');
+  world.redirect('b', await proxy.listen());
+  const a = await members.start('a');
+  await connected(a, 'b', b);
+  await connected(b, 'a', a);
+  await proxy.close();
+  await eventually('the refusal', () => a.transport.problemWith('b')?.message.includes('ECONNREFUSED') === true);
+  expect(a.heard.exitedPeers).toStrictEqual([]);
+  await b.transport.close();
+  await eventually('the report', () => a.heard.exitedPeers.includes('b'));
+});
+
 it('reaches a peer whose name takes longer to look up than a connection may take', async () => {
   const lookUp = dns.lookup;
   const slowly = (...parameters: Parameters<typeof lookUp>) =>
