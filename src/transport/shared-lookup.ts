@@ -1,4 +1,4 @@
-import { lookup } from 'node:dns';
+import dns from 'node:dns';
 import type { LookupFunction } from 'node:net';
 
 type Answer = Parameters<LookupFunction>[2];
@@ -26,4 +26,4 @@ export function sharing(look: LookupFunction): LookupFunction {
  * If no name server answers, a lookup occupies a thread for many seconds, and Node.js runs only two at a time. So the repeated
  * lookups of a lost member delayed the connections to all others.
  */
-export const sharedLookup = sharing(lookup as LookupFunction);
+export const sharedLookup = sharing((name, options, answer) => dns.lookup(name, options, answer));

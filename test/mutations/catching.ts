@@ -100,6 +100,7 @@ export async function vitest(catchers: readonly TestCatcher[], cwd: string, sign
       'node_modules/vitest/vitest.mjs',
       'run',
       '--project=unit',
+      '--project=isolated',
       '--reporter=json',
       `--outputFile=${reportFile}`,
       ...(named === undefined ? [] : ['-t', escaped(named)]),

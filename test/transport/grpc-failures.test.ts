@@ -5,6 +5,7 @@ import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { decodeBatch, encodeBatch } from '../../src/codec/peer-codec.ts';
 import type { GrpcTransport } from '../../src/transport/grpc-transport.ts';
 import { lanePath, peerService, toBuffer } from '../../src/transport/peer-service.ts';
+import { probe } from '../../src/transport/probe.ts';
 import { type PeerMessage, PROTOCOL_VERSION } from '../../src/transport/transport.ts';
 import { type GrpcWorld, grpcWorld, quickTimings } from './grpc-world.ts';
 import { chunk, command, numbered, Recorder, upTo } from './recorder.ts';
@@ -71,6 +72,10 @@ it('reaches a peer whose name takes longer to look up than a connection may take
   const a = await members.start('a');
   await connected(a, 'b', b);
   expect(again).not.toHaveBeenCalledWith('localhost', expect.anything());
+  // At the first attempt: a later one could share the lookup that is still in progress.
+  const address = { host: 'localhost', port: world.portOf('b') };
+  const timings = { connectTimeoutMs: quickTimings.connectTimeoutMs ?? 0, handshakeTimeoutMs: 10_000 };
+  expect(await new Promise((settled) => probe(address, null, timings, 'connect', settled))).toBeNull();
 });
 
 it('reaches a peer at its configured address when the address that it had in the cluster is wrong', async () => {

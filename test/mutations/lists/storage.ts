@@ -15,7 +15,7 @@ export const storageMutations: readonly Mutation[] = [
     file: 'src/storage/durable-storage.ts',
     search: 'const { term, votedFor, commitIndex } = hardState ?? log.hardState;',
     replacement: 'const { term, votedFor, commitIndex } = log.hardState;',
-    caughtBy: [{ test: 'test/storage/durable-storage.test.ts' }],
+    caughtBy: [{ test: 'test/storage/durable-storage.test.ts', named: 'vote persistence:' }],
   },
   {
     problem: 4,
