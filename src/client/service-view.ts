@@ -317,7 +317,6 @@ export class ServiceView implements AsyncIterable<ViewChange>, Disposable {
   }
 
   #query(): WatchQuery {
-    this.#arriving = null;
     if (this.#position === null) return { ...this.#watched, initial: true };
     return { ...this.#watched, from: this.#position };
   }

@@ -316,7 +316,7 @@ describe.each(protocols)('over %s', (protocol) => {
       registry.say(...current(one));
       registry.failure = noLeader;
       registry.breakWith(noLeader);
-      // Longer than the client looks for a member: it is a new watch that finds one.
+      // Longer than its timeout: a watch that has begun keeps looking for a member.
       await new Promise((resolve) => setTimeout(resolve, 900));
       registry.greeting = stateOf(3, two);
       registry.failure = null;

@@ -96,14 +96,6 @@ export const typescriptClientMutations: readonly Mutation[] = [
     ...caughtByViewTest('replaces a full answer after `compacted` only when the whole new one is there'),
   },
   {
-    ...view,
-    problem: 36,
-    title: 'A new watch of a view goes on with a part of the state of the last one',
-    search: '    this.#arriving = null;\n    if (this.#position',
-    replacement: '    if (this.#position',
-    ...caughtByViewTest('mixes no part of a state that was cut off'),
-  },
-  {
     ...position,
     problem: 37,
     title: 'A client that was cut off within a state resumes behind all of it',
