@@ -271,7 +271,10 @@ export const memberMutations: readonly Mutation[] = [
     file: 'src/node/watch-hub.ts',
     search: '    for (const subscription of this.#subscriptions.keys()) subscription.fallBehind();\n',
     replacement: '',
-    caughtBy: [{ test: 'test/node/watch-hub.test.ts', named: 'lost watch event' }, { simulatorSeeds: 30 }],
+    caughtBy: [
+      { test: 'test/node/watch-hub.test.ts', named: 'lost watch event' },
+      { simulatorSeeds: 30, from: 160, world: 'faults' },
+    ],
   },
   {
     problem: 36,
