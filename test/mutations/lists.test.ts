@@ -1,5 +1,5 @@
 import { existsSync, readFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { readArguments } from './command.ts';
 import { allMutations } from './lists/all.ts';
@@ -7,6 +7,12 @@ import { type Mutation, mutated } from './mutation.ts';
 
 const project = join(import.meta.dirname, '../..');
 const read = (file: string) => readFileSync(join(project, file), 'utf8');
+
+/** With the conformance suites that it runs, which have the titles of its tests. */
+function readWithSuites(file: string): string {
+  const suites = [...read(file).matchAll(/from '\.\/(conformance[\w-]*\.ts)'/g)];
+  return read(file) + suites.map(([, suite = '']) => readWithSuites(join(dirname(file), suite))).join('');
+}
 
 describe('the bugs that the tests are tried with', () => {
   test.each(allMutations)('problem $problem: $title', (mutation) => {
@@ -19,7 +25,7 @@ describe('the bugs that the tests are tried with', () => {
       for (const catcher of caughtBy) {
         if (!('test' in catcher)) continue;
         expect(existsSync(join(project, catcher.test)), catcher.test).toBe(true);
-        if (catcher.named) expect(read(catcher.test), `${catcher.test}: ${title}`).toContain(catcher.named);
+        if (catcher.named) expect(readWithSuites(catcher.test), `${catcher.test}: ${title}`).toContain(catcher.named);
       }
     }
   });

@@ -96,9 +96,7 @@ test('real members answer as their description says: well, badly, and without a 
     const request = { ...example, path: example.path.replace('node-3', 'node-2') };
     const { status } = await ask({ ...request, headers: admin });
     const isOwn = /\/(livez|cluster|figures|watchers|metrics|docs|openapi\.json)$/.test(request.path);
-    // Tells the operator which members to start.
-    const isRefused = request.path.includes('/members/');
-    const expected = isOwn ? 200 : isRefused ? 400 : expect.toSatisfy((code) => code >= 503);
+    const expected = isOwn ? 200 : expect.toSatisfy((code) => code >= 503);
     const isForOther = request.path.includes('/drained/');
     expect([request.path, status]).toEqual([request.path, isForOther ? 404 : expected]);
   }

@@ -29,7 +29,7 @@ _FILTERS = (
     "status", "tag", "environment", "dependency", "interface", "instance_id", "version", "region", "owner", "metadata.KEY",
 )  # fmt: skip
 _OF_ALL = ("service", "name")
-_OF_SERVICES = ("status", "tag", "interface", "environment", "owner")
+_OF_SERVICES = ("status", "tag", "interface", "environment", "version", "region", "owner")
 _PAGE = ("limit", "offset", "cursor")
 _READ = ("consistency", "fields")
 _POLL = ("index", "wait")
@@ -291,6 +291,9 @@ class RestApi:
     def _catalog(self, call: Call) -> Reply:
         _refuse_unknown(call.query, (*_OF_ALL, *_OF_SERVICES, "limit", "cursor", "consistency", *_POLL))
         conditions = _filter(call.query)
+        if conditions.version and not re.fullmatch(r"\d+\.\d+\.\d+([-+]\S+)?", conditions.version):
+            rule = 'must be an exact version such as "1.2.3", because the catalog accepts no range'
+            raise invalid("version", rule, conditions.version, "invalid_parameter")
         limit = _number(call.query, "limit", 1, 10_000, 1_000)
         after, _ = _position(_one(call.query, "cursor") or "")
         named = Filter(name=conditions.name, services=conditions.services)
@@ -585,11 +588,12 @@ def _dependents(name: str, needs: Mapping[str, Sequence[str]]) -> List[str]:
 
 
 def _has_all(records: Sequence[Record], conditions: Filter) -> bool:
-    """Whether for each tag, interface, environment and owner of the filter, an instance of this service has it."""
+    """Whether for each value of the filter, an instance of this service has it."""
     wanted = [Filter(tags=(tag,)) for tag in conditions.tags]
-    wanted += [Filter(interface=conditions.interface), Filter(metadata=conditions.metadata)]
-    wanted.append(Filter(environment=conditions.environment))
-    return all(any(each.matches(record) for record in records) for each in wanted)
+    wanted += [Filter(metadata={key: value}) for key, value in conditions.metadata.items()]
+    wanted += [Filter(interface=conditions.interface), Filter(environment=conditions.environment)]
+    has_version = conditions.version in (None, *(record["version"] for record in records))
+    return has_version and all(any(each.matches(record) for record in records) for each in wanted)
 
 
 def _distinct(lists: Iterable[Iterable[str]]) -> List[str]:
