@@ -7,7 +7,7 @@ it('uses an instance in production for the MCP configuration', () => {
     (environment) =>
       ({ interfaces: { MCP: `http://${environment}.test` }, metadata: { environment } }) as unknown as InstanceRecord,
   );
-  const mcpOf = (all: readonly InstanceRecord[]) => commandsFor('http://registry.test', 'tools', all).MCP;
+  const mcpOf = (all: readonly InstanceRecord[]) => commandsFor('http://localhost:8500', 'tools', all).MCP;
   expect(mcpOf(instances)).toContain('production.test');
   expect(mcpOf(instances.slice(0, 1))).toContain('staging.test');
 });
