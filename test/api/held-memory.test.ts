@@ -283,10 +283,13 @@ describe('a REST body that is not complete', () => {
     socket.write(`Content-Length: 50000\r\n\r\n${' '.repeat(40_000)}`);
     return socket;
   };
+  /** Otherwise the timeouts would close the connections too. */
+  const hourMs = 3_600_000;
+  const limits = { receiveTimeoutMs: hourMs };
 
   test('does not take too much memory: the connection is closed', async () => {
-    const heldMemory = new HeldMemory(1_000_000);
-    const face = await startInside({ heldMemory });
+    const heldMemory = new HeldMemory(1_000_000, hourMs);
+    const face = await startInside({ heldMemory, limits });
     closers.push(() => face.close());
     const sockets = Array.from({ length: 30 }, () => begin(face.url));
     await Promise.race(sockets.map(closeOf));
@@ -296,7 +299,7 @@ describe('a REST body that is not complete', () => {
   });
 
   test('does not take too much memory in thousands of parts', async () => {
-    const face = await startInside({ heldMemory: new HeldMemory(1_000_000) });
+    const face = await startInside({ heldMemory: new HeldMemory(1_000_000, hourMs), limits });
     closers.push(() => face.close());
     const { hostname, port } = new URL(face.url);
     const socket = net.connect(Number(port), hostname).on('error', () => {});

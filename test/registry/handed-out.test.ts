@@ -48,6 +48,17 @@ describe('an instance that is renewed', () => {
     expect(catalog.instancesOf('billing')).toEqual([entry.instance]);
   });
 
+  test('stays for whoever added it', () => {
+    const catalog = new Catalog();
+    const added = listed('billing', '1', 1);
+    const before = { ...added };
+    catalog.add(added);
+    const entry = catalog.entry('billing', '1');
+    if (entry) catalog.renew(entry, at(10));
+    expect(entry?.instance).toMatchObject(at(10));
+    expect(added).toEqual(before);
+  });
+
   const waysOut: Readonly<Record<string, (catalog: Catalog) => Iterable<Instance | undefined>>> = {
     'by its name': (catalog) => [catalog.find('billing', '1')],
     'by its lease': (catalog) => [catalog.byLease(1)],

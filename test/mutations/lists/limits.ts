@@ -99,7 +99,7 @@ export const limitMutations: readonly Mutation[] = [
     file: 'src/api/rest/gateway.ts',
     search: '(bytes: Buffer) => body.grow(bytes.length + bytesPerPart)',
     replacement: '() => {}',
-    caughtBy: [{ test: 'test/api/held-memory.test.ts', named: 'a REST body that is not complete' }],
+    caughtBy: [{ test: 'test/api/held-memory.test.ts', named: 'does not take too much memory in thousands of parts' }],
   },
   {
     problem: null,

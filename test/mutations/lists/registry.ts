@@ -258,7 +258,7 @@ export const registryMutations: readonly Mutation[] = [
     file: 'src/registry/listed-service.ts',
     search: '{ id, instance, madeAfter: isKept, service: this, position: isNew }',
     replacement: '{ id, instance, madeAfter: this.#timesGiven, service: this, position: isNew }',
-    caughtBy: [{ test: 'test/registry/handed-out.test.ts', named: 'whatever left a state never changes' }],
+    caughtBy: [{ test: 'test/registry/handed-out.test.ts', named: 'stays for whoever added it' }],
   },
   {
     problem: null,
