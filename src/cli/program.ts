@@ -54,6 +54,11 @@ export async function runCommandLine(args: readonly string[], io: CommandIo): Pr
   }
 }
 
+/** The value of a misspelled option can be a secret, and errors end up in logs. */
+function withoutValue(error: string): string {
+  return error.replace(/^(error: unknown option '--[^=']*)=.*'$/m, "$1'");
+}
+
 /** `help lst` and `lst --help` would print the help of the program, without an error. `lst` alone is one. */
 function unknownCommandIn([first = '', second = '']: readonly string[]): readonly string[] | null {
   const name = first === 'help' ? second : first;
@@ -68,7 +73,7 @@ export async function createProgram(io: CommandIo, args: readonly string[] = [])
     )
     .version(version, '-V, --version', 'print the version')
     .helpOption('-h, --help', 'print this help')
-    .configureOutput({ writeOut: (text) => io.write(text), writeErr: (text) => io.writeError(text) })
+    .configureOutput({ writeOut: (text) => io.write(text), writeErr: (text) => io.writeError(withoutValue(text)) })
     .exitOverride()
     .showSuggestionAfterError()
     // Options after the name of a command belong to that command: `register` has its own --version.

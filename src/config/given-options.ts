@@ -32,6 +32,11 @@ export function gatherOptions(sources: OptionSources, problems: string[]): Reado
   for (const [name, text] of Object.entries(sources.flags)) {
     if (text !== undefined) given.set(name, { form: 'flag', text: text.trim() });
   }
+  // `--auth-token "$TOKEN"` with a variable that is not set must not let anybody write.
+  for (const name of ['auth-token', 'auth-token-file']) {
+    if (sources.flags[name]?.trim() !== '') continue;
+    problems.push(`--${name} "": must not be empty; omit the option to allow writes without a token`);
+  }
   return given;
 }
 

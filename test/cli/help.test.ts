@@ -107,3 +107,12 @@ describe('the command line', () => {
     expect(err).toContain(message);
   });
 });
+
+it.each([['serve'], ['list'], ['snapshot', 'save', 'backup']])(
+  '%s does not print the value of a misspelled option',
+  async (...command) => {
+    const { code, err } = await run([...command, '--tokn=my-secret']);
+    expect([code, err]).toEqual([2, expect.stringContaining("unknown option '--tokn'")]);
+    expect(err).not.toContain('my-secret');
+  },
+);

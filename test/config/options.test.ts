@@ -108,6 +108,10 @@ describe('the options of a member', () => {
     });
   });
 
+  it.each(['auth-token', 'auth-token-file'])('refuse an empty --%s', (name) => {
+    expect(problemsOf({ flags: { [name]: '' } })).toEqual([expect.stringContaining(`--${name} "": must not be empty`)]);
+  });
+
   it('take an empty variable for one that is not given', () => {
     expect(
       read({ environment: { MANIFEST_AUTH_TOKEN: '', MANIFEST_REST_PORT: ' ', MANIFEST_CONFIG: '' } }),
