@@ -94,6 +94,45 @@ test('the installation on Linux starts a member that saves backups and stops cle
   expect(await exited).toEqual([0, null]);
 });
 
+test('a member that joined with an invitation rejoins with an empty data directory', async () => {
+  const [config, data] = [local('/etc/manifest/manifest.json'), local('/var/lib/manifest')];
+  rmSync(data, { recursive: true, force: true });
+  await run('mkdir -p /etc/manifest founder');
+  await run('chora-manifest secret --file founder/secret; chora-manifest secret --file founder/token');
+  const ports = await freePorts(6);
+  const portOptions = (i: number) =>
+    ['rest', 'grpc', 'peer'].map((kind, j) => `--${kind}-port ${ports[3 * i + j]}`).join(' ');
+  const start = async (i: number, command: string) => {
+    const member = spawn('bash', ['-c', `exec ${command}`], {
+      cwd: root,
+      env: path(),
+      stdio: ['ignore', 'ignore', 'inherit'],
+    });
+    const exited = once(member, 'exit');
+    onTestFinished(() => void member.kill('SIGKILL'));
+    const ready = () => call(`http://127.0.0.1:${ports[3 * i]}`, 'GET', '/readyz').catch(() => undefined);
+    await waitFor(async () => member.exitCode !== null || (await ready())?.status === 200 || undefined, {
+      timeoutMs: 60_000,
+      everyMs: 200,
+      what: command,
+    });
+    expect(member.exitCode).toBeNull();
+    return () => member.kill('SIGTERM') && exited;
+  };
+  const secret = '--cluster-secret-file founder/secret';
+  await start(0, `chora-manifest serve ${portOptions(0)} ${secret} --auth-token-file founder/token`);
+  const invitation = await run(
+    `chora-manifest member invite --role standby ${secret} --url http://127.0.0.1:${ports[0]}`,
+  );
+  const stop = await start(1, `${invitation.trim()} ${portOptions(1)} --data-dir ${data} --rejoin true`);
+  await stop();
+
+  await run(blocksOf('Add a member', 'sh').find((block) => block.includes('systemctl')));
+  await run(blocksOf('A member lost its data directory', 'sh').find((block) => block.includes('systemctl restart')));
+  rmSync(data, { recursive: true });
+  await start(1, `chora-manifest serve --config ${config}`);
+});
+
 // Only Linux has more than one loopback address by default.
 test.runIf(process.platform === 'linux')('the pods of the StatefulSet follow each other to new addresses', async () => {
   await run(blocksOf('Install on Kubernetes', 'sh')[0]);
