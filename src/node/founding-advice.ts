@@ -151,7 +151,7 @@ function adviceOnLostData(
   const [run, directories, them] =
     running.length === 1 ? ['runs', 'its data directory', 'it'] : ['run', 'their data directories', 'them'];
   const keepData =
-    remaining.length === 1
+    remaining.length === 1 && running.every((id) => remaining.includes(id))
       ? `move the data directory of ${running[0]} away instead of emptying it, and run "chora-manifest recover --from OLD-DIRECTORY --data-dir NEW-DIRECTORY" before you start ${running[0]}.`
       : 'do not empty the data directories of the other members, but move them away, and restore the one with the newest data. See "Back up and restore" in docs/operations.md.';
   return (
@@ -201,7 +201,7 @@ function otherCluster({ self, configured, heard, unconnected, displacedBy }: Sit
       : `${self.id} had another data directory in the cluster of ${names(knowing.map(([id]) => id))}.`;
     const running = knowing.map(([id]) => id);
     const voters = membership?.voters ?? idsOf(founders);
-    const replaced = voters.filter((id) => {
+    const replaced = [...new Set([...voters, self.id])].filter((id) => {
       return id === self.id || (heard.get(id)?.incarnation ?? incarnationIn(known, id)) !== incarnationIn(known, id);
     });
     const advice = `${found} This member cannot take part. ${adviceOnLostData(replaced, running, voters, unconnected)}`;
@@ -343,6 +343,8 @@ export function adviceToMember(situation: Situation): string | null {
     const join = `stop ${self.id}, and start it with an empty data directory and --join true.`;
     return `This data directory is from another cluster than the one of ${names(elsewhere)}. ${mistakenClusterAdvice(elsewhere, [self.id])} ${putBack([self.id])} Otherwise, ${isReplaced ? replaceAdvice([self.id]) : join}`;
   }
+  // This member has old data, also if it does not vote.
+  const withOldData = [...new Set([self.id, ...running])];
   const restored = replaced.map(({ id }) => id).filter((id) => isRestored(heard.get(id)?.founders ?? []));
   if (restored.length > 0) {
     const isAlone = restored.every((id) => memberCount(heard.get(id)) === 1);
@@ -351,9 +353,7 @@ export function adviceToMember(situation: Situation): string | null {
       return membership ? memberIds(membership) : [id];
     });
     const all = [...new Set(theirs)].sort();
-    // This member has old data, also if it does not vote.
-    const old = [...new Set([self.id, ...running])];
-    return restoredAdvice({ restored, members: all, old, hasOldMajority: hasMajority, isAlone });
+    return restoredAdvice({ restored, members: all, old: withOldData, hasOldMajority: hasMajority, isAlone });
   }
   const returned = isRestored(founders)
     ? [...heard].filter(([id, peer]) => !members.includes(id) && isOld(peer, self))
@@ -364,7 +364,7 @@ export function adviceToMember(situation: Situation): string | null {
     return restoredAdvice({ restored: [self.id], members, old, hasOldMajority, isAlone: members.length === 1 });
   }
   const waiting = restoring(situation);
-  if (waiting.length > 0 && !hasMajority) return unfinishedRestoreAdvice(waiting, running);
+  if (waiting.length > 0 && !hasMajority) return unfinishedRestoreAdvice(waiting, withOldData);
   const [rejoining] = replaced;
   if (rejoining && hasMajority && replaced.every(({ id }) => heard.get(id)?.lostDirectory))
     return rejoiningAdvice(rejoining.id);
