@@ -132,7 +132,7 @@ function adviceToJoiningMember({ self, configured, founders, heard, unconnected 
 
 /**
  * What to do about members that have new data directories. If these are the majority, somebody may be rebuilding the cluster, and
- * a member that was not stopped keeps the old one.
+ * a member that was not stopped keeps the old one. The steps that keep data come first: operators may act before they have read all.
  * @param running members that run with the old data
  */
 function adviceOnLostData(
@@ -155,8 +155,8 @@ function adviceOnLostData(
       ? `move the data directory of ${running[0]} away instead of emptying it, and run "chora-manifest recover --from OLD-DIRECTORY --data-dir NEW-DIRECTORY" before you start ${running[0]}.`
       : 'do not empty the data directories of the other members, but move them away, and restore the one with the newest data. See "Back up and restore" in docs/operations.md.';
   return (
-    `${names(running)} still ${run} with the data of the old cluster. If you are rebuilding the cluster, stop ${names(running)}, empty ${directories}, and start ${them} again. ` +
-    `${putBack(replaced)} Otherwise, ${rebuildAdvice} To keep the registrations, ${keepData}`
+    `${names(running)} still ${run} with the data of the old cluster. ${putBack(replaced)} Otherwise, to keep the registrations, ${keepData} ` +
+    `To begin without them, ${rebuildAdvice} If you are already rebuilding it, stop ${names(running)}, empty ${directories}, and start ${them} again.`
   );
 }
 

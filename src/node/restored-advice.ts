@@ -19,7 +19,7 @@ export function restoredAdvice({ restored, members, old, hasOldMajority, isAlone
   const [run, directories, them] =
     old.length === 1 ? ['runs', 'its data directory', 'it'] : ['run', 'their data directories', 'them'];
   const found = `${names(restored)} began a new cluster with a backup, and ${names(old)} ${run} with the data of the old cluster.`;
-  const keepNew = `To continue with the new cluster, stop ${names(old)}, empty ${directories}, and start ${them} with --join true.`;
+  const keepNew = `To continue with the new cluster, stop ${names(old)}, move ${directories} away, and start ${them} with --join true.`;
   if (hasOldMajority) {
     return (
       `${found} Both clusters serve clients, so their registrations differ. ${keepNew} ` +

@@ -228,12 +228,12 @@ describe('a new data directory', () => {
     [
       'a majority lost its directories',
       { b1: { founders: disks('a0', 'b1', 'c0'), founded: true }, c1: {} },
-      /latest data directories of a and c.*stop all members, empty all.*move the data directory of b away instead of emptying it, and run "chora-manifest recover --from /,
+      /latest data directories of a and c.*move the data directory of b away instead of emptying it, and run "chora-manifest recover --from .*stop all members, empty all/,
     ],
     [
       'a member was not stopped for a rebuild',
       { b1: { founders: disks('a0', 'b1', 'c0'), founded: true }, c1: {} },
-      /b still runs with the data of the old cluster\. If you are rebuilding the cluster, stop b, empty its data directory/,
+      /b still runs with the data of the old cluster\..* If you are already rebuilding it, stop b, empty its data directory/,
     ],
     [
       'the cluster exists, and this directory is a copy from before',
@@ -640,7 +640,7 @@ describe('a founded member', () => {
     const configured = founders.map(({ id }) => id);
     const lost = { configured };
     const advice =
-      /To keep the registrations, do not empty the data directories of the other members.*restore the one with the newest data/;
+      /to keep the registrations, do not empty the data directories of the other members.*restore the one with the newest data/;
     expect(hearing({ founders, configured, hasVoted: true }, { c2: lost, d2: lost, e2: lost }).advice(0)).toMatch(
       advice,
     );
