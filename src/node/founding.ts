@@ -147,11 +147,11 @@ export class Founding {
   /** Members that are not configured, or may have moved. Also those that left and still run, so that they learn it. */
   unconfigured(nowMs: number): readonly JoinedMember[] {
     const { self, configured } = this.#settings;
-    const founders = this.#members.founders.filter(({ id }) => !configured.includes(id));
+    const recent = this.#recent(nowMs);
+    const founders = this.#members.founders.filter(({ id }) => !configured.includes(id) || recent.get(id)?.joins);
     const latest = new Map(
       [...founders, ...this.#members.joined].map((member) => [member.id, { address: '', ...member }]),
     );
-    const recent = this.#recent(nowMs);
     for (const [id, peer] of recent) {
       // A member is not where another process with its name runs.
       if (!configured.includes(id) && !latest.has(id) && this.#isReplacedIn(peer))
@@ -242,8 +242,8 @@ export class Founding {
   get wantsToJoin(): boolean {
     const { self, address, joins } = this.#settings;
     if (this.#members.founders.length === 0) return joins;
-    // A founder has its address from the configuration of the others.
-    if (this.isFounderDirectory) return false;
+    // A founder has its address from the configuration of the others, until its operator says that it has moved.
+    if (this.isFounderDirectory && !(joins && this.#isFounded && !this.#members.isAlone)) return false;
     const { membership } = this.#members.own ?? {};
     return !membership?.joined.some((member) => member.id === self.id && member.address === address);
   }
@@ -253,7 +253,7 @@ export class Founding {
    * not say so, it can be an old copy, and would replace the sender's data.
    */
   isJoining(sender: Founder, { joins, founders }: Introduction): boolean {
-    const joined = this.#members.own?.membership.joined ?? [];
+    const joined = directoriesOf(this.founders, this.#members.own?.membership ?? null);
     return joins && (founders.length === 0 || joined.some((member) => isSameDirectory(member, sender)));
   }
 

@@ -65,9 +65,10 @@ export class MembershipKeeper {
     const earlier = directoriesOf(this.#host.founders(), membership).find((each) => each.id === id)?.incarnation;
     // A late request names an earlier directory, and must not replace the successor of that one.
     const rejoins = earlier !== undefined && earlier === lostDirectory;
-    const isUsed =
-      earlier !== undefined && (!isMember(membership, id) || (known?.incarnation !== incarnation && !rejoins));
-    const reason = isUsed ? 'its name was used before' : this.#problemWith(peer, rejoins);
+    const isNew = earlier === undefined;
+    const isUsed = !isNew && (!isMember(membership, id) || (earlier !== incarnation && !rejoins));
+    const isFounder = !isNew && !known;
+    const reason = isUsed ? 'its name was used before' : this.#problemWith(peer, rejoins || isFounder);
     if (reason !== null) {
       if (this.#refusals.isDue(reason)) this.#logger.warn({ peer: id, address, reason }, 'refused a new member');
       return;
@@ -77,16 +78,17 @@ export class MembershipKeeper {
       return;
     }
     if (known?.address === address) return;
-    const joined = this.#joinedWith(membership, id, known ? { address } : { incarnation, address, role: peer.role });
-    const learners = known ? membership.learners : [...membership.learners, id];
-    this.#change(membership, { learners, joined }, `${known ? 'new address of' : 'adding'} ${id} at ${address}`);
+    const joined = this.#joinedWith(membership, id, isNew ? { incarnation, address, role: peer.role } : { address });
+    const learners = isNew ? [...membership.learners, id] : membership.learners;
+    this.#change(membership, { learners, joined }, `${isNew ? 'adding' : 'new address of'} ${id} at ${address}`);
   }
 
-  #problemWith({ id, address, role }: JoinedMember, rejoins: boolean): string | null {
+  /** @param needsRoles older releases know no second data directory of a member, and no entry for a founder */
+  #problemWith({ id, address, role }: JoinedMember, needsRoles: boolean): string | null {
     if (id === '') return 'it has no name';
     if (!isAddress(address)) return 'its address in its --peers is not a HOST:PORT';
     if (role !== undefined && role !== 'standby' && role !== 'replica') return 'its role is unknown';
-    return (rejoins || role) && !this.#host.hasRoles()
+    return (needsRoles || role) && !this.#host.hasRoles()
       ? 'not all members have run a release with this feature yet'
       : null;
   }
