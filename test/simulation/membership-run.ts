@@ -135,8 +135,11 @@ export class MembershipRun {
     const isFounder = !role && (this.#cluster === null || host.disk.hasFounders);
     const one = this.#random.pick(all);
     const peers = this.#isCalm || one === host.id ? all : [one, host.id].sort();
+    // With --join, a founder stores its address in the log.
+    const hasMoved = host.id === 'c' && this.#cluster !== null;
     // The last member has nobody to join, and its configuration would be rejected.
-    this.#operated.start(host, isFounder ? founders : peers, !isFounder && peers.length > 1, role, replaces);
+    const joins = isFounder ? hasMoved : peers.length > 1;
+    this.#operated.start(host, isFounder ? founders : peers, joins, role, replaces);
   }
 
   /** Only at the beginning of a round, when the cluster tolerates it. */
