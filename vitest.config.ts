@@ -1,4 +1,5 @@
 import { availableParallelism } from 'node:os';
+import { fileURLToPath } from 'node:url';
 import { defineConfig } from 'vitest/config';
 import { failedFiles } from './test/flaky-reporter.ts';
 import LongestFirst from './test/longest-first.ts';
@@ -77,10 +78,33 @@ const repetition = () => {
   ];
 };
 
+/** For `npm run test:previous-servers`: the tests of both APIs, with the server of `grpc-js` and without the fast path. */
+const previousServers = () => {
+  const replacement = fileURLToPath(new URL('test/previous-servers/adapter.ts', import.meta.url));
+  const resolve = { alias: [{ find: /^\.\/(protocol\/grpc-server|fast-path\/connection)\.ts$/, replacement }] };
+  const options = { ...unitOptions, setupFiles: 'test/previous-servers/exceptions.ts' };
+  const include = ['test/{api,cli,client}/*.test.ts', 'test/previous-servers/in-use.ts'];
+  // This file compares the fast path with Fastify by itself.
+  const exclude = [...isolated, 'test/api/fast-path.test.ts'];
+  return [
+    { resolve, test: { ...options, name: 'unit', include, exclude, isolate: false } },
+    {
+      resolve,
+      test: { ...options, name: 'isolated', include: isolated.filter((file) => /\/(api|client)\//.test(file)) },
+    },
+  ];
+};
+
+const projectsOf = (mode: string) => {
+  if (mode === 'repeat') return repetition();
+  if (mode === 'previous-servers') return previousServers();
+  return mode === 'all' ? allTogether : separateProjects(mode);
+};
+
 export default defineConfig(({ mode }) => ({
   test: {
     reporters: ['default', ['./test/flaky-reporter.ts', { isRepetition: mode === 'repeat' }]],
     sequence: { sequencer: LongestFirst },
-    projects: mode === 'repeat' ? repetition() : mode === 'all' ? allTogether : separateProjects(mode),
+    projects: projectsOf(mode),
   },
 }));
