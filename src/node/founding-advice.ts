@@ -287,9 +287,10 @@ function missingMembers(situation: Situation): string | null {
   const outdated = 'If --peers names a member that no longer exists, or lacks one, correct it on all members.';
   return [
     `Waiting for ${names(missing)}.`,
+    // What was observed comes first: --join does not help against a wrong secret or address.
+    ...problemsOf(missing, unconnected),
     ...(restored.length > 0 ? [start] : [join, start]),
     ...(founders.length === 0 ? [outdated] : []),
-    ...problemsOf(missing, unconnected),
   ].join(' ');
 }
 

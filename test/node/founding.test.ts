@@ -324,7 +324,7 @@ describe('a new data directory', () => {
   test('says why there is no connection to a member that it waits for', () => {
     const unconnected = new Map([['c', { ...unanswered, isMisaddressed: false }]]);
     expect(hearing({}, { b1: {} }).advice(0, unconnected)).toMatch(
-      /Waiting for c.*No connection to c: it does not answer at h:1 \(ECONNREFUSED\)/,
+      /^Waiting for c\. No connection to c: it does not answer at h:1 \(ECONNREFUSED\).*--join true/,
     );
   });
 });
