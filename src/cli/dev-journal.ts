@@ -107,6 +107,9 @@ export class DevJournal {
   }
 }
 
+/** The advice of members is for production, where no command deletes all data. */
+const beginAgain = 'To delete all data and begin again instead, stop this cluster, and start it with --fresh.';
+
 function answered(
   id: string,
   member: MemberView,
@@ -131,6 +134,7 @@ function answered(
   if (text !== null && !isReported && nowMs - sinceMs >= reportAfterMs) {
     member.advice = { pattern, sinceMs, isReported: true };
     lines.push({ kind: 'bad', text: text.startsWith(`${id}: `) ? text : `${id}: ${text}` });
+    if (text.includes(`member replace ${id} `)) lines.push({ kind: 'bad', text: beginAgain });
   }
   return lines;
 }

@@ -50,7 +50,7 @@ export const notTls =
 
 /** A handshake for another member fails like one with another secret, because its proof includes the name. */
 export const otherSecret =
-  'it has another cluster-secret or cluster-id, or an address in peers is wrong or belongs to a replaced member';
+  'it has another cluster-secret, cluster-id or node-id, or an address in peers is wrong or belongs to a replaced member';
 
 /** What the other side did, by the code of the handshake's error. */
 const causes: ReadonlyMap<string, string> = new Map([

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { DevJournal, type Observation } from '../../src/cli/dev-journal.ts';
+import { replaceAdvice } from '../../src/node/advice-text.ts';
 import type { ClusterStatus } from '../../src/registry/service.ts';
 import { statusOf } from './scripted-member.ts';
 
@@ -39,6 +40,14 @@ describe('the journal of a cluster', () => {
     expect(texts(journal.observed('node-1', waits, 1_100))).toEqual([]);
     expect(texts(journal.observed('node-1', waits, 3_100))).toEqual(['node-1: Waiting for node-3.']);
     expect(texts(journal.observed('node-1', waits, 9_000))).toEqual([]);
+  });
+
+  it('offers --fresh for a member that has lost its data', () => {
+    const journal = journalOfThree();
+    const status = statusOf(null, { advice: replaceAdvice(['node-1']) }) as ClusterStatus;
+    journal.observed('node-1', { type: 'answer', status, serves: false }, 1_100);
+    const lines = journal.observed('node-1', { type: 'answer', status, serves: false }, 3_100);
+    expect(lines.at(-1)?.text).toContain('--fresh');
   });
 
   it('names a member once, and does not repeat advice in which only a number has changed', () => {

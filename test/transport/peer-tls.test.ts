@@ -35,7 +35,7 @@ async function startWith(secrets: readonly string[] | null, address: string): Pr
 
 describe('members with different secrets', () => {
   const other =
-    'it has another cluster-secret or cluster-id, or an address in peers is wrong or belongs to a replaced member';
+    'it has another cluster-secret, cluster-id or node-id, or an address in peers is wrong or belongs to a replaced member';
 
   it.each<[string, readonly string[] | null, string, string]>([
     ['another secret', [otherSecret], other, other],
