@@ -300,7 +300,9 @@ export class Founding {
   /** The greatest feature level that a member supports; `null` if it has not introduced itself lately. */
   featureLevelOf(id: NodeId, nowMs: number): number | null {
     const peer = this.#recent(nowMs).get(id);
-    return peer && this.#members.hasDirectory(id, peer.incarnation) ? (peer.featureLevel ?? null) : null;
+    if (!peer) return null;
+    // A member that lost its data can need a later level to rejoin.
+    return this.#members.hasDirectory(id, peer.lostDirectory ?? peer.incarnation) ? (peer.featureLevel ?? null) : null;
   }
 
   /** Whether `peer` runs and waits until it can take part in a cluster. */

@@ -1,5 +1,5 @@
 import { afterEach, expect, test } from 'vitest';
-import { latestLevel } from '../../src/registry/levels.ts';
+import { latestLevel, memberRolesLevel } from '../../src/registry/levels.ts';
 import { HandClock } from './hand-clock.ts';
 import { ids, MemoryCluster, MemoryDisk } from './memory-cluster.ts';
 
@@ -49,6 +49,16 @@ test('the level rises when the last member was upgraded, and not while it is sto
   expect(levels()).toEqual([older, older]);
   await start(newer, 'c');
   await haveLevel(newer);
+});
+
+test('a member that lost its data during the upgrade does not prevent the level that it needs to rejoin', async () => {
+  await start(memberRolesLevel - 1, ...ids);
+  await write(1);
+  await done(cluster.stop());
+  cluster.disks.set('c', new MemoryDisk());
+  cluster.settingsOf.set('c', { rejoins: true });
+  await start(memberRolesLevel, ...ids);
+  await haveLevel(memberRolesLevel);
 });
 
 test('a member whose release is too old for the log stops, says what to do, and continues after the upgrade', async () => {
