@@ -1,6 +1,6 @@
 /** Saves data that this version has written, which all later versions must read: `npm run fixtures`. */
 import { execFileSync } from 'node:child_process';
-import { mkdirSync, writeFileSync } from 'node:fs';
+import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { version } from '../../src/cli/version.ts';
 import { ManifestClient } from '../../src/client/index.ts';
@@ -9,7 +9,11 @@ import { contentOf, releasedData } from '../../test/process/released-data.ts';
 import { call, registration } from '../../test/process/rest.ts';
 import { waitFor } from '../../test/process/wait-for.ts';
 
-const cluster = await Cluster.start({ env: { MANIFEST_SNAPSHOT_EVERY_ENTRIES: '50', MANIFEST_KEEP_ENTRIES: '5' } });
+const env = { MANIFEST_SNAPSHOT_EVERY_ENTRIES: '50', MANIFEST_KEEP_ENTRIES: '5' };
+// The data has addresses of members. No test uses these ports, so members with this data reach no other cluster.
+const cluster = await Cluster.start({ env, nodes: 4, basePort: 19_400, manual: true });
+const founders = cluster.members.slice(0, 3);
+const ofFounder = { MANIFEST_PEERS: founders.map(({ id, peer }) => `${id}=127.0.0.1:${peer}`).join(',') };
 const client = new ManifestClient(cluster.urls);
 const until = (what: string, look: () => Promise<boolean>) =>
   waitFor(async () => (await look()) || undefined, { timeoutMs: 60_000, what });
@@ -31,11 +35,18 @@ async function write(name: string): Promise<void> {
 }
 
 try {
+  for (const i of founders.keys()) cluster.startMember(i, ofFounder);
+  cluster.startMember(3, { MANIFEST_JOIN: 'true', MANIFEST_ROLE: 'replica' });
+  await cluster.ready();
   await write('in-snapshot');
   await until('snapshots', async () => {
     await call(cluster.url(0), 'PUT', '/v1/services/in-snapshot/plain/heartbeat');
     return (await cluster.status(0)).members.every(({ figures }) => figures?.snapshot_index);
   });
+  await cluster.kill(2);
+  rmSync(join(cluster.directory, 'node-3'), { recursive: true });
+  cluster.startMember(2, { ...ofFounder, MANIFEST_REJOIN: 'true' });
+  await until('node-3 to rejoin', async () => (await call(cluster.url(2), 'GET', '/readyz')).status === 200);
   await write('in-log');
   await cluster.sameState();
   const { directory } = cluster;
@@ -45,7 +56,7 @@ try {
   });
   // Both kinds of ends.
   await cluster.kill(0, 'SIGKILL');
-  await Promise.all([cluster.kill(1, 'SIGTERM'), cluster.kill(2, 'SIGTERM')]);
+  await Promise.all([1, 2, 3].map((i) => cluster.kill(i, 'SIGTERM')));
   mkdirSync(releasedData, { recursive: true });
   const archive = join(releasedData, `${version}.tar.gz`);
   const files = ['expected.json', 'backup.snapshot', ...cluster.members.map(({ id }) => id)];

@@ -12,13 +12,18 @@ import { waitFor } from './wait-for.ts';
 
 const archives = readdirSync(releasedData);
 
-test('the data of this version is saved: run "npm run fixtures" after you change the version', () => {
+// If this version is published, change the version before you add a feature level.
+test('the data of this version is saved: run "npm run fixtures" after you change the version or add a feature level', () => {
   expect(archives).toContain(`${version}.tar.gz`);
+  const backup = execFileSync('tar', ['-xzOf', join(releasedData, `${version}.tar.gz`), 'backup.snapshot']);
+  expect(Number(/"format":(\d+)/.exec(backup.toString())?.[1])).toBe(latestLevel);
 });
 
 // If this fails, migrate the old format. Never replace the archive of a published release.
 test.each(archives)('members continue with the data directories and the backup in %s', async (archive) => {
-  const cluster = await Cluster.start({ manual: true });
+  const hasReplica = execFileSync('tar', ['-tzf', join(releasedData, archive)]).includes('node-4/');
+  const roles = ['voter', 'voter', 'voter', ...(hasReplica ? ['replica'] : [])];
+  const cluster = await Cluster.start({ nodes: roles.length, manual: true });
   onTestFinished(() => cluster.stop());
   const at = (name: string) => join(cluster.directory, name);
   execFileSync('tar', ['-xzf', join(releasedData, archive), '--no-same-owner', '-C', cluster.directory]);
@@ -37,6 +42,7 @@ test.each(archives)('members continue with the data directories and the backup i
   await cluster.ready();
   await continues();
   await cluster.sameState();
+  expect((await cluster.status(0)).members.map(({ member_role }) => member_role)).toEqual(roles);
 
   for (const i of cluster.members.keys()) await cluster.kill(i);
   rmSync(at('node-1'), { recursive: true });

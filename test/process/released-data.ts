@@ -3,8 +3,8 @@ import { projectDirectory } from './python.ts';
 import { call } from './rest.ts';
 
 /**
- * One archive for each release, made by `npm run fixtures`. It has the data directories `node-1` to `node-3`,
- * `backup.snapshot`, and in `expected.json` what `contentOf` returned.
+ * One archive for each release, made by `npm run fixtures`. It has the data directories of the voters `node-1` to `node-3`,
+ * from feature level 6 on that of the replica `node-4`, `backup.snapshot`, and in `expected.json` what `contentOf` returned.
  */
 export const releasedData = join(projectDirectory, 'test/process/released-data');
 
