@@ -21,7 +21,8 @@ export const optionRules: readonly OptionRule[] = [
   {
     involves: ['join', 'peers'],
     holds: (values) => !values.join || values.peers.size > 1,
-    reason: 'to join a cluster, the peers must name a running member of it, and this member',
+    reason:
+      'to join a cluster, the peers must name a running member of it, and this member. If this is the only member, omit join',
   },
   {
     involves: ['role', 'join'],

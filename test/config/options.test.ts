@@ -475,3 +475,8 @@ it('says how to join a cluster that has no secret yet', () => {
     /If the cluster has none.*restart.*\n +chora-manifest secret --file/,
   );
 });
+
+it('says that the only member of a cluster moves without --join', () => {
+  const flags = { join: 'true', peers: 'node-1=10.0.0.2:8503', 'cluster-secret': secret, 'data-dir': directory };
+  expect(problemsOf({ flags }).join('\n')).toContain('If this is the only member, omit join');
+});
