@@ -27,7 +27,7 @@ export function nextStep({ node, advice, leader, members, failures_tolerated: to
   const voters = members.filter(({ voter }) => voter).length;
   // Before the versions: an upgrade of the next member would stop the cluster.
   if (voters > 2 && tolerated === 0)
-    return 'Wait until all members are up to date. Then the cluster tolerates a failure.';
+    return 'Wait until all members are up to date. Then the cluster tolerates a failure. If this lasts, run "chora-manifest doctor".';
   if (new Set(members.map(({ version }) => version)).size > 1) {
     return 'The members run different versions. Update the others as well.';
   }

@@ -35,6 +35,10 @@ it('recommends to wait while a new or restarted member of three catches up', () 
   expect(nextStep(statusOf(3, 1))).toMatch(/^Nothing to do/);
 });
 
+it('names doctor for a member that never catches up: only the others may know that the leader cannot reach it', () => {
+  expect(nextStep(statusOf(3, 0))).toContain('If this lasts, run "chora-manifest doctor".');
+});
+
 it('recommends to restart a silent member, whose process can still exist', () => {
   const { members, ...status } = statusOf(3, 0);
   const one = members.map((member) => ({ ...member, reachable: member.id !== 'node-2' }));
