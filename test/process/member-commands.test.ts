@@ -13,10 +13,11 @@ import { waitFor } from './wait-for.ts';
 
 const documentation = readFileSync(join(projectDirectory, 'docs/operations.md'), 'utf8');
 
-/** From "Add a member" on. installation.test.ts and backup.test.ts run the commands before it. */
+/** From "Add a member" on. installation.test.ts and backup.test.ts run the commands before it, and those to rejoin. */
 const commands = [
   ...documentation
     .slice(documentation.indexOf('\n## Add a member'))
+    .replace(/\n### Rejoin automatically\n.*?(?=\n## )/s, '')
     .matchAll(/```sh\n(.*?)```|```console\n\$ (.*?)\n|`(chora-manifest member transfer-leader .*?)`/gs),
 ].map(([, block, session, inline]) => `${block ?? session ?? inline}`.trim());
 
