@@ -455,7 +455,7 @@ function adviceOnConnections(unconnected: Situation['unconnected']): string | nu
   }
   const misaddressed = peers(({ isMisaddressed }) => isMisaddressed);
   if (misaddressed.length === 0) return null;
-  return `${problemsOf(misaddressed, unconnected).join(' ')} It is running: its messages arrive. Check its address in the --peers of this member.`;
+  return `${problemsOf(misaddressed, unconnected).join(' ')} It is running: its messages arrive. Check its address in the --peers of this member. If it has moved, restart it with --join true.`;
 }
 
 function problemsOf(peers: readonly NodeId[], unconnected: Situation['unconnected']): string[] {

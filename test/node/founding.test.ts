@@ -654,7 +654,7 @@ describe('a founded member', () => {
       'No connection to b: it has no certificate of this cluster. Start all members with the same cluster-secret, cluster-id and --peers.',
     );
     expect(advice({ ...unanswered, isMisaddressed: true })).toBe(
-      'No connection to b: it does not answer at h:1 (ECONNREFUSED). It is running: its messages arrive. Check its address in the --peers of this member.',
+      'No connection to b: it does not answer at h:1 (ECONNREFUSED). It is running: its messages arrive. Check its address in the --peers of this member. If it has moved, restart it with --join true.',
     );
     // It may be stopped on purpose.
     expect(advice({ ...unanswered, isMisaddressed: false })).toBeNull();
