@@ -150,6 +150,22 @@ test('a client that sends reflection requests and reads no response is cut off',
   await expect.poll(() => session.closed, { timeout: 10_000 }).toBe(true);
 });
 
+test('a client may leave its reflection call open after a response, as grpcurl does during a watch', async () => {
+  const heldMemory = new HeldMemory(2 ** 24);
+  const face = await startGrpc({ heldMemory });
+  closers.push(() => face.close());
+  const session = http2.connect(`http://${face.address}`);
+  closers.push(() => session.destroy());
+  // Several: the first one loads reflection, so its message is read in a later turn.
+  for (let i = 0; i < 10; i++) {
+    const stream = requestBeside(session, reflectionPath, {});
+    stream.write(listServices);
+    await once(stream, 'data');
+  }
+  // Memory that stays counted closes the connection after 30 s.
+  await expect.poll(() => heldMemory.bytes, { timeout: 10_000 }).toBe(0);
+});
+
 test('a client gets all responses to the reflection requests that it sends at once', async () => {
   const face = await startGrpc();
   closers.push(() => face.close());

@@ -133,6 +133,8 @@ export class StreamingCall<Request, Response> extends Duplex {
   }
 
   override _read(): void {
+    // Node calls this just before it removes the message that waits. Nothing would count the call again afterwards.
+    this.#lastBytes = 0;
     // Each of hundreds of streams can have 13,000 empty messages waiting. Consensus must not wait for all of them.
     receiveTurns.run(this.client.name, () => {
       if (this.cancelled) return;
