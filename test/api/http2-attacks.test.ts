@@ -3,6 +3,7 @@ import http2 from 'node:http2';
 import net from 'node:net';
 import { Duplex } from 'node:stream';
 import { status } from '@grpc/grpc-js';
+import { service as healthService } from 'grpc-health-check';
 import { afterEach, expect, test } from 'vitest';
 import { GrpcServer } from '../../src/api/grpc/protocol/grpc-server.ts';
 import { HeldMemory } from '../../src/api/held-memory.ts';
@@ -180,4 +181,31 @@ test('all output that waits for a client is counted, and is sent when the client
     return sentBytes > pings.length && heldMemory.bytes === 0;
   };
   await expect.poll(readMore, { interval: 1, timeout: 10_000 }).toBe(true);
+});
+
+test('the headers of a rejected call are counted until its client reads the status', async () => {
+  let heldBytes = 0;
+  const observer = {
+    begin() {
+      throw { code: status.UNAUTHENTICATED, details: 'No token.' };
+    },
+    checkLength() {},
+    hold(bytes: number) {
+      heldBytes = bytes;
+    },
+    end() {},
+  };
+  const server = new GrpcServer(() => () => observer, new HeldMemory(Number.POSITIVE_INFINITY));
+  closers.push(() => server.close(0));
+  server.addService(healthService, { Check: () => expect.unreachable() });
+  const socket = new Duplex({ read() {}, write() {} });
+  server.accept(Object.assign(socket, { setNoDelay() {} }) as unknown as net.Socket);
+  socket.push(opening);
+  await expect.poll(() => socket.writableLength).toBeGreaterThan(0);
+  // The status waits behind the responses to these.
+  socket.push(Buffer.concat(Array(5_000).fill(frame(frameType.ping, 0, 0, Buffer.alloc(8)))));
+  const long = block({ name: 'a', value: 'x'.repeat(15_000) });
+  socket.push(frame(headers, endHeaders | endStream, 1, Buffer.concat([healthCheck, long])));
+  await expect.poll(() => heldBytes, { timeout: 10_000 }).toBeGreaterThan(0);
+  expect(heldBytes).toBeGreaterThan(15_000);
 });

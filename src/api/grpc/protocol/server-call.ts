@@ -249,10 +249,12 @@ export class ServerCall<Request = unknown> extends EventEmitter implements Strea
     this.#hasTakenMessage = false;
     if (isNew && isArriving) this.#measureRequest();
     if (this.cancelled) return;
-    const requestBytes = isArriving ? Math.max(this.#requestBytes, this.#decodedBytes) + headBytes(this.head) : 0;
+    const requestBytes = isArriving ? Math.max(this.#requestBytes, this.#decodedBytes) : 0;
+    // A rejected call has no place among the open calls, which allows for the headers of the others.
+    const fieldBytes = isArriving || (this.isBlocked && !this.#hasBegun) ? headBytes(this.head) : 0;
     const statusBytes = this.isBlocked ? bytesOf(this.#trailers) : 0;
     const waitingBytes = this.#reader.waitingBytes + (this.#streaming?.waitingBytes ?? 0);
-    this.#observer.hold(waitingBytes + requestBytes + statusBytes);
+    this.#observer.hold(waitingBytes + requestBytes + fieldBytes + statusBytes);
   }
 
   /** A decoded message can take 30 times its length. */
