@@ -420,7 +420,7 @@ export class Catalog {
           taken ??= takenFrom(unread, passesWhole ? page.wanted : Number.POSITIVE_INFINITY);
           yield;
         }
-        if (isMet(instance)) page.take(instance);
+        if (isMetByAll || isMet(instance)) page.take(instance);
         if (untilFull && page.isFull) return;
       }
     }

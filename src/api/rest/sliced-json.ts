@@ -57,8 +57,8 @@ async function* sending<T extends object>(
   client: string,
   json: ElementJson<T>,
 ): AsyncGenerator<Buffer> {
-  for (const piece of piecesOf(body, json)) {
-    yield piece;
+  for (const { parts } of slicesOf(body, json)) {
+    yield Buffer.concat(parts);
     await encodingTurns.next({ client });
   }
 }
@@ -74,17 +74,16 @@ async function* sendingPieces({ pieces }: ListInPieces, client: string): AsyncGe
 }
 
 function* gathering<T extends object>(body: T | readonly T[], json: ElementJson<T>): Sliced<Buffer> {
-  const pieces: Buffer[] = [];
-  for (const piece of piecesOf(body, json)) {
-    pieces.push(piece);
+  const all: Buffer[] = [];
+  for (const { parts, sizeBytes } of slicesOf(body, json)) {
+    all.push(...parts);
     // The last one is shorter.
-    if (piece.length >= bytesPerSlice) yield;
+    if (sizeBytes >= bytesPerSlice) yield;
   }
-  return yield* concatenating(pieces);
+  return yield* concatenating(all);
 }
 
-/** Each takes one slice. */
-function* piecesOf<T extends object>(body: T | readonly T[], json: ElementJson<T>): Generator<Buffer, void> {
+function* slicesOf<T extends object>(body: T | readonly T[], json: ElementJson<T>) {
   let parts: Buffer[] = [];
   let sizeBytes = 0;
   for (const part of isList(body) ? partsOfList('', body, json) : partsOfObject(body)) {
@@ -92,11 +91,11 @@ function* piecesOf<T extends object>(body: T | readonly T[], json: ElementJson<T
     parts.push(bytes);
     sizeBytes += bytes.length;
     if (sizeBytes < bytesPerSlice) continue;
-    yield Buffer.concat(parts);
+    yield { parts, sizeBytes };
     parts = [];
     sizeBytes = 0;
   }
-  yield Buffer.concat(parts);
+  yield { parts, sizeBytes };
 }
 
 function* partsOfObject(body: object): Generator<string | Buffer, void> {
