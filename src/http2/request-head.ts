@@ -16,17 +16,17 @@ const connectionFields = new Set(['connection', 'proxy-connection', 'keep-alive'
 
 /** @returns `null` when the request is malformed (RFC 9113, sections 8.1.1 to 8.3.1) */
 export function requestHead(fields: readonly Field[]): RequestHead | null {
-  let method = '';
-  let scheme = '';
-  let path = '';
+  let method: string | undefined;
+  let scheme: string | undefined;
+  let path: string | undefined;
   let authority: string | undefined;
   let regular = 0;
   for (; fields[regular]?.name[0] === ':'; regular++) {
     const { name, value } = fields[regular] as Field;
     if (!isValidValue(value)) return null;
-    if (name === ':method' && !method) method = value;
-    else if (name === ':scheme' && !scheme) scheme = value;
-    else if (name === ':path' && !path) path = value;
+    if (name === ':method' && method === undefined) method = value;
+    else if (name === ':scheme' && scheme === undefined) scheme = value;
+    else if (name === ':path' && path === undefined) path = value;
     else if (name === ':authority' && authority === undefined) authority = value;
     else return null;
   }

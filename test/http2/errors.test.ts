@@ -212,6 +212,7 @@ const streamErrors: readonly Case[] = [
   ['8.3', 'an unknown pseudo-header field', protocolError, requestOf(...post, field(':status', '200'))],
   ['8.3', 'a pseudo-header field after others', protocolError, requestOf(field('a', 'b'), ...post)],
   ['8.3', 'a pseudo-header field twice', protocolError, requestOf(...post, field(':path', '/a'))],
+  ['8.3', 'a pseudo-header field twice, first empty', protocolError, requestOf(field(':path', ''), ...post)],
   ['8.3.1', 'a request without :method', protocolError, requestOf(...post.slice(1))],
   ['8.3.1', 'a request without :scheme', protocolError, requestOf(...post.filter(({ name }) => name !== ':scheme'))],
   ['8.3.1', 'a request without :path', protocolError, requestOf(...post.slice(0, 2))],
