@@ -386,7 +386,7 @@ export function adviceToMember(situation: Situation): string | null {
   return (
     (hasMajority || hasNoAddresses ? adviceOnPeers(situation, members) : null) ??
     adviceOnConnections(expected) ??
-    adviceOnSilence(self.id, silent.filter(isExpected))
+    adviceOnSilence(situation, silent.find(isExpected))
   );
 }
 
@@ -439,10 +439,13 @@ function adviceOnDuplicate(id: NodeId, machine: string): string {
   );
 }
 
-function adviceOnSilence(self: NodeId, silent: readonly NodeId[]): string | null {
-  const [peer] = silent;
+function adviceOnSilence({ self, configured, membership }: Situation, peer: NodeId | undefined): string | null {
   if (peer === undefined) return null;
-  return `No messages arrive from ${peer}, although this member can connect to it. Check the address of ${self} in the --peers of ${peer}, and that ${peer} is not suspended.`;
+  // The log has no address of a founder, and one that was away does not know the members that joined meanwhile.
+  if (!configured.includes(peer) && !membership?.joined.some(({ id, address }) => id === peer && address)) {
+    return `--peers lacks ${peer}, and no messages arrive from it. If ${peer} runs, add its address to the --peers of ${self.id}, and restart ${self.id}.`;
+  }
+  return `No messages arrive from ${peer}, although this member can connect to it. Check the address of ${self.id} in the --peers of ${peer}, and that ${peer} is not suspended.`;
 }
 
 /** About peers that run. Others may be stopped on purpose. */
