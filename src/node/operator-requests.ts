@@ -132,13 +132,17 @@ export function refuseLossOfQuorum(remove: NodeId, members: readonly MemberStatu
 
 function isMajorityStopped(members: readonly MemberStatus[]): boolean {
   const voters = members.filter(({ voter }) => voter);
-  return voters.length > 0 && voters.filter(({ reachable }) => reachable).length * 2 <= voters.length;
+  const takingPart = voters.filter(({ reachable, role }) => reachable && role !== 'waiting');
+  return voters.length > 0 && takingPart.length * 2 <= voters.length;
 }
 
 function lossOfQuorum(remove: NodeId, members: readonly MemberStatus[]): string | null {
   const voters = members.filter(({ voter }) => voter);
   const stopped = voters.filter(({ reachable }) => !reachable);
   if (isMajorityStopped(members)) {
+    if (voters.some(({ role }) => role === 'waiting')) {
+      return 'Fewer than a majority of the members take part, so none can be removed. Follow the advice of "chora-manifest status".';
+    }
     return (
       `Fewer than a majority of the members are running, so none can be removed. Start ${names(stopped.map(({ id }) => id))}. ` +
       'If they are lost for good, see "Back up and restore" in docs/operations.md.'

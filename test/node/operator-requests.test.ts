@@ -92,6 +92,15 @@ test('refers to the restore when a majority is lost, because no member can be re
   }
 });
 
+test('does not advise to remove another member if the majority is lost because members wait with new data directories', async () => {
+  const host = hostWithout('c');
+  const members = (await host.members()).map((each) => (each.id === 'b' ? { ...each, role: 'waiting' } : each));
+  await expect(carryOut({ remove: 'b' }, { ...host, members: async () => members })).rejects.toMatchObject({
+    code: 'service_unavailable',
+    message: expect.stringContaining('none can be removed. Follow the advice of "chora-manifest status".'),
+  });
+});
+
 test('reports a lost majority as unavailable, because the request is valid', async () => {
   await expect(carryOut({ remove: 'c' }, hostWithout('b', 'c'))).rejects.toMatchObject({ code: 'service_unavailable' });
 });
