@@ -35,6 +35,7 @@ export interface Situation {
   readonly configured: readonly NodeId[];
   /** Wants to be added to a running cluster. */
   readonly joins: boolean;
+  readonly rejoins?: boolean | undefined;
   /** The latest that this member knows; `null` in a new data directory. */
   readonly membership: Membership | null;
   /** Empty in a new data directory. */
@@ -87,7 +88,7 @@ export function adviceToNewMember(situation: Situation): string {
   );
 }
 
-function adviceToJoiningMember({ self, configured, founders, heard, unconnected }: Situation): string {
+function adviceToJoiningMember({ self, configured, rejoins, founders, heard, unconnected }: Situation): string {
   const members = [...heard].filter(([, { founded }]) => founded);
   const others = configured.filter((id) => id !== self.id);
   const isUsed = members.some(([, peer]) => {
@@ -96,6 +97,9 @@ function adviceToJoiningMember({ self, configured, founders, heard, unconnected 
   });
   if (isUsed) {
     const isMemberStill = members.some(([, { membership }]) => membership && isMember(membership, self.id));
+    if (isMemberStill && rejoins) {
+      return `${self.id} lost its data, and rejoins when the other members have a leader. Start them. If half of the members or more are lost for good, see "Back up and restore" in docs/operations.md.`;
+    }
     const start = isMemberStill ? `${putBack([self.id])} Otherwise, start` : 'Start';
     const remove = isMemberStill ? ` ${removeCommand(self.id)} on another member removes the lost one.` : '';
     return `The cluster already had a member ${self.id} with another data directory, and names are not used twice. ${start} this member with an empty data directory and another --node-id.${remove}`;

@@ -373,7 +373,8 @@ export class Founding {
     const isWaiting = isWrong || (this.#isReplaced && !this.#isFounded);
     const heard = isWaiting ? this.#heard : this.#recent(nowMs);
     const known = { self, configured, joins, founders, membership, heard, unconnected, silent, active, displacedBy };
-    return this.#hasCluster(nowMs) ? adviceToMember({ ...known, generation }) : adviceToNewMember(known);
+    if (this.#hasCluster(nowMs)) return adviceToMember({ ...known, generation });
+    return adviceToNewMember({ ...known, rejoins: this.#mayRejoin });
   }
 
   #recent(nowMs: number): ReadonlyMap<NodeId, HeardIntroduction> {

@@ -46,3 +46,12 @@ describe('the advice of a member that does not vote', () => {
     );
   });
 });
+
+test('a member that joined and may rejoin keeps its name while the cluster has no leader', () => {
+  const lost = { ...situation('b2', { a1: withData }), ...withoutData, joins: true };
+  expect(adviceToNewMember(lost)).toContain('another --node-id');
+  expect(adviceToNewMember({ ...lost, rejoins: true })).toMatch(/^b lost its data, and rejoins when .* Start them/);
+  const membership = initialMembership(['a', 'c']);
+  const removed = { ...lost, heard: situation('b2', { a1: { ...withData, membership } }).heard, rejoins: true };
+  expect(adviceToNewMember(removed)).toContain('another --node-id');
+});
