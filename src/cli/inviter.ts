@@ -153,8 +153,10 @@ export class Inviter {
       throw new Error(`The name ${nodeId} was used before. Choose another --node-id, or omit it.`);
     const { membership } = this.#member.status();
     // A founder can have an entry without an address.
-    const joined = membership.joined.flatMap(({ id, address }) => (address ? [[id, address] as const] : []));
-    const addresses = new Map([...options.peers, ...joined]);
+    const joined = membership.joined.filter(
+      ({ id, address, isConfigured }) => address && !(isConfigured && options.peers.has(id)),
+    );
+    const addresses = new Map([...options.peers, ...joined.map(({ id, address }) => [id, address] as const)]);
     const members = [...addresses].filter(([id]) => isMember(membership, id));
     const [owner] = members.find(([id, taken]) => taken === address && id !== replaces) ?? [];
     if (owner)

@@ -156,7 +156,7 @@ function adviceOnLostData(
     running.length === 1 ? ['runs', 'its data directory', 'it'] : ['run', 'their data directories', 'them'];
   const keepData =
     remaining.length === 1 && running.every((id) => remaining.includes(id))
-      ? `move the data directory of ${running[0]} away instead of emptying it, and run "chora-manifest recover --from OLD-DIRECTORY --data-dir NEW-DIRECTORY" before you start ${running[0]}.`
+      ? `stop ${running[0]}, move the data directory of ${running[0]} away instead of emptying it, and run "chora-manifest recover --from OLD-DIRECTORY --data-dir NEW-DIRECTORY" before you start ${running[0]}.`
       : 'do not empty the data directories of the other members, but move them away, and restore the one with the newest data. See "Back up and restore" in docs/operations.md.';
   return (
     `${names(running)} still ${run} with the data of the old cluster. ${putBack(replaced)} Otherwise, to keep the registrations, ${keepData} ` +

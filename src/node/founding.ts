@@ -148,10 +148,10 @@ export class Founding {
   unconfigured(nowMs: number): readonly JoinedMember[] {
     const { self, configured } = this.#settings;
     const recent = this.#recent(nowMs);
-    const founders = this.#members.founders.filter(({ id }) => !configured.includes(id) || recent.get(id)?.joins);
-    const latest = new Map(
-      [...founders, ...this.#members.joined].map((member) => [member.id, { address: '', ...member }]),
-    );
+    const isElsewhere = (id: NodeId) => !configured.includes(id) || recent.get(id)?.joins;
+    const founders = this.#members.founders.filter(({ id }) => isElsewhere(id));
+    const joined = this.#members.joined.filter(({ id, isConfigured }) => !isConfigured || isElsewhere(id));
+    const latest = new Map([...founders, ...joined].map((member) => [member.id, { address: '', ...member }]));
     for (const [id, peer] of recent) {
       // A member is not where another process with its name runs.
       if (!configured.includes(id) && !latest.has(id) && this.#isReplacedIn(peer))
@@ -245,7 +245,9 @@ export class Founding {
     // A founder has its address from the configuration of the others, until its operator says that it has moved.
     if (this.isFounderDirectory && !(joins && this.#isFounded && !this.#members.isAlone)) return false;
     const { membership } = this.#members.own ?? {};
-    return !membership?.joined.some((member) => member.id === self.id && member.address === address);
+    return !membership?.joined.some(
+      (member) => member.id === self.id && member.address === address && !member.isConfigured,
+    );
   }
 
   /**

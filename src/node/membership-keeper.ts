@@ -20,6 +20,8 @@ export interface MembershipHost {
   readonly core: Pick<RaftCore, 'changeMembership' | 'transferLeadership' | 'status'>;
   /** Until a standby replaces a voter that does not respond; never if absent. */
   readonly replaceAfterMs?: number | undefined;
+  /** The addresses in `--peers`. */
+  readonly peers?: ReadonlyMap<NodeId, string> | undefined;
   founders(): readonly Founder[];
   /** Whether all members understand roles and generations. */
   hasRoles(): boolean;
@@ -77,8 +79,9 @@ export class MembershipKeeper {
       this.#rejoin(peer, status);
       return;
     }
-    if (known?.address === address) return;
-    const joined = this.#joinedWith(membership, id, isNew ? { incarnation, address, role: peer.role } : { address });
+    if (known?.address === address && !known.isConfigured) return;
+    const change = isNew ? { incarnation, address, role: peer.role } : { address, isConfigured: undefined };
+    const joined = this.#joinedWith({ joined: this.#joinedWithFounders(membership) }, id, change);
     const learners = isNew ? [...membership.learners, id] : membership.learners;
     this.#change(membership, { learners, joined }, `${isNew ? 'adding' : 'new address of'} ${id} at ${address}`);
   }
@@ -107,11 +110,22 @@ export class MembershipKeeper {
       return;
     }
     const generation = generationOf(membership, id) + 1;
-    const joined = this.#joinedWith(membership, id, { incarnation, address, generation });
+    const joined = this.#joinedWith(membership, id, { incarnation, address, generation, isConfigured: undefined });
     this.#change(membership, { joined }, `${id} rejoins with a new data directory`);
   }
 
-  /** A founder gets an entry with its first change. Its address stays in the configuration of the others. */
+  /** A founder that is away now does not learn of new members. Later, they may be the only ones that can tell it. */
+  #joinedWithFounders(membership: Membership): readonly JoinedMember[] {
+    let { joined } = membership;
+    for (const { id } of this.#host.hasRoles() ? this.#host.founders() : []) {
+      const address = this.#host.peers?.get(id);
+      if (!address || !isMember(membership, id) || joined.some((each) => each.id === id && each.address)) continue;
+      joined = this.#joinedWith({ joined }, id, { address, isConfigured: true });
+    }
+    return joined;
+  }
+
+  /** A founder gets an entry with its first change. */
   #joinedWith(
     { joined }: Pick<Membership, 'joined'>,
     id: NodeId,

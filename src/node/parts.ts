@@ -160,6 +160,7 @@ export class Parts {
         core: this.raft,
         founders: () => this.founding.founders,
         hasRoles,
+        peers: settings.peers,
         replaceAfterMs: settings.replaceAfterMs,
         canApplyLog: (id) => this.levels.canApplyLog(id),
         replacedBy: (id) => this.localCluster.replacedBy(id),

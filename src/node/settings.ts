@@ -23,6 +23,8 @@ export interface MemberSettings {
   readonly listenMs?: number | undefined;
   /** Where the others reach this member, `host:port`. */
   readonly peerAddress: string;
+  /** The addresses in `--peers`. */
+  readonly peers?: ReadonlyMap<string, string> | undefined;
 
   readonly tickMs: number;
   /** Election timeout, randomised to one to two times this. */

@@ -120,10 +120,17 @@ function nodeIds(fields: ReadonlyMap<string, unknown>, field: string): readonly 
 function joinedMembers(value: unknown): readonly JoinedMember[] {
   invariant(Array.isArray(value), 'membership.joined must be a list of members');
   return value.map((member: Partial<JoinedMember> | null) => {
-    const { id, incarnation, address, role, generation } = member ?? {};
+    const { id, incarnation, address, role, generation, isConfigured } = member ?? {};
     const isText = typeof id === 'string' && typeof incarnation === 'string' && typeof address === 'string';
     invariant(isText, 'membership.joined must hold names, incarnations and addresses');
-    return { id, incarnation, address, ...(role ? { role } : {}), ...(generation ? { generation } : {}) };
+    return {
+      id,
+      incarnation,
+      address,
+      ...(role ? { role } : {}),
+      ...(generation ? { generation } : {}),
+      ...(isConfigured ? { isConfigured: true } : {}),
+    };
   });
 }
 

@@ -51,10 +51,12 @@ export interface Founder {
  */
 export type LearnerRole = 'standby' | 'replica' | 'returning';
 
-/** A member that joined the cluster after it was founded, or a founder whose role or data directory has changed since. */
+/** A member that joined the cluster after it was founded, or a founder of a cluster whose members have changed since. */
 export interface JoinedMember extends Founder {
   /** Where the others reach it, `host:port`. */
   readonly address: string;
+  /** `address` is from the leader's `--peers`. It is only for members whose own `--peers` lack this founder. */
+  readonly isConfigured?: boolean | undefined;
   /** Absent for a member that votes, or does when it has caught up. */
   readonly role?: LearnerRole | undefined;
   /** How often its data directory was replaced; 0 if absent. It changes only while the member does not vote. */

@@ -34,7 +34,8 @@ test('two machines take the places of two others while the third is away, and no
   const registration = { name: 'billing', id: 'one', version: '1.0.0', interfaces, ttl };
   expect((await call(cluster.url(0), 'POST', '/v1/services', registration)).status).toBe(201);
   await cluster.kill(2);
-  cluster.startMember(3, { MANIFEST_PEERS: peers(0, 1, 2, 3), MANIFEST_JOIN: 'true' });
+  // The new members get the address of node-3 from the log.
+  cluster.startMember(3, { MANIFEST_PEERS: peers(0, 1, 3), MANIFEST_JOIN: 'true' });
   const follower = (await cluster.leader()) === 0 ? 1 : 0;
   cluster.startMember(4, { MANIFEST_PEERS: peers(follower, 4), MANIFEST_JOIN: 'true' });
   await votersAre(4, ['node-1', 'node-2', 'node-4', 'node-5']);

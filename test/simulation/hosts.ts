@@ -141,6 +141,7 @@ export class Hosts {
           ttlPolicy,
           nodeId: id,
           peerAddress: `${id}:1`,
+          peers: new Map(initialVoters.map((each) => [each, `${each}:1`])),
           initialVoters,
           joins,
           role,
