@@ -59,10 +59,15 @@ export function damage({ message, cause }: Error, place: string): StorageDamaged
   );
 }
 
-function explained(error: unknown, place: string, what: string): string {
-  const reasons = [error, error instanceof Error ? error.cause : undefined]
+/** What the system reported. The database has it in the cause of its error. */
+export function reasonsOf(error: unknown): string {
+  return [error, error instanceof Error ? error.cause : undefined]
     .flatMap((each) => (each instanceof Error && each.message !== '' ? [each.message] : []))
     .join(': ');
+}
+
+function explained(error: unknown, place: string, what: string): string {
+  const reasons = reasonsOf(error);
   if (/ENOSPC|no space left/i.test(reasons)) {
     return `The disk under ${place} is full. Free some space and start this member again; what it acknowledged is kept. If the disk has space, check its inodes with "df -i".`;
   }

@@ -1,35 +1,12 @@
 import { execFileSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, expect, test } from 'vitest';
+import { expect, test } from 'vitest';
 import { DurableStorage } from '../../src/storage/durable-storage.ts';
 import { DiskFiles } from '../../src/storage/files.ts';
 import { StorageFailedError } from '../../src/storage/storage.ts';
 import { append, entry, hardState, identity, membership, snapshotAt } from './samples.ts';
-
-const mounts: string[] = [];
-
-afterEach(() => {
-  for (const place of mounts.splice(0)) {
-    execFileSync('umount', [place]);
-    rmSync(place, { recursive: true });
-  }
-});
-
-/** A file system of its own, in memory. @throws where this user may not mount one */
-function smallDisk(): string {
-  const place = mkdtempSync(join(tmpdir(), 'manifest-full-disk-'));
-  try {
-    execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=24m', 'manifest-test', place], { stdio: 'pipe' });
-  } catch (error) {
-    rmSync(place, { recursive: true });
-    throw error;
-  }
-  mounts.push(place);
-  return place;
-}
+import { smallDisk } from './small-disk.ts';
 
 /** Writes until a write fails. @returns the index of the last entry that was acknowledged, and the failure */
 async function fill(storage: DurableStorage, from: number, payloadBytes: number): Promise<[number, unknown]> {
@@ -47,12 +24,7 @@ test.for([500_000, 40_000, 8_000])(
   'a disk that fills up with entries of %d bytes fails a write, and opens with all that was acknowledged once there is space',
   { timeout: 60_000 },
   async (payloadBytes, context) => {
-    let place: string;
-    try {
-      place = smallDisk();
-    } catch (error) {
-      return context.skip(`a small file system cannot be mounted here: ${String(error)}`);
-    }
+    const place = smallDisk(context);
     const directory = join(place, 'data');
     const storage = new DurableStorage(new DiskFiles(directory));
     await storage.open();
@@ -75,12 +47,7 @@ test.for([500_000, 40_000, 8_000])(
 );
 
 test('a snapshot that fills the disk is deleted, so that the member can start again', async (context) => {
-  let place: string;
-  try {
-    place = smallDisk();
-  } catch (error) {
-    return context.skip(`a small file system cannot be mounted here: ${String(error)}`);
-  }
+  const place = smallDisk(context);
   const storage = new DurableStorage(new DiskFiles(place));
   await storage.open();
   await storage.initialise(identity, membership);
@@ -99,12 +66,7 @@ test('a snapshot that fills the disk is deleted, so that the member can start ag
 });
 
 test('a member starts on a disk that its history has filled', async (context) => {
-  let place: string;
-  try {
-    place = smallDisk();
-  } catch (error) {
-    return context.skip(`a small file system cannot be mounted here: ${String(error)}`);
-  }
+  const place = smallDisk(context);
   const files = new DiskFiles(place);
   const storage = new DurableStorage(files);
   await storage.open();

@@ -12,8 +12,9 @@ import {
 } from '../../node/backup-files.ts';
 import { RegistryError } from '../../registry/errors.ts';
 import { formatTimestamp } from '../../registry/views.ts';
+import { reasonsOf } from '../../storage/failures.ts';
 import { makeDirectory, privateUmask } from '../../storage/make-directory.ts';
-import { StorageLockedError } from '../../storage/storage.ts';
+import { StorageFailedError, StorageLockedError } from '../../storage/storage.ts';
 import type { CommandIo } from '../command-io.ts';
 import { CommandError, exitCodes, exitCodesHelp } from '../exit-codes.ts';
 import { addOperatorOptions, callAsOperator, type OperatorFlags } from '../operator-call.ts';
@@ -122,6 +123,14 @@ async function runAndReport(action: Action, file: string, flags: SnapshotFlags, 
   } catch (error) {
     if (error instanceof StorageLockedError) {
       throw new CommandError('A member still runs with this data directory. Stop it first.');
+    }
+    // Its message advises starting the member.
+    if (error instanceof StorageFailedError && action === 'restore') {
+      throw new CommandError(
+        `nothing was restored: ${reasonsOf(error.cause)}`,
+        exitCodes.failure,
+        'check the free space of --data-dir and the permissions, and run this command again. Members that start without the backup begin an empty cluster',
+      );
     }
     if (error instanceof RegistryError || error instanceof CommandError) throw error;
     throw new CommandError(error instanceof Error ? error.message : String(error));

@@ -1,0 +1,27 @@
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterEach, expect, test } from 'vitest';
+import { MemoryCluster } from '../node/memory-cluster.ts';
+import { smallDisk } from '../storage/small-disk.ts';
+import { run } from './command-line.ts';
+
+const cluster = new MemoryCluster();
+afterEach(() => cluster.stop());
+
+function fill(place: string): void {
+  expect(() => writeFileSync(join(place, 'filler'), Buffer.alloc(32 * 2 ** 20))).toThrow('ENOSPC');
+}
+
+test('a restore that fails does not advise starting the member, which would begin an empty cluster', async (context) => {
+  const place = smallDisk(context);
+  await cluster.start();
+  const parts = [];
+  for await (const part of await cluster.member('a').backUp()) parts.push(part);
+  const backup = join(place, 'backup.snapshot');
+  writeFileSync(backup, Buffer.concat(parts));
+  fill(place);
+  const { code, err } = await run(['snapshot', 'restore', backup, '--data-dir', join(place, 'data')]);
+  expect(code).toBe(1);
+  expect(err).toMatch(/nothing was restored: .*no space left.*\n.*run this command again/i);
+  expect(err).not.toContain('start this member');
+});
