@@ -1,4 +1,4 @@
-import { writeFileSync } from 'node:fs';
+import { readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, expect, test } from 'vitest';
 import { MemoryCluster } from '../node/memory-cluster.ts';
@@ -24,4 +24,14 @@ test('a restore that fails does not advise starting the member, which would begi
   expect(code).toBe(1);
   expect(err).toMatch(/nothing was restored: .*no space left.*\n.*run this command again/i);
   expect(err).not.toContain('start this member');
+});
+
+test('join finds a full disk before it uses up the invitation', async (context) => {
+  const place = smallDisk(context);
+  fill(place);
+  const data = join(place, 'data');
+  const invitation = `mjt_${'a'.repeat(43)}.${'b'.repeat(32)}`;
+  const { code, err } = await run(['join', '127.0.0.1:1', invitation, '--data-dir', data]);
+  expect([code, err]).toEqual([1, expect.stringContaining(`cannot write to the data directory ${data}: ENOSPC`)]);
+  expect(readdirSync(data)).toEqual([]);
 });

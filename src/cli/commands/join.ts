@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { accessSync, constants, existsSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import type { Command } from 'commander';
 import { addressOf, isEveryInterface } from '../../config/addresses.ts';
@@ -165,7 +165,18 @@ async function prepare({ dataDir, host, peerHost, restPort, grpcPort, peerPort }
   }
   process.umask(privateUmask);
   await makeDirectory(dataDir);
-  accessSync(dataDir, constants.W_OK);
+  // Only a write finds a full disk.
+  const probe = join(dataDir, 'probe');
+  try {
+    writeSecretFile(probe, []);
+    rmSync(probe);
+  } catch (error) {
+    throw new CommandError(
+      `cannot write to the data directory ${dataDir}: ${(error as Error).message}`,
+      exitCodes.failure,
+      'check its free space and its permissions, and run this command again',
+    );
+  }
   const ports = [
     { port: restPort, option: '--rest-port' },
     { port: grpcPort, option: '--grpc-port' },
