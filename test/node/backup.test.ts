@@ -157,7 +157,7 @@ test('the old cluster continues for good when a majority of its members returns 
   const watchEnds = expect(watch()).rejects.toMatchObject({ details: { reason: 'cut_off' } });
   await cluster.start('b');
   for (const id of ['a', 'b']) {
-    await adviceOf(id, /^a began a new cluster .* stop b, empty its data directory, .* a stops serving clients\.$/);
+    await adviceOf(id, /^a began a new cluster .* stop b, move its data directory away, .* a stops serving clients\.$/);
   }
   // The old members are a majority only if they can reach each other.
   cluster.network.cut('b', 'c');
