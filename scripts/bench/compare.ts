@@ -55,10 +55,10 @@ const cutOffRuns = 2;
 const ownRequests = 64;
 
 /**
- * The first time that a contender is asked, its code has yet to be compiled: it is warmed up for this many times as long
- * with at least this many requests in flight, lest a case with one in flight be that of a process that has just begun.
+ * The first time that a contender is asked, its code has yet to be compiled: three members on two cores need
+ * seconds for that. With one request in flight, it would take minutes.
  */
-const firstWarmUp = { times: 6, mostMs: 8_000, inFlight: 64 };
+const firstWarmUp = { durationMs: 8_000, quickMs: 3_000, inFlight: 64 };
 
 type Round = Readonly<Record<string, number>>;
 
@@ -195,7 +195,7 @@ async function measure(
   const revisionBefore = await system.revision();
   const mostInFlight = isFirst ? Math.max(inFlight, firstWarmUp.inFlight) : inFlight;
   const compiling = isFirst
-    ? await load(Math.min(firstWarmUp.times * warmUpMs, firstWarmUp.mostMs), mostInFlight)
+    ? await load(stage.settings.quick ? firstWarmUp.quickMs : firstWarmUp.durationMs, mostInFlight)
     : null;
   const warmedUp = await load(warmUpMs);
   const startedAt = new Date();

@@ -40,7 +40,7 @@ function commandLine(): Command {
       'Measures a cluster of this project and one of etcd, with real processes on a real disk, one after the other in turn.',
     )
     .option('--quick', 'about three minutes: fewer cases, one short round each')
-    .option('--goals', 'about 12 minutes: only the cases that the goals need, 3 rounds of 2 s')
+    .option('--goals', 'about 16 minutes: only the cases that the goals need, 3 rounds of 2 s')
     .option('--node <BINARY>', 'also measure the scenarios with goals with this other version of Node.js')
     .option('--only <NAMES>', 'only these scenarios, with commas between them', (text: string) => text.split(','))
     .option('--rounds <COUNT>', `repeat each measurement so often (default: ${fullSettings.rounds})`, count)
