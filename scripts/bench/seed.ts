@@ -24,8 +24,8 @@ export async function seed(stage: Stage, system: System, count: number): Promise
   };
   await stage.load(plan);
   const grown = (await system.revision()) - before;
-  // The probe wrote number 0 as well.
-  if (grown !== count + 1)
+  // The probe wrote number 0 as well. On a slow machine, the first instances are unhealthy by now, which adds revisions.
+  if (grown < count + 1)
     throw new Error(`${count + 1} records were to be written, and there are ${grown} new revisions.`);
 }
 
