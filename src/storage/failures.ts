@@ -31,7 +31,7 @@ export function isDamage(error: unknown): error is StorageDamagedError {
 /** The way out when a majority of the members lost its data. */
 export const rebuildAdvice =
   'rebuild the cluster: stop all members, empty all their data directories, and start all members. Services register again. ' +
-  'Keep the files cluster-secret, auth-token and options.json if a directory has them, and see "Rebuild the cluster" in docs/operations.md.';
+  'Keep the files cluster-secret, auth-token, options.json and invitation.sha256 if a directory has them, and see "Rebuild the cluster" in docs/operations.md.';
 
 export class DamagedDirectoryError extends StorageDamagedError {
   /** The message without the advice for a member. */

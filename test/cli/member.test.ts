@@ -65,6 +65,14 @@ test('join does not use an invitation for a data directory that has data', async
   expect([code, err]).toEqual([1, expect.stringContaining('is not empty')]);
 });
 
+test('join says how to start the member that a data directory already has', async () => {
+  const config = join(folder, 'options.json');
+  writeFileSync(config, '{}');
+  const invitation = `mjt_${'a'.repeat(43)}.${'b'.repeat(32)}`;
+  const { err } = await run(['join', '127.0.0.1:1', invitation, '--data-dir', folder]);
+  expect(err).toContain(`chora-manifest serve --config ${config}`);
+});
+
 test('join accepts --rejoin, although it does not know the peers yet', async () => {
   writeFileSync(join(folder, 'data'), '');
   const invitation = `mjt_${'a'.repeat(43)}.${'b'.repeat(32)}`;

@@ -46,7 +46,7 @@ test('members stop at an entry that they cannot apply, and the recovery that the
   expect(failure.message).toContain(`cannot apply entry ${index} of the log`);
   expect(failure.message).toContain('stop all members, empty all their data directories, and start all members');
   // A member that joined with an invitation cannot start without them.
-  expect(failure.message).toContain('Keep the files cluster-secret, auth-token and options.json');
+  expect(failure.message).toContain('Keep the files cluster-secret, auth-token, options.json and invitation.sha256');
   for (const id of ids) expect(cluster.member(id).status().appliedIndex).toBeLessThan(index);
 
   await cluster.stop();

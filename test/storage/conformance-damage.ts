@@ -150,7 +150,7 @@ export function describeDamage(lives: () => Lives): void {
       expect(message).toContain('put the newer one back and start this member');
       expect(message).toContain('restore a backup, the directory of a remaining member');
       expect(message).toContain('stop all members, empty all their data directories, and start all members');
-      expect(message).toContain('Keep the files cluster-secret, auth-token and options.json');
+      expect(message).toContain('Keep the files cluster-secret, auth-token, options.json and invitation.sha256');
       expect(await refused(() => {})).toBe(message);
     });
 

@@ -157,10 +157,12 @@ function storeNewAddress(flags: JoinFlags, config: string): void {
 /** Finds mistakes before the invitation is used up. @throws CommandError, Error */
 async function prepare({ dataDir, host, peerHost, restPort, grpcPort, peerPort }: MemberOptions): Promise<void> {
   if (existsSync(dataDir) && readdirSync(dataDir).some((name) => name !== 'lost+found')) {
+    const config = resolve(dataDir, 'options.json');
+    const restart = existsSync(config) ? `. To start its member, run: chora-manifest serve --config ${config}` : '';
     throw new CommandError(
       `the data directory ${dataDir} is not empty`,
       exitCodes.failure,
-      'a new member needs an empty --data-dir. If this is the data of a member that has left its cluster, delete it',
+      `a new member needs an empty --data-dir. If this is the data of a member that has left its cluster, delete it${restart}`,
     );
   }
   process.umask(privateUmask);
