@@ -32,7 +32,8 @@ export const optionRules: readonly OptionRule[] = [
   {
     involves: ['rejoin', 'peers'],
     holds: (values) => !values.rejoin || values.peers.size > 1,
-    reason: 'to rejoin a cluster, the peers must name its other members, and this member',
+    reason:
+      'to rejoin a cluster, the peers must name its other members, and this member. If this is the only member, remove rejoin',
   },
   {
     involves: ['replaces', 'join', 'node-id'],

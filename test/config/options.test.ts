@@ -480,3 +480,8 @@ it('says that the only member of a cluster moves without --join', () => {
   const flags = { join: 'true', peers: 'node-1=10.0.0.2:8503', 'cluster-secret': secret, 'data-dir': directory };
   expect(problemsOf({ flags }).join('\n')).toContain('If this is the only member, omit join');
 });
+
+it('tells the only member to remove rejoin', () => {
+  const flags = { rejoin: 'true', peers: 'node-1=127.0.0.1:8503', 'cluster-secret': secret };
+  expect(() => read({ flags })).toThrow('If this is the only member, remove rejoin');
+});
