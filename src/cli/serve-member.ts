@@ -155,10 +155,13 @@ function canHaveBeenJoined({ clusterSecrets, peerHost }: MemberOptions): boolean
 }
 
 export function settingsOf(options: MemberOptions): MemberSettings {
+  const peerAddress = reachableAddress(options);
   return {
     ...options,
+    // The log gets these addresses. The default for a single member can be loopback.
+    peers: new Map([...options.peers, [options.nodeId, peerAddress]]),
     initialVoters: [...options.peers.keys()].sort(),
-    peerAddress: reachableAddress(options),
+    peerAddress,
     listenMs: canHaveBeenJoined(options) ? listenBeforeFoundingMs : 0,
     ttlPolicy: {
       heartbeatIntervalSeconds: options.heartbeatIntervalSeconds,

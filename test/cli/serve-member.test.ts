@@ -85,8 +85,12 @@ test('a new member waits for others that know it, but not on loopback or without
 });
 
 test('a member that began alone tells later members an address at which they reach it', () => {
-  const addressWith = (flags: Record<string, string>) =>
-    settingsOf(readOptions({ flags, environment: {} })).peerAddress;
+  const addressWith = (flags: Record<string, string>) => {
+    const { peerAddress, peers } = settingsOf(readOptions({ flags, environment: {} }));
+    // The log gets this one when another member joins.
+    expect(peers?.get('node-1')).toBe(peerAddress);
+    return peerAddress;
+  };
   expect(addressWith({ 'peer-host': '10.0.0.1' })).toBe('10.0.0.1:8503');
   expect(addressWith({ host: '0.0.0.0', 'rest-address': 'http://one.example.com:8500' })).toBe('one.example.com:8503');
   expect(addressWith({})).toBe('127.0.0.1:8503');
