@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { adviceToMember } from '../../src/node/founding-advice.ts';
 import { initialMembership } from '../../src/raft/membership.ts';
 
-const joined = ['d', 'e'].map((id) => ({ id, incarnation: id, address: `${id}.test:8503` }));
+const joined = ['d', 'e'].map((id) => ({ id, incarnation: id, address: `${id}.example.com:8503` }));
 
 /** The founders a and b have left, and d has joined. */
 const adviceOn = (silent: string, configured: readonly string[]) =>
