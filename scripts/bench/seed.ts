@@ -8,6 +8,9 @@ import { putEtcd, registerGrpc } from './workloads.ts';
 const inFlight = 256;
 const longestMs = 1_800_000;
 
+/** After a longer load, the first instances can be unhealthy, which adds revisions. */
+const exactForSeconds = 25;
+
 /** Lists instances 0 to `count` - 1, or puts their keys, and looks that they are all there. */
 export async function seed(stage: Stage, system: System, count: number): Promise<void> {
   await stage.onlyRuns(system);
@@ -22,10 +25,10 @@ export async function seed(stage: Stage, system: System, count: number): Promise
     requests: count,
     numbers: { first: 0, count },
   };
-  await stage.load(plan);
+  const { seconds } = await stage.load(plan);
   const grown = (await system.revision()) - before;
-  // The probe wrote number 0 as well. On a slow machine, the first instances are unhealthy by now, which adds revisions.
-  if (grown < count + 1)
+  // The probe wrote number 0 as well.
+  if (grown < count + 1 || (grown > count + 1 && seconds < exactForSeconds))
     throw new Error(`${count + 1} records were to be written, and there are ${grown} new revisions.`);
 }
 

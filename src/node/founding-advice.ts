@@ -445,7 +445,7 @@ function adviceOnDuplicate(id: NodeId, machine: string): string {
 
 function adviceOnSilence({ self, configured, membership }: Situation, peer: NodeId | undefined): string | null {
   if (peer === undefined) return null;
-  // The log has no address of a founder, and one that was away does not know the members that joined meanwhile.
+  // The log can lack the address of a founder, and one that was away does not know the members that joined meanwhile.
   if (!configured.includes(peer) && !membership?.joined.some(({ id, address }) => id === peer && address)) {
     return `--peers lacks ${peer}, and no messages arrive from it. If ${peer} runs, add its address to the --peers of ${self.id}, and restart ${self.id}.`;
   }
