@@ -175,6 +175,7 @@ export class RegistryCalls implements RegistryService, ClusterService {
     options: ReadOptions = {},
   ): Promise<ReadResponse<readonly InstanceRecord[]>> {
     checkText('name', name);
+    if (selectsNothing(filter)) return withoutRequest([]);
     return this.#read(options, (member, attempt) => member.getInstances(name, filter, attempt));
   }
 

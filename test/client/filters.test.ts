@@ -60,3 +60,8 @@ test('half of an emoji as a name is a mistake of the caller, not an internal err
   using client = new RestClient('http://127.0.0.1:1', { timeoutMs: 100 });
   await expect(client.getInstances('😀'.slice(0, 1))).rejects.toMatchObject({ code: 'validation_error' });
 });
+
+test('an empty list of services matches no instance of a named service either', async () => {
+  using client = new RestClient('http://127.0.0.1:1', { timeoutMs: 100 });
+  expect(await client.getInstances('web', { services: [] })).toEqual([]);
+});
