@@ -36,21 +36,33 @@ import type {
 } from '../../registry/service.ts';
 import type { Member, Transport } from '../member.ts';
 import { eventsIn } from './events.ts';
-import { failureOf, type RestResponse, read, request, send, textOf } from './requests.ts';
+import { MemberUrl } from './member-url.ts';
+import { failureOf, type RestRequest, type RestResponse, read, request, send, textOf } from './requests.ts';
 
 const represented = { prefer: 'return=representation' } as const;
 
 /** One member over REST, with `fetch`: works in Node.js, browsers and other runtimes. */
 class RestMember implements Member {
-  readonly #url: string;
+  readonly #url: MemberUrl;
 
   constructor(url: string) {
-    this.#url = url;
+    this.#url = new MemberUrl(url);
+  }
+
+  async #request(rest: RestRequest, options: CallOptions): Promise<RestResponse> {
+    const url = this.#url.current;
+    try {
+      return await request(url, rest, options);
+    } catch (error) {
+      // Errors that a member sent have no URL.
+      const { code, details } = error as RegistryError;
+      if (details?.url === url && !options.signal?.aborted) this.#url.failed(url, code === 'outcome_unknown');
+      throw error;
+    }
   }
 
   async register(registration: unknown, options: CallOptions = {}): Promise<RegistrationResult> {
-    const { status, body } = await request(
-      this.#url,
+    const { status, body } = await this.#request(
       {
         method: 'POST',
         path: '/v1/services',
@@ -64,32 +76,32 @@ class RestMember implements Member {
 
   async heartbeat(target: unknown, options: CallOptions = {}): Promise<HeartbeatResult> {
     const rest = { method: 'PUT', path: '/v1/heartbeat', body: target, headers: represented } as const;
-    return (await request(this.#url, { ...rest, returns: ['lease_renewed'] }, options)).body as HeartbeatResult;
+    return (await this.#request({ ...rest, returns: ['lease_renewed'] }, options)).body as HeartbeatResult;
   }
 
   async heartbeats(instances: readonly unknown[], options: CallOptions = {}): Promise<HeartbeatsResult> {
     const rest = { method: 'POST', path: '/v1/heartbeats', body: { instances }, returns: ['failed'] } as const;
-    return (await request(this.#url, rest, options)).body as HeartbeatsResult;
+    return (await this.#request(rest, options)).body as HeartbeatsResult;
   }
 
   async deregister(target: unknown, options: CallOptions = {}): Promise<DeregistrationResult> {
     const { name, id, lease_id } = target as HeartbeatTarget;
     const query = new URLSearchParams(lease_id === undefined ? {} : { lease_id: String(lease_id) });
     const rest = { method: 'DELETE', path: pathOf(name, id), query, headers: represented } as const;
-    return (await request(this.#url, { ...rest, returns: ['deregistered_at'] }, options)).body as DeregistrationResult;
+    return (await this.#request({ ...rest, returns: ['deregistered_at'] }, options)).body as DeregistrationResult;
   }
 
   async update(update: unknown, options: CallOptions = {}): Promise<InstanceRecord> {
     const { name, id, ...body } = update as InstanceUpdate;
     const rest = { method: 'PATCH', path: pathOf(name, id), body, returns: ['name', 'id', 'interfaces'] } as const;
-    return (await request(this.#url, rest, options)).body as InstanceRecord;
+    return (await this.#request(rest, options)).body as InstanceRecord;
   }
 
   async setMaintenance(update: unknown, options: CallOptions = {}): Promise<MaintenanceResult> {
     const { name, id, ...body } = update as MaintenanceUpdate;
     const path = `${pathOf(name, id)}/maintenance`;
     const rest = { method: 'PATCH', path, body, returns: ['draining', 'weight'] } as const;
-    return (await request(this.#url, rest, options)).body as MaintenanceResult;
+    return (await this.#request(rest, options)).body as MaintenanceResult;
   }
 
   async getInstances(
@@ -98,13 +110,13 @@ class RestMember implements Member {
     options: ReadOptions = {},
   ): Promise<ReadResponse<readonly InstanceRecord[]>> {
     const query = withReadOptions(queryOf(filter), options);
-    const response = await request(this.#url, { method: 'GET', path: `${pathOf(name)}/instances`, query }, options);
+    const response = await this.#request({ method: 'GET', path: `${pathOf(name)}/instances`, query }, options);
     return readResponseOf(response, response.body as readonly InstanceRecord[]);
   }
 
   async list(query: ListQuery = {}, options: ReadOptions = {}): Promise<ReadResponse<InstancePage>> {
     const parameters = withReadOptions(queryOf(query), options);
-    const response = await request(this.#url, { method: 'GET', path: '/v1/services', query: parameters }, options);
+    const response = await this.#request({ method: 'GET', path: '/v1/services', query: parameters }, options);
     return readResponseOf(response, {
       instances: response.body as readonly InstanceRecord[],
       total: Number(response.headers.get('x-total-count') ?? 0),
@@ -114,7 +126,7 @@ class RestMember implements Member {
 
   async catalog(query: CatalogQuery = {}, options: ReadOptions = {}): Promise<ReadResponse<CatalogPage>> {
     const parameters = withReadOptions(queryOf(query), options);
-    const response = await request(this.#url, { method: 'GET', path: '/v1/catalog', query: parameters }, options);
+    const response = await this.#request({ method: 'GET', path: '/v1/catalog', query: parameters }, options);
     return readResponseOf(response, {
       services: response.body as readonly ServiceSummary[],
       total: Number(response.headers.get('x-total-count') ?? 0),
@@ -124,27 +136,26 @@ class RestMember implements Member {
 
   async history(query: HistoryQuery = {}, options: ReadOptions = {}): Promise<ReadResponse<HistoryPage>> {
     const parameters = withReadOptions(queryOf(query), options);
-    const response = await request(this.#url, { method: 'GET', path: '/v1/history', query: parameters }, options);
+    const response = await this.#request({ method: 'GET', path: '/v1/history', query: parameters }, options);
     return readResponseOf(response, response.body as HistoryPage);
   }
 
   async search({ text, limit }: SearchQuery, options: ReadOptions = {}): Promise<ReadResponse<readonly SearchHit[]>> {
     const query = withReadOptions(new URLSearchParams({ q: text }), options);
     if (limit !== undefined) query.set('limit', String(limit));
-    const response = await request(this.#url, { method: 'GET', path: '/v1/search', query }, options);
+    const response = await this.#request({ method: 'GET', path: '/v1/search', query }, options);
     return readResponseOf(response, response.body as readonly SearchHit[]);
   }
 
   async dependencies(options: ReadOptions = {}): Promise<ReadResponse<DependencyGraph>> {
     const query = withReadOptions(new URLSearchParams(), options);
-    const response = await request(this.#url, { method: 'GET', path: '/v1/dependencies', query }, options);
+    const response = await this.#request({ method: 'GET', path: '/v1/dependencies', query }, options);
     return readResponseOf(response, response.body as DependencyGraph);
   }
 
   async overview(options: ReadOptions = {}): Promise<ReadResponse<Overview>> {
     const query = withReadOptions(new URLSearchParams(), options);
-    const response = await request(
-      this.#url,
+    const response = await this.#request(
       { method: 'GET', path: '/v1/overview', query, returns: ['problems'] },
       options,
     );
@@ -155,44 +166,51 @@ class RestMember implements Member {
     const { signal = new AbortController().signal } = options;
     const parameters = withReadOptions(queryOf(query), options);
     const rest = { method: 'GET', path: '/v1/watch', query: parameters, headers: eventStream } as const;
+    const url = this.#url.current;
     try {
-      const response = await send(this.#url, rest, options, signal);
+      const response = await send(url, rest, options, signal).catch((error: unknown) => {
+        // The time limit for the first event aborts the signal.
+        this.#url.failed(url, signal.aborted);
+        throw error;
+      });
       const isStream = response.headers.get('content-type')?.startsWith('text/event-stream');
       if (isStream && response.body) yield* eventsIn(response.body, signal);
       else {
-        read(this.#url, response, await textOf(response, signal));
-        throw noRegistry(this.#url);
+        read(url, response, await textOf(response, signal));
+        throw noRegistry(url);
       }
     } catch (error) {
       if (signal.aborted) return;
-      throw error instanceof RegistryError ? error : failureOf(this.#url, error, undefined);
+      throw error instanceof RegistryError ? error : failureOf(url, error, undefined);
     }
   }
 
   async status(options: StatusOptions = {}): Promise<ClusterStatus> {
     const query = new URLSearchParams(options.stateHash ? { hash: 'true' } : {});
     const rest = { method: 'GET', path: '/v1/cluster', query, returns: ['members'] } as const;
-    return (await request(this.#url, rest, options)).body as ClusterStatus;
+    return (await this.#request(rest, options)).body as ClusterStatus;
   }
 
   async health(options: CallOptions = {}): Promise<HealthReport> {
     const rest = { method: 'GET', path: '/v1/health', expects: 503, returns: ['status'] } as const;
-    return (await request(this.#url, rest, options)).body as HealthReport;
+    return (await this.#request(rest, options)).body as HealthReport;
   }
 
   async watchers(service: string, options: CallOptions = {}): Promise<readonly WatcherRecord[]> {
-    const { body } = await request(this.#url, { method: 'GET', path: `${pathOf(service)}/watchers` }, options);
-    if (!Array.isArray(body)) throw noRegistry(this.#url);
+    const { body } = await this.#request({ method: 'GET', path: `${pathOf(service)}/watchers` }, options);
+    if (!Array.isArray(body)) throw noRegistry(this.#url.current);
     return body;
   }
 
   async figures(options: CallOptions = {}): Promise<FigureHistory> {
     const rest = { method: 'GET', path: '/v1/cluster/figures', returns: ['members'] } as const;
-    return (await request(this.#url, rest, options)).body as FigureHistory;
+    return (await this.#request(rest, options)).body as FigureHistory;
   }
 
   /** The runtime closes idle connections by itself. */
-  close(): void {}
+  close(): void {
+    this.#url.close();
+  }
 }
 
 const eventStream = { accept: 'text/event-stream' } as const;

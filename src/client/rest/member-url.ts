@@ -1,0 +1,76 @@
+import type { ClusterStatus } from '../../registry/service.ts';
+import { Ending } from '../ending.ts';
+import { systemEnvironment } from '../environment.ts';
+import { request } from './requests.ts';
+
+const searchMs = 2_000;
+
+/** After this time the host name is used again: another program may get the IP address. */
+const keepMs = 30_000;
+
+/**
+ * Where the requests for one address go. `fetch` uses the first IP address of a host name that accepts connections, also if its
+ * member hangs. So after a request without response, another IP address of the name replaces it for some time.
+ */
+export class MemberUrl {
+  readonly #given: string;
+  readonly #closing = new AbortController();
+  #direct: { readonly url: string; readonly untilMs: number } | null = null;
+  #isSearching = false;
+
+  constructor(given: string) {
+    this.#given = given;
+  }
+
+  get current(): string {
+    return this.#direct && systemEnvironment.monotonicMs() < this.#direct.untilMs ? this.#direct.url : this.#given;
+  }
+
+  /** No member responded at this URL. @param mayHang false if there was no connection: `fetch` tries all IP addresses then */
+  failed(url: string, mayHang: boolean): void {
+    if (url !== this.current) return;
+    this.#direct = null;
+    if (mayHang && !this.#isSearching && !this.#closing.signal.aborted) void this.#search();
+  }
+
+  async #search(): Promise<void> {
+    const given = new URL(this.#given);
+    // A certificate is valid only for the name.
+    if (given.protocol !== 'http:') return;
+    this.#isSearching = true;
+    const done = new AbortController();
+    const { signal } = new Ending([done.signal, this.#closing.signal], searchMs);
+    try {
+      const hosts = await hostsOf(given);
+      if (hosts.length < 2) return;
+      const url = await Promise.any(hosts.map((host) => memberAt(host, signal)));
+      this.#direct = { url, untilMs: systemEnvironment.monotonicMs() + keepMs };
+    } catch {
+      // The next failure begins another search.
+    } finally {
+      done.abort();
+      this.#isSearching = false;
+    }
+  }
+
+  close(): void {
+    this.#closing.abort();
+  }
+}
+
+/** Each IP address of the URL, with its port. Browsers have none. */
+async function hostsOf({ hostname, port }: URL): Promise<readonly string[]> {
+  const dns = globalThis.process?.getBuiltinModule?.('node:dns');
+  const found = (await dns?.promises.lookup(hostname.replace(/^\[|\]$/g, ''), { all: true })) ?? [];
+  return found.map(({ address, family }) => `${family === 6 ? `[${address}]` : address}:${port || 80}`);
+}
+
+/** @throws unless a member itself listens there: without the host name, a proxy can lead to another registry */
+async function memberAt(host: string, signal: AbortSignal): Promise<string> {
+  const url = `http://${host}`;
+  const { node, members } = (await request(url, { method: 'GET', path: '/v1/cluster' }, { signal }))
+    .body as ClusterStatus;
+  const own = members.find(({ id }) => id === node)?.rest_address ?? '';
+  if ((await hostsOf(new URL(own))).includes(host)) return url;
+  throw new Error(`${url} is not the address of ${node}.`);
+}
