@@ -31,6 +31,10 @@ class Compression(unittest.TestCase):
         with self.assertRaisesRegex(http.client.HTTPException, "more than"):
             connections._decompress(body)
 
+    def test_accepts_a_service_with_4000_of_the_longest_records(self) -> None:
+        body = gzip.compress(bytes(4_000 * 10_000), 1)
+        self.assertEqual(len(connections._decompress(body)), 4_000 * 10_000)
+
 
 class Connections(unittest.TestCase):
     def start(self, *behaviours: Any, **options: Any) -> ManifestClient:

@@ -25,8 +25,8 @@ MAX_IDLE_SECONDS = 50.0
 #: From the name lookup to the end of the TLS handshake. A healthy member accepts a connection within a round trip.
 LONGEST_CONNECT_SECONDS = 2.0
 
-#: The largest page of the longest records has about 10 MB.
-MAX_RESPONSE_BYTES = 32 * 1024 * 1024
+#: As in the TypeScript client. All instances of a service come in one response, with up to 10 KB each.
+MAX_RESPONSE_BYTES = 128 * 1024 * 1024
 
 
 @dataclass(frozen=True)
