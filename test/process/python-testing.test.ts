@@ -1,6 +1,10 @@
+import { once } from 'node:events';
+import { request as httpRequest } from 'node:http';
 import { createInterface } from 'node:readline';
-import { afterAll, beforeAll } from 'vitest';
+import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import { startTestRegistry, type TestRegistry } from '../../src/testing/index.ts';
+import { validRegistration } from '../api/bad-input-cases.ts';
+import { send } from '../api/http.ts';
 import { type RestApi, restConformance } from '../api/rest-conformance.ts';
 import { projectDirectory, startPython } from './python.ts';
 
@@ -59,3 +63,28 @@ restConformance('of the test registry for Python', start, [
   'an error of the inside with 500 and nothing of the inside',
   'reads need none',
 ]);
+
+describe.each(['a member', 'the test registry for Python'])('%s', (kind) => {
+  let url: string;
+  beforeEach(async () => {
+    const registry = kind === 'a member' ? await startTestRegistry() : await start();
+    url = registry.url;
+    return () => registry.close();
+  });
+  const instance = '/v1/services/billing/billing-1';
+  const registration = { method: 'POST', path: '/v1/services', json: validRegistration };
+
+  test('reads a request body that is sent in chunks, after "100 Continue"', async () => {
+    const headers = { 'content-type': 'application/json', expect: '100-continue' };
+    const request = httpRequest(`${url}/v1/services`, { method: 'POST', headers });
+    await once(request, 'continue');
+    const text = JSON.stringify(validRegistration);
+    request.write(text.slice(0, 20));
+    request.end(text.slice(20));
+    const [response] = await once(request, 'response');
+    expect(response.resume().statusCode).toBe(201);
+    // The same connection: nothing of the body is left in it.
+    await once(response, 'end');
+    expect((await send(url, { path: instance })).status).toBe(200);
+  });
+});

@@ -127,8 +127,24 @@ def _handler_of(api: RestApi) -> Any:
         disable_nagle_algorithm = True
         wbufsize = -1  # one packet for headers and body
 
+        def handle_expect_100(self) -> bool:
+            super().handle_expect_100()
+            self.wfile.flush()  # the client sends the body only after this response
+            return True
+
+        def _body(self) -> bytes:
+            if self.headers.get("transfer-encoding", "").lower() != "chunked":
+                return self.rfile.read(int(self.headers.get("content-length") or 0))
+            body = b""
+            while size := int(self.rfile.readline().partition(b";")[0] or b"0", 16):
+                body += self.rfile.read(size)
+                self.rfile.readline()
+            while self.rfile.readline().strip():
+                pass  # trailers
+            return body
+
         def _handle(self) -> None:
-            body = self.rfile.read(int(self.headers.get("content-length") or 0))
+            body = self._body()
             headers = {name.lower(): value for name, value in self.headers.items()}
             if api.is_stopped:
                 self.close_connection = True  # it was open since an earlier request
