@@ -87,4 +87,13 @@ describe.each(['a member', 'the test registry for Python'])('%s', (kind) => {
     await once(response, 'end');
     expect((await send(url, { path: instance })).status).toBe(200);
   });
+
+  test('counts only the instances of the environment in the catalog', async () => {
+    const staging = { id: 'billing-2', version: '2.0.0', metadata: { environment: 'staging' } };
+    for (const change of [{ metadata: { environment: 'production' } }, staging]) {
+      await send(url, { ...registration, json: { ...validRegistration, ...change } });
+    }
+    const { body } = await send(url, { path: '/v1/catalog?environment=production' });
+    expect(body).toMatchObject([{ versions: ['1.0.0'], instances: 1, instances_up: 1 }]);
+  });
 });

@@ -302,7 +302,7 @@ class RestApi:
         needs = self._services()[1]
         services: List[Record] = [
             {
-                **_summary(name, records),
+                **_summary(name, records, conditions.environment),
                 "dependents": len(_dependents(name, needs)),
                 "changed_at": self.state.changed_at[name],
             }
@@ -540,10 +540,11 @@ class RestApi:
         return services, needs
 
 
-def _summary(name: str, records: Sequence[Record]) -> Record:
-    """A service of the catalog."""
-    statuses = [record["status"] for record in records]
-    versions = [record["version"] for record in records]
+def _summary(name: str, records: Sequence[Record], environment: Optional[str] = None) -> Record:
+    """A service of the catalog. The status, the versions and the numbers are those of the environment."""
+    counted = list(filter(Filter(environment=environment).matches, records))
+    statuses = [record["status"] for record in counted]
+    versions = [record["version"] for record in counted]
     newest_first = sorted(set(versions), key=precedence, reverse=True)
     metadata = [record["metadata"] for record in records]
     return {
@@ -551,9 +552,9 @@ def _summary(name: str, records: Sequence[Record]) -> Record:
         "status": min(statuses, key=_HEALTH_ORDER.__getitem__),
         "versions": newest_first,
         "version_counts": {version: versions.count(version) for version in newest_first},
-        "instances": len(records),
+        "instances": len(counted),
         **_counts(statuses),
-        "instances_draining": sum(record.get("draining", False) for record in records),
+        "instances_draining": sum(record.get("draining", False) for record in counted),
         "interfaces": _distinct(record["interfaces"] for record in records)[:20],
         "owners": _distinct([each["owner"]] for each in metadata if "owner" in each)[:20],
         "tags": _distinct(each.get("tags", []) for each in metadata)[:20],
