@@ -96,4 +96,16 @@ describe.each(['a member', 'the test registry for Python'])('%s', (kind) => {
     const { body } = await send(url, { path: '/v1/catalog?environment=production' });
     expect(body).toMatchObject([{ versions: ['1.0.0'], instances: 1, instances_up: 1 }]);
   });
+
+  test('responds to a repeated write with the instance as it is now', async () => {
+    const headers = { 'idempotency-key': 'one' };
+    const update = { method: 'PATCH', path: instance, json: { version: '2.0.0' } };
+    await send(url, { ...registration, headers });
+    await send(url, { ...update, headers });
+    await send(url, { ...update, json: { version: '3.0.0' } });
+    expect((await send(url, { ...update, headers })).body).toMatchObject({ version: '3.0.0' });
+    await send(url, { method: 'DELETE', path: instance });
+    expect((await send(url, { ...update, headers })).status).toBe(410);
+    expect((await send(url, { ...registration, headers })).body).toMatchObject({ status: 'down' });
+  });
 });

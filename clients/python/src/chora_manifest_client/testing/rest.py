@@ -149,7 +149,7 @@ class RestApi:
             if method != "GET" and header in call.headers:
                 raise invalid(header, "is not supported in writes. To protect a newer registration, send lease_id")
         key = call.headers.get("idempotency-key")
-        if not key or method not in ("POST", "PATCH", "DELETE"):
+        if not key or method not in ("POST", "PATCH", "DELETE") or path == ["heartbeats"]:
             return operations[method](call)
         content = call.json() if method == "POST" else call.body
         if isinstance(content, dict):
@@ -157,7 +157,19 @@ class RestApi:
         write = (self.state.identity, key, method, *call.path, repr(content))
         if write not in self._carried_out:
             self._carried_out[write] = operations[method](call)
-        return self._carried_out[write]
+            return self._carried_out[write]
+        return self._repeated(call, self._carried_out[write])
+
+    def _repeated(self, call: Call, first: Reply) -> Reply:
+        """The result of a write that was carried out before, with what has happened to the instance since."""
+        if call.method == "DELETE" or "lease_id" not in first.body:
+            return first
+        name, instance_id = first.body["name"], first.body["id"]
+        if call.method == "PATCH":
+            lease_id = _number(call.query, "lease_id", 1) or (call.json() or {}).get("lease_id")
+            return Reply(200, self.state.update(name, instance_id, {}, lease_id))
+        is_listed = self.state.find(Filter(services=(name,), instance_id=instance_id))
+        return first if is_listed else Reply(first.status, {**first.body, "status": "down"}, first.headers)
 
     def _operations(self, path: Sequence[str]) -> Dict[str, Callable[[Call], Reply]]:
         if path == ["services"]:
