@@ -856,31 +856,35 @@ export function restConformance(where: string, start: Start, skipped: readonly s
         await goesOn();
       });
 
-      test.each([
-        ['GET', '/metrics', 'No such path. Use /v1/metrics.'],
-        ['GET', '/v1/nothing', 'No such path. See /docs for the API reference.'],
-        ['POST', '/v1/catalog', 'This path does not support POST. Use GET or HEAD.'],
-        [
-          'PUT',
-          '/v1/services/billing/heartbeat',
-          'This path does not support PUT. A heartbeat needs the id of the instance: /v1/services/{name}/{id}/heartbeat.',
-        ],
-      ])('%s %s with advice', async (method, path, message) => {
-        expect((await ask({ method, path })).body).toMatchObject({ message });
+      describe('with the words of a member', () => {
+        test.each([
+          ['GET', '/metrics', 'No such path. Use /v1/metrics.'],
+          ['GET', '/v1/nothing', 'No such path. See /docs for the API reference.'],
+          ['POST', '/v1/catalog', 'This path does not support POST. Use GET or HEAD.'],
+          [
+            'PUT',
+            '/v1/services/billing/heartbeat',
+            'This path does not support PUT. A heartbeat needs the id of the instance: /v1/services/{name}/{id}/heartbeat.',
+          ],
+        ])('%s %s with advice', async (method, path, message) => {
+          expect((await ask({ method, path })).body).toMatchObject({ message });
+        });
       });
 
-      test.each(brokenStreams)('$title on the wire', async ({ bytes, status, code, field }) => {
-        const [head = '', body = ''] = (await sendRaw(face.url, bytes)).split('\r\n\r\n');
-        expect(head).toMatch(new RegExp(`^HTTP/1.1 ${status} `));
-        expect(JSON.parse(body)).toMatchObject({
-          error: code,
-          message: expect.stringMatching(/\.$/),
-          request_id: expect.any(String),
-          retryable: false,
-          ...(field === undefined ? {} : { field }),
+      describe('broken HTTP', () => {
+        test.each(brokenStreams)('$title on the wire', async ({ bytes, status, code, field }) => {
+          const [head = '', body = ''] = (await sendRaw(face.url, bytes)).split('\r\n\r\n');
+          expect(head).toMatch(new RegExp(`^HTTP/1.1 ${status} `));
+          expect(JSON.parse(body)).toMatchObject({
+            error: code,
+            message: expect.stringMatching(/\.$/),
+            request_id: expect.any(String),
+            retryable: false,
+            ...(field === undefined ? {} : { field }),
+          });
+          expect(/^allow: /im.test(head)).toBe(status === 405);
+          await goesOn();
         });
-        expect(/^allow: /im.test(head)).toBe(status === 405);
-        await goesOn();
       });
 
       test('nothing for absurd headers that are allowed', async () => {

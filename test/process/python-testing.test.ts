@@ -46,7 +46,8 @@ async function start({ authToken = '' }: { readonly authToken?: string } = {}): 
 
 // The skipped tests need details that a registry for tests omits, or a registry without its own instance of `manifest`.
 restConformance('of the test registry for Python', start, [
-  'refuses',
+  'with the words of a member',
+  'broken HTTP',
   'a heartbeat that wants to see the result with it',
   'a read with how fresh it is',
   'a question asked before with 304 until something changes',

@@ -150,11 +150,12 @@ def _handler_of(api: RestApi) -> Any:
                 self.close_connection = True  # it was open since an earlier request
                 return
             try:
-                send(self, api.respond(self.command, self.path, headers, body))
+                # self.path lacks the second of two slashes at its beginning.
+                send(self, api.respond(self.command, self.requestline.split()[1], headers, body))
             except OSError:
                 self.close_connection = True  # the client has gone
 
-        do_GET = do_HEAD = do_POST = do_PUT = do_DELETE = do_PATCH = do_OPTIONS = _handle
+        do_GET = do_HEAD = do_POST = do_PUT = do_DELETE = do_PATCH = do_OPTIONS = do_TRACE = do_PROPFIND = _handle
 
         def log_message(self, format: str, *args: Any) -> None:
             pass

@@ -11,7 +11,7 @@ import uuid
 import zlib
 from dataclasses import dataclass, field
 from typing import Any, Callable, Dict, Iterable, Iterator, List, Mapping, Optional, Sequence, Tuple
-from urllib.parse import parse_qs, unquote, urlencode, urlsplit
+from urllib.parse import parse_qs, unquote, urlencode
 
 from .. import clock
 from .._version import __version__
@@ -40,7 +40,10 @@ _FIELDS = (
 _CHANGE_TYPES = ("registered", "updated", "status", "deregistered", "expired")
 _READS = ("health", "cluster", "watch", "dependencies", "catalog", "overview", "history", "search")
 _HEALTH_ORDER = {"up": 0, "unknown": 1, "unhealthy": 2}
+_JSON_TYPE = re.compile(r"application/(?!json-patch)([\w.-]+\+)?json\s*(;.*)?", re.IGNORECASE)
 _MAX_BODY_BYTES = 64 * 1024
+_MAX_BATCH_BYTES = 1024 * 1024
+_MAX_BATCH_LENGTH = 5_000
 
 
 @dataclass
@@ -70,11 +73,15 @@ class Call:
     def json(self, default: Any = None) -> Any:
         if not self.body:
             return default
-        if "json" not in self.headers.get("content-type", ""):
+        if self.headers.get("content-encoding", "identity").lower() != "identity":
+            message = "The request body must not be compressed. Send it without Content-Encoding."
+            raise Rejection(415, "unsupported_media_type", message, field="content-encoding")
+        if not _JSON_TYPE.fullmatch(self.headers.get("content-type", "")):
             message = 'The request body must be JSON: send the header "Content-Type: application/json".'
             raise Rejection(415, "unsupported_media_type", message, field="content-type")
-        if len(self.body) > _MAX_BODY_BYTES:
-            raise Rejection(413, "payload_too_large", f"The request body may have at most {_MAX_BODY_BYTES} bytes.")
+        most_bytes = _MAX_BATCH_BYTES if self.path[-1] == "heartbeats" else _MAX_BODY_BYTES
+        if len(self.body) > most_bytes:
+            raise Rejection(413, "payload_too_large", f"The request body may have at most {most_bytes} bytes.")
         return parse_json(self.body)
 
 
@@ -94,9 +101,9 @@ class RestApi:
     def respond(self, method: str, target: str, headers: Mapping[str, str], body: bytes = b"") -> Reply:
         """The response to any request. Header names must be in lower case."""
         request_id = headers.get("x-request-id") or str(uuid.uuid4())
-        parts = urlsplit(target)
-        path = [unquote(part) for part in parts.path.strip("/").split("/")]
-        call = Call(method, path, parse_qs(parts.query, keep_blank_values=True), headers, body)
+        path_text, _, query = target.partition("?")
+        path = [unquote(part) for part in path_text[1:].rstrip("/").split("/")]
+        call = Call(method, path, parse_qs(query, keep_blank_values=True), headers, body)
         # The revision in the headers must be that of the response body. Long polls release the lock while they wait.
         with self.state.changed:
             reply = self._reply(call, request_id)
@@ -126,6 +133,8 @@ class RestApi:
         if not self.state.is_available:
             raise Rejection(503, "service_unavailable", "This registry is not available. Retry later.")
         path = call.path
+        if re.search("[%\ufffd]", "".join(path)):
+            raise invalid("path", "has an invalid escape. Encode it as UTF-8", code="invalid_parameter")
         if path[-1] in ("livez", "readyz") and path[:-1] in ([], ["v1"]):
             headers = {"Content-Type": "text/plain; charset=utf-8", "Cache-Control": "no-store"}
             return Reply(200, "alive\n" if path[-1] == "livez" else "ready\n", headers)
@@ -149,6 +158,8 @@ class RestApi:
             if method != "GET" and header in call.headers:
                 raise invalid(header, "is not supported in writes. To protect a newer registration, send lease_id")
         key = call.headers.get("idempotency-key")
+        if key and method != "GET" and not key.isascii():
+            raise invalid("idempotency-key", "must be ASCII text, such as a UUID")
         if not key or method not in ("POST", "PATCH", "DELETE") or path == ["heartbeats"]:
             return operations[method](call)
         content = call.json() if method == "POST" else call.body
@@ -261,9 +272,12 @@ class RestApi:
     def _renew_all(self, call: Call) -> Reply:
         _refuse_unknown(call.query, ())
         body = call.json()
-        instances = body.get("instances") if isinstance(body, dict) else None
+        instances = body.get("instances") if isinstance(body, dict) and len(body) == 1 else None
         if not isinstance(instances, list):
-            raise invalid("instances", 'must be an array such as [{"name": "billing", "id": "billing-1"}]', instances)
+            raise invalid("instances", 'must be the only field, and an array such as [{"name": "billing", "id": "billing-1"}]')
+        if len(instances) > _MAX_BATCH_LENGTH:
+            message = f"instances has {len(instances)} entries. The limit is {_MAX_BATCH_LENGTH}. Send several batches."
+            raise Rejection(413, "payload_too_large", message, field="instances")
         failed: List[Record] = []
         for entry in instances:
             target = entry if isinstance(entry, dict) else {}
@@ -420,6 +434,8 @@ class RestApi:
         }, {"Cache-Control": "no-store"})  # fmt: skip
 
     def _cluster(self, call: Call) -> Reply:
+        _refuse_unknown(call.query, ("hash",))
+        _choice(call.query, "hash", ("true", "false"))
         revision = self.state.revision
         member = {
             "id": "test", "role": "leader", "reachable": True, "voter": True, "member_role": "voter",
@@ -735,9 +751,12 @@ def _filter(query: Query, service: Optional[str] = None) -> Filter:
     for name, most in (("tag", 16), ("service", 256)):
         if len(query.get(name, [])) > most:
             raise invalid(name, f"has too many values. Use at most {most}", code=code)
-    for field_name, text in [*((f"tag.{n}", tag) for n, tag in enumerate(tags)), ("name", "a" if prefix is None else prefix)]:
-        if not re.fullmatch(r"[a-z0-9-]+", text):
-            raise invalid(field_name, "may contain only lowercase letters, digits and hyphens", text, code)
+    for number, tag in enumerate(tags):
+        if not re.fullmatch(r"[a-z0-9-]+", tag):
+            raise invalid(f"tag.{number}", "may contain only lowercase letters, digits and hyphens", tag, code)
+    for name in ("region", "owner"):
+        if name in query and f"metadata.{name}" in query:
+            raise invalid(f"metadata.{name}", f"is the same as {name}. Use one of them", code=code)
     if _one(query, "interface") == "":
         raise invalid("interface", "must name an interface type such as REST", "", code)
     if version is not None and (not version or not is_range(version)):
@@ -757,6 +776,6 @@ def _filter(query: Query, service: Optional[str] = None) -> Filter:
         instance_id=None if instance_id is None else valid_id(instance_id, "instance_id", code),
         version=version,
         metadata=metadata,
-        name=prefix or "",
+        name="" if prefix is None else valid_name(prefix, "name", code),
         services=(service,) if service else tuple(named) or None,
     )
