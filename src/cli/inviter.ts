@@ -8,8 +8,9 @@ import { isHostAndPort, nodeName } from '../config/option-schemas.ts';
 import { type OptionSpec, optionTable } from '../config/option-table.ts';
 import type { MemberOptions } from '../config/options.ts';
 import { secretFileIn } from '../config/secret-files.ts';
+import { removeCommand } from '../node/advice-text.ts';
 import type { Member } from '../node/member.ts';
-import { memberRoleOf } from '../node/membership-keeper.ts';
+import { isNewLearner, memberRoleOf } from '../node/membership-keeper.ts';
 import { sharedOptions } from '../node/shared-options.ts';
 import { isMember, memberIds } from '../raft/membership.ts';
 import type { Membership } from '../raft/types.ts';
@@ -87,6 +88,14 @@ export class Inviter {
     if (replaces !== undefined && !isMember(membership, replaces)) {
       const members = memberIds(membership).join(', ');
       throw new RegistryError('not_found', `There is no member "${replaces}". The members are ${members}.`);
+    }
+    if (replaces !== undefined && isNewLearner(membership, replaces)) {
+      throw new RegistryError(
+        'validation_error',
+        `${replaces} does not vote yet, so its replacement would be one more voter. Run ${removeCommand(replaces)}. ` +
+          `Then repeat the "member invite" or "member replace" command that invited ${replaces}.`,
+        { field: 'replaces' },
+      );
     }
     const role = replaces === undefined ? request.role : memberRoleOf(membership, replaces);
     if (request.role !== undefined && request.role !== role) {

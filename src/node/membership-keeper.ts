@@ -162,7 +162,12 @@ export class MembershipKeeper {
       if (old === null) continue;
       if (isMember(membership, old)) {
         if (this.#replace(old, id, status)) return;
-      } else if (votesSoon(membership, id) && this.#mayVote(id, old, ready, membership)) ready.push(id);
+      } else if (votesSoon(membership, id) && this.#mayVote(id, old, ready, membership)) {
+        // A member that left without a vote has none to pass on.
+        const hadNoVote = isNewLearner(membership, id) && memberRoleOf(membership, old) !== 'voter';
+        if (hadNoVote && this.#replace(old, id, status)) return;
+        ready.push(id);
+      }
     }
     const [standby] = caughtUp.filter((id) => learnerRoleOf(membership, id) === 'standby');
     if (ready.length > 0 && canLoseNewVoter(membership.voters, this.#working(membership.voters, status), ready))
@@ -216,7 +221,7 @@ export class MembershipKeeper {
       this.#change(membership, { learners: without(membership.learners, old), joined }, `${id} replaces ${old}`);
       return true;
     }
-    if (isReplica) return false;
+    if (isReplica || isNewLearner(membership, old)) return false;
     const others = without(membership.voters, old);
     if (!canLoseReplacement(others, this.#working(others, status))) return false;
     const successor = old === status.id ? successorOf(status, this.#host) : null;
@@ -302,6 +307,9 @@ export function adviceOnReplacement(
   host: Pick<MembershipHost, 'replacedBy'>,
 ): string | null {
   const old = isNewLearner(membership, id) ? host.replacedBy(id) : null;
+  if (old && isNewLearner(membership, old)) {
+    return `${id} gets no vote, because its --replaces names ${old}, which does not vote yet. If ${old} is lost, first restart ${id} with the --replaces that ${old} had. Then run ${removeCommand(old)}.`;
+  }
   if (!old || isMember(membership, old)) return null;
   const otherwise = `To add ${id} as one more voter, restart it without "replaces" in its options.`;
   if (!directoriesOf(founders, membership).some((each) => each.id === old)) {

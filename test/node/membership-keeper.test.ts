@@ -1,6 +1,7 @@
 import { pino } from 'pino';
 import { expect, test, vi } from 'vitest';
 import {
+  adviceOnReplacement,
   canLoseNewVoter,
   type MembershipHost,
   MembershipKeeper,
@@ -153,4 +154,28 @@ test('only one of two replacements of a removed member gets its vote', () => {
   status.membership.learners = ['m', 'n'];
   keeper.tick();
   expect(core.changeMembership).toHaveBeenCalledWith(expect.objectContaining({ voters: ['a', 'b', 'm'] }));
+});
+
+test.each([
+  ['standby', 'standby', 'abc'],
+  ['replica', 'replica', 'abc'],
+  ['returning', 'voter', 'abcn'],
+] as const)('the replacement of a member that was removed with the role %s is a %s', (role, expected, voters) => {
+  const { keeper, core, status } = leading([...'abc'], { n: {} }, { replacedBy: (id) => (id === 'n' ? 'x' : '') });
+  status.membership.joined = [{ id: 'x', incarnation: '', address: '', role }];
+  status.membership.learners = ['n'];
+  keeper.tick();
+  const [next] = core.changeMembership.mock.lastCall ?? [];
+  expect([memberRoleOf(next, 'n'), next.voters.join('')]).toEqual([expected, voters]);
+});
+
+test('the replacement of an unfinished replacement gets no vote, and the advice says why', () => {
+  const host = { replacedBy: (id: string) => ({ m: 'c', n: 'm' })[id] ?? '' };
+  const { keeper, core, status } = leading([...'abc'], { m: { recentlyActive: false }, n: {} }, host);
+  status.membership.learners = ['m', 'n'];
+  keeper.tick();
+  expect(core.changeMembership).not.toHaveBeenCalled();
+  expect(adviceOnReplacement('n', status.membership, [], host)).toMatch(
+    /^n gets no vote, because .* m, which does not/,
+  );
 });
