@@ -103,6 +103,13 @@ function ofMember(
   const isItself = view?.status?.node === id && (isOfCluster || !isDiscovered);
   const own = isItself ? ofDifference(view, cluster) : null;
   if (own) return own;
+  if (!reachable && view?.status?.node === id && !isOfCluster) {
+    return [
+      'problem',
+      `${cluster.node} receives nothing from ${id}. The ${id} that runs at ${view.address} belongs to another cluster. ` +
+        'Check its --data-dir and --peers, and see "A member lost its data directory" in docs/operations.md.',
+    ];
+  }
   if (!reachable) {
     const ifLost = lacksMajority(cluster) ? '' : ' If it is lost, see "Replace a member" in docs/operations.md.';
     const fix = isItself ? 'It runs, so check the network between them.' : `Start it, or read its log.${ifLost}`;

@@ -2,6 +2,7 @@ import type { Member } from '../client/member.ts';
 import { restTransport } from '../client/rest/rest-member.ts';
 import { bearerToken } from '../client/token.ts';
 import type { RegistryError } from '../registry/errors.ts';
+import { wasRemoved } from '../registry/next-step.ts';
 import type { ClusterStatus, StatusOptions } from '../registry/service.ts';
 import { type AddressFlags, membersIn, tokenOf } from './connection-options.ts';
 import { CommandError, exitCodes, orStart } from './exit-codes.ts';
@@ -46,6 +47,11 @@ export async function viewOf(address: string, member: Member, options: StatusOpt
   }
 }
 
+/** Its list of members does not show this: it can be from before the removal, and a new member is not on its own list either. */
+export function isFromRemovedMember({ node, advice }: ClusterStatus): boolean {
+  return advice?.includes(wasRemoved(node)) ?? false;
+}
+
 /** Not a member that was removed or waits. */
 function isFromActiveMember({ node, members }: ClusterStatus): boolean {
   return members.some(({ id, role }) => id === node && role !== 'waiting');
@@ -60,6 +66,7 @@ export function bestOf(views: readonly View[], url: string): ClusterStatus {
     .flatMap(({ status }) => status ?? [])
     .sort(
       (a, b) =>
+        Number(isFromRemovedMember(a)) - Number(isFromRemovedMember(b)) ||
         Number(b.leader !== null) - Number(a.leader !== null) ||
         Number(isFromActiveMember(b)) - Number(isFromActiveMember(a)) ||
         b.term - a.term,

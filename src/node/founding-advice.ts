@@ -1,5 +1,6 @@
 import { generationOf, isMember, memberIds } from '../raft/membership.ts';
 import type { Founder, Membership, NodeId } from '../raft/types.ts';
+import { wasRemoved } from '../registry/next-step.ts';
 import { rebuildAdvice } from '../storage/failures.ts';
 import type { ConnectionProblem, Introduction } from '../transport/transport.ts';
 import { inviteAdvice, names, removeCommand, replaceAdvice } from './advice-text.ts';
@@ -197,7 +198,7 @@ function otherCluster({ self, configured, heard, unconnected, displacedBy }: Sit
     const { membership, founders } = latest;
     const known = everMembers(latest);
     if (membership && !isMember(membership, self.id)) {
-      return `${self.id} was removed from the cluster of ${names(memberIds(membership))}. To add this member again, stop it, ${inviteAdvice}`;
+      return `${wasRemoved(self.id)} of ${names(memberIds(membership))}. To add this member again, stop it, ${inviteAdvice}`;
     }
     const isOldCopy = knowing.some(([, peer]) => incarnationIn(everMembers(peer), self.id) === self.incarnation);
     const found = isOldCopy
@@ -315,7 +316,7 @@ export function adviceToMember(situation: Situation): string | null {
   if (!belongs(self.id)) {
     // After a restart, the log may not be applied up to the entry that added this member.
     if (!isFounderOrJoined(situation)) return null;
-    return `${self.id} was removed from the cluster. Stop it, and delete its data directory.`;
+    return `${wasRemoved(self.id)}. Stop it, and delete its data directory.`;
   }
   const replaced = directoriesOf(founders, membership).filter(
     ({ id, incarnation }) => belongs(id) && (heard.get(id)?.incarnation ?? incarnation) !== incarnation,

@@ -7,6 +7,7 @@ export const nothingToDo = 'Nothing to do.';
 
 /** Members write these phrases into their advice. The next step depends on them, also across releases. */
 export const noMajority = 'fewer than a majority of the members are running';
+export const wasRemoved = (id: string) => `${id} was removed from the cluster`;
 export const doNotRestart = (id: string) => `Do not restart ${id}`;
 
 /** What to do about a cluster of which at least one member responds. */

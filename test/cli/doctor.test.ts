@@ -211,3 +211,32 @@ test.each(['status', 'doctor'])('%s uses the address in the --config file of a m
   writeFileSync(file, JSON.stringify({ 'rest-port': Number(new URL(urls[0] ?? '').port) }));
   expect(await run([command, '--config', file])).toMatchObject({ code: 0, out: expect.stringContaining('node-3') });
 });
+
+test('status begins with the removal of the member that responds, and does not advise a restore', async () => {
+  const members = statusOf().members.map((member) => ({ ...member, reachable: false, rest_address: '' }));
+  const advice = 'node-4 was removed from the cluster. Stop it, and delete its data directory.';
+  responses[0] = { node: 'node-4', leader: null, members, advice };
+  expect(await run(['status', '--url', urls[0] ?? ''])).toEqual({
+    code: 4,
+    out: `node-4 was removed and is no longer a member\n\n${advice}\n`,
+    err: 'error: node-4 has no leader\n',
+  });
+});
+
+test.each([null, 'node-2'])('status prefers any member to a removed one with the leader %s', async (leader) => {
+  responses[0] = { leader, term: 9, advice: 'node-1 was removed from the cluster.' };
+  responses[1] = { leader: null };
+  expect(JSON.parse((await run(['status', '--url', urls.slice(0, 2).join(), '-o', 'json'])).out).node).toBe('node-2');
+});
+
+test('status of a member that waits to join does not describe a cluster that it does not know', async () => {
+  responses[0] = { node: 'node-4', leader: null, cluster_identity: null, advice: 'Waiting for the leader.' };
+  const { out } = await run(['status', '--url', urls[0] ?? '']);
+  expect(out).toBe('node-4 is waiting to join a cluster\n\nWaiting for the leader.\n');
+});
+
+test('does not advise starting a member that runs a cluster of its own', async () => {
+  reported[2] = { reachable: false };
+  responses[2] = { cluster_identity: 'beef' };
+  expect(await complaints()).toEqual([1, expect.stringMatching(/^node-3: problem: .* belongs to another cluster\./)]);
+});

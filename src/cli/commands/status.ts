@@ -9,7 +9,15 @@ import { addConfigOption, useAddressOfConfig } from '../config-option.ts';
 import { addConnectionOptions, type ConnectionFlags } from '../connection-options.ts';
 import { CommandError, exitCodes, exitCodesHelp } from '../exit-codes.ts';
 import { durationMsOf } from '../flag-values.ts';
-import { bestOf, differenceOf, otherViews, renderTolerance, type View, viewsOf } from '../member-views.ts';
+import {
+  bestOf,
+  differenceOf,
+  isFromRemovedMember,
+  otherViews,
+  renderTolerance,
+  type View,
+  viewsOf,
+} from '../member-views.ts';
 import { type Colour, type Column, paint, printable, renderData, renderDuration, renderTable } from '../output.ts';
 
 function colourOf({ role, reachable }: MemberStatus): Colour | null {
@@ -39,6 +47,8 @@ const maxDependents = 3;
 
 /** The state of the cluster in one sentence, its members, and the services that need attention. */
 export function renderStatus(status: ClusterStatus, overview: Overview | null, colour: boolean): string {
+  const outside = whyOutside(status);
+  if (outside !== null) return `${paint(printable(outside), 'red', colour)}\n\n${printable(status.advice ?? '')}\n`;
   const running = status.members.filter(({ reachable, role }) => reachable && role !== 'waiting').length;
   const total = status.members.length;
   const isWaiting = status.members.some(({ id, role }) => id === status.node && role === 'waiting');
@@ -51,6 +61,13 @@ export function renderStatus(status: ClusterStatus, overview: Overview | null, c
   const services = overview ? `\n${renderOverview(overview, colour)}${renderGap(overview)}` : '';
   const level = `feature level ${status.feature_level}`;
   return `${heading}\n${level}\n\n${advice}${renderTable(columns, status.members, colour)}\n${services}${renderNextStep(status)}`;
+}
+
+/** Why the member that responds is in no cluster; `null` if it is in one. Its list of members would be misleading. */
+function whyOutside(status: ClusterStatus): string | null {
+  const { node, members, cluster_identity: identity } = status;
+  if (isFromRemovedMember(status)) return `${node} was removed and is no longer a member`;
+  return identity === null && !members.some(({ id }) => id === node) ? `${node} is waiting to join a cluster` : null;
 }
 
 /** What the advice, which is shown above, does not say. */
@@ -157,7 +174,7 @@ function noLeader(shown: ClusterStatus, others: ReadonlyMap<string, View>): Comm
       `to reach the cluster, use --url ${printable(address)}`,
     );
   }
-  const isStopped = identity !== null && lacksMajority(shown);
+  const isStopped = identity !== null && !isFromRemovedMember(shown) && lacksMajority(shown);
   return new CommandError(
     message,
     exitCodes.unavailable,
