@@ -1,8 +1,6 @@
 import { RegistryError } from '../registry/errors.ts';
+import { membersService } from '../registry/members-service.ts';
 import type { ServedOptions } from '../registry/service.ts';
-
-/** The service whose instances are the members of the cluster. Clients look up the registry's addresses there. */
-export const membersService = 'manifest';
 
 /** The instance with which a member is listed. */
 export function memberInstance(nodeId: string): { readonly name: string; readonly id: string } {

@@ -1,10 +1,10 @@
 import { type ErrorCode, RegistryError } from '../registry/errors.ts';
 import { memoryOf } from '../registry/logged-registration.ts';
 import type { Command } from '../registry/machine.ts';
+import { membersService } from '../registry/members-service.ts';
 import { bytesPerIndexedValue, estimateIndexMemory, estimateNewIndexMemory } from '../registry/memory-estimate.ts';
 import type { Registration } from '../registry/records.ts';
 import type { RegistryState } from '../registry/registry-state.ts';
-import { membersService } from './members-service.ts';
 import { memoryBudget } from './memory-budget.ts';
 
 /** Share of `max-state-bytes` that is reserved for listed instances, so that services can update while the registry is full. */

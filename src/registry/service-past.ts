@@ -1,6 +1,7 @@
 import { type EventHistory, isFailure } from './event-history.ts';
 import type { ListedService } from './listed-service.ts';
 import type { Instance, RegistryEvent } from './machine.ts';
+import { membersService } from './members-service.ts';
 import type { Problem } from './overview.ts';
 import type { Environment } from './records.ts';
 import { type Pace, type Sliced, sorting } from './slices.ts';
@@ -113,7 +114,8 @@ export function* findingFailuresOf(
 function isStop(event: RegistryEvent): boolean {
   const { type, instance, previous } = event;
   if (previous?.status !== 'up') return false;
-  if (type === 'deregistered') return isShortLife(event);
+  // A member deregisters only when an operator stops or drains it.
+  if (type === 'deregistered') return instance.registration.name !== membersService && isShortLife(event);
   const isSameVersion = instance.registration.version === previous.registration.version;
   return instance.status === 'unhealthy' || (instance.leaseId !== previous.leaseId && isSameVersion);
 }

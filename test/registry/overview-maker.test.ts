@@ -558,6 +558,19 @@ test('has the time at which instances began to fail again and again, also hours 
   expect(failing()).toEqual([['flapping', '2023-11-14T23:15:20.000Z']]);
 });
 
+test('does not take planned restarts of members for failures, but reports their crashes', () => {
+  for (let i = 0; i < 4; i++) {
+    machine.register('manifest', 'manifest-a');
+    machine.pass(5_000);
+    machine.deregister('manifest', 'manifest-a');
+    machine.pass(1_000);
+  }
+  machine.register('manifest', 'manifest-a');
+  expect(problems()).toEqual([]);
+  for (let i = 0; i < 3; i++) machine.register('manifest', 'manifest-a');
+  expect(problems()).toEqual([['manifest', 'flapping']]);
+});
+
 test('does not take several deployments within minutes for failures', () => {
   for (const version of ['1.0.0', '1.1.0', '1.0.0', '1.1.1']) {
     machine.pass(13_000);
