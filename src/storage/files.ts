@@ -331,10 +331,13 @@ function lockedError(directory: string, cause: unknown): StorageLockedError {
   );
 }
 
-/** @throws StorageLockedError if another process uses the data directory */
-export async function refuseIfLocked(directory: string): Promise<void> {
-  // LevelDB takes its lock before it finds that it may not open what is there, and changes nothing then.
-  const probe = new Level(join(directory, databaseFolder), { createIfMissing: false, errorIfExists: true });
+/**
+ * @param folder has the lock file, or a link to it. LevelDB begins a new LOG there.
+ * @throws StorageLockedError if another process uses the data directory
+ */
+export async function refuseIfLocked(directory: string, folder = join(directory, databaseFolder)): Promise<void> {
+  // LevelDB takes its lock before it finds that it may not open what is there.
+  const probe = new Level(folder, { createIfMissing: false, errorIfExists: true });
   try {
     await probe.open();
   } catch (error) {

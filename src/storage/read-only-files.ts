@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs';
-import { open } from 'node:fs/promises';
-import { join } from 'node:path';
+import { mkdtemp, open, rm, symlink } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { basename, join, resolve } from 'node:path';
 import { type DataFile, DiskFiles, type Files, lockPath, refuseIfLocked } from './files.ts';
 
 /**
@@ -18,8 +19,18 @@ export class ReadOnlyFiles implements Files {
   }
 
   async lock(): Promise<void> {
+    const lock = resolve(this.place, lockPath);
     // The check would create a missing lock file.
-    if (existsSync(join(this.place, lockPath))) await refuseIfLocked(this.place);
+    if (!existsSync(lock)) return;
+    // The check writes beside the lock file, so it uses a link. Without a temporary folder, it is still needed.
+    let folder: string | undefined;
+    try {
+      folder = await mkdtemp(join(tmpdir(), 'manifest-'));
+      await symlink(lock, join(folder, basename(lock)));
+    } catch {
+      return await refuseIfLocked(this.place);
+    }
+    await refuseIfLocked(this.place, folder).finally(() => rm(folder, { recursive: true }));
   }
 
   /** A copy of a directory can lack empty folders. */

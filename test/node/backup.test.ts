@@ -1,7 +1,9 @@
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { afterEach, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
 import {
   BackupError,
   backUpDirectory,
@@ -292,12 +294,20 @@ describe('a backup file', () => {
     const storage = new DurableStorage(new DiskFiles(data));
     await storage.open();
     await storage.initialise(identity, membership);
-    await expect(backUpDirectory(data)).rejects.toThrow('Another process uses the data directory');
-    expect((await run(['snapshot', 'inspect', data])).err).toContain('Stop it first.');
     await storage.close();
-    // LevelDB begins a new LOG, which nobody reads, when its lock is checked.
-    const names = () => readdirSync(data, { recursive: true, encoding: 'utf8' }).filter((name) => !/LOG/.test(name));
+    // The lock of a file excludes only other processes.
+    const script = `new (require('level').Level)(process.argv[1]).open().then(() => process.stdin.pipe(process.stdout))`;
+    const member = spawn(process.execPath, ['-e', script, join(data, 'history')]);
+    onTestFinished(() => void member.kill());
+    member.stdin.write('locked');
+    await once(member.stdout, 'data');
+    for (const name of ['LOG', 'LOG.old']) rmSync(join(data, 'history', name));
+    const names = () => readdirSync(data, { recursive: true, encoding: 'utf8' });
     const before = names();
+    await expect(backUpDirectory(data)).rejects.toThrow(`Another process uses the data directory ${data}.`);
+    expect((await run(['snapshot', 'inspect', data])).err).toContain('Stop it first.');
+    member.kill();
+    await once(member, 'exit');
     await backUpDirectory(data);
     expect(names()).toEqual(before);
     rmSync(join(data, 'history'), { recursive: true });
@@ -312,7 +322,7 @@ describe('a backup file', () => {
     await storage.initialise(identity, membership);
     await storage.close();
     // New files would belong to root, and the member could not start with them.
-    const names = () => readdirSync(data, { recursive: true, encoding: 'utf8' }).filter((name) => !/LOG/.test(name));
+    const names = () => readdirSync(data, { recursive: true, encoding: 'utf8' });
     const before = names();
     await expect(restoreBackup(file, data, Date.now())).rejects.toThrow(/has the data of .* Move it away/);
     writeFileSync(join(data, 'member.json'), 'damaged');
