@@ -9,6 +9,7 @@ import { type OptionSpec, optionTable } from '../config/option-table.ts';
 import type { MemberOptions } from '../config/options.ts';
 import { secretFileIn } from '../config/secret-files.ts';
 import { removeCommand } from '../node/advice-text.ts';
+import { unlessInPeers } from '../node/known-members.ts';
 import type { Member } from '../node/member.ts';
 import { isNewLearner, memberRoleOf } from '../node/membership-keeper.ts';
 import { sharedOptions } from '../node/shared-options.ts';
@@ -162,9 +163,7 @@ export class Inviter {
       throw new Error(`The name ${nodeId} was used before. Choose another --node-id, or omit it.`);
     const { membership } = this.#member.status();
     // A founder can have an entry without an address.
-    const joined = membership.joined.filter(
-      ({ id, address, isConfigured }) => address && !(isConfigured && options.peers.has(id)),
-    );
+    const joined = unlessInPeers(membership.joined, (id) => options.peers.has(id)).filter(({ address }) => address);
     const addresses = new Map([...options.peers, ...joined.map(({ id, address }) => [id, address] as const)]);
     const members = [...addresses].filter(([id]) => isMember(membership, id));
     const [owner] = members.find(([id, taken]) => taken === address && id !== replaces) ?? [];

@@ -12,7 +12,7 @@ import {
   rejoiningAdvice,
   type UnconnectedPeer,
 } from './founding-advice.ts';
-import { areSameFounders, directoriesOf, isSameDirectory, KnownMembers } from './known-members.ts';
+import { areSameFounders, directoriesOf, isSameDirectory, KnownMembers, unlessInPeers } from './known-members.ts';
 
 export interface FoundingSettings {
   readonly self: Founder;
@@ -150,7 +150,7 @@ export class Founding {
     const recent = this.#recent(nowMs);
     const isElsewhere = (id: NodeId) => !configured.includes(id) || recent.get(id)?.joins;
     const founders = this.#members.founders.filter(({ id }) => isElsewhere(id));
-    const joined = this.#members.joined.filter(({ id, isConfigured }) => !isConfigured || isElsewhere(id));
+    const joined = unlessInPeers(this.#members.joined, (id) => !isElsewhere(id));
     const latest = new Map([...founders, ...joined].map((member) => [member.id, { address: '', ...member }]));
     for (const [id, peer] of recent) {
       // A member is not where another process with its name runs.

@@ -132,6 +132,14 @@ export function directoriesOf(founders: readonly Founder[], membership: Membersh
   return [...founders.filter((founder) => !joined.some(({ id }) => id === founder.id)), ...joined];
 }
 
+/** Omits addresses that only come from the leader's `--peers`, if this member has its own: they can differ for each member. */
+export function unlessInPeers(
+  joined: readonly JoinedMember[],
+  isInPeers: (id: NodeId) => boolean,
+): readonly JoinedMember[] {
+  return joined.filter(({ id, isConfigured }) => !(isConfigured && isInPeers(id)));
+}
+
 export function isSameDirectory(one: Founder, other: Founder | undefined): boolean {
   return one.id === other?.id && one.incarnation === other.incarnation;
 }

@@ -36,3 +36,11 @@ test('refuses to replace a member that waits for its first vote', async () => {
   const joined = [{ id: 'd', incarnation: '', address: '', role: 'returning' } as const];
   expect((await admission({ learners: ['d'], joined }, 'd'))?.options).toMatchObject({ replaces: 'd', role: 'voter' });
 });
+
+test.each([
+  [true, 'b.test:8503'],
+  [false, 'stored-b.test:8503'],
+])('--peers wins only over an address from the --peers of the leader (%s)', async (isConfigured, b) => {
+  const joined = ['b', 'c'].map((id) => ({ id, incarnation: '', address: `stored-${id}.test:8503`, isConfigured }));
+  expect((await admission({ joined }))?.peers).toEqual({ b, c: 'stored-c.test:8503' });
+});

@@ -714,3 +714,18 @@ describe('a member that was alone, and starts together with another one that was
     expect(starting({}).isServing(listenMs)).toBe(true);
   });
 });
+
+test.each([
+  [true, ['c']],
+  [false, ['b', 'c']],
+])('--peers wins only over an address from the --peers of the leader (%s)', (isConfigured, stored) => {
+  const founding = member({ configured: ['a', 'b'], founders: firstDisks, hasVoted: true });
+  const joined = disks('b1', 'c1').map((each) => ({ ...each, address: 'stored.test:1', isConfigured }));
+  founding.applied(9, { ...initialMembership(ids), joined });
+  expect(
+    founding
+      .unconfigured(0)
+      .map(({ id }) => id)
+      .sort(),
+  ).toEqual(stored);
+});

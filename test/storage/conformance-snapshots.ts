@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { checksum } from '../../src/codec/checksum.ts';
 import type { DurableStorage } from '../../src/storage/durable-storage.ts';
 import type { Lives } from './lives.ts';
-import { append, entries, entry, hardState, readAll, snapshotAt, staged, textOf } from './samples.ts';
+import { append, entries, entry, hardState, membership, readAll, snapshotAt, staged, textOf } from './samples.ts';
 
 export function describeSnapshots(lives: () => Lives): void {
   const eitherWay = () => [() => lives().reopenAfterCrash(), () => lives().reopen()];
@@ -15,6 +15,14 @@ export function describeSnapshots(lives: () => Lives): void {
     storage.write({ hardState: hardState(term, null, commitIndex), entries: [], snapshot: snapshotAt(index, term) });
 
   describe("a member's own snapshot", () => {
+    it('keeps that an address is from the --peers of the leader', async () => {
+      const { storage } = await withTen();
+      const joined = [{ id: 'b', incarnation: 'b1', address: 'b.test:1', isConfigured: true }];
+      const meta = { ...snapshotAt(8), membership: { ...membership, joined } };
+      await storage.commitSnapshot(await staged(storage, meta, 'state at 8'), 5);
+      expect((await lives().reopen()).opened.restored.snapshot.membership.joined).toEqual(joined);
+    });
+
     it('becomes current when it is committed, and the log keeps a tail behind it', async () => {
       const { storage } = await withTen();
       const writer = await staged(storage, snapshotAt(8), 'state at 8');

@@ -175,3 +175,10 @@ it('an entry that is encoded for two followers is left as it was', () => {
   expect(decodeBatch(encode(request, request)).messages).toStrictEqual([request, request]);
   expect(entry).toStrictEqual({ index: 1, term: 1, kind: 'command', data: Buffer.from('payload') });
 });
+
+it('a snapshot that is sent keeps that an address is from the --peers of the leader', () => {
+  const chunk = chunkOf(new Uint8Array(1));
+  const joined = [{ id: 'a', incarnation: 'a1', address: 'a.test:1', isConfigured: true }];
+  const snapshot = { ...chunk.snapshot, membership: { ...chunk.snapshot.membership, joined } };
+  expect(decodeBatch(encode({ ...chunk, snapshot })).messages).toMatchObject([{ snapshot }]);
+});
