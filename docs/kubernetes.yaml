@@ -142,4 +142,5 @@ spec:
     - metadata: { name: backups }
       spec:
         accessModes: [ReadWriteOnce]
-        resources: { requests: { storage: 4Gi } }
+        # 24 backups of 100 MB, and as many of the earlier cluster after a restore.
+        resources: { requests: { storage: 8Gi } }

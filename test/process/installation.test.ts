@@ -192,3 +192,12 @@ test.runIf(process.platform === 'linux')('the pods of the StatefulSet follow eac
   expect((await call(cluster.url(2), 'POST', '/v1/services', registration('web', 'a'), { headers })).status).toBe(201);
   await cluster.sameState();
 });
+
+test('the backup volume of a pod holds the backups of two clusters, as after a restore', () => {
+  const [, backupMb] = /^\| 100,000 \|.* (\d+) MB \|$/m.exec(documentation) ?? [];
+  const [, kept] = /keeps the last (\d+)/.exec(documentation) ?? [];
+  const manifests = readFileSync(join(projectDirectory, 'docs/kubernetes.yaml'), 'utf8');
+  const [, volumeGi] = /metadata: \{ name: backups \}.*?storage: (\d+)Gi/s.exec(manifests) ?? [];
+  // A new backup is saved before the oldest one is deleted.
+  expect(Number(volumeGi) * 2 ** 30).toBeGreaterThan((2 * Number(kept) + 1) * Number(backupMb) * 1e6);
+});
