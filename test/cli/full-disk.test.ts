@@ -35,3 +35,11 @@ test('join finds a full disk before it uses up the invitation', async (context) 
   expect([code, err]).toEqual([1, expect.stringContaining(`cannot write to the data directory ${data}: ENOSPC`)]);
   expect(readdirSync(data)).toEqual([]);
 });
+
+test('doctor leaves no empty bundle', async (context) => {
+  const place = smallDisk(context);
+  fill(place);
+  const { err } = await run(['doctor', '--url', 'http://127.0.0.1:1', '--bundle', join(place, 'bundle.json')]);
+  expect(err).toMatch(/--bundle .*ENOSPC/);
+  expect(readdirSync(place)).toEqual(['filler']);
+});

@@ -1,4 +1,4 @@
-import { statSync } from 'node:fs';
+import { lstatSync, rmSync, statSync } from 'node:fs';
 import { readFile, writeFile } from 'node:fs/promises';
 import type { Command } from 'commander';
 import { clusterOf, type Finding, findingsOf } from '../checks.ts';
@@ -78,6 +78,8 @@ async function writeBundle(file: string, findings: readonly Finding[], views: re
     }
     await writeFile(file, `${toJson(bundle, 2)}\n`);
   } catch (error) {
+    // A part of a bundle is useless. A device or a link must stay.
+    if ((error as NodeJS.ErrnoException).syscall === 'write' && lstatSync(file).isFile()) rmSync(file);
     throw new CommandError(`--bundle "${file}": ${(error as Error).message}`, exitCodes.usage);
   }
 }
