@@ -47,3 +47,16 @@ export function replaceAdvice(ids: readonly NodeId[]): string {
       : 'stop them, and use the printed commands instead, with empty data directories';
   return `replace ${names(ids)}, which loses no data: run ${commands} on another member. Then ${steps}.`;
 }
+
+/**
+ * The first thing to try. The caller completes the sentence with the alternative.
+ * @param replaced members that have other data directories now
+ * @param inMemory a member that never had a directory
+ */
+export function putBackOr(replaced: readonly NodeId[], inMemory?: NodeId): string {
+  const ids = replaced.filter((id) => id !== inMemory);
+  if (ids.length === 0) return `With --storage memory, ${inMemory} loses its data when it stops. To continue,`;
+  return ids.length === 1
+    ? `If you have the latest data directory of ${names(ids)}, for example on a disk that is not mounted, stop ${names(ids)}, put the directory back, and start ${names(ids)}. Otherwise,`
+    : `If you have the latest data directories of ${names(ids)}, for example on disks that are not mounted, stop these members, put the directories back, and start them. Otherwise,`;
+}

@@ -3,7 +3,7 @@ import type { Founder, Membership, NodeId } from '../raft/types.ts';
 import { wasRemoved } from '../registry/next-step.ts';
 import { rebuildAdvice } from '../storage/failures.ts';
 import type { ConnectionProblem, Introduction } from '../transport/transport.ts';
-import { inviteAdvice, names, removeCommand, replaceAdvice } from './advice-text.ts';
+import { inviteAdvice, names, putBackOr, removeCommand, replaceAdvice } from './advice-text.ts';
 import { areSameFounders, directoriesOf } from './known-members.ts';
 import {
   keepDataAdvice,
@@ -37,6 +37,8 @@ export interface Situation {
   /** Wants to be added to a running cluster. */
   readonly joins: boolean;
   readonly rejoins?: boolean | undefined;
+  /** This member, if it has `--storage memory`. */
+  readonly inMemory?: NodeId | undefined;
   /** The latest that this member knows; `null` in a new data directory. */
   readonly membership: Membership | null;
   /** Empty in a new data directory. */
@@ -56,13 +58,6 @@ export const listeningAdvice =
 
 export const rejoiningAdvice = (id: NodeId) =>
   `${id} lost its data, and asks the leader to add it again. If this takes longer than a minute, check that no other process uses the name ${id}, and read the log of the leader.`;
-
-/** @param ids members that have other data directories now */
-function putBack(ids: readonly NodeId[]): string {
-  return ids.length === 1
-    ? `If you have the latest data directory of ${names(ids)}, for example on a disk that is not mounted, stop ${names(ids)}, put the directory back, and start ${names(ids)}.`
-    : `If you have the latest data directories of ${names(ids)}, for example on disks that are not mounted, stop these members, put the directories back, and start them.`;
-}
 
 /** Nobody can tell which of two clusters with the same names has the right data. The one with a majority need not be it. */
 function mistakenClusterAdvice(majority: readonly NodeId[], others: readonly NodeId[]): string {
@@ -89,7 +84,8 @@ export function adviceToNewMember(situation: Situation): string {
   );
 }
 
-function adviceToJoiningMember({ self, configured, rejoins, founders, heard, unconnected }: Situation): string {
+function adviceToJoiningMember(situation: Situation): string {
+  const { self, configured, rejoins, founders, heard, unconnected, inMemory } = situation;
   const members = [...heard].filter(([, { founded }]) => founded);
   const others = configured.filter((id) => id !== self.id);
   const isUsed = members.some(([, peer]) => {
@@ -101,7 +97,7 @@ function adviceToJoiningMember({ self, configured, rejoins, founders, heard, unc
     if (isMemberStill && rejoins) {
       return `${self.id} lost its data, and rejoins when the other members have a leader. Start them. If half of the members or more are lost for good, see "Back up and restore" in docs/operations.md.`;
     }
-    const start = isMemberStill ? `${putBack([self.id])} Otherwise, start` : 'Start';
+    const start = isMemberStill ? `${putBackOr([self.id], inMemory)} start` : 'Start';
     const remove = isMemberStill ? ` ${removeCommand(self.id)} on another member removes the lost one.` : '';
     return `The cluster already had a member ${self.id} with another data directory, and names are not used twice. ${start} this member with an empty data directory and another --node-id.${remove}`;
   }
@@ -144,14 +140,14 @@ function adviceOnLostData(
   replaced: readonly NodeId[],
   running: readonly NodeId[],
   voters: readonly NodeId[],
-  unconnected: Situation['unconnected'],
+  { unconnected, inMemory }: Situation,
 ): string {
   const remaining = voters.filter((id) => !replaced.includes(id));
   if (remaining.length * 2 > voters.length) {
     const stopped = stoppedPeers(unconnected, replaced).filter((id) => voters.includes(id));
     const first = stopped.length === 0 ? '' : `, so first start ${names(stopped)}`;
     const works = `The cluster works without ${names(replaced)} while a majority of the members takes part${first}.`;
-    return `${works} ${putBack(replaced)} Otherwise, ${replaceAdvice(replaced)}`;
+    return `${works} ${putBackOr(replaced, inMemory)} ${replaceAdvice(replaced)}`;
   }
   const [run, directories, them] =
     running.length === 1 ? ['runs', 'its data directory', 'it'] : ['run', 'their data directories', 'them'];
@@ -160,7 +156,7 @@ function adviceOnLostData(
       ? `stop ${running[0]}, move the data directory of ${running[0]} away instead of emptying it, and run "chora-manifest recover --from OLD-DIRECTORY --data-dir NEW-DIRECTORY" before you start ${running[0]}.`
       : 'do not empty the data directories of the other members, but move them away, and restore the one with the newest data. See "Back up and restore" in docs/operations.md.';
   return (
-    `${names(running)} still ${run} with the data of the old cluster. ${putBack(replaced)} Otherwise, to keep the registrations, ${keepData} ` +
+    `${names(running)} still ${run} with the data of the old cluster. ${putBackOr(replaced, inMemory)} to keep the registrations, ${keepData} ` +
     `To begin without them, ${rebuildAdvice} If you are already rebuilding it, stop ${names(running)}, empty ${directories}, and start ${them} again.`
   );
 }
@@ -184,7 +180,8 @@ function displaced({ self, founders, heard, displacedBy }: Situation): string | 
   return `${self.id} had another data directory in the cluster of ${names(displacedBy)}, which continues. This member cannot take part.${missing} ${keepDataAdvice(self.id)}`;
 }
 
-function otherCluster({ self, configured, heard, unconnected, displacedBy }: Situation): string | null {
+function otherCluster(situation: Situation): string | null {
+  const { self, configured, heard, displacedBy } = situation;
   // A peer with a membership has data, also while it does not serve clients.
   const founded = [...heard].filter(
     ([, { founded, founders, membership }]) =>
@@ -209,7 +206,7 @@ function otherCluster({ self, configured, heard, unconnected, displacedBy }: Sit
     const replaced = [...new Set([...voters, self.id])].filter((id) => {
       return id === self.id || (heard.get(id)?.incarnation ?? incarnationIn(known, id)) !== incarnationIn(known, id);
     });
-    const advice = `${found} This member cannot take part. ${adviceOnLostData(replaced, running, voters, unconnected)}`;
+    const advice = `${found} This member cannot take part. ${adviceOnLostData(replaced, running, voters, situation)}`;
     if (displacedBy.length > 0) return `${advice} ${keepDataAdvice(self.id)}`;
     if (configured.length > 1) return advice;
     return `${advice} To begin a new cluster of ${self.id} alone, stop ${names(running)}, and restart ${self.id}.`;
@@ -347,7 +344,7 @@ export function adviceToMember(situation: Situation): string | null {
       );
     }
     const join = `stop ${self.id}, and start it with an empty data directory and --join true.`;
-    return `This data directory is from another cluster than the one of ${names(elsewhere)}. ${mistakenClusterAdvice(elsewhere, [self.id])} ${putBack([self.id])} Otherwise, ${isReplaced ? replaceAdvice([self.id]) : join}`;
+    return `This data directory is from another cluster than the one of ${names(elsewhere)}. ${mistakenClusterAdvice(elsewhere, [self.id])} ${putBackOr([self.id], situation.inMemory)} ${isReplaced ? replaceAdvice([self.id]) : join}`;
   }
   // This member has old data, also if it does not vote.
   const withOldData = [...new Set([self.id, ...running])];
@@ -381,7 +378,7 @@ export function adviceToMember(situation: Situation): string | null {
       ? `the data of another cluster and cannot take part. ${mistakenClusterAdvice(running, elsewhere)}`
       : `${directories} and cannot take part.`;
     const trial = waiting.length > 0 ? ` ${trialAdvice(waiting)}` : '';
-    return `${names(ids)} started with ${found}${trial} ${adviceOnLostData(ids, [self.id], voters, unconnected)}`;
+    return `${names(ids)} started with ${found}${trial} ${adviceOnLostData(ids, [self.id], voters, situation)}`;
   }
   // Others can be members of a cluster from before a backup was restored.
   const isExpected = (id: NodeId) => members.includes(id) || configured.includes(id);

@@ -97,6 +97,7 @@ export class FoundingDriver {
         joins: joins || opened.damage !== undefined,
         role: settings.role === 'voter' ? undefined : settings.role,
         rejoins: settings.rejoins,
+        isInMemory: storage.backend === 'memory',
         recentMs: Math.max(recentMs, recentIntervals * raftHeartbeatMs),
         listensUntilMs: host.nowMs() + listenMs,
         // The timeout is random and up to twice as long. A member that continues after a pause may be slow.

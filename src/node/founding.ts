@@ -26,6 +26,8 @@ export interface FoundingSettings {
   readonly role?: LearnerRole | undefined;
   /** A new data directory takes the place of the one that a running cluster has under this name. */
   readonly rejoins?: boolean | undefined;
+  /** Whether the data is lost when this member stops. */
+  readonly isInMemory?: boolean | undefined;
   /** How long an introduction proves that its sender is running. */
   readonly recentMs: number;
   /** When a member that is alone has listened for others. */
@@ -375,8 +377,9 @@ export class Founding {
     const isWaiting = isWrong || (this.#isReplaced && !this.#isFounded);
     const heard = isWaiting ? this.#heard : this.#recent(nowMs);
     const known = { self, configured, joins, founders, membership, heard, unconnected, silent, active, displacedBy };
-    if (this.#hasCluster(nowMs)) return adviceToMember({ ...known, generation });
-    return adviceToNewMember({ ...known, rejoins: this.#mayRejoin });
+    const inMemory = this.#settings.isInMemory ? self.id : undefined;
+    if (this.#hasCluster(nowMs)) return adviceToMember({ ...known, inMemory, generation });
+    return adviceToNewMember({ ...known, inMemory, rejoins: this.#mayRejoin });
   }
 
   #recent(nowMs: number): ReadonlyMap<NodeId, HeardIntroduction> {
