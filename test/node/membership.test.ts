@@ -415,7 +415,7 @@ test('the replacement of a misspelled member gets no vote, and the status says w
 test('a member that stores its data in memory is not advised to put its directory back', async () => {
   await founded();
   await cluster.stop('c');
-  cluster.disks.set('c', new MemoryDisk());
+  cluster.disks.set('c', Object.assign(new MemoryDisk(), { kind: 'memory' }));
   await cluster.start('c');
   await expect.poll(adviceOf('c'), { timeout: 10_000 }).toMatch(/--storage memory.* To continue, replace c/);
   expect(await adviceOf('c')()).not.toContain('put the directory back');

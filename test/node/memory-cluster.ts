@@ -22,6 +22,13 @@ export class MemoryDisk extends FaultyFiles {
     this.#contents = files.contents;
   }
 
+  /** What the member takes it for. */
+  kind = 'disk';
+
+  override get backend(): string {
+    return this.kind;
+  }
+
   copy(): ReadonlyMap<string, Buffer> {
     return new Map([...this.#contents].map(([path, { bytes }]) => [path, Buffer.from(bytes)]));
   }

@@ -56,7 +56,7 @@ export const membershipMutations: readonly Mutation[] = [
     problem: null,
     title: 'A replaced member leaves before its replacement votes',
     file: 'src/node/membership-keeper.ts',
-    search: '    if (isReplica) return false;\n',
+    search: '    if (isReplica || isNewLearner(membership, old)) return false;\n',
     replacement: '    if (old !== status.id) {\n      this.#remove(old, membership);\n      return true;\n    }\n',
     caughtBy,
   },
