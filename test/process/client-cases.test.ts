@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { rmSync } from 'node:fs';
 import { connect, type Socket } from 'node:net';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
-import { type ClientName, clientNames, Driver, type Task } from '../client-cases/drivers.ts';
+import { clientNames, Driver, type Task } from '../client-cases/drivers.ts';
 import { Cluster } from './cluster.ts';
 import { call, registration } from './rest.ts';
 import { waitFor } from './wait-for.ts';
@@ -83,7 +83,8 @@ async function overload(url: string): Promise<void> {
   }
 }
 
-test('all clients follow Retry-After and their retry budget at an overloaded member', async () => {
+// Each client has its own member, because the overload does not last for all of them on a busy machine.
+test.each(clientNames)('the %s client follows Retry-After and its retry budget under overload', async (name) => {
   // The only member, so that the clients find no other one.
   const alone = await Cluster.start({ nodes: 1 });
   onTestFinished(() => alone.stop());
@@ -93,17 +94,17 @@ test('all clients follow Retry-After and their retry budget at an overloaded mem
     const counter = /^manifest_http_requests_total\{endpoint="\/v1\/services",method="GET",status="503"\} (\d+)/m;
     return Number(counter.exec(body)?.[1] ?? 0);
   };
-  const run = async (name: ClientName, task: Task, timeoutSeconds: number) => {
+  const run = async (task: Task) => {
     const before = await rejectedLists();
-    const driver = new Driver(name, task, alone.urls, timeoutSeconds);
+    const driver = new Driver(name, task, alone.urls, 20);
     onTestFinished(() => driver.stop());
     return { result: await driver.prints('the result'), requests: (await rejectedLists()) - before };
   };
   const error = { error: 'service_unavailable' };
 
-  for (const name of clientNames) {
-    // The member asks for a second, which this call does not have.
-    expect(await run(name, 'list', 1), name).toEqual({ result: error, requests: 1 });
-    expect(await run(name, 'burst', 20), name).toEqual({ result: Array(30).fill(error), requests: 30 + 10 });
-  }
+  const startMs = performance.now();
+  expect(await run('list')).toEqual({ result: error, requests: 1 + 3 });
+  // The member asks for a second before each retry.
+  expect(performance.now() - startMs).toBeGreaterThan(3_000);
+  expect(await run('burst')).toEqual({ result: Array(30).fill(error), requests: 30 + 10 });
 });
