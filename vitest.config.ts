@@ -17,6 +17,16 @@ const isolated = [
   'test/transport/listen-address',
 ].map((path) => `${path}.test.ts`);
 
+/** They start members and browsers, which takes three quarters of the CPU time of all tests. */
+const withProcesses = 'test/{process,ui}/**/*.test.ts';
+const withoutProcesses = 'test/{*.test.ts,!(process|ui)/**/*.test.ts}';
+
+/** Those of them that `npm test` runs: the promises of the README, the contract and the quick reference. */
+const promises = [
+  ...['readme', 'quick-reference', 'python-client', 'python-testing'],
+  ...['faults', 'cold-start', 'emptied-registry', 'start-stop'],
+].map((name) => `test/process/${name}.test.ts`);
+
 /** More than there are cores: most tests wait most of the time. `test/process/cluster.ts` has ports for 24 workers. */
 const maxWorkers = Math.min(3 * availableParallelism() + 1, 20);
 
@@ -52,17 +62,16 @@ const separateProjects = (mode: string) => [
     },
   },
   isolatedProject,
-  { test: { name: 'process', include: ['test/{process,ui}/**/*.test.ts'], ...processOptions } },
+  { test: { name: 'process', include: [withProcesses], ...processOptions } },
 ];
 
 /**
- * For `npm test`. Vitest ends a worker when the next file belongs to another project, and a new one loads all modules
+ * One project, because Vitest ends a worker when the next file belongs to another one. A new worker loads all modules
  * again, which takes seconds.
  */
-const allTogether = [
-  { test: { name: 'all', include: ['test/**/*.test.ts'], exclude: isolated, ...processOptions } },
-  isolatedProject,
-];
+const together = (include: string[], exclude: string[]) => ({
+  test: { name: 'all', include, exclude, ...processOptions },
+});
 
 /**
  * The second attempt at the files that failed, one after another, on a machine that is idle by then. Real sockets, disks
@@ -98,7 +107,11 @@ const previousServers = () => {
 const projectsOf = (mode: string) => {
   if (mode === 'repeat') return repetition();
   if (mode === 'previous-servers') return previousServers();
-  return mode === 'all' ? allTogether : separateProjects(mode);
+  if (mode === 'all') return [together(['test/**/*.test.ts'], isolated), isolatedProject];
+  // These two divide all files between them.
+  if (mode === 'main') return [together([withoutProcesses, ...promises], isolated), isolatedProject];
+  if (mode === 'extended') return [together([withProcesses], promises)];
+  return separateProjects(mode);
 };
 
 export default defineConfig(({ mode }) => ({
