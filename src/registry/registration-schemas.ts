@@ -162,7 +162,9 @@ export const updateBody = z.strictObject(
     ...targetBody.shape,
     version: version.optional(),
     interfaces: z
-      .record(z.string(), z.string().nullable(), { error: 'must be an object from interface type to address or null' })
+      .record(z.string(), z.string({ error: 'must be a string or null' }).nullable(), {
+        error: 'must be an object from interface type to address or null',
+      })
       .optional()
       .describe('Interfaces to add or change. null removes an interface.'),
     metadata: z

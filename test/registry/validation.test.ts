@@ -481,3 +481,9 @@ test('a long list of mistakes does not block the member', () => {
   // It took 1 s.
   expect(process.cpuUsage(before).user).toBeLessThan(500_000);
 });
+
+test('an update with a number as an address names the field and what it needs', () => {
+  expect(() => parseUpdate({ name: 'a', id: 'b', interfaces: { REST: 9000 } })).toThrow(
+    'interfaces.REST must be a string or null',
+  );
+});
