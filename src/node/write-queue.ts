@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto';
 import type { NodeId } from '../raft/types.ts';
 import { type ClientCommand, decodeClientCommand } from '../registry/commands.ts';
 import { isErrorCode, RegistryError } from '../registry/errors.ts';
+import { sortedJson } from '../registry/json-values.ts';
 import type { ApplyOutcome, Command, CommandResult } from '../registry/machine.ts';
 import type { ForwardCommands, ForwardedError, ForwardRejected } from '../transport/transport.ts';
 import { maxEntriesMissed, overloaded, shareOf } from './proposals.ts';
@@ -258,7 +259,7 @@ export class WriteQueue {
 /** The same for the same write with the same key, at every member. */
 export function requestIdOf(write: unknown, idempotencyKey: string): string {
   return createHash('sha256')
-    .update(JSON.stringify([idempotencyKey, write]))
+    .update(sortedJson([idempotencyKey, write]))
     .digest('base64url')
     .slice(0, 22);
 }

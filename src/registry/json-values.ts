@@ -63,6 +63,16 @@ function checkKey(path: readonly string[], key: string): void {
   }
 }
 
+/** JSON that does not depend on the order of keys. Protobuf libraries send the keys of a map in another order each time. */
+export function sortedJson(value: unknown): string {
+  if (typeof value !== 'object' || value === null) return JSON.stringify(value);
+  if (Array.isArray(value)) return `[${value.map(sortedJson).join()}]`;
+  const members = Object.entries(value)
+    .filter(([, each]) => each !== undefined)
+    .map(([key, each]) => `${JSON.stringify(key)}:${sortedJson(each)}`);
+  return `{${members.sort().join()}}`;
+}
+
 /** A rejected value as an error shows it: at most one line. */
 export function shortened(value: unknown): unknown {
   if (typeof value === 'string') return value.length > 100 ? `${value.slice(0, 100)}…` : value;

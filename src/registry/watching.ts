@@ -1,4 +1,5 @@
 import { matchesAs } from './filters.ts';
+import { sortedJson } from './json-values.ts';
 import type { Instance, RegistryEvent } from './machine.ts';
 import { madeOnce } from './made-once.ts';
 import { inService } from './maintenance.ts';
@@ -70,7 +71,7 @@ function changedFields(instance: Instance, previous: Instance, gone: boolean): r
   if (instance.leaseId !== previous.leaseId) changed.push('lease_id');
   const [after, before] = [instance.registration, previous.registration];
   for (const field of ['version', 'interfaces', 'metadata', 'ttl'] as const) {
-    if (after !== before && JSON.stringify(after[field]) !== JSON.stringify(before[field])) changed.push(field);
+    if (after[field] !== before[field] && sortedJson(after[field]) !== sortedJson(before[field])) changed.push(field);
   }
   const [now, then] = [instance.maintenance ?? inService, previous.maintenance ?? inService];
   for (const field of ['draining', 'weight'] as const) if (now[field] !== then[field]) changed.push(field);

@@ -74,6 +74,12 @@ describe('a registration with an idempotency key', () => {
     expect(await registry.register({ ...record('one'), lease_id: 7 }, options)).toEqual(first);
   });
 
+  test('is the same if the keys of its metadata have another order, as in each protobuf message of Go or Python', async () => {
+    const first = await world.registry.register({ ...record('one'), metadata: { a: 1, b: [{ c: 1, d: 2 }] } }, options);
+    const again = await world.registry.register({ ...record('one'), metadata: { b: [{ d: 2, c: 1 }], a: 1 } }, options);
+    expect(again).toEqual(first);
+  });
+
   test('is another one if its content or its key differs', async () => {
     const results = [
       await world.registry.register(record('one'), options),
@@ -113,6 +119,15 @@ test('an update that changed nothing keeps the revision, and undoes no newer one
   expect(world.machine.state.revision).toBe(revision);
   await registry.update({ ...target, version: '2.0.0' });
   expect(await update()).toMatchObject({ version: '2.0.0' });
+});
+
+test('an update undoes no newer one when it arrives again with its keys in another order', async () => {
+  const { registry } = world;
+  await registry.register(record('one'));
+  await registry.update({ ...target, metadata: { a: 1, b: 1 } }, { idempotencyKey: 'a1b2' });
+  await registry.update({ ...target, metadata: { a: 2 } });
+  const again = await registry.update({ ...target, metadata: { b: 1, a: 1 } }, { idempotencyKey: 'a1b2' });
+  expect(again.metadata).toEqual({ a: 2, b: 1 });
 });
 
 test('simultaneous updates of one instance all succeed, each with one entry', async () => {

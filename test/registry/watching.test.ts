@@ -83,6 +83,15 @@ test('a change of one service is no topic of those who watch another (watch fan-
   expect(topicsOf(event)).not.toContain(topicsFor({ services: ['api'] })[0]);
 });
 
+test('metadata with its keys in another order has not changed', () => {
+  const event = change(
+    'updated',
+    instance({ owner: 'a', region: 'b' }, 'up', 2),
+    instance({ region: 'b', owner: 'a' }, 'up', 1),
+  );
+  expect(toChangeEvent(event, {}).record.changed).toEqual(['lease_id']);
+});
+
 test('a change names what differs, and is one object for all who watch', () => {
   const event = change('updated', instance({ owner: 'b' }, 'up', 2), instance({ owner: 'a' }, 'unhealthy', 1));
   expect(toChangeEvent(event, {}).record.changed).toEqual(['status', 'lease_id', 'metadata']);

@@ -58,6 +58,16 @@ class Registry(unittest.TestCase):
         headers = {"content-type": "application/json", "idempotency-key": ""}
         self.assertEqual([api.respond("POST", "/v1/services", headers, body).status for _ in range(2)], [201, 200])
 
+    def test_a_repeated_write_can_have_its_keys_in_another_order(self) -> None:
+        api = RestApi(State())
+        headers = {"content-type": "application/json", "idempotency-key": "a1b2"}
+        record = b'{"name": "a", "id": "a-1", "version": "1.0.0", "interfaces": {"CLI": "a"}, "metadata": %s}'
+        bodies = (record % b'{"a": 1, "b": 1}', record % b'{"b": 1, "a": 1}')
+        self.assertEqual([api.respond("POST", "/v1/services", headers, body).status for body in bodies], [201, 201])
+        for metadata in (b'{"a": 2, "b": 2}', b'{"a": 3}', b'{"b": 2, "a": 2}'):
+            reply = api.respond("PATCH", "/v1/services/a/a-1", headers, b'{"metadata": %s}' % metadata)
+        self.assertEqual(reply.body["metadata"], {"a": 3, "b": 2})
+
     def test_an_asterisk_matches_each_entity_tag(self) -> None:
         request = urllib.request.Request(f"{self.registry.url}/v1/services", headers={"If-None-Match": "*"})
         with self.assertRaises(urllib.error.HTTPError) as caught:

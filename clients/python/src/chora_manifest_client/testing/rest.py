@@ -162,10 +162,10 @@ class RestApi:
             raise invalid("idempotency-key", "must be ASCII text, such as a UUID")
         if not key or method not in ("POST", "PATCH", "DELETE") or path == ["heartbeats"]:
             return operations[method](call)
-        content = call.json() if method == "POST" else call.body
-        if isinstance(content, dict):
+        content = call.json()
+        if method == "POST" and isinstance(content, dict):
             content = {**content, "lease_id": None}  # a repeated registration can have a lease
-        write = (self.state.identity, key, method, *call.path, repr(content))
+        write = (self.state.identity, key, method, *call.path, json.dumps(content, sort_keys=True))
         if write not in self._carried_out:
             self._carried_out[write] = operations[method](call)
             return self._carried_out[write]
