@@ -75,8 +75,13 @@ export function sortedJson(value: unknown): string {
 
 /** A rejected value as an error shows it: at most one line. */
 export function shortened(value: unknown): unknown {
-  if (typeof value === 'string') return value.length > 100 ? `${value.slice(0, 100)}…` : value;
+  if (typeof value === 'string') return value.length > 100 ? beginningOf(value) : value;
   if (typeof value !== 'object' || value === null) return value;
   const json = JSON.stringify(value) ?? '';
-  return json.length > 100 ? `${json.slice(0, 100)}…` : value;
+  return json.length > 100 ? beginningOf(json) : value;
+}
+
+/** Without half of a character at its end, which strict JSON parsers reject. */
+function beginningOf(text: string): string {
+  return `${text.slice(0, 100).replace(/\p{Surrogate}$/u, '')}…`;
 }

@@ -487,3 +487,7 @@ test('an update with a number as an address names the field and what it needs', 
     'interfaces.REST must be a string or null',
   );
 });
+
+test('an error does not cut a character of a long value in half, which strict JSON parsers reject', () => {
+  expect(refusal(() => parse({ version: `${a(99)}😀` })).value).toBe(`${a(99)}…`);
+});
