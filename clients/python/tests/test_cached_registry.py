@@ -449,6 +449,19 @@ class Interrupted(Base):
         self.await_watches()
         self.assertEqual((self.ids("s"), self.ids("t")), (["s-9"], ["t-1"]), "each service by itself")
 
+    def test_a_read_that_drops_the_last_known_instances_keeps_one_that_has_just_registered(self) -> None:
+        view = service_view.ServiceView(self.client._calls, services=["s"], keep_seconds=0.0)
+        view.load("s", [{"name": "s", "id": "s-1", "status": "up"}], 10**12, self.time.now)
+        view.load("s", [], 2 * 10**12, self.time.now)
+        lock = view._lock
+
+        def register_while_the_read_waits() -> None:
+            view._lock = lock
+            view.load("s", [{"name": "s", "id": "s-9", "status": "up"}], 2 * 10**12 + 1, self.time.now)
+
+        view._lock = mock.MagicMock(**{"__enter__.side_effect": register_while_the_read_waits})
+        self.assertEqual([each["id"] for each in view.get("s")], ["s-9"])
+
     def test_a_service_that_does_not_register_again_is_gone_after_5_minutes(self) -> None:
         self.watched_ids()
         self.cache.list_services()

@@ -188,9 +188,12 @@ class ServiceView:
         if service is None:
             return ()
         service.read_at = now = self._monotonic()
-        if service.missing_since is not None and now - service.missing_since >= self._keep_seconds:
+        missing_since = service.missing_since
+        if missing_since is not None and now - missing_since >= self._keep_seconds:
             with self._lock:
-                service.replace((), service.revision)
+                # The watch may have added a new instance since.
+                if service.missing_since == missing_since:
+                    service.replace((), service.revision)
         return service.records()
 
     def all(self) -> Records:
@@ -201,7 +204,7 @@ class ServiceView:
             return records
         services = sorted(list(self._services.items()), key=lambda item: item[0])
         records = tuple(record for name, _ in services for record in self.get(name))
-        missing = [service.missing_since for _, service in services if service.missing_since is not None]
+        missing = [since for _, service in services if (since := service.missing_since) is not None]
         self._everything = (version, min(missing, default=float("inf")) + self._keep_seconds, records)
         return records
 
