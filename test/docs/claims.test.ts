@@ -1,0 +1,14 @@
+import { readFileSync } from 'node:fs';
+import { expect, test } from 'vitest';
+
+const read = (path: string) => readFileSync(new URL(`../../${path}`, import.meta.url), 'utf8');
+
+// The benchmark rewrites its tables, but not the README.
+test('the README mentions unhealthy instances under overload if the benchmark found some', () => {
+  const table = /bench:scenario mixed -->(.*?)<!-- bench end/s.exec(read('docs/performance.md'))?.[1] ?? '';
+  const [header = [], , ...rows] = (table.match(/^\|.*/gm) ?? []).map((row) => row.split('|'));
+  const column = header.indexOf(' false unhealthy ');
+  expect(column).toBeGreaterThan(0);
+  const foundSome = rows.some((row) => /[1-9]/.test(row[column] ?? ''));
+  expect(/overload.*unhealthy/.test(read('README.md'))).toBe(foundSome);
+});
