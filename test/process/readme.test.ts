@@ -101,6 +101,21 @@ test('every command line works', async () => {
   expect(said).toContain('current');
 });
 
+test('with the variables that name all members, the programs start while the first member is down', async () => {
+  const advice = text.split('\n').find((line) => line.includes('[name all members]')) ?? '';
+  const variables = Object.entries({
+    MANIFEST_URL: cluster.members.map(({ rest }) => `http://localhost:${rest}`),
+    MANIFEST_ENDPOINTS: cluster.members.map(({ grpc }) => `localhost:${grpc}`),
+  })
+    .filter(([name]) => advice.includes(name))
+    .map(([name, addresses]) => `${name}=${addresses}`);
+  await cluster.kill(0);
+  await cluster.leader();
+  for (const command of [`python3 ${join(folder, 'reports.py')}`, `node ${join(folder, 'invoices.mjs')}`]) {
+    expect(await run(`${variables.join(' ')} ${command}`)).toBe(`http://localhost:${servicePort}\n`);
+  }
+});
+
 test('no other block is there', () => {
   expect(blocks).toHaveLength(8);
 });
