@@ -12,3 +12,11 @@ test('the README mentions unhealthy instances under overload if the benchmark fo
   const foundSome = rows.some((row) => /[1-9]/.test(row[column] ?? ''));
   expect(/overload.*unhealthy/.test(read('README.md'))).toBe(foundSome);
 });
+
+test.each(['docs/clients.md', 'clients/typescript/README.md'])(
+  '%s names the oldest Node.js that npm accepts',
+  (path) => {
+    const { engines } = JSON.parse(read('clients/typescript/package.json'));
+    expect(read(path)).toContain(`Node.js ${engines.node.replace('>=', '')} and newer`);
+  },
+);
