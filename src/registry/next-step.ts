@@ -41,8 +41,10 @@ export function nextStep({ node, advice, leader, members, failures_tolerated: to
 export function stepsForUnreachable({ advice, members }: Pick<Known, 'advice' | 'members'>): readonly string[] {
   const silent = members.filter(({ reachable }) => !reachable).map(({ id }) => id);
   const steps: string[] = [];
+  // Advice on --peers lists all members, and says nothing about them.
+  const withoutLists = advice?.replace(/with the addresses of .*?\.(?= |$)/g, '');
   // A restart is not enough for a member that has lost files or has a full disk.
-  const words = advice?.split(/[.,:]?(?: |$)/) ?? [];
+  const words = withoutLists?.split(/[.,:]?(?: |$)/) ?? [];
   const named = silent.filter((id) => words.includes(id));
   // The replacement of a learner would be one more voter.
   const learners = learnersOf(members).filter((id) => silent.includes(id) && !named.includes(id));

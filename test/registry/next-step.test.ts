@@ -69,6 +69,16 @@ it('says to restart a silent member after the advice about it: free disk space d
   expect(nextStep({ ...status, members: one, advice })).toMatch(/first\. If that does not help, restart node-2\.$/);
 });
 
+it('does not refer to advice that only lists a silent member among all addresses', () => {
+  const { members, ...status } = statusOf(3, 0);
+  const one = members.map((member) => ({ ...member, reachable: member.id !== 'node-2' }));
+  const list = 'with the addresses of node-1, node-2 and node-3.';
+  const step = (advice: string) => nextStep({ ...status, members: one, advice });
+  expect(step(`--peers names only node-1. Start it ${list}`)).toContain('Restart node-2, or');
+  expect(step(`--peers lacks node-2. Start this member ${list}`)).toContain('follow this advice first');
+  expect(step(`Start it ${list} Do not restart node-2.`)).not.toContain('Restart node-2');
+});
+
 it('says that a new member does not vote yet', () => {
   const { members, ...status } = statusOf(4, 1);
   const joining = members.map((member) => ({ ...member, role: 'follower', voter: member.id !== 'node-4' }));
