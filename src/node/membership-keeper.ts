@@ -49,6 +49,9 @@ export class MembershipKeeper {
   /** Counts ticks of one term, so that neither a pause of this member nor time without a leader is held against the others. */
   #silentMs = new Map<string, number>();
 
+  /** The first entry after an operator asked to remove a voter. It counts for at most 3 seconds. */
+  #probe: { readonly key: string; readonly index: number; ticks: number } | null = null;
+
   constructor(host: MembershipHost, logger: Logger) {
     this.#host = host;
     this.#logger = logger;
@@ -147,6 +150,7 @@ export class MembershipKeeper {
     const status = this.#host.core.status();
     const { membership, progress, commitIndex } = status;
     this.#committed = { earlier: this.#committed.last, last: commitIndex };
+    if (this.#probe !== null && ++this.#probe.ticks >= 3) this.#probe = null;
     const silent = progress.flatMap(({ id, recentlyActive }) => (recentlyActive ? [] : keyOf(id, status)));
     this.#silentMs = new Map(silent.map((key) => [key, (this.#silentMs.get(key) ?? -tickMs) + tickMs]));
     if (status.role !== 'leader' || membership.learners.length === 0 || isJoint(membership)) return;
@@ -252,8 +256,26 @@ export class MembershipKeeper {
       const successor = remove === status.id ? successorOf(status, this.#host) : null;
       // Without a leader, writes would wait for an election timeout. The successor is asked next.
       if (successor !== null) this.#host.core.transferLeadership(successor);
-      else this.#remove(remove, status.membership);
+      else if (this.#othersRunNow(remove, status)) this.#remove(remove, status.membership);
     }
+  }
+
+  /**
+   * A voter that has just failed still seems active, and a removal cannot be undone without it. So a majority of the remaining
+   * voters first has to store an entry that is newer than the request.
+   */
+  #othersRunNow(id: NodeId, status: RaftStatus): boolean {
+    const { membership, progress, lastIndex } = status;
+    if (!membership.voters.includes(id)) return true;
+    const key = keyOf(id, status);
+    if (this.#probe?.key !== key) {
+      this.#probe = { key, index: lastIndex + 1, ticks: 0 };
+      this.#host.writeEntry();
+    }
+    const { index } = this.#probe;
+    const others = without(membership.voters, id);
+    const behind = progress.filter((peer) => others.includes(peer.id) && peer.matchIndex < index);
+    return behind.length * 2 < others.length;
   }
 
   /** Whether a majority of the other voters works, so that the cluster continues without this one. */

@@ -16,13 +16,14 @@ const joiner = (id: string, role?: LearnerRole): JoinedMember => ({ id, incarnat
 function leading(...joining: readonly JoinedMember[]) {
   const state = { term: 1, hasRoles: true, silent: [] as string[], hanging: '', members: membership({ voters: ids }) };
   const replaces = new Map<string, string>();
+  let lastIndex = 9;
   const status = () => {
     const progress = memberIds(state.members)
       .filter((id) => id !== 'a')
       .map((id) => ({
         id,
         mode: 'replicate',
-        matchIndex: id === state.hanging ? 1 : 9,
+        matchIndex: id === state.hanging ? 1 : lastIndex,
         recentlyActive: !state.silent.includes(id),
       }));
     const { term, members } = state;
@@ -32,7 +33,7 @@ function leading(...joining: readonly JoinedMember[]) {
       term,
       commitIndex: 9,
       stableIndex: 9,
-      lastIndex: 9,
+      lastIndex,
       membership: members,
       progress,
     } as unknown as RaftStatus;
@@ -50,7 +51,7 @@ function leading(...joining: readonly JoinedMember[]) {
       canApplyLog: () => true,
       replacedBy: (id) => replaces.get(id) ?? '',
       isDrained: () => false,
-      writeEntry: vi.fn(),
+      writeEntry: () => void lastIndex++,
     },
     pino({ level: 'silent' }),
   );
@@ -167,7 +168,7 @@ describe('a new data directory with the name of a member', () => {
 
   test('is refused after the member was removed', () => {
     const { pass, keeper, state } = leading();
-    keeper.request({ type: 'operator-request', remove: 'c', lead: '', join: null });
+    for (let i = 0; i < 2; i++) keeper.request({ type: 'operator-request', remove: 'c', lead: '', join: null });
     pass(30, 'c');
     keeper.join(joiner('c'), 'old');
     expect(state.members).toEqual(membership({ voters: ['a', 'b'] }));

@@ -42,7 +42,12 @@ function leading(
   );
   const ask = (wish: { remove?: string; lead?: string }) =>
     keeper.request({ type: 'operator-request', remove: '', lead: '', join: null, ...wish });
-  return { keeper, core, status, logger, ask };
+  /** The leader adds an entry, and these members store it. */
+  const store = (...ids: string[]) => {
+    status.lastIndex++;
+    for (const peer of progress) if (ids.includes(peer.id)) peer.matchIndex = status.lastIndex;
+  };
+  return { keeper, core, status, logger, ask, store };
 }
 
 test('refusing a member under many names does not fill the log', () => {
@@ -68,10 +73,12 @@ test('members that join and fail one after another never outvote those that work
 });
 
 test('a leader that is to be removed first hands over the leadership, so that writes do not wait for an election timeout', () => {
-  const { core, ask } = leading(['a', 'b', 'c'], { b: { matchIndex: 8 } });
+  const { core, ask, store } = leading(['a', 'b', 'c'], { b: { matchIndex: 8 } });
   ask({ remove: 'a' });
   expect(core.transferLeadership).toHaveBeenCalledWith('c');
   expect(core.changeMembership).not.toHaveBeenCalled();
+  ask({ remove: 'b' });
+  store('c');
   ask({ remove: 'b' });
   expect(core.changeMembership).toHaveBeenCalledWith(expect.objectContaining({ voters: ['a', 'c'] }));
 });
@@ -89,7 +96,7 @@ test.each([
 });
 
 test('a member that responds and stores nothing does not count for a removal, a new voter or the leadership', () => {
-  const { keeper, core, status, ask } = leading(['a', 'b', 'c'], { b: { matchIndex: 8 }, d: {} });
+  const { keeper, core, status, ask, store } = leading(['a', 'b', 'c'], { b: { matchIndex: 8 }, d: {} });
   keeper.tick();
   status.membership.learners = ['d'];
   keeper.tick();
@@ -97,6 +104,8 @@ test('a member that responds and stores nothing does not count for a removal, a 
   ask({ lead: 'b' });
   expect(core.changeMembership).not.toHaveBeenCalled();
   expect(core.transferLeadership).not.toHaveBeenCalled();
+  ask({ remove: 'b' });
+  store('c');
   ask({ remove: 'b' });
   expect(core.changeMembership).toHaveBeenCalledWith(expect.objectContaining({ voters: ['a', 'c'] }));
 });
@@ -110,6 +119,28 @@ test('a leader whose own disk hangs does not remove a member that the cluster ne
   expect(core.changeMembership).not.toHaveBeenCalled();
   ask({ remove: 'a' });
   expect(core.transferLeadership).toHaveBeenCalled();
+});
+
+test('a voter that failed a moment ago, and still seems active, does not count for a removal', () => {
+  const writeEntry = vi.fn();
+  const { core, ask, store } = leading(['a', 'b', 'c'], {}, { writeEntry });
+  ask({ remove: 'b' });
+  store('b');
+  ask({ remove: 'b' });
+  expect(core.changeMembership).not.toHaveBeenCalled();
+  expect(writeEntry).toHaveBeenCalledOnce();
+  store('c');
+  ask({ remove: 'b' });
+  expect(core.changeMembership).toHaveBeenCalledWith(expect.objectContaining({ voters: ['a', 'c'] }));
+});
+
+test('a removal that is repeated later does not rely on what the voters stored for the first one', () => {
+  const { keeper, core, ask, store } = leading(['a', 'b', 'c']);
+  ask({ remove: 'b' });
+  store('b', 'c');
+  for (let i = 0; i < 3; i++) keeper.tick();
+  ask({ remove: 'b' });
+  expect(core.changeMembership).not.toHaveBeenCalled();
 });
 
 /** `x` was removed. */
