@@ -1,5 +1,7 @@
 import { afterEach, expect, test } from 'vitest';
 import { adminGuard, adminTokenOf, writeGuard } from '../../src/api/auth.ts';
+import { memberRoles } from '../../src/registry/member-role.ts';
+import { schema } from '../../src/wire/schema.ts';
 import { operationsFor, type RestFace, startGrpc, startInFront, startInside } from './faces.ts';
 import { FakeRegistry } from './fake-registry.ts';
 import { RawClient } from './grpc-calls.ts';
@@ -80,6 +82,14 @@ test('operators change the members over gRPC, and clients do not', async () => {
   client.close();
   await grpc.close();
   expect(asked).toEqual(['invite for 3600 s in place of nobody', 'remove node-2', 'drain node-1', 'lead node-3']);
+});
+
+test.each([
+  ['Member', 'member_role'],
+  ['InviteMemberRequest', 'role'],
+])('%s.%s is an enum of all roles, so that generated clients need not guess texts', (message, field) => {
+  const values = Object.fromEntries(memberRoles.map((role, i) => [`MEMBER_KIND_${role.toUpperCase()}`, i + 1]));
+  expect(schema.lookupType(`manifest.v1.${message}`).fields[field]?.resolve().resolvedType).toMatchObject({ values });
 });
 
 test('says whether the cluster secret is missing or another one', () => {

@@ -25,7 +25,7 @@ export function adminImplementation(context: CallContext): Implementation {
       operations.invite(
         parseInvitationRequest({
           replaces: replaces || undefined,
-          role: role || undefined,
+          role,
           valid_seconds: valid_seconds || undefined,
         }),
       ),
