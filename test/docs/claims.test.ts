@@ -20,3 +20,8 @@ test.each(['docs/clients.md', 'clients/typescript/README.md'])(
     expect(read(path)).toContain(`Node.js ${engines.node.replace('>=', '')} and newer`);
   },
 );
+
+test('the examples can run beside the services of the README and of docs/clients.md', () => {
+  const port = /PORT=(\d+)/.exec(read('examples/README.md'))?.[1] ?? '';
+  for (const path of ['README.md', 'docs/clients.md']) expect(read(path)).not.toContain(port);
+});
