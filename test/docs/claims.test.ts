@@ -25,3 +25,7 @@ test('the examples can run beside the services of the README and of docs/clients
   const port = /PORT=(\d+)/.exec(read('examples/README.md'))?.[1] ?? '';
   for (const path of ['README.md', 'docs/clients.md']) expect(read(path)).not.toContain(port);
 });
+
+test('the Python README shows how to declare dependencies', () => {
+  expect(read('clients/python/README.md')).toContain('{"dependencies": [');
+});
