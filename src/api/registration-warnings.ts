@@ -1,3 +1,4 @@
+import { isLoopback } from '../registry/loopback.ts';
 import { nearestName } from '../registry/nearest-name.ts';
 import type { RegistrationBody, RegistrationWarning } from '../registry/records.ts';
 import { scrapeKeys } from './rest/prometheus-targets.ts';
@@ -48,11 +49,13 @@ function interfaceProblems(type: string, address: string, isRemote: boolean): st
   if (usual !== undefined && usual !== type) {
     problems.push(`Interface types are case-sensitive, and clients look for "${usual}". Rename "${type}".`);
   }
-  const [, scheme, host] = /^(?:([a-z][a-z0-9+.-]*):\/\/)?(\[[^\]]*\]|[^:/]*)/i.exec(address) ?? [];
+  // In gRPC, `dns:///host:port` is the same as `host:port`.
+  const [, scheme, host] =
+    /^(?:([a-z][a-z0-9+.-]*):\/\/(?:(?<=dns:\/\/)\/|[^/?#]*@)?)?(\[[^\]]*\]|[^:/?#]*)/i.exec(address) ?? [];
   if (usual === 'MCP' && scheme !== undefined && !mcpSchemes.includes(scheme.toLowerCase())) {
     problems.push(`MCP clients cannot connect to ${scheme}://. Register an http:// or https:// URL.`);
   }
-  if (isRemote && host !== undefined && /^(localhost|127\..*|0\.0\.0\.0|\[::1?\])$/i.test(host)) {
+  if (isRemote && host !== undefined && (isLoopback(host) || host === '0.0.0.0' || host === '[::]')) {
     problems.push(`Other machines cannot reach this service at ${host}. Register the address of your machine.`);
   }
   return problems;

@@ -17,6 +17,9 @@ test.each([
   'http://[::1]:9000',
   'http://[::]',
   'localhost:9001',
+  'dns:///localhost:9001',
+  'http://user@localhost:9000',
+  'http://billing.localhost?a=b',
 ])('%s causes a warning if it was sent from another machine', (address) => {
   expect(warned({ gRPC: address })).toEqual([expect.stringContaining('interfaces.gRPC: Other machines cannot reach')]);
   for (const local of ['127.0.0.1', '::1', '::ffff:127.0.0.1'])
@@ -56,6 +59,8 @@ test('usual registrations cause no warning', () => {
     gRPC: 'dns:///billing:1',
     CLI: 'billing',
     MCP: 'http://b/',
+    Native: 'http://127.example.com/a@localhost',
+    socket: 'unix:///localhost',
     http3: 'x',
   };
   const own = { port: 1, page: 'x', team: 'x', origin: 'x', type: 'x', metrics_path: '/m', zone: 'x', source: 'x' };
