@@ -115,6 +115,13 @@ test('a request with too many headers is rejected, and most of them are not kept
   expect(kept[2] ?? 0).toBeLessThan(150);
 });
 
+test('the error for a URL that is too long names the limit and the fix', async () => {
+  const face = await startInside();
+  closers.push(() => face.close());
+  const response = await fetch(`${face.url}/v1/services?${`service=${'a'.repeat(64)}&`.repeat(256)}`);
+  expect(await response.json()).toMatchObject({ message: expect.stringMatching(/16 KB.*fewer/) });
+});
+
 test('a watch over gRPC ends when its client does not read', async () => {
   const { fake, ended } = await registryWithLongWatch();
   const face = await startGrpc({}, fake);

@@ -157,7 +157,7 @@ function describeBroken(code: string | undefined): BrokenRequest {
       return {
         httpStatus: 431,
         code: 'payload_too_large',
-        message: 'The headers or the path are too long.',
+        message: 'The URL and the headers are longer than 16 KB together. Use fewer filters or shorter headers.',
       };
     case 'ERR_HTTP_REQUEST_TIMEOUT':
       return { httpStatus: 408, code: 'service_unavailable', message: 'The request did not arrive in time. Retry.' };
