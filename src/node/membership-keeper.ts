@@ -49,8 +49,8 @@ export class MembershipKeeper {
   /** Counts ticks of one term, so that neither a pause of this member nor time without a leader is held against the others. */
   #silentMs = new Map<string, number>();
 
-  /** The first entry after an operator asked to remove a voter. It counts for at most 3 seconds. */
-  #probe: { readonly key: string; readonly index: number; ticks: number } | null = null;
+  /** For each voter, the first entry after an operator asked to remove it. It counts for at most 3 seconds. */
+  readonly #probes = new Map<string, { readonly index: number; ticks: number }>();
 
   constructor(host: MembershipHost, logger: Logger) {
     this.#host = host;
@@ -150,7 +150,7 @@ export class MembershipKeeper {
     const status = this.#host.core.status();
     const { membership, progress, commitIndex } = status;
     this.#committed = { earlier: this.#committed.last, last: commitIndex };
-    if (this.#probe !== null && ++this.#probe.ticks >= 3) this.#probe = null;
+    for (const [key, probe] of this.#probes) if (++probe.ticks >= 3) this.#probes.delete(key);
     const silent = progress.flatMap(({ id, recentlyActive }) => (recentlyActive ? [] : keyOf(id, status)));
     this.#silentMs = new Map(silent.map((key) => [key, (this.#silentMs.get(key) ?? -tickMs) + tickMs]));
     if (status.role !== 'leader' || membership.learners.length === 0 || isJoint(membership)) return;
@@ -268,11 +268,11 @@ export class MembershipKeeper {
     const { membership, progress, lastIndex } = status;
     if (!membership.voters.includes(id)) return true;
     const key = keyOf(id, status);
-    if (this.#probe?.key !== key) {
-      this.#probe = { key, index: lastIndex + 1, ticks: 0 };
+    const index = this.#probes.get(key)?.index ?? lastIndex + 1;
+    if (!this.#probes.has(key)) {
+      this.#probes.set(key, { index, ticks: 0 });
       this.#host.writeEntry();
     }
-    const { index } = this.#probe;
     const others = without(membership.voters, id);
     const behind = progress.filter((peer) => others.includes(peer.id) && peer.matchIndex < index);
     return behind.length * 2 < others.length;

@@ -134,6 +134,16 @@ test('a voter that failed a moment ago, and still seems active, does not count f
   expect(core.changeMembership).toHaveBeenCalledWith(expect.objectContaining({ voters: ['a', 'c'] }));
 });
 
+test('two removals at the same time do not block each other', () => {
+  const { core, ask, store } = leading(['a', 'b', 'c', 'd', 'e']);
+  for (const remove of ['d', 'e', 'd', 'e']) {
+    ask({ remove });
+    store('b', 'c');
+  }
+  expect(core.changeMembership).toHaveBeenCalledWith(expect.objectContaining({ voters: ['a', 'b', 'c', 'e'] }));
+  expect(core.changeMembership).toHaveBeenCalledWith(expect.objectContaining({ voters: ['a', 'b', 'c', 'd'] }));
+});
+
 test('a removal that is repeated later does not rely on what the voters stored for the first one', () => {
   const { keeper, core, ask, store } = leading(['a', 'b', 'c']);
   ask({ remove: 'b' });
