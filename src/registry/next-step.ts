@@ -34,7 +34,7 @@ export function nextStep({ node, advice, leader, members, failures_tolerated: to
   }
   if (tolerated > 0) return `${nothingToDo} If a member fails, the others continue.`;
   const state = voters === 2 ? 'The cluster stops if either voter fails.' : nothingToDo;
-  return `${state} To tolerate a failure, add members to this cluster until it has three.`;
+  return `${state} To tolerate a failure, add members to this cluster until it has three voters.`;
 }
 
 /** What to do about the members that do not respond, while the cluster works. */

@@ -14,7 +14,7 @@ function statusOf(count: number, failures_tolerated: number) {
 
 it('recommends to add members to a small cluster, and not to create another one, which would have no data', () => {
   for (const count of [1, 2])
-    expect(nextStep(statusOf(count, 0))).toMatch(/add members to this cluster until it has three/);
+    expect(nextStep(statusOf(count, 0))).toMatch(/add members to this cluster until it has three voters/);
 });
 
 it('does not say that there is nothing to do when two voters are left', () => {
