@@ -109,7 +109,19 @@ test('a removal states how many failures the cluster tolerates afterwards', asyn
   const { code, out } = await member(secret, 'remove', 'n3', '--url', scripted.url);
   await scripted.stop();
   expect([code, out]).toEqual([0, expect.stringMatching(/\nWithout n3: 2 voters, no more failures tolerated\.\n$/)]);
-  expect(scripted.requests.map(({ method }) => method)).toEqual(['GET', 'DELETE']);
+  expect(scripted.requests.map(({ method }) => method)).toEqual(['GET', 'DELETE', 'GET']);
+});
+
+test('a removal does not count a voter that somebody else removed meanwhile', async () => {
+  const [template] = statusOf().members;
+  let members = [1, 2, 3, 4].map((i) => ({ ...template, id: `n${i}`, reachable: true }));
+  const scripted = await ScriptedMember.start(({ method }) => {
+    if (method === 'DELETE') members = members.slice(0, 2);
+    return { body: statusOf('n1', { members, failures_tolerated: members.length === 4 ? 1 : 0 }) };
+  });
+  const { code, out } = await member(secret, 'remove', 'n4', '--url', scripted.url);
+  await scripted.stop();
+  expect([code, out]).toEqual([0, expect.stringMatching(/status" shows how many failures the cluster tolerates now/)]);
 });
 
 test('a removal warns if the cluster then needs a drained member', async () => {

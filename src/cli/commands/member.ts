@@ -20,6 +20,7 @@ import {
   renderRemoval,
   renderTolerance,
   type View,
+  viewOf,
   viewsOf,
 } from '../member-views.ts';
 import {
@@ -112,7 +113,7 @@ ${secretHelp}`,
         { ...flags, url },
         { method: 'DELETE', path: `/v1/cluster/members/${encodeURIComponent(id)}` },
       );
-      io.write(`${renderRemoval(id)}\n${effect}\n`);
+      io.write(`${renderRemoval(id)}\n${(await hasLostOtherVoter(id, views)) ? unknownEffect : effect}\n`);
     });
 
   add(
@@ -220,6 +221,17 @@ async function addressOfOther(leaving: string, views: readonly View[]): Promise<
       ([id, { status }]) => status?.leader && status.node === id && status.cluster_identity === own.cluster_identity,
     ) ?? [];
   return other?.address;
+}
+
+/** The effect of a removal is worked out beforehand, so it is too optimistic if another removal ran at the same time. */
+async function hasLostOtherVoter(removed: string, views: readonly View[]): Promise<boolean> {
+  const asking = views.map(async ({ address, member, options, status: before }) => {
+    if (!before?.leader || before.node === removed) return false;
+    const { status: after } = await viewOf(address, member, options);
+    const hasLeft = (id: string) => after?.members.every((each) => each.id !== id);
+    return before.members.some(({ id, voter }) => voter && id !== removed && hasLeft(id));
+  });
+  return (await Promise.all(asking)).includes(true);
 }
 
 /** @throws CommandError, RegistryError if the removal would be refused */
