@@ -42,6 +42,11 @@ export function checkOptionNames(options: object): void {
     if (!Object.hasOwn(options, field)) continue;
     throw new RegistryError('invalid_parameter', `"${field}" is not an option. Use "${meant}".`, { field });
   }
+  // A write without its lease would also change the instance of another process.
+  const field = ['lease_id', 'leaseId'].find((each) => Object.hasOwn(options, each));
+  if (field === undefined) return;
+  const message = `"${field}" is not an option. Put "lease_id" beside "name" and "id" in the first argument.`;
+  throw new RegistryError('invalid_parameter', message, { field });
 }
 
 /** In Python, these parts of a registration are keyword arguments. @throws RegistryError `invalid_parameter` */

@@ -70,3 +70,13 @@ test.each([
   await expect(client.register(web, options)).rejects.toThrow(message);
   await expect(client.keepRegistered(web, options)).rejects.toThrow(message);
 });
+
+test.each(['lease_id', 'leaseId'])('a write rejects %s among its options', async (field) => {
+  using client = new RestClient('http://127.0.0.1:1');
+  const instance = { name: 'web', id: 'web-1' };
+  const options: object = { [field]: 7 };
+  const error = { code: 'invalid_parameter', field, message: expect.stringContaining('Put "lease_id" beside') };
+  await expect(client.deregister(instance, options)).rejects.toMatchObject(error);
+  await expect(client.heartbeat(instance, options)).rejects.toMatchObject(error);
+  await expect(client.update({ ...instance, version: '2.0.0' }, options)).rejects.toMatchObject(error);
+});
