@@ -55,6 +55,10 @@ function interfaceProblems(type: string, address: string, isRemote: boolean): st
   if (usual === 'MCP' && scheme !== undefined && !mcpSchemes.includes(scheme.toLowerCase())) {
     problems.push(`MCP clients cannot connect to ${scheme}://. Register an http:// or https:// URL.`);
   }
+  // Other texts without a scheme can be commands.
+  if (usual === 'MCP' && /^[\w.:[\]-]+:\d+(\/\S*)?$/.test(address)) {
+    problems.push(`MCP clients cannot connect to ${address}. Register an http:// or https:// URL.`);
+  }
   if (isRemote && host !== undefined && (isLoopback(host) || host === '0.0.0.0' || host === '[::]')) {
     problems.push(`Other machines cannot reach this service at ${host}. Register the address of your machine.`);
   }

@@ -40,6 +40,13 @@ test('an MCP address with a scheme that MCP does not have causes a warning', () 
   for (const fine of ['https://10.0.0.7/mcp', 'billing-mcp --stdio']) expect(warned({ MCP: fine })).toEqual([]);
 });
 
+test.each(['10.0.0.7:7000', 'mcp.example.com:7000/mcp', '[2001:db8::7]:7000'])(
+  'the MCP address %s causes a warning, because it has no scheme',
+  (MCP) => {
+    expect(warned({ MCP })).toEqual([expect.stringContaining(`MCP clients cannot connect to ${MCP}. Register`)]);
+  },
+);
+
 test.each([
   ['depends', 'dependencies'],
   ['dependancies', 'dependencies'],

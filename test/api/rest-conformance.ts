@@ -102,6 +102,9 @@ export function restConformance(where: string, start: Start, skipped: readonly s
             { field: 'metadata.dependncies' },
           ],
         });
+        expect((await register({ interfaces: { MCP: '10.0.0.7:1' } })).body).toMatchObject({
+          warnings: [{ field: 'interfaces.MCP', message: expect.stringMatching('connect to 10.0.0.7:1. Register') }],
+        });
       });
 
       test('a registration again with 200, the same record and a new lease', async () => {

@@ -38,6 +38,9 @@ def warnings_for(interfaces: Mapping[str, str], metadata: Mapping[str, Any]) -> 
         if usual == "MCP" and scheme and scheme[1].lower() not in ("http", "https"):
             message = f"MCP clients cannot connect to {scheme[0]}. Register an http:// or https:// URL."
             warnings.append({"field": f"interfaces.{kind}", "message": message})
+        if usual == "MCP" and re.fullmatch(r"[\w.:\[\]-]+:\d+(/\S*)?", address, re.ASCII):
+            message = f"MCP clients cannot connect to {address}. Register an http:// or https:// URL."
+            warnings.append({"field": f"interfaces.{kind}", "message": message})
     for key in metadata:
         meant = _key_meant(key)
         if meant is not None and meant not in metadata:
