@@ -145,7 +145,8 @@ function adviceOnLostData(
   const remaining = voters.filter((id) => !replaced.includes(id));
   if (remaining.length * 2 > voters.length) {
     const stopped = stoppedPeers(unconnected, replaced).filter((id) => voters.includes(id));
-    const first = stopped.length === 0 ? '' : `, so first start ${names(stopped)}`;
+    const lost = 'If a majority is lost for good, a replacement fails: see "Back up and restore" in docs/operations.md';
+    const first = stopped.length === 0 ? '' : `, so first start ${names(stopped)}. ${lost}`;
     const works = `The cluster works without ${names(replaced)} while a majority of the members takes part${first}.`;
     return `${works} ${putBackOr(replaced, inMemory)} ${replaceAdvice(replaced)}`;
   }
