@@ -257,9 +257,29 @@ test.each([
     const both = await Promise.all([start('node-1'), start('node-2')]);
     const { out } = await member(secret, 'drain', 'node-2', '--url', both.map(({ url }) => url).join(','));
     await Promise.all(both.map((each) => each.stop()));
-    expect([out, ...both.map(({ last }) => last.method)]).toEqual([text, 'GET', 'PUT']);
+    const methods = both.map(({ requests }) => requests.map(({ method }) => method).join());
+    expect([out, ...methods]).toEqual([text, 'GET', expect.stringMatching(/^GET,PUT(,GET)?$/)]);
   },
 );
+
+test.each([
+  [
+    'another voter fails',
+    { body: statusOf('node-3', { node: 'node-2', failures_tolerated: 0 }) },
+    'Do not stop it yet',
+  ],
+  ['its status fails', refusal, 'Before you stop it, check'],
+])('drain does not allow the stop if %s meanwhile', async (_, later, text) => {
+  let response: typeof later = { body: statusOf('node-3', { node: 'node-2', failures_tolerated: 1 }) };
+  const drained = await ScriptedMember.start(({ method }) => {
+    const now = response;
+    if (method === 'PUT') response = later;
+    return now;
+  });
+  const { out } = await member(secret, 'drain', 'node-2', '--url', drained.url);
+  await drained.stop();
+  expect(out).toContain(`node-2 is drained. ${text}`);
+});
 
 test('the member that is to be replaced does not issue the invitation, which would end when it stops', async () => {
   const invitation = { token: 'mjt_token', address: '10.0.0.2:8503', node: 'node-4' };

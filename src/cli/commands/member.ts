@@ -207,7 +207,10 @@ async function drain(id: string, flags: OperatorFlags & { readonly undo?: boolea
   if (forbidsRestart(view.status?.advice ?? null, id)) {
     return `${id} is drained. Do not stop it: it could not start again. Follow the advice of "chora-manifest status".\n`;
   }
-  const isNeeded = known.voter && status.failures_tolerated === 0;
+  // A member that hangs delays this command by seconds, and may not have counted as failed at its beginning.
+  const { status: now } = await viewOf(view.address, view.member, view.options);
+  if (!now) return `${id} is drained. Before you stop it, check that "chora-manifest status" tolerates a failure.\n`;
+  const isNeeded = known.voter && Math.min(status.failures_tolerated, now.failures_tolerated) === 0;
   return `${id} is drained. ${isNeeded ? 'Do not stop it yet: the cluster tolerates no failure.' : 'You can stop it now.'}\n`;
 }
 
