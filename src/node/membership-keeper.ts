@@ -274,7 +274,8 @@ export class MembershipKeeper {
       this.#host.writeEntry();
     }
     const others = without(membership.voters, id);
-    const behind = progress.filter((peer) => others.includes(peer.id) && peer.matchIndex < index);
+    const stored = [...progress, { id: status.id, matchIndex: status.stableIndex }];
+    const behind = stored.filter((each) => others.includes(each.id) && each.matchIndex < index);
     return behind.length * 2 < others.length;
   }
 

@@ -32,7 +32,7 @@ function leading(...joining: readonly JoinedMember[]) {
       role: 'leader',
       term,
       commitIndex: 9,
-      stableIndex: 9,
+      stableIndex: lastIndex,
       lastIndex,
       membership: members,
       progress,

@@ -45,6 +45,7 @@ function leading(
   /** The leader adds an entry, and these members store it. */
   const store = (...ids: string[]) => {
     status.lastIndex++;
+    if (status.stableIndex === status.lastIndex - 1) status.stableIndex++;
     for (const peer of progress) if (ids.includes(peer.id)) peer.matchIndex = status.lastIndex;
   };
   return { keeper, core, status, logger, ask, store };
@@ -132,6 +133,15 @@ test('a voter that failed a moment ago, and still seems active, does not count f
   store('c');
   ask({ remove: 'b' });
   expect(core.changeMembership).toHaveBeenCalledWith(expect.objectContaining({ voters: ['a', 'c'] }));
+});
+
+test('a leader whose own disk has just begun to hang does not count for a removal', () => {
+  const { core, status, ask, store } = leading(['a', 'b', 'c']);
+  ask({ remove: 'b' });
+  store('b', 'c');
+  status.stableIndex = 9;
+  ask({ remove: 'b' });
+  expect(core.changeMembership).not.toHaveBeenCalled();
 });
 
 test('two removals at the same time do not block each other', () => {
