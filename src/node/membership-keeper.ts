@@ -255,9 +255,19 @@ export class MembershipKeeper {
     } else if (this.#isSafeWithout(remove, status)) {
       const successor = remove === status.id ? successorOf(status, this.#host) : null;
       // Without a leader, writes would wait for an election timeout. The successor is asked next.
-      if (successor !== null) this.#host.core.transferLeadership(successor);
+      if (successor !== null) this.#handOver(successor, status);
       else if (this.#othersRunNow(remove, status)) this.#remove(remove, status.membership);
     }
+  }
+
+  /**
+   * If the successor is to be removed, too, it would hand the leadership back. So this leader waits until its own removal is
+   * requested again, and first finishes those that were requested meanwhile.
+   */
+  #handOver(successor: NodeId, status: RaftStatus): void {
+    const requested = memberIds(status.membership).filter((id) => this.#probes.has(keyOf(id, status)));
+    if (!requested.includes(status.id)) this.#othersRunNow(status.id, status);
+    else if (requested.length === 1) this.#host.core.transferLeadership(successor);
   }
 
   /**

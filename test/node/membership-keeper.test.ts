@@ -76,6 +76,7 @@ test('members that join and fail one after another never outvote those that work
 test('a leader that is to be removed first hands over the leadership, so that writes do not wait for an election timeout', () => {
   const { core, ask, store } = leading(['a', 'b', 'c'], { b: { matchIndex: 8 } });
   ask({ remove: 'a' });
+  ask({ remove: 'a' });
   expect(core.transferLeadership).toHaveBeenCalledWith('c');
   expect(core.changeMembership).not.toHaveBeenCalled();
   ask({ remove: 'b' });
@@ -92,6 +93,7 @@ test.each([
   const { keeper, core, status, ask } = leading(['a', 'b', 'c'], { n: {} }, host);
   status.membership.learners = ['n'];
   keeper.tick();
+  ask({ remove: 'a' });
   ask({ remove: 'a' });
   expect(core.transferLeadership.mock.calls).toEqual([[successor], [successor]]);
 });
@@ -118,6 +120,7 @@ test('a leader whose own disk hangs does not remove a member that the cluster ne
   keeper.tick();
   ask({ remove: 'b' });
   expect(core.changeMembership).not.toHaveBeenCalled();
+  ask({ remove: 'a' });
   ask({ remove: 'a' });
   expect(core.transferLeadership).toHaveBeenCalled();
 });
@@ -152,6 +155,19 @@ test('two removals at the same time do not block each other', () => {
   }
   expect(core.changeMembership).toHaveBeenCalledWith(expect.objectContaining({ voters: ['a', 'b', 'c', 'e'] }));
   expect(core.changeMembership).toHaveBeenCalledWith(expect.objectContaining({ voters: ['a', 'b', 'c', 'd'] }));
+});
+
+test('a leader that is to be removed finishes another removal first, so that the two do not hand over to each other', () => {
+  const { core, status, ask, store } = leading([...'abcde']);
+  for (const remove of 'abab') {
+    ask({ remove });
+    store(...'bcde');
+  }
+  expect(core.transferLeadership).not.toHaveBeenCalled();
+  expect(core.changeMembership).toHaveBeenCalledWith(expect.objectContaining({ voters: [...'acde'] }));
+  status.membership = initialMembership([...'acde']);
+  ask({ remove: 'a' });
+  expect(core.transferLeadership).toHaveBeenCalled();
 });
 
 test('a removal that is repeated later does not rely on what the voters stored for the first one', () => {
