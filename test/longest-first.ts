@@ -6,6 +6,7 @@ const longest = [
     (name) => `process/${name}`,
   ),
   ...['node/membership', 'client/failures', 'client-cases/cases', 'simulation/simulation', 'simulation/client-hours'],
+  ...['storage/random-log', 'storage/every-byte', 'api/rest-gateway', 'api/test-registry', 'registry/determinism'],
 ].map((name) => `/${name}.test.ts`);
 
 /** Then the others that start processes and browsers. The short ones at the end keep all workers busy until then. */
