@@ -281,6 +281,16 @@ test.each([
   expect(out).toContain(`node-2 is drained. ${text}`);
 });
 
+test('drain allows the stop if no failure is tolerated only for a moment after the change of leader', async () => {
+  const tolerated = [1, 1, 0, 0];
+  const drained = await ScriptedMember.start(() => ({
+    body: statusOf('node-3', { node: 'node-2', failures_tolerated: tolerated.shift() ?? 1 }),
+  }));
+  const { out } = await member(secret, 'drain', 'node-2', '--url', drained.url);
+  await drained.stop();
+  expect([out, tolerated]).toEqual(['node-2 is drained. You can stop it now.\n', []]);
+});
+
 test('the member that is to be replaced does not issue the invitation, which would end when it stops', async () => {
   const invitation = { token: 'mjt_token', address: '10.0.0.2:8503', node: 'node-4' };
   const start = (node: string) =>

@@ -1,4 +1,5 @@
 import { json } from 'node:stream/consumers';
+import { setTimeout as delay } from 'node:timers/promises';
 import { type Command, Option } from 'commander';
 import type { Invitation } from '../../api/api-options.ts';
 import { neededAdvice } from '../../node/advice-text.ts';
@@ -208,10 +209,19 @@ async function drain(id: string, flags: OperatorFlags & { readonly undo?: boolea
     return `${id} is drained. Do not stop it: it could not start again. Follow the advice of "chora-manifest status".\n`;
   }
   // A member that hangs delays this command by seconds, and may not have counted as failed at its beginning.
-  const { status: now } = await viewOf(view.address, view.member, view.options);
+  const now = status.failures_tolerated === 0 ? status : await settledStatus(view);
   if (!now) return `${id} is drained. Before you stop it, check that "chora-manifest status" tolerates a failure.\n`;
-  const isNeeded = known.voter && Math.min(status.failures_tolerated, now.failures_tolerated) === 0;
+  const isNeeded = known.voter && now.failures_tolerated === 0;
   return `${id} is drained. ${isNeeded ? 'Do not stop it yet: the cluster tolerates no failure.' : 'You can stop it now.'}\n`;
+}
+
+/** Just after a change of leader, a member reports for a moment that no failure is tolerated. */
+async function settledStatus({ address, member, options }: View): Promise<View['status']> {
+  const untilMs = performance.now() + longestWaitMs;
+  for (; ; await delay(100)) {
+    const { status } = await viewOf(address, member, options);
+    if (status?.failures_tolerated !== 0 || performance.now() > untilMs) return status;
+  }
 }
 
 /** A member cannot confirm its own removal. If no other one in --url responds, this finds one. */
