@@ -1,8 +1,8 @@
 import { once } from 'node:events';
 import { rmSync } from 'node:fs';
 import { connect, type Socket } from 'node:net';
-import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
-import { clientNames, Driver, type Task } from '../client-cases/drivers.ts';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { type ClientName, clientNames, Driver, type Task } from '../client-cases/drivers.ts';
 import { Cluster } from './cluster.ts';
 import { call, registration } from './rest.ts';
 import { waitFor } from './wait-for.ts';
@@ -83,28 +83,42 @@ async function overload(url: string): Promise<void> {
   }
 }
 
-// Each client has its own member, because the overload does not last for all of them on a busy machine.
-test.each(clientNames)('the %s client follows Retry-After and its retry budget under overload', async (name) => {
+/** Each run has its own member: the overload ends after 30 s, when the member closes connections that do not read. */
+async function runUnderOverload(name: ClientName, task: Task, timeoutSeconds: number) {
   // The only member, so that the clients find no other one.
   const alone = await Cluster.start({ nodes: 1 });
   onTestFinished(() => alone.stop());
   await overload(alone.url(0));
-  const rejectedLists = async () => {
-    const { body } = await call(alone.url(0), 'GET', '/v1/metrics');
-    const counter = /^manifest_http_requests_total\{endpoint="\/v1\/services",method="GET",status="503"\} (\d+)/m;
-    return Number(counter.exec(body)?.[1] ?? 0);
-  };
-  const run = async (task: Task) => {
-    const before = await rejectedLists();
-    const driver = new Driver(name, task, alone.urls, 20);
-    onTestFinished(() => driver.stop());
-    return { result: await driver.prints('the result'), requests: (await rejectedLists()) - before };
-  };
+  const startMs = performance.now();
+  const driver = new Driver(name, task, alone.urls, timeoutSeconds);
+  onTestFinished(() => driver.stop());
+  const result = await driver.prints('the result');
+  const durationMs = performance.now() - startMs;
+  const { body } = await call(alone.url(0), 'GET', '/v1/metrics');
+  const counter = /^manifest_http_requests_total\{endpoint="\/v1\/services",method="GET",status="503"\} (\d+)/m;
+  return { result, durationMs, requests: Number(counter.exec(body)?.[1] ?? 0) };
+}
+
+describe.each(clientNames)('under overload, the %s client', (name) => {
   const error = { error: 'service_unavailable' };
 
-  const startMs = performance.now();
-  expect(await run('list')).toEqual({ result: error, requests: 1 + 3 });
-  // The member asks for a second before each retry.
-  expect(performance.now() - startMs).toBeGreaterThan(3_000);
-  expect(await run('burst')).toEqual({ result: Array(30).fill(error), requests: 30 + 10 });
+  test('waits for the second of Retry-After before each retry', async () => {
+    const { durationMs, ...run } = await runUnderOverload(name, 'list', 20);
+    expect(run).toEqual({ result: error, requests: 1 + 3 });
+    expect(durationMs).toBeGreaterThan(3_000);
+  });
+
+  test('does not retry a call that has less time than Retry-After', async () => {
+    const { result, requests } = await runUnderOverload(name, 'list', 1);
+    expect(result).toEqual(error);
+    // On a busy machine, the time can be over before the member has rejected the first request.
+    expect(requests).toBeLessThanOrEqual(1);
+  });
+
+  test('keeps its retry budget', async () => {
+    expect(await runUnderOverload(name, 'burst', 20)).toMatchObject({
+      result: Array(30).fill(error),
+      requests: 30 + 10,
+    });
+  });
 });
