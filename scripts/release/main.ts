@@ -58,6 +58,8 @@ function publishingCommands(version: string): string {
   python3 -m twine upload release/chora_manifest_client-${version}-py3-none-any.whl
   docker build --pull --tag REGISTRY/chora-manifest:${version} .
   docker push REGISTRY/chora-manifest:${version}
+  npx buf build --exclude-source-info -o test/proto/released.binpb
+  git commit --allow-empty --message "Release ${version}" test/proto/released.binpb
   git tag v${version} && git push origin v${version}`;
 }
 

@@ -12,7 +12,7 @@ export function isFull({ code }: RegistryError): boolean {
 
 /** Whether the registry rejects the query of a watch. Everything else that ends a stream can pass. */
 export function isWrongQuery({ code }: RegistryError): boolean {
-  return code === 'validation_error' || code === 'invalid_parameter';
+  return code === 'validation_error' || code === 'invalid_parameter' || code === 'payload_too_large';
 }
 
 /** Whether the request may have been carried out. */

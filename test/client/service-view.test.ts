@@ -431,6 +431,13 @@ describe.each(protocols)('over %s', (protocol) => {
       expect(() => view.get('web')).toThrow(failure as Error);
       expect(await failureOf(view.changes().next())).toBe(failure);
     });
+
+    test.runIf(protocol === 'REST')('when its filter is too long for a URL', async () => {
+      const services = Array.from({ length: 300 }, (_, i) => `${'long-name-'.repeat(5)}${i}`);
+      const view = clientOf([await member(new ScriptedWatch())]).follow({ services });
+      expect(await failureOf(view.ready())).toMatchObject({ code: 'payload_too_large' });
+      expect(view.state).toBe('failed');
+    });
   });
 
   describe('the changes of a view', () => {
