@@ -42,6 +42,20 @@ test('operators change the members, and clients do not', async () => {
   expect(asked).toEqual(['remove node-2', 'lead node-3', 'drain node-1', 'undrain node-1']);
 });
 
+test.each([
+  ['DELETE', '/v1/cluster/members/node-2', 'dry_run'],
+  ['PUT', '/v1/cluster/drained/node-1', 'undo'],
+  ['DELETE', '/v1/cluster/drained/node-1', 'dry_run'],
+  ['PUT', '/v1/cluster/leader/node-3', 'dry_run'],
+] as const)('%s %s rejects the unknown parameter %s, and changes nothing', async (method, path, field) => {
+  const asked: string[] = [];
+  face = await startInside({ operations: operationsFor(['secret'], asked) });
+  const headers = bearer(adminTokenOf('secret'));
+  const answer = await send(face.url, { method, path: `${path}?${field}=true`, headers });
+  expect(asked).toEqual([]);
+  expect([answer.status, errorOf(answer)]).toMatchObject([400, { error: 'invalid_parameter', field }]);
+});
+
 test('operators invite members, and clients do not', async () => {
   const asked: string[] = [];
   face = await startInside({ operations: operationsFor(['secret'], asked) });

@@ -84,7 +84,7 @@ export function operationRoutes({ cluster, metrics, operations, passTokenOn }: A
     row(
       removeMember,
       async (request, reply) => {
-        await ofMember(operations).removeMember(pathParameter(request, 'member'));
+        await ofMember(operations).removeMember(memberToChange(request));
         return reply.status(204).send();
       },
       'other',
@@ -99,7 +99,7 @@ export function operationRoutes({ cluster, metrics, operations, passTokenOn }: A
       row(
         operation,
         async (request, reply) => {
-          await ofMember(operations).drainMember(pathParameter(request, 'member'), operation === drainMember);
+          await ofMember(operations).drainMember(memberToChange(request), operation === drainMember);
           return reply.status(204).send();
         },
         'other',
@@ -108,12 +108,18 @@ export function operationRoutes({ cluster, metrics, operations, passTokenOn }: A
     row(
       moveLeadership,
       async (request, reply) => {
-        await ofMember(operations).moveLeadership(pathParameter(request, 'member'));
+        await ofMember(operations).moveLeadership(memberToChange(request));
         return reply.status(204).send();
       },
       'other',
     ),
   ];
+}
+
+/** An ignored `?dry_run=true` would remove the member for good. @throws RegistryError `invalid_parameter` */
+function memberToChange(request: RestRequest): string {
+  refuseOtherParameters(request, []);
+  return pathParameter(request, 'member');
 }
 
 /** A gateway that cannot reach a member reports only that. */
