@@ -1,5 +1,6 @@
 import { names, removeCommand } from '../node/advice-text.ts';
 import { isStandbyOrReplica, roleOf } from '../registry/member-role.ts';
+import { noMajority } from '../registry/next-step.ts';
 import type { ClusterStatus, MemberStatus } from '../registry/service.ts';
 import { bestOf, differenceOf, renderTolerance, type View } from './member-views.ts';
 
@@ -55,7 +56,9 @@ function ofCluster({ leader, advice, node }: ClusterStatus): Verdict {
 }
 
 /** Without a majority, no member can be replaced. */
-export function lacksMajority({ leader, members }: ClusterStatus): boolean {
+export function lacksMajority({ leader, members, advice }: ClusterStatus): boolean {
+  // The list of members does not show the two majorities of a change that is not complete.
+  if (leader === null && advice?.includes(noMajority)) return true;
   const voters = members.filter(({ voter }) => voter);
   return (
     leader === null && voters.length > 0 && 2 * voters.filter(({ reachable }) => reachable).length <= voters.length
@@ -70,7 +73,7 @@ function ofRedundancy(cluster: ClusterStatus): Verdict | null {
   const state = `${voters} ${voters === 1 ? 'voter' : 'voters'}, ${renderTolerance(tolerated)}`;
   const add = 'see "Add a member" in docs/operations.md';
   if (lacksMajority(cluster)) {
-    return ['problem', `Fewer than a majority of the ${voters} voters respond. Start the others. Only ${lastResort}.`];
+    return ['problem', `Too few voters respond. Start the others. Only ${lastResort}.`];
   }
   // The cluster has already stopped, and its advice says why.
   if (cluster.leader === null) return null;

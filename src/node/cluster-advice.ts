@@ -161,8 +161,9 @@ export class ClusterAdvice {
     return `${reason}. Much data can take minutes. If it takes longer, check the disk of ${this.#settings.nodeId}, and the speed of its connection to ${leaderId}`;
   }
 
-  #noLeaderReason({ membership: { voters }, appliedIndex, commitIndex }: RaftStatus): string {
-    const missing = voters.filter((id) => !this.#reports.hears(id));
+  #noLeaderReason({ membership: { voters, votersOutgoing }, appliedIndex, commitIndex }: RaftStatus): string {
+    const missing = [...new Set([...voters, ...votersOutgoing])].filter((id) => !this.#reports.hears(id));
+    const hasMajority = (ids: readonly NodeId[]) => ids.filter((id) => missing.includes(id)).length * 2 < ids.length;
     // Nobody votes for a member without the backup.
     if (missing.length > 0 && this.#host.founding().isRestored && this.#host.state().appliedIndex === 0) {
       return (
@@ -170,7 +171,7 @@ export class ClusterAdvice {
         'backup lost it, stop all members, empty their data directories, and restore the backup again'
       );
     }
-    if (missing.length * 2 < voters.length) {
+    if (hasMajority(voters) && (votersOutgoing.length === 0 || hasMajority(votersOutgoing))) {
       return `no leader: ${this.#cutOffAdvice() ?? 'the members are electing one. This takes longer when their disks are slow'}`;
     }
     // The voters are known when the log is applied.
@@ -179,8 +180,11 @@ export class ClusterAdvice {
     if (appliedIndex === 0 && !voters.includes(this.#settings.nodeId)) {
       return 'no leader: this member has not received the data of the cluster yet. Ask another member what is missing';
     }
+    const change = hasMajority(voters)
+      ? ' A change of the voters is not complete, so it also needs a majority of the earlier voters.'
+      : '';
     return (
-      `no leader: ${noMajority} and connected. Start the missing members or restore the ` +
+      `no leader: ${noMajority} and connected.${change} Start the missing members or restore the ` +
       `connections to them: ${missing.join(', ')}`
     );
   }

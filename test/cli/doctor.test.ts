@@ -193,6 +193,16 @@ test('without a majority, doctor and status point to the recovery, because no me
   expect((await run(['status', '--url', urls[0] ?? ''])).err).toContain('lost for good, see "Back up and restore"');
 });
 
+test('also points to the recovery if only the earlier voters of an interrupted change lack a majority', async () => {
+  await servers[2]?.stop();
+  reported = [{}, {}, { reachable: false }];
+  const advice = 'no leader: fewer than a majority of the members are running and connected.';
+  responses[0] = responses[1] = { leader: null, failures_tolerated: 0, advice };
+  const { out } = await doctor();
+  expect(out).toContain('lost for good, see "Back up and restore"');
+  expect(out).not.toContain('Replace a member');
+});
+
 test('also checks a member that the given one does not know', async () => {
   const members = statusOf().members.map((member, i) => ({ ...member, rest_address: urls[i] }));
   responses[0] = { leader: null, members: members.slice(0, 2) };

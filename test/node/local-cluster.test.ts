@@ -532,6 +532,16 @@ describe('the status of the cluster', () => {
     expect(cluster.advice).toMatch(/^no leader: the cluster begins with a backup.*Start a\./);
   });
 
+  test('does not announce an election that an interrupted change of the voters prevents', () => {
+    const membership = { ...raft.membership, votersOutgoing: ['a', 'b'] };
+    raft = raftOf({ leaderId: null, appliedIndex: 90, membership });
+    nowMs += 4_000;
+    cluster.heard('c', reportOf({ leaderId: null }));
+    expect(cluster.advice).toMatch(/^no leader: fewer than a majority.*change of the voters is not complete.*: a$/);
+    cluster.heard('a', reportOf({ leaderId: null }));
+    expect(cluster.advice).toMatch(/^no leader: the members are electing one/);
+  });
+
   test('counts the outgoing voters of a change in', async () => {
     raft = raftOf({
       membership: { voters: ['a', 'b'], votersOutgoing: ['b', 'z'], learners: [], learnersNext: [], joined: [] },
