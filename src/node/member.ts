@@ -161,7 +161,11 @@ export class Member {
       timeoutMs: this.#settings.requestTimeoutMs,
       status: () => this.#parts.raft.status(),
       level: () => this.#parts.local.level(),
-      members: async () => (await this.#parts.localCluster.status()).members,
+      // Nobody reports to a removed member, so all others would seem to be stopped.
+      members: async () => {
+        const { members } = await this.#parts.localCluster.status();
+        return this.#parts.founding.hasLeft(this.#settings.nodeId) ? [] : members;
+      },
       ask: (request) => this.#askLeader(request),
     });
     if (!('remove' in wish)) return;

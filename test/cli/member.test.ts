@@ -373,3 +373,14 @@ test('a backup is not read from a pipe', async () => {
   const { code, err } = await run(['snapshot', 'inspect', join(folder, 'pipe')]);
   expect([code, err]).toEqual([2, expect.stringContaining('Write the backup to a file first')]);
 });
+
+test.each([[['remove', 'node-2', '--dry-run']], [['drain', 'node-2']]])(
+  '%j does not rely on the old list of members that a removed one has',
+  async (words) => {
+    const body = statusOf(null, { advice: 'node-1 was removed from the cluster. Stop it.' });
+    const removed = await ScriptedMember.start(() => ({ body }));
+    const { code, err } = await member(secret, ...words, '--url', removed.url);
+    await removed.stop();
+    expect([code, err]).toEqual([4, expect.stringContaining('node-1 was removed from the cluster')]);
+  },
+);

@@ -420,3 +420,15 @@ test('a member that stores its data in memory is not advised to put its director
   await expect.poll(adviceOf('c'), { timeout: 10_000 }).toMatch(/--storage memory.* To continue, replace c/);
   expect(await adviceOf('c')()).not.toContain('put the directory back');
 });
+
+test('a removed member that is asked for another removal does not say that the majority is lost', async () => {
+  await founded();
+  await join('d');
+  const [a, d] = [cluster.member('a'), cluster.member('d')];
+  const others = async () => (await d.cluster.status()).members.filter(({ id }) => id !== 'd');
+  await expect.poll(async () => (await others()).every(({ version }) => version), { timeout: 10_000 }).toBe(true);
+  await a.carryOut({ remove: 'd' });
+  // Nobody reports to it any more.
+  await expect.poll(async () => (await others()).some(({ reachable }) => reachable), { timeout: 10_000 }).toBe(false);
+  await expect(d.carryOut({ remove: 'b' })).rejects.toThrow('This member was removed from the cluster.');
+});

@@ -9,13 +9,15 @@ import { initialMembership } from '../../raft/membership.ts';
 import { canCommit } from '../../registry/commit-ability.ts';
 import { isLoopback } from '../../registry/loopback.ts';
 import { type MemberRole, memberRoles } from '../../registry/member-role.ts';
-import { forbidsRestart } from '../../registry/next-step.ts';
+import { forbidsRestart, wasRemoved } from '../../registry/next-step.ts';
+import type { ClusterStatus } from '../../registry/service.ts';
 import { parseAddress } from '../../transport/address.ts';
 import type { CommandIo } from '../command-io.ts';
 import { planCluster } from '../dev-plan.ts';
 import { CommandError, exitCodes, exitCodesHelp } from '../exit-codes.ts';
 import {
   bestOf,
+  isFromRemovedMember,
   longestWaitMs,
   otherViews,
   renderRemoval,
@@ -188,9 +190,16 @@ function optionsOnSameMachine(node: string): string {
   return ` --data-dir ${dataDirectory} --rest-port ${restPort} --grpc-port ${grpcPort} --peer-port ${peerPort}`;
 }
 
+/** A removed member no longer learns who runs and who votes. @throws CommandError */
+function clusterIn(views: readonly View[], url: string): ClusterStatus {
+  const status = bestOf(views, url);
+  if (!isFromRemovedMember(status)) return status;
+  throw new CommandError(wasRemoved(status.node), exitCodes.unavailable, 'give the address of another member in --url');
+}
+
 async function drain(id: string, flags: OperatorFlags & { readonly undo?: boolean }): Promise<string> {
   const views = await viewsOf(flags, longestWaitMs);
-  const status = bestOf(views, flags.url);
+  const status = clusterIn(views, flags.url);
   const known = status.members.find((member) => member.id === id);
   if (!known) {
     const ids = status.members.map((member) => member.id).join(', ');
@@ -249,7 +258,7 @@ async function hasLostOtherVoter(removed: string, views: readonly View[]): Promi
 
 /** @throws CommandError, RegistryError if the removal would be refused */
 async function effectOfRemoval(remove: string, views: readonly View[], flags: OperatorFlags): Promise<string> {
-  const { members, failures_tolerated } = bestOf(views, flags.url);
+  const { members, failures_tolerated } = clusterIn(views, flags.url);
   const idsOf = (isVoter: boolean) => members.flatMap(({ id, voter }) => (voter === isVoter ? id : []));
   const voters = idsOf(true);
   const problem = problemWith({ remove, lead: '' }, { ...initialMembership(voters), learners: idsOf(false) });
