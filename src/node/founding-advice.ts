@@ -9,9 +9,9 @@ import {
   keepDataAdvice,
   replacedAdvice,
   restoredAdvice,
-  trialAdvice,
   unansweredRestoreAdvice,
   unfinishedRestoreAdvice,
+  waitingBackupAdvice,
 } from './restored-advice.ts';
 
 /** The last introduction of a peer. */
@@ -207,7 +207,7 @@ function otherCluster(situation: Situation): string | null {
     const replaced = [...new Set([...voters, self.id])].filter((id) => {
       return id === self.id || (heard.get(id)?.incarnation ?? incarnationIn(known, id)) !== incarnationIn(known, id);
     });
-    const advice = `${found} This member cannot take part. ${adviceOnLostData(replaced, running, voters, situation)}`;
+    const advice = `${found} This member cannot take part.${waitingBackupAdvice(restoring(situation))} ${adviceOnLostData(replaced, running, voters, situation)}`;
     if (displacedBy.length > 0) return `${advice} ${keepDataAdvice(self.id)}`;
     if (configured.length > 1) return advice;
     return `${advice} To begin a new cluster of ${self.id} alone, stop ${names(running)}, and restart ${self.id}.`;
@@ -378,8 +378,7 @@ export function adviceToMember(situation: Situation): string | null {
     const found = isReplaced
       ? `the data of another cluster and cannot take part. ${mistakenClusterAdvice(running, elsewhere)}`
       : `${directories} and cannot take part.`;
-    const trial = waiting.length > 0 ? ` ${trialAdvice(waiting)}` : '';
-    return `${names(ids)} started with ${found}${trial} ${adviceOnLostData(ids, [self.id], voters, situation)}`;
+    return `${names(ids)} started with ${found}${waitingBackupAdvice(waiting)} ${adviceOnLostData(ids, [self.id], voters, situation)}`;
   }
   // Others can be members of a cluster from before a backup was restored.
   const isExpected = (id: NodeId) => members.includes(id) || configured.includes(id);

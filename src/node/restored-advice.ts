@@ -63,8 +63,17 @@ export function replacedAdvice(restored: readonly NodeId[], old: readonly NodeId
 }
 
 /** The member with that name may only be stopped, and nobody should remove it. */
-export function trialAdvice(restored: readonly NodeId[]): string {
+function trialAdvice(restored: readonly NodeId[]): string {
   return `If you only tried out a backup under the name ${names(restored)}, stop that process, and start the real member: do not remove it.`;
+}
+
+/** The running cluster can be an empty one that began by itself after all disks were lost. Empty if no backup waits. */
+export function waitingBackupAdvice(restored: readonly NodeId[]): string {
+  if (restored.length === 0) return '';
+  return (
+    ` ${trialAdvice(restored)} To restore the backup of ${names(restored)} in place of the running cluster, stop all other members, ` +
+    'move their data away, and start them again. Their data can be newer than the backup.'
+  );
 }
 
 /** A member that was displaced does not serve its data again by itself. */

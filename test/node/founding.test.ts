@@ -21,6 +21,7 @@ interface Known {
   readonly hasVoted?: boolean;
   readonly listenMs?: number;
   readonly joins?: boolean;
+  readonly restored?: boolean;
 }
 
 function member({
@@ -30,10 +31,11 @@ function member({
   hasVoted = false,
   listenMs = 0,
   joins = false,
+  restored = false,
 }: Known = {}): Founding {
   return new Founding(
     {
-      self: { id: self.charAt(0), incarnation: self },
+      self: { id: self.charAt(0), incarnation: self, ...(restored && { restored }) },
       configured,
       address: '',
       joins,
@@ -474,6 +476,16 @@ describe('a founded member', () => {
   ])('warns against removing a stopped member whose name is used to try out a backup that %s', (_state, peer) => {
     const advice = hearing(founded, { b2: peer }).advice(0, new Map(), [], ['c']);
     expect(advice).toMatch(/tried out a backup under the name b, .* do not remove it\..* Otherwise, replace b/);
+  });
+
+  test('says how to finish a restore on one member while the others have a leader', () => {
+    const finish =
+      /To restore the backup of . in place of the running cluster, stop all other members, .* Otherwise, replace/;
+    expect(hearing(founded, { b2: { restored: true } }).advice(0, new Map(), [], ['c'])).toMatch(finish);
+    const restored = member({ self: 'a2', restored: true });
+    for (const id of ['b', 'c'])
+      restored.heard(id, `${id}1`, says({ founders: firstDisks, founded: true, led: true }), 0);
+    expect(restored.advice(0)).toMatch(finish);
   });
 
   test('does not recommend to give up a cluster that began with a backup when the old members return', () => {
