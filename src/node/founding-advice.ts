@@ -12,6 +12,7 @@ import {
   unansweredRestoreAdvice,
   unfinishedRestoreAdvice,
   waitingBackupAdvice,
+  waitingToJoinAdvice,
 } from './restored-advice.ts';
 
 /** The last introduction of a peer. */
@@ -252,10 +253,9 @@ function severalBackups(situation: Situation): string | null {
   return `${names(restored)} each begin with a backup, and a cluster can begin with only one. Keep the one with the newest data. Stop the others, empty their data directories, and start them.`;
 }
 
-function waitingToJoin({ heard }: Situation): string | null {
-  const ids = [...heard].flatMap(([id, { founded, joins }]) => (joins && !founded ? [id] : []));
-  if (ids.length === 0) return null;
-  return `${names(ids)} ${ids.length === 1 ? 'waits' : 'wait'} for a running cluster to join. To found a new cluster, start all members without --join.`;
+function waitingToJoin(situation: Situation): string | null {
+  const ids = [...situation.heard].flatMap(([id, { founded, joins }]) => (joins && !founded ? [id] : []));
+  return ids.length === 0 ? null : waitingToJoinAdvice(ids, restoring(situation).length > 0);
 }
 
 /** Some member counts on a data directory that is gone. No cluster was founded, so there is no data except a backup. */

@@ -76,6 +76,13 @@ export function waitingBackupAdvice(restored: readonly NodeId[]): string {
   );
 }
 
+/** With --rejoin, a member with damaged data introduces itself as one that joins. Without a backup, its files may be the last ones. */
+export function waitingToJoinAdvice(ids: readonly NodeId[], hasBackup: boolean): string {
+  const advice = `${names(ids)} ${ids.length === 1 ? 'waits' : 'wait'} for a running cluster to join. To found a new cluster, start all members without --join.`;
+  if (!hasBackup) return advice;
+  return `${advice} A member with damaged data waits, too: stop it, move its data away, and start it again.`;
+}
+
 /** A member that was displaced does not serve its data again by itself. */
 export function keepDataAdvice(id: NodeId): string {
   return `To continue with the data of ${id} instead, stop all members and restore its data directory: see "Back up and restore" in docs/operations.md.`;

@@ -193,6 +193,11 @@ describe('a new data directory', () => {
       /c waits for a running cluster to join. To found a new cluster, start all members without --join/,
     ],
     [
+      'a restore waits for a member that may have damaged data',
+      { b1: { restored: true }, c1: { joins: true } },
+      /^c waits for .* without --join\. A member with damaged data waits, too: stop it, move its data away/,
+    ],
+    [
       'a member lists other members',
       { b1: {}, c1: { configured: ['b', 'c'] } },
       /c is configured with the members b and c, and this member with a, b and c/,
