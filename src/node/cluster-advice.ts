@@ -219,8 +219,12 @@ export class ClusterAdvice {
       const stays = (voter: NodeId) => voter !== this.#reports.of(id)?.report.replaces;
       return !voters.every(stays) && canLoseReplacement(voters.filter(stays), running.filter(stays));
     };
-    const added = learners.filter((id) => votesSoon(membership, id) && this.#reports.hears(id) && !canReplace(id));
-    if (added.length === 0 || canLoseNewVoter(voters, running, added)) return null;
+    const waiting = learners.filter((id) => votesSoon(membership, id) && this.#reports.hears(id) && !canReplace(id));
+    // New voters get their votes together, but each replacement is a change of its own.
+    const replacing = waiting.filter((id) => voters.includes(this.#reports.of(id)?.report.replaces ?? ''));
+    const others = waiting.filter((id) => !replacing.includes(id));
+    const added = canLoseNewVoter(voters, running, others) ? replacing : waiting;
+    if (added.length === 0) return null;
     const missing = voters.filter((id) => !running.includes(id));
     return (
       `${names(added)} ${added.length === 1 ? 'does' : 'do'} not vote yet, because ${names(missing)} ${missing.length === 1 ? 'does' : 'do'} not run: ` +

@@ -786,6 +786,16 @@ test.each([
   expect(cluster.advice).toEqual(advice);
 });
 
+test('two replacements that wait for a stopped member are both named', () => {
+  raft = { ...raft, membership: { ...raft.membership, learners: ['d', 'e'] } };
+  nowMs += 4_000;
+  levelAtMs = nowMs;
+  cluster.heard('a', reportOf());
+  cluster.heard('d', reportOf({ replaces: 'a' }));
+  cluster.heard('e', reportOf({ replaces: 'b' }));
+  expect(cluster.advice).toContain('d and e do not vote yet, because c does not run');
+});
+
 test('members whose disks are almost full are named before they stop', () => {
   freeDiskBytes = 300 * 2 ** 20;
   cluster.heard('a', reportOf());
