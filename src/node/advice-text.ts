@@ -38,6 +38,23 @@ export function combined(pieces: readonly (string | null)[]): string | null {
 
 export const inviteAdvice = `run ${memberCommand('invite')} on a member, and use the command that it prints, with an empty data directory.`;
 
+/** Nobody can tell which of two clusters with the same names has the right data. The one with a majority need not be it. */
+export function mistakenClusterAdvice(majority: readonly NodeId[], others: readonly NodeId[]): string {
+  return (
+    `If ${names(majority)} began a new cluster by mistake, for example because disks were not mounted, keep the data of ${names(others)}: ` +
+    `stop ${names(majority)}, and put the earlier data directories back.`
+  );
+}
+
+/** The founders began a new cluster while the members that joined later did not run. These do not get a response, and cannot know. */
+export function earlierClusterAdvice(members: readonly NodeId[], old: readonly NodeId[]): string {
+  return (
+    `${names(old)} ${old.length === 1 ? 'runs' : 'run'} with the data of an earlier cluster. ${mistakenClusterAdvice(members, old)} ` +
+    'If these are lost, restore the newest data directory that remains: see "Back up and restore" in docs/operations.md. ' +
+    `To continue with the new cluster, stop ${names(old)}.`
+  );
+}
+
 /** Loses nothing while a majority has its data. */
 export function replaceAdvice(ids: readonly NodeId[]): string {
   const commands = ids.map((id) => memberCommand(`replace ${id}`)).join(' and ');

@@ -3,7 +3,15 @@ import type { Founder, Membership, NodeId } from '../raft/types.ts';
 import { wasRemoved } from '../registry/next-step.ts';
 import { rebuildAdvice } from '../storage/failures.ts';
 import type { ConnectionProblem, Introduction } from '../transport/transport.ts';
-import { inviteAdvice, names, putBackOr, removeCommand, replaceAdvice } from './advice-text.ts';
+import {
+  earlierClusterAdvice,
+  inviteAdvice,
+  mistakenClusterAdvice,
+  names,
+  putBackOr,
+  removeCommand,
+  replaceAdvice,
+} from './advice-text.ts';
 import { areSameFounders, directoriesOf } from './known-members.ts';
 import {
   keepDataAdvice,
@@ -59,14 +67,6 @@ export const listeningAdvice =
 
 export const rejoiningAdvice = (id: NodeId) =>
   `${id} lost its data, and asks the leader to add it again. If this takes longer than a minute, check that no other process uses the name ${id}, and read the log of the leader.`;
-
-/** Nobody can tell which of two clusters with the same names has the right data. The one with a majority need not be it. */
-function mistakenClusterAdvice(majority: readonly NodeId[], others: readonly NodeId[]): string {
-  return (
-    `If ${names(majority)} began a new cluster by mistake, for example because disks were not mounted, keep the data of ${names(others)}: ` +
-    `stop ${names(majority)}, and put the earlier data directories back.`
-  );
-}
 
 /** For the operator of a member that waits: what it found, and what to do. */
 export function adviceToNewMember(situation: Situation): string {
@@ -359,11 +359,10 @@ export function adviceToMember(situation: Situation): string | null {
     const all = [...new Set(theirs)].sort();
     return restoredAdvice({ restored, members: all, old: withOldData, hasOldMajority: hasMajority, isAlone });
   }
-  const returned = isRestored(founders)
-    ? [...heard].filter(([id, peer]) => !members.includes(id) && isOld(peer, self))
-    : [];
+  const returned = [...heard].filter(([id, peer]) => !members.includes(id) && isOld(peer, self, founders));
   if (returned.length > 0) {
     const old = returned.map(([id]) => id);
+    if (!isRestored(founders)) return earlierClusterAdvice(members, old);
     const hasOldMajority = returned.some(([, { led }]) => led);
     return restoredAdvice({ restored: [self.id], members, old, hasOldMajority, isAlone: members.length === 1 });
   }
@@ -479,9 +478,11 @@ function memberCount(peer: HeardIntroduction | undefined): number {
 }
 
 /** Whether the peer's cluster has `self` with another data directory, as the cluster from before a backup was restored. */
-function isOld(peer: HeardIntroduction, self: Founder): boolean {
+function isOld(peer: HeardIntroduction, self: Founder, founders: readonly Founder[]): boolean {
   const earlier = incarnationIn(everMembers(peer), self.id);
-  return peer.founded && earlier !== undefined && earlier !== self.incarnation;
+  return (
+    peer.founded && earlier !== undefined && earlier !== self.incarnation && !areSameFounders(peer.founders, founders)
+  );
 }
 
 /** Also those that left. */

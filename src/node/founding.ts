@@ -171,8 +171,7 @@ export class Founding {
   /** Everybody who takes part or is configured, without this member. */
   get peers(): readonly NodeId[] {
     const { self, configured } = this.#settings;
-    const others = this.#expectsOthers ? this.#heard.keys() : [];
-    const ids = new Set([...configured, ...this.#members.ids, ...others]);
+    const ids = new Set([...configured, ...this.#members.ids, ...this.#heard.keys()]);
     return [...ids].filter((id) => id !== self.id && !this.hasLeft(id));
   }
 
@@ -266,7 +265,7 @@ export class Founding {
     const { founders } = this.#members;
     const isSameCluster = founders.length > 0 && areSameFounders(introduction.founders, founders);
     if (isSameCluster) this.#learn(introduction);
-    const isReplaced = !isSameCluster && this.#expectsOthers && this.#isReplacedIn(introduction);
+    const isReplaced = !isSameCluster && this.#isReplacedIn(introduction);
     if (!isReplaced && !this.knows(from)) return;
     this.#heard.set(from, { incarnation, atMs: nowMs, machine, ...introduction });
     if (isReplaced) this.#noteReplacement(from, introduction, nowMs);
@@ -279,11 +278,6 @@ export class Founding {
 
   #learn({ membership, appliedIndex }: Introduction): void {
     if (membership) this.#members.told(appliedIndex, membership);
-  }
-
-  /** Whether members count that are not configured and have this one in another cluster. */
-  get #expectsOthers(): boolean {
-    return !this.#isFounded || this.#settings.configured.length === 1 || this.#members.isAlone || this.isRestored;
   }
 
   /** Whether the sender's cluster has this member with another data directory. */

@@ -493,6 +493,14 @@ describe('a founded member', () => {
     expect(restored.advice(0)).toMatch(finish);
   });
 
+  test('names later members with the old data after the founders began an empty cluster', () => {
+    const old = { founders: firstDisks, founded: true, membership: initialMembership([...ids, 'd']) };
+    const anew = { self: 'a2', founders: disks('a2', 'b2', 'c2'), hasVoted: true };
+    expect(hearing(anew, { d1: old }).advice(0, new Map(), [], ['b', 'c'])).toMatch(
+      /^d runs with the data of an earlier cluster\. If a, b and c began a new cluster by mistake, .* keep the data of d/,
+    );
+  });
+
   test('does not recommend to give up a cluster that began with a backup when the old members return', () => {
     const restored = [{ id: 'a', incarnation: 'a2', restored: true }];
     const advice =
