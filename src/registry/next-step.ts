@@ -5,6 +5,9 @@ type Known = Pick<ClusterStatus, 'node' | 'advice' | 'leader' | 'members' | 'fai
 
 export const nothingToDo = 'Nothing to do.';
 
+/** Members report to each other once a second, after they have connected. */
+const firstReportsSeconds = 3;
+
 /** Members write these phrases into their advice. The next step depends on them, also across releases. */
 export const noMajority = 'fewer than a majority of the members are running';
 export const wasRemoved = (id: string) => `${id} was removed from the cluster`;
@@ -21,7 +24,7 @@ export function nextStep({ node, advice, leader, members, failures_tolerated: to
     }
     return steps.join(' ');
   }
-  steps.push(...stepsForUnreachable({ advice, members }));
+  steps.push(...stepsForUnreachable({ node, advice, members }));
   if (steps.length > 0) return steps.join(' ');
   const learners = learnersOf(members);
   if (learners.length > 0) return `Wait: ${learners.join(' and ')} will vote after receiving all data.`;
@@ -38,7 +41,14 @@ export function nextStep({ node, advice, leader, members, failures_tolerated: to
 }
 
 /** What to do about the members that do not respond, while the cluster works. */
-export function stepsForUnreachable({ advice, members }: Pick<Known, 'advice' | 'members'>): readonly string[] {
+export function stepsForUnreachable({
+  node,
+  advice,
+  members,
+}: Pick<Known, 'node' | 'advice' | 'members'>): readonly string[] {
+  const isStarting = members.some(({ id, uptime_seconds }) => id === node && uptime_seconds < firstReportsSeconds);
+  if (isStarting && members.some(({ reachable, last_contact_ms }) => !reachable && last_contact_ms === null))
+    return [`${node} has just started, and has not heard from all members yet. Ask again in a few seconds.`];
   const silent = members.filter(({ reachable }) => !reachable).map(({ id }) => id);
   const steps: string[] = [];
   // Advice on --peers lists all members, and says nothing about them.

@@ -109,3 +109,13 @@ it('does not recommend to replace a silent learner: its replacement would be one
       'Restart node-4, or restore the connection. If you no longer need it, remove it.',
   );
 });
+
+it('does not recommend to restart members that a member which has just started has not heard from', () => {
+  const { members, ...status } = statusOf(3, 0);
+  const after = (uptime_seconds: number) =>
+    members.map((member, i) => ({ ...member, uptime_seconds, reachable: i === 0, last_contact_ms: null }));
+  expect(nextStep({ ...status, leader: 'node-2', members: after(1) })).toBe(
+    'node-1 has just started, and has not heard from all members yet. Ask again in a few seconds.',
+  );
+  expect(nextStep({ ...status, members: after(10) })).toMatch(/^Restart node-2 and node-3/);
+});
