@@ -102,6 +102,13 @@ test('the command names the directory, which is not the one of the member if --d
   expect([code, err]).toEqual([0, expect.stringContaining(`The backup is in ${data}. Now start the member`)]);
 });
 
+test('the command says that members with an invitation need their options back', async () => {
+  await cluster.start();
+  await save(await cluster.member('a').backUp());
+  const { err } = await run(['recover', '--from', file, '--data-dir', join(directory, 'data')]);
+  expect(err).toMatch(/invitation.*options\.json.*"Back up and restore"/);
+});
+
 test('the command does not pretend to restore into the cluster at --url', async () => {
   const data = join(directory, 'data');
   const { code, err } = await run(['snapshot', 'restore', file, '--data-dir', data, '--url', 'http://10.0.0.1:8500']);

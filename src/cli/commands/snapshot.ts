@@ -28,8 +28,8 @@ type Action = (typeof actions)[number];
 
 const nextStepsWith = (dataDirectory: string) =>
   `The backup is in ${resolve(dataDirectory)}. Now start the member with this data directory, and all others with empty ones. ` +
-  'A member that joined with an invitation needs its options and secrets back: see "Back up and restore" in docs/operations.md. ' +
-  'The new cluster begins when all of them run. Do not start other members with the data of the old cluster: if a majority of them runs, the old cluster continues.\n';
+  'The new cluster begins when all of them run. Do not start other members with the data of the old cluster: if a majority of them runs, the old cluster continues.\n' +
+  'A member that joined with an invitation has its options.json and secrets in its old data directory. Copy them back first: see "Back up and restore" in docs/operations.md.\n';
 
 interface SnapshotFlags extends OperatorFlags {
   readonly dataDir?: string;
