@@ -90,6 +90,7 @@ export async function saveBackup(
   file: string,
   parts: AsyncIterable<Uint8Array>,
   signal: AbortSignal = new AbortController().signal,
+  beforeNaming?: (backup: Backup) => Promise<void>,
 ): Promise<Backup> {
   const draft = `${file}.${randomBytes(6).toString('hex')}`;
   const handle = await open(draft, 'wx', 0o600);
@@ -97,6 +98,7 @@ export async function saveBackup(
     await writeFile(handle, parts);
     await handle.sync();
     const backup = await readBackup(draft);
+    await beforeNaming?.(backup);
     await new DiskFiles(dirname(file)).rename(basename(draft), basename(file));
     return backup;
   };

@@ -1,6 +1,8 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
@@ -107,6 +109,31 @@ test('the command says that members with an invitation need their options back',
   await save(await cluster.member('a').backUp());
   const { err } = await run(['recover', '--from', file, '--data-dir', join(directory, 'data')]);
   expect(err).toMatch(/invitation.*options\.json.*"Back up and restore"/);
+});
+
+test('a backup replaces one of the same cluster, and keeps one of another cluster', async () => {
+  const server = createServer(async (_request, response) => {
+    for await (const part of await cluster.member('a').backUp()) response.write(part);
+    response.end();
+  });
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  onTestFinished(() => void server.close());
+  const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const saveByCommand = () => run(['snapshot', 'save', file, '--url', url]);
+  await cluster.start();
+  await saveByCommand();
+  await cluster.member('a').registry.register(record('one'));
+  expect(await saveByCommand()).toMatchObject({ code: 0, err: '' });
+  expect(readdirSync(directory)).toEqual(['backup.snapshot']);
+  const earlier = await readBackup(file);
+  await cluster.stop();
+
+  cluster = new MemoryCluster();
+  await cluster.start();
+  const kept = `${file}.${earlier.origin?.clusterIdentity?.slice(0, 8)}`;
+  expect(await saveByCommand()).toMatchObject({ code: 0, err: expect.stringContaining(kept) });
+  expect((await readBackup(kept)).header.instances).toBe(1);
+  expect((await readBackup(file)).header.instances).toBe(0);
 });
 
 test('the command does not pretend to restore into the cluster at --url', async () => {

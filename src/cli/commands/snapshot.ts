@@ -1,4 +1,4 @@
-import { lstatSync, mkdtempSync, rmSync, statSync } from 'node:fs';
+import { lstatSync, mkdtempSync, renameSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import { Argument, type Command } from 'commander';
@@ -148,7 +148,7 @@ async function run(action: Action, file: string, flags: SnapshotFlags, io: Comma
       const parts = await callAsOperator(flags, { method: 'GET', path: '/v1/snapshot' });
       const stopping = new AbortController();
       void watchStopSignals(io.signals).first.then((name) => stopping.abort(new CommandError(`stopped by ${name}`)));
-      return saveBackup(file, explainingBreak(parts), stopping.signal);
+      return saveBackup(file, explainingBreak(parts), stopping.signal, (next) => keepOtherCluster(file, next, io));
     }
     case 'inspect':
       return isDirectory(file) ? inspectDirectory(file) : readBackup(file);
@@ -182,6 +182,16 @@ async function requirePlaceForBackup(file: string): Promise<void> {
   if (found?.size && !(await beginsLikeBackup(file))) {
     throw refusal(`"${file}" exists and is not a backup. Choose another name, or delete the file first.`);
   }
+}
+
+/** A cluster that lost all disks begins empty. The next run of a cron job must not destroy the backup that restores it. */
+async function keepOtherCluster(file: string, next: Backup, io: CommandIo): Promise<void> {
+  const earlier = await readBackup(file).catch(() => null);
+  const identity = earlier?.origin?.clusterIdentity;
+  if (!identity || identity === next.origin?.clusterIdentity) return;
+  const kept = `${file}.${identity.slice(0, 8)}`;
+  renameSync(file, kept);
+  io.writeError(`warning: "${file}" was a backup of another cluster. It is kept as "${kept}".\n`);
 }
 
 function isDirectory(path: string): boolean {
