@@ -314,7 +314,8 @@ export class LocalCluster implements ClusterService {
         needed,
       ]),
       node: this.#settings.nodeId,
-      leader: raft.leaderId,
+      // A member that is alone leads also while it waits, but serves nobody.
+      leader: raft.role === 'leader' && !founding.isServing ? null : raft.leaderId,
       leader_since: timestampOf(leader?.term === raft.term ? leader.leadsSinceMs : 0),
       term: raft.term,
       failures_tolerated: tolerated,

@@ -207,6 +207,8 @@ test('the old cluster continues for good when a majority of its members returns 
     await adviceOf(id, /^The old cluster continues, .* b and c\. a .* no longer serves clients\./);
   }
   await watchEnds;
+  // Otherwise, "status" would begin with its name as the leader, and succeed.
+  expect((await cluster.member('a').cluster.status()).leader).toBeNull();
   const { registry } = cluster.member('b');
   await expect(registry.heartbeat({ name: 'svc', id: 'two', lease_id })).rejects.toMatchObject({
     code: 'service_not_found',
