@@ -300,12 +300,16 @@ export class Member {
   }
 
   #report(): void {
-    const report = this.#parts.localCluster.ownReport();
-    for (const peer of this.#peers()) this.#send(peer, report);
+    this.#sendReport();
     // Confirms that this member is up to date: for its health, its watches and the age of stale reads.
     this.#parts.reads.confirm().catch(() => {
       if (!isUpToDate(this.#parts.reads.levelAtMs, this.#environment.clock.monotonicMs())) this.#parts.watches.cutOff();
     });
+  }
+
+  #sendReport(): void {
+    const report = this.#parts.localCluster.ownReport();
+    for (const peer of this.#peers()) this.#send(peer, report);
   }
 
   /** Also those that are configured and do not take part: their status shows who does. */
@@ -340,6 +344,8 @@ export class Member {
       return;
     }
     this.#environment.metrics.leaderChanged();
+    // Until the next report, the status would show two leaders, and that no failure is tolerated.
+    this.#sendReport();
     if (role === 'leader' && this.#hasLostLeader) this.#parts.localCluster.tookOver();
   }
 

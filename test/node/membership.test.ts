@@ -432,3 +432,16 @@ test('a removed member that is asked for another removal does not say that the m
   await expect.poll(async () => (await others()).some(({ reachable }) => reachable), { timeout: 10_000 }).toBe(false);
   await expect(d.carryOut({ remove: 'b' })).rejects.toThrow('This member was removed from the cluster.');
 });
+
+test('the status of a new leader is up to date as soon as the others have read from it', async () => {
+  await founded();
+  const earlier = await cluster.leader();
+  const next = ids.find((id) => id !== earlier) ?? '';
+  const status = () => cluster.member(next).cluster.status();
+  await expect.poll(async () => (await status()).failures_tolerated, { timeout: 10_000 }).toBe(1);
+  await cluster.member(next).carryOut({ lead: next });
+  for (const id of ids) await cluster.member(id).registry.list({});
+  const { members, failures_tolerated } = await status();
+  expect(members.flatMap(({ id, role }) => (role === 'leader' ? id : []))).toEqual([next]);
+  expect(failures_tolerated).toBe(1);
+});
