@@ -1,11 +1,7 @@
 import type { NodeId } from '../raft/types.ts';
+import { names } from '../registry/next-step.ts';
 
-/** `a, b and c` */
-export function names(ids: readonly NodeId[]): string {
-  const sorted = [...ids].sort();
-  const last = sorted.pop() ?? 'nobody';
-  return sorted.length === 0 ? last : `${sorted.join(', ')} and ${last}`;
-}
+export { names };
 
 const memberCommand = (words: string) => `"chora-manifest member ${words} --cluster-secret-file FILE"`;
 

@@ -13,6 +13,13 @@ export const noMajority = 'fewer than a majority of the members are running';
 export const wasRemoved = (id: string) => `${id} was removed from the cluster`;
 export const doNotRestart = (id: string) => `Do not restart ${id}`;
 
+/** `a, b and c` */
+export function names(ids: readonly string[]): string {
+  const sorted = [...ids].sort();
+  const last = sorted.pop() ?? 'nobody';
+  return sorted.length === 0 ? last : `${sorted.join(', ')} and ${last}`;
+}
+
 /** What to do about a cluster of which at least one member responds. */
 export function nextStep({ node, advice, leader, members, failures_tolerated: tolerated }: Known): string {
   const steps: string[] = [];
@@ -27,7 +34,7 @@ export function nextStep({ node, advice, leader, members, failures_tolerated: to
   steps.push(...stepsForUnreachable({ node, advice, members }));
   if (steps.length > 0) return steps.join(' ');
   const learners = learnersOf(members);
-  if (learners.length > 0) return `Wait: ${learners.join(' and ')} will vote after receiving all data.`;
+  if (learners.length > 0) return `Wait: ${names(learners)} will vote after receiving all data.`;
   const voters = members.filter(({ voter }) => voter).length;
   // Before the versions: an upgrade of the next member would stop the cluster.
   if (voters > 2 && tolerated === 0)
@@ -60,14 +67,14 @@ export function stepsForUnreachable({
   const learners = learnersOf(members).filter((id) => silent.includes(id) && !named.includes(id));
   const others = silent.filter((id) => !named.includes(id) && !learners.includes(id));
   if (named.length > 0) {
-    steps.push(`${named.join(' and ')} ${named.length === 1 ? 'does' : 'do'} not respond: follow this advice first.`);
+    steps.push(`${names(named)} ${named.length === 1 ? 'does' : 'do'} not respond: follow this advice first.`);
     const restartable = named.filter((id) => !forbidsRestart(advice, id));
-    if (restartable.length > 0) steps.push(`If that does not help, restart ${restartable.join(' and ')}.`);
+    if (restartable.length > 0) steps.push(`If that does not help, restart ${names(restartable)}.`);
   }
   if (others.length > 0) {
     // Not "start": the process can exist and hang, and then a service manager starts nothing.
     steps.push(
-      `Restart ${others.join(' and ')}, or restore the connection. ${others.length === 1 ? 'If its data is lost, replace it' : 'Replace those whose data is lost'}.`,
+      `Restart ${names(others)}, or restore the connection. ${others.length === 1 ? 'If its data is lost, replace it' : 'Replace those whose data is lost'}.`,
     );
   }
   for (const id of learners)

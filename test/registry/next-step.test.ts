@@ -119,3 +119,9 @@ it('does not recommend to restart members that a member which has just started h
   );
   expect(nextStep({ ...status, members: after(10) })).toMatch(/^Restart node-2 and node-3/);
 });
+
+it('separates three silent members with a comma', () => {
+  const { members, ...status } = statusOf(7, 0);
+  const silent = members.map((member, i) => ({ ...member, reachable: i < 4 }));
+  expect(nextStep({ ...status, members: silent })).toMatch(/^Restart node-5, node-6 and node-7, or/);
+});
