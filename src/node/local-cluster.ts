@@ -1,6 +1,6 @@
 import { memberIds } from '../raft/membership.ts';
 import type { Founder, NodeId, RaftStatus } from '../raft/types.ts';
-import { writeBlockers } from '../registry/commit-ability.ts';
+import { maxLag, writeBlockers } from '../registry/commit-ability.ts';
 import { type FigureHistory, type Load, loadFigures, type MemberFigures } from '../registry/figures.ts';
 import { latestLevel } from '../registry/levels.ts';
 import type { WatcherRecord } from '../registry/overview.ts';
@@ -83,12 +83,6 @@ export interface LocalClusterSettings {
   readonly featureLevel?: number | undefined;
   readonly optionDigests?: readonly number[] | undefined;
 }
-
-/**
- * A member that is further behind the leader cannot replace another one yet. Reports are up to a second old, so they differ by
- * some thousand entries under load.
- */
-const maxLag = 10_000;
 
 type HashedState = ClusterStatus['state'];
 

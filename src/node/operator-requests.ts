@@ -1,6 +1,6 @@
 import { isMember } from '../raft/membership.ts';
 import type { NodeId, RaftStatus } from '../raft/types.ts';
-import { canCommit } from '../registry/commit-ability.ts';
+import { canCommit, keepsUp } from '../registry/commit-ability.ts';
 import { RegistryError } from '../registry/errors.ts';
 import type { ClusterStatus, MemberStatus } from '../registry/service.ts';
 import type { OperatorRequest } from '../transport/transport.ts';
@@ -37,7 +37,9 @@ export async function carryOut(wish: Wish, host: OperatorHost): Promise<void> {
   const { remove, lead } = request;
   const members = await host.members();
   // A member that has just started may not have heard from all others yet. Then the leader decides.
-  if (remove && members.every(({ reachable, version }) => reachable || version)) refuseLossOfQuorum(remove, members);
+  // It also decides about members that do not keep up, because they can catch up in time, such as after an election.
+  if (remove && members.every(({ reachable, version }) => reachable || version))
+    refuseLossOfQuorum(remove, members, canCommit);
   // While this member joins, it has an earlier membership, in which those that joined later seem to be removed.
   await host.level();
   const { membership: current } = host.status();
@@ -62,7 +64,7 @@ export async function carryOut(wish: Wish, host: OperatorHost): Promise<void> {
   const failed = lead
     ? `${lead} did not become the leader ${within}.`
     : `The removal of ${remove} was not confirmed ${within}, and may still happen.`;
-  const reason = remove ? lossOfQuorum(remove, await host.members()) : null;
+  const reason = remove ? lossOfQuorum(remove, await host.members(), keepsUp) : null;
   throw new RegistryError('outcome_unknown', `${failed} ${reason ?? 'See "chora-manifest status", and try again.'}`);
 }
 
@@ -124,8 +126,8 @@ function refuseNeededMember(status: ClusterStatus, goesFirst: (id: NodeId) => bo
 }
 
 /** @throws RegistryError if too few voters would run with or without this member */
-export function refuseLossOfQuorum(remove: NodeId, members: readonly MemberStatus[]): void {
-  const reason = lossOfQuorum(remove, members);
+export function refuseLossOfQuorum(remove: NodeId, members: readonly MemberStatus[], counts = keepsUp): void {
+  const reason = lossOfQuorum(remove, members, counts);
   if (reason !== null)
     throw new RegistryError(isMajorityStopped(members) ? 'service_unavailable' : 'validation_error', reason);
 }
@@ -136,7 +138,7 @@ function isMajorityStopped(members: readonly MemberStatus[]): boolean {
   return voters.length > 0 && takingPart.length * 2 <= voters.length;
 }
 
-function lossOfQuorum(remove: NodeId, members: readonly MemberStatus[]): string | null {
+function lossOfQuorum(remove: NodeId, members: readonly MemberStatus[], counts: typeof keepsUp): string | null {
   const voters = members.filter(({ voter }) => voter);
   const stopped = voters.filter(({ reachable }) => !reachable);
   if (isMajorityStopped(members)) {
@@ -149,7 +151,7 @@ function lossOfQuorum(remove: NodeId, members: readonly MemberStatus[]): string 
     );
   }
   const others = voters.filter(({ id }) => id !== remove);
-  const missing = others.filter((member) => !canCommit(member));
+  const missing = others.filter((member) => !counts(member));
   if (others.length === 0 || missing.length * 2 < others.length) return null;
   const remedy = missing.some(({ reachable }) => reachable)
     ? 'follow the advice of "chora-manifest status" for'

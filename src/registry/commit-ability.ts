@@ -3,9 +3,21 @@ import type { ClusterStatus, MemberStatus } from './service.ts';
 /** A disk that needs this long for a write does not respond. */
 const hangingDiskMs = 4_000;
 
+/**
+ * A member that is further behind the leader cannot replace another one yet. Reports are up to a second old, so they differ by
+ * some thousand entries under load.
+ */
+export const maxLag = 10_000;
+
 /** Whether a member can help to commit a write. */
 export function canCommit({ reachable, role, figures }: MemberStatus): boolean {
   return reachable && role !== 'waiting' && (figures?.sync_ms ?? 0) < hangingDiskMs;
+}
+
+/** Whether a member also gets the latest entries. One whose peer port is blocked still reports, and asks for votes in vain. */
+export function keepsUp(member: MemberStatus): boolean {
+  const isCutOff = member.role === 'pre-candidate' && member.lag !== null;
+  return canCommit(member) && !isCutOff && (member.lag ?? 0) <= maxLag;
 }
 
 /**

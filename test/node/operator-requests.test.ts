@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { carryOut, type OperatorHost } from '../../src/node/operator-requests.ts';
+import { carryOut, type OperatorHost, refuseLossOfQuorum } from '../../src/node/operator-requests.ts';
 import { systemClock } from '../../src/node/system-environment.ts';
 import { initialMembership } from '../../src/raft/membership.ts';
 import type { RaftStatus } from '../../src/raft/types.ts';
@@ -82,6 +82,23 @@ test('refuses to remove a member that is needed because the disk of another one 
   await expect(carryOut({ remove: 'b' }, { ...host, members: async () => members })).rejects.toThrow(
     'the cluster would stop. First follow the advice of "chora-manifest status" for c, or remove it.',
   );
+});
+
+test.each([
+  ['receives nothing from the leader', { role: 'pre-candidate', lag: 12 }],
+  ['is far behind', { role: 'follower', lag: 50_000 }],
+])('a dry run and a removal that is not confirmed name a voter that %s', async (_, state) => {
+  const host = hostWithout();
+  const members = (await host.members()).map((each) => (each.id === 'c' ? { ...each, ...state } : each));
+  const reason = 'the cluster would stop. First follow the advice of "chora-manifest status" for c, or remove it.';
+  expect(() => refuseLossOfQuorum('b', members)).toThrow(reason);
+  expect(() => refuseLossOfQuorum('c', members)).not.toThrow();
+  await expect(
+    carryOut({ remove: 'b' }, { ...host, timeoutMs: 1, members: async () => members }),
+  ).rejects.toMatchObject({
+    code: 'outcome_unknown',
+    message: expect.stringContaining(reason),
+  });
 });
 
 test('refers to the restore when a majority is lost, because no member can be removed then', async () => {

@@ -6,7 +6,7 @@ import { neededAdvice } from '../../node/advice-text.ts';
 import { problemWith } from '../../node/membership-keeper.ts';
 import { refuseLossOfQuorum } from '../../node/operator-requests.ts';
 import { initialMembership } from '../../raft/membership.ts';
-import { canCommit } from '../../registry/commit-ability.ts';
+import { keepsUp } from '../../registry/commit-ability.ts';
 import { isLoopback } from '../../registry/loopback.ts';
 import { type MemberRole, memberRoles } from '../../registry/member-role.ts';
 import { forbidsRestart, wasRemoved } from '../../registry/next-step.ts';
@@ -265,7 +265,7 @@ async function effectOfRemoval(remove: string, views: readonly View[], flags: Op
   if (problem !== null) throw new CommandError(problem, voters.includes(remove) ? exitCodes.usage : exitCodes.notFound);
   refuseLossOfQuorum(remove, members);
   const left = voters.filter((id) => id !== remove).length;
-  const counts = members.some((member) => member.id === remove && member.voter && canCommit(member));
+  const counts = members.some((member) => member.id === remove && member.voter && keepsUp(member));
   const smallerMajority = Math.floor(voters.length / 2) - Math.floor(left / 2);
   const tolerated = Math.max(0, failures_tolerated - Number(counts) + smallerMajority);
   const effect = `Without ${remove}: ${left} ${left === 1 ? 'voter' : 'voters'}, ${renderTolerance(tolerated)}.`;
