@@ -69,7 +69,8 @@ export function bestOf(views: readonly View[], url: string): ClusterStatus {
         Number(isFromRemovedMember(a)) - Number(isFromRemovedMember(b)) ||
         Number(b.leader !== null) - Number(a.leader !== null) ||
         Number(isFromActiveMember(b)) - Number(isFromActiveMember(a)) ||
-        b.term - a.term,
+        b.term - a.term ||
+        countUnheard(a) - countUnheard(b),
     );
   if (best) return best;
   const errors = views.flatMap((view) => (view.status === null ? [view.error] : []));
@@ -81,6 +82,11 @@ export function bestOf(views: readonly View[], url: string): ClusterStatus {
     exitCodes.unavailable,
     `check that the members are running and that --url has their REST addresses${orStart(url)}`,
   );
+}
+
+/** A member that has just started has not heard from the others yet. */
+function countUnheard({ members }: ClusterStatus): number {
+  return members.filter(({ reachable, last_contact_ms }) => !reachable && last_contact_ms === null).length;
 }
 
 /** How the response of an address differs from the one that is shown; `null` if it does not. */

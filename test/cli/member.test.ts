@@ -384,3 +384,27 @@ test.each([[['remove', 'node-2', '--dry-run']], [['drain', 'node-2']]])(
     expect([code, err]).toEqual([4, expect.stringContaining('node-1 was removed from the cluster')]);
   },
 );
+
+test.each([
+  ['node-1', true, 'GET'],
+  ['node-2', false, 'GET,DELETE,GET'],
+])('remove keeps an intact voter while the others need one that lost files (%s)', async (id, isRefused, methods) => {
+  const members = statusOf().members.map((each) => ({ ...each, reachable: true, rest_address: '' }));
+  const body = statusOf('node-3', { node: 'node-3', members, advice: 'Do not restart node-2, because …' });
+  const asked = await ScriptedMember.start(() => ({ body }));
+  const { code, err } = await member(secret, 'remove', id, '--url', asked.url);
+  await asked.stop();
+  expect(asked.requests.map(({ method }) => method).join()).toBe(methods);
+  expect([code !== 0, err.includes('node-2 could not start again')]).toEqual([isRefused, isRefused]);
+});
+
+test('a member that has just started is asked after one that has heard from the others', async () => {
+  const heard = statusOf().members.map((each) => ({ ...each, reachable: true, last_contact_ms: 5 }));
+  const started = await ScriptedMember.start(() => ({ body: statusOf() }));
+  const other = await ScriptedMember.start(() => ({
+    body: statusOf('node-1', { node: 'node-2', members: heard, failures_tolerated: 1 }),
+  }));
+  const { out } = await member(secret, 'remove', 'node-2', '--dry-run', '--url', `${started.url},${other.url}`);
+  await Promise.all([started.stop(), other.stop()]);
+  expect(out).toContain('Without node-2: 2 voters');
+});

@@ -9,7 +9,7 @@ import { initialMembership } from '../../raft/membership.ts';
 import { keepsUp } from '../../registry/commit-ability.ts';
 import { isLoopback } from '../../registry/loopback.ts';
 import { type MemberRole, memberRoles } from '../../registry/member-role.ts';
-import { forbidsRestart, wasRemoved } from '../../registry/next-step.ts';
+import { forbidsRestart, names, wasRemoved } from '../../registry/next-step.ts';
 import type { ClusterStatus } from '../../registry/service.ts';
 import { parseAddress } from '../../transport/address.ts';
 import type { CommandIo } from '../command-io.ts';
@@ -108,6 +108,7 @@ ${secretHelp}`,
     .option('--dry-run', 'change nothing, and show how many failures the cluster would tolerate')
     .action(async (id: string, flags: OperatorFlags & { readonly dryRun?: boolean }) => {
       const views = await viewsOf(flags, longestWaitMs);
+      for (const { status } of views) if (status) refuseRemovalOfIntactVoter(id, status);
       if (flags.dryRun) return io.write(`${await effectOfRemoval(id, views, flags)} Nothing was changed.\n`);
       // Afterwards, the only address can be that of the removed member. Whether the removal is allowed, the leader decides.
       const effect = await effectOfRemoval(id, views, flags).catch(() => unknownEffect);
@@ -254,6 +255,19 @@ async function hasLostOtherVoter(removed: string, views: readonly View[]): Promi
     return before.members.some(({ id, voter }) => voter && id !== removed && hasLeft(id));
   });
   return (await Promise.all(asking)).includes(true);
+}
+
+/** Members that lost files still vote, so the leader would agree. @throws CommandError */
+function refuseRemovalOfIntactVoter(remove: string, { members, advice }: ClusterStatus): void {
+  const voters = members.flatMap(({ id, voter }) => (voter ? id : []));
+  const damaged = voters.filter((id) => forbidsRestart(advice, id));
+  if (damaged.length === 0 || !voters.includes(remove) || damaged.includes(remove)) return;
+  if (damaged.length * 2 < voters.length - 1) return;
+  throw new CommandError(
+    `The cluster needs the data of ${remove}: ${names(damaged)} could not start again.`,
+    exitCodes.usage,
+    'first follow the advice of "chora-manifest status"',
+  );
 }
 
 /** @throws CommandError, RegistryError if the removal would be refused */
