@@ -66,7 +66,8 @@ export const membershipMutations: readonly Mutation[] = [
     file: 'src/node/membership-keeper.ts',
     search: 'if (old === null) continue;\n      if (isMember(membership, old)) {',
     replacement: 'if (old !== null && isMember(membership, old)) {',
-    caughtBy,
+    // A learner reports as soon as it knows the leader, so the simulator rarely has one that is caught up before.
+    caughtBy: [{ test: 'test/node/membership-keeper.test.ts', named: 'before it has reported' }],
   },
   {
     problem: null,
@@ -98,6 +99,7 @@ export const membershipMutations: readonly Mutation[] = [
     file: 'src/node/membership-keeper.ts',
     search: '} else if (this.#isSafeWithout(remove, status)) {',
     replacement: '} else {',
-    caughtBy,
+    // In the simulator, the entry that the others have to store before a removal hides this bug.
+    caughtBy: [{ test: 'test/node/membership-keeper.test.ts', named: 'too few to continue' }],
   },
 ];
