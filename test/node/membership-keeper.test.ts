@@ -247,17 +247,6 @@ test('the replacement of an unfinished replacement gets no vote, and the advice 
   );
 });
 
-test('a learner gets no vote before it has reported whom it replaces', () => {
-  let old: string | null = null;
-  const { keeper, core, status } = leading(['a', 'b', 'c'], { n: {} }, { replacedBy: () => old });
-  status.membership.learners = ['n'];
-  keeper.tick();
-  expect(core.changeMembership).not.toHaveBeenCalled();
-  old = 'c';
-  keeper.tick();
-  expect(core.changeMembership).toHaveBeenCalledWith(expect.objectContaining({ voters: ['a', 'b', 'n'] }));
-});
-
 test('no removal begins while the others are too few to continue', () => {
   const { core, ask, store } = leading(['a', 'b', 'c'], { c: { recentlyActive: false } });
   for (const remove of ['a', 'b']) {

@@ -43,10 +43,8 @@ export const operationMutations: readonly Mutation[] = [
     file: 'src/node/membership-keeper.ts',
     search: ' && peer.matchIndex >= this.#committed.earlier',
     replacement: '',
-    caughtBy: [
-      { test: 'test/node/membership-keeper.test.ts', named: 'responds and stores nothing' },
-      { simulatorSeeds: 100, world: 'hanging-disk' },
-    ],
+    // In the simulator, the entry that the others have to store before a removal hides this bug.
+    caughtBy: [{ test: 'test/node/membership-keeper.test.ts', named: 'responds and stores nothing' }],
   },
   {
     problem: null,
@@ -54,10 +52,8 @@ export const operationMutations: readonly Mutation[] = [
     file: 'src/node/membership-keeper.ts',
     search: 'stableIndex >= this.#committed.earlier;',
     replacement: 'true;',
-    caughtBy: [
-      { test: 'test/node/membership-keeper.test.ts', named: 'whose own disk hangs' },
-      { simulatorSeeds: 100, world: 'hanging-disk' },
-    ],
+    // In the simulator, the entry that the others have to store before a removal hides this bug.
+    caughtBy: [{ test: 'test/node/membership-keeper.test.ts', named: 'whose own disk hangs' }],
   },
   {
     problem: null,
