@@ -1,3 +1,5 @@
+// Not the global: timers of an earlier file can run while another one has replaced it with a fake.
+import { performance } from 'node:perf_hooks';
 import { afterEach, beforeEach, vi } from 'vitest';
 import { systemEnvironment } from '../../src/client/environment.ts';
 

@@ -53,8 +53,10 @@ export class MembershipChecks {
 }
 
 /** One entry changes the voters only by beginning a joint membership. */
-function wrongStep(before: RaftStatus, { appliedIndex, membership }: RaftStatus): string | null {
+function wrongStep(before: RaftStatus, { appliedIndex, snapshotIndex, membership }: RaftStatus): string | null {
   if (before.appliedIndex === 0 || appliedIndex !== before.appliedIndex + 1) return null;
+  // The membership is that of a snapshot that is being installed. It can be several changes ahead.
+  if (snapshotIndex > appliedIndex) return null;
   const { voters } = before.membership;
   if (voters.join() === membership.voters.join()) return null;
   const isJointStep = !isJoint(before.membership) && voters.join() === membership.votersOutgoing.join();

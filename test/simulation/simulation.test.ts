@@ -46,6 +46,10 @@ describe('a simulated cluster keeps its promises while everything fails', () => 
 
   test.each(onceFalseAlarms)('under seed %i, which once caused a false alarm', expectToHold, limitMs);
 
+  test('while a member applies an entry and receives a snapshot with other voters in one step', async () => {
+    expect((await simulate(11_510_906, { world: 'membership' })).violation).toBeNull();
+  });
+
   test.each(freshSeeds)('under the fresh seed %i', expectToHold, limitMs);
 });
 
