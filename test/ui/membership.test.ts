@@ -73,7 +73,8 @@ describeInBrowser('a page that stays open while the members change', () => {
       const problems = expect.arrayContaining([expect.objectContaining({ service: 'web', kind: 'expired' })]);
       await expect.poll(() => overviewAt(0), patient).toMatchObject({ problems, failures_known_since: null });
       // Afterwards, node-3 gets a snapshot instead of the changes.
-      for (let i = 0; i < 100; i++) await register(registration(`billing-${i}`, `billing-${i}`));
+      const lasting = { ttl: { heartbeat_interval: 100, unhealthy_after: 300, remove_after: 600 } };
+      for (let i = 0; i < 100; i++) await register(registration(`billing-${i}`, `billing-${i}`, lasting));
       cluster.startMember(2);
       await cluster.ready();
       await using page = await openUi(cluster.url(2));
