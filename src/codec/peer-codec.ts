@@ -1,6 +1,7 @@
 import { memberIds } from '../raft/membership.ts';
-import type { Entry, EntryKind, Membership, Role } from '../raft/types.ts';
+import type { Entry, Membership, Role } from '../raft/types.ts';
 import type { PeerIdentity, PeerMessage } from '../transport/transport.ts';
+import { partsOf, readBlock } from './block.ts';
 import { loadCodec } from './load-proto.ts';
 import { inOwnMemory } from './own-memory.ts';
 
@@ -55,14 +56,6 @@ const fieldOf: Readonly<Record<PeerMessage['type'], string>> = {
 };
 const typeOf = new Map(Object.entries(fieldOf).map(([type, field]) => [field, type as PeerMessage['type']]));
 
-/** The encoder takes an enumeration's value by number, the decoder gives its name. */
-const kindNumbers: Readonly<Record<EntryKind, number>> = { command: 0, 'term-opening': 1, membership: 2 };
-const kindsByName = new Map<unknown, EntryKind>([
-  ['COMMAND', 'command'],
-  ['TERM_OPENING', 'term-opening'],
-  ['MEMBERSHIP', 'membership'],
-]);
-
 const roles: ReadonlySet<unknown> = new Set<Role>(['follower', 'pre-candidate', 'candidate', 'leader']);
 
 /** More than the peer port has connections for. The receiver of an introduction connects to each member in it. */
@@ -70,6 +63,9 @@ const mostMembers = 100;
 
 /** Leaves room for later releases. The receiver keeps the figures of each report for two minutes. */
 const mostFigures = 100;
+
+/** In one batch. Members send 64 KiB of entries at a time, which are at most 6,000. */
+const mostEntries = 20_000;
 
 /** The status shows reported times, and dates end at about eight times this value. */
 const latestMs = 1e15;
@@ -93,11 +89,14 @@ export function encodeBatch({ sender, to, protocolVersion, messages }: PeerBatch
 export function decodeBatch(bytes: Uint8Array): DecodedBatch {
   const { clusterId, from, to, incarnation, protocolVersion, messages: wireMessages } = codec.decode(bytes);
   const messages: PeerMessage[] = [];
+  let entriesLeft = mostEntries;
   for (const wireMessage of wireMessages) {
     const field = wireMessage.kind ?? '';
     const type = typeOf.get(field);
     const fields = wireMessage[field];
-    if (type && typeof fields === 'object') messages.push(fromWire(type, fields, from, to));
+    if (!type || typeof fields !== 'object') continue;
+    if (type === 'append-request') entriesLeft -= readEntries(fields, entriesLeft);
+    messages.push(fromWire(type, fields, from, to));
   }
   return {
     sender: { clusterId, nodeId: from, incarnation },
@@ -112,7 +111,7 @@ export function decodeBatch(bytes: Uint8Array): DecodedBatch {
 function toWire(message: PeerMessage): Fields {
   switch (message.type) {
     case 'append-request':
-      return { ...message, entries: message.entries.map((entry) => ({ ...entry, kind: kindNumbers[entry.kind] })) };
+      return { ...message, blocks: partsOf(message.entries) };
     case 'read-index-response':
       return { ...message, confirmed: message.index !== null, index: message.index ?? 0 };
     case 'member-report':
@@ -129,8 +128,6 @@ function toWire(message: PeerMessage): Fields {
 function fromWire(type: PeerMessage['type'], fields: Fields, from: string, to: string): PeerMessage {
   const message = (own: Fields) => Object.assign(fields, own, { type }) as unknown as PeerMessage;
   switch (type) {
-    case 'append-request':
-      return message({ from, to, entries: (fields.entries as Fields[]).map(entryOf) });
     case 'read-index-response': {
       const { confirmed, index } = fields;
       delete fields.confirmed;
@@ -163,13 +160,14 @@ function fromWire(type: PeerMessage['type'], fields: Fields, from: string, to: s
   }
 }
 
-function entryOf(fields: Fields): Entry {
-  const kind = kindsByName.get(fields.kind);
-  if (!kind) throw new Error(`An entry is of kind '${String(fields.kind)}', which this version does not know.`);
-  return {
-    index: fields.index as number,
-    term: fields.term as number,
-    kind,
-    data: inOwnMemory(fields.data as Uint8Array),
-  };
+/** Replaces the blocks of an append request by their entries. @returns the number of entries */
+function readEntries(request: Fields, most: number): number {
+  const entries: Entry[] = [];
+  for (const block of request.blocks as Buffer[]) {
+    const firstIndex = (request.prevLogIndex as number) + entries.length + 1;
+    for (const entry of readBlock(inOwnMemory(block), firstIndex, most - entries.length)) entries.push(entry);
+  }
+  delete request.blocks;
+  request.entries = entries;
+  return entries.length;
 }

@@ -9,7 +9,7 @@ import { type MemberReports, reachableMs } from './member-reports.ts';
 import { canLoseNewVoter, canLoseReplacement, votesSoon } from './membership-keeper.ts';
 import { memoryBudget } from './memory-budget.ts';
 import { roomForNewInstances } from './quotas.ts';
-import { isUpToDate } from './read-gate.ts';
+import { isUpToDate } from './replicated-log.ts';
 import { differingOptions } from './shared-options.ts';
 
 /** A clock that differs by more than this from the others is wrong: messages do not take that long. */

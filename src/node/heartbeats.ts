@@ -2,12 +2,12 @@ import { RegistryError } from '../registry/errors.ts';
 import type { Instance, RenewedLease } from '../registry/machine.ts';
 import type { HeartbeatFailure, HeartbeatResult, HeartbeatsResult, HeartbeatTarget } from '../registry/records.ts';
 import type { RegistryState } from '../registry/registry-state.ts';
-import type { CallOptions } from '../registry/service.ts';
 import { parseHeartbeatTarget, parseHeartbeatTargets } from '../registry/validation.ts';
 import { formatTimestamp } from '../registry/views.ts';
-import type { HeartbeatGatherer } from './heartbeat-gatherer.ts';
 import { checkWriter, mayWrite, type WriteOptions } from './members-service.ts';
 import { processBudget } from './memory-budget.ts';
+import type { Readiness } from './readiness.ts';
+import type { ReplicatedLog } from './replicated-log.ts';
 import { SharedLimit } from './shared-limit.ts';
 import type { Turns } from './turns.ts';
 
@@ -20,28 +20,25 @@ const maxLookups = 4;
 /** Failed heartbeats of one batch that are looked up before sockets and timers get their turn. */
 const lookupsPerTurn = 200;
 
-export interface HeartbeatsHost {
-  state(): RegistryState;
-  /** Resolves when this member has applied all writes that were acknowledged before. */
-  level(options: CallOptions): Promise<void>;
-}
-
 /** Finds the leases that heartbeats renew, and explains why others cannot be renewed. */
 export class Heartbeats {
-  readonly #host: HeartbeatsHost;
-  readonly #gatherer: HeartbeatGatherer;
+  readonly #state: () => RegistryState;
+  readonly #log: ReplicatedLog;
+  readonly #readiness: Readiness;
   readonly #turns: Turns;
   readonly #inBatches: SharedLimit;
 
   constructor(
-    host: HeartbeatsHost,
-    gatherer: HeartbeatGatherer,
+    state: () => RegistryState,
+    log: ReplicatedLog,
+    readiness: Readiness,
     turns: Turns,
     mostInBatches = processBudget.heartbeats,
   ) {
     this.#inBatches = new SharedLimit(mostInBatches);
-    this.#host = host;
-    this.#gatherer = gatherer;
+    this.#state = state;
+    this.#log = log;
+    this.#readiness = readiness;
     this.#turns = turns;
   }
 
@@ -78,7 +75,7 @@ export class Heartbeats {
     const { targets, malformed } = parseHeartbeatTargets(inputs);
     const found = targets.map((target) => (mayWrite(target.name, options) ? this.#leaseOf(target) : null));
     const known = found.filter((leaseId) => leaseId !== null);
-    const renewed = known.length > 0 ? await this.#gatherer.renew(known, options.client) : [];
+    const renewed = known.length > 0 ? await this.#renewInLog(known, options) : [];
     if (renewed.length === inputs.length && !renewed.includes(null)) return { renewed: inputs.length, failed: [] };
     let next = 0;
     const level = this.#levelInTurns(options);
@@ -96,7 +93,7 @@ export class Heartbeats {
     let turn: Promise<void> | null = null;
     return () => {
       if (turn === null || asked % lookupsPerTurn === 0) {
-        turn = (turn ?? this.#host.level(options)).then(() => this.#turns.next({ client: options.client }));
+        turn = (turn ?? this.#readiness.level(options)).then(() => this.#turns.next({ client: options.client }));
       }
       asked++;
       return turn;
@@ -125,14 +122,14 @@ export class Heartbeats {
   async #renewOne(
     target: HeartbeatTarget,
     options: WriteOptions,
-    level = () => this.#host.level(options),
+    level = () => this.#readiness.level(options),
   ): Promise<RenewedLease> {
     checkWriter(target.name, options);
     let isUpToDate = false;
     for (let lookup = 0; lookup < maxLookups; lookup++) {
       const leaseId = this.#leaseOf(target);
       if (leaseId !== null) {
-        const [renewed] = await this.#gatherer.renew([leaseId], options.client);
+        const [renewed] = await this.#renewInLog([leaseId], options);
         if (renewed) return renewed;
         // Its entry was applied here, so this member's state already says why the lease is gone.
         continue;
@@ -141,17 +138,26 @@ export class Heartbeats {
       await level();
       isUpToDate = true;
     }
-    throw this.notRenewable(target, this.#host.state().find(target.name, target.id));
+    throw this.notRenewable(target, this.#state().find(target.name, target.id));
+  }
+
+  /**
+   * Unlike other writes, heartbeats that waited during a pause are accepted: otherwise running instances could be removed before
+   * their next one. An instance that ended meanwhile stays listed for one more lease (docs/consistency.md).
+   */
+  #renewInLog(leaseIds: readonly number[], options: WriteOptions): Promise<readonly (RenewedLease | null)[]> {
+    if (this.#readiness.isServing) return this.#log.renew(leaseIds, options.client ?? '');
+    return this.#readiness.untilServing(options).then(() => this.#renewInLog(leaseIds, options));
   }
 
   /** The lease that a heartbeat for `target` renews; `null` if this member knows none. */
   #leaseOf({ name, id, lease_id }: HeartbeatTarget): number | null {
-    const leaseId = this.#host.state().leaseIdOf(name, id);
+    const leaseId = this.#state().leaseIdOf(name, id);
     return lease_id === undefined || lease_id === leaseId ? leaseId : null;
   }
 
   notRenewable({ name, id, lease_id }: HeartbeatTarget, instance: Instance | undefined): RegistryError {
-    if (lease_id !== undefined && instance && this.#host.state().isLeaseOfLostData(lease_id, instance)) {
+    if (lease_id !== undefined && instance && this.#state().isLeaseOfLostData(lease_id, instance)) {
       return new RegistryError(
         'service_not_found',
         `Instance '${id}' of service '${name}' was registered with other data than this registry has, for example after its backup. Register it again.`,
@@ -164,7 +170,7 @@ export class Heartbeats {
         { field: 'lease_id', value: lease_id, details: { current_lease_id: instance.leaseId } },
       );
     }
-    const tombstone = this.#host.state().tombstone(name, id);
+    const tombstone = this.#state().tombstone(name, id);
     if (tombstone) {
       const deregistered_at = formatTimestamp(tombstone.atWallMs);
       return new RegistryError(

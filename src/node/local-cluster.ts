@@ -22,7 +22,7 @@ import { CopyDetector } from './copy-detector.ts';
 import { FigureKeeper, type LoadValues } from './figure-keeper.ts';
 import { type HeardReport, MemberReports } from './member-reports.ts';
 import { adviceOnReplacement, isNewLearner, isRejoining, memberRoleOf, successorOf } from './membership-keeper.ts';
-import { isUpToDate } from './read-gate.ts';
+import { isUpToDate } from './replicated-log.ts';
 import { SharedWork } from './shared-work.ts';
 import type { Watcher } from './subscription.ts';
 

@@ -1,7 +1,9 @@
-import { type ClientCommand, encodeCommand } from '../registry/commands.ts';
+import { createHash } from 'node:crypto';
+import type { ClientCommand } from '../registry/commands.ts';
 import { RegistryError } from '../registry/errors.ts';
+import { sortedJson } from '../registry/json-values.ts';
 import type { TtlPolicy } from '../registry/lease-times.ts';
-import type { ApplyOutcome, CommandResult, RegisterCommand, RegistryEvent } from '../registry/machine.ts';
+import type { CommandResult, RegisterCommand, RegistryEvent } from '../registry/machine.ts';
 import type {
   DeregistrationResult,
   HeartbeatResult,
@@ -18,23 +20,20 @@ import { parseHeartbeatTarget, parseMaintenance, parseRegistration, parseUpdate 
 import { formatTimestamp } from '../registry/views.ts';
 import { ClientShares, type EndRegistration } from './client-shares.ts';
 import type { Clock, Random } from './environment.ts';
-import { HeartbeatGatherer } from './heartbeat-gatherer.ts';
 import { Heartbeats } from './heartbeats.ts';
 import { LocalReads, type ReadsHost } from './local-reads.ts';
 import { checkWriter, type WriteOptions } from './members-service.ts';
-import { memoryOfCommand, type Quotas } from './quotas.ts';
-import type { ReadGate } from './read-gate.ts';
+import type { Quotas } from './quotas.ts';
 import { type FoundingState, Readiness, type ReadinessSettings } from './readiness.ts';
+import type { ReplicatedLog } from './replicated-log.ts';
 import { Turns } from './turns.ts';
 import { Updates } from './updates.ts';
 import type { WatchHub } from './watch-hub.ts';
-import { refusal, requestIdOf, type WriteQueue } from './write-queue.ts';
 
 /** Draws of an instance id before this member takes one that is in use after all. */
 const maxIdDraws = 8;
 
 export interface LocalRegistryHost extends ReadsHost {
-  wake(): void;
   founding(): FoundingState;
   /**
    * @param arrivedMs now by default
@@ -54,48 +53,35 @@ export interface LocalRegistrySettings extends ReadinessSettings {
 export class LocalRegistry extends LocalReads implements RegistryService {
   readonly #host: LocalRegistryHost;
   readonly #settings: LocalRegistrySettings;
-  readonly #writes: WriteQueue;
+  readonly #log: ReplicatedLog;
   readonly #readiness: Readiness;
   readonly #random: Random;
   readonly #quotas: Quotas;
   readonly #shares = new ClientShares();
-  readonly #gatherer: HeartbeatGatherer;
   readonly #heartbeats: Heartbeats;
   readonly #updates: Updates;
   readonly #clock: Clock;
-  readonly #bootId: string;
-  #requests = 0;
 
   constructor(
     host: LocalRegistryHost,
     settings: LocalRegistrySettings,
-    writes: WriteQueue,
-    reads: ReadGate,
+    log: ReplicatedLog,
     watches: WatchHub,
     quotas: Quotas,
     clock: Clock,
     random: Random,
   ) {
     const turns = new Turns(clock);
-    const readiness = new Readiness(() => host.founding(), settings, reads, clock, turns);
+    const readiness = new Readiness(() => host.founding(), settings, log, clock, turns);
     super(host, readiness, turns, watches, quotas, clock, random);
     this.#host = host;
     this.#settings = settings;
-    this.#writes = writes;
+    this.#log = log;
     this.#readiness = readiness;
     this.#clock = clock;
     this.#random = random;
     this.#quotas = quotas;
-    this.#bootId = random.hex(16);
-    this.#gatherer = new HeartbeatGatherer(
-      (command) => this.#submit(command, {}),
-      () => host.wake(),
-    );
-    this.#heartbeats = new Heartbeats(
-      { state: () => host.state(), level: (options) => this.#readiness.level(options) },
-      this.#gatherer,
-      turns,
-    );
+    this.#heartbeats = new Heartbeats(() => host.state(), log, readiness, turns);
     this.#updates = new Updates(
       {
         state: () => host.state(),
@@ -105,16 +91,6 @@ export class LocalRegistry extends LocalReads implements RegistryService {
       },
       settings.validateDependencies,
     );
-  }
-
-  /** Called once a turn, before writes leave. */
-  flush(): void {
-    this.#gatherer.flush();
-  }
-
-  /** Ends heartbeats that were not submitted yet, and all from now on. */
-  close(error: RegistryError): void {
-    this.#gatherer.close(error);
   }
 
   async register(input: unknown, options: WriteOptions = {}): Promise<RegistrationResult> {
@@ -136,7 +112,7 @@ export class LocalRegistry extends LocalReads implements RegistryService {
       const validateDependencies = this.#settings.validateDependencies && leaseId === undefined;
       const command = { type: 'register', registration, validateDependencies, leaseId } as const;
       // Members can have another setting, and a repeated registration can have a lease.
-      const { result } = await this.#submit(command, options, { type: 'register', registration });
+      const result = await this.#submit(command, options, { type: 'register', registration });
       if (result.type !== 'registered') throw refusal(result);
       endWithLease();
       // A repeated registration is not carried out again, and the instance can have been removed since.
@@ -191,7 +167,7 @@ export class LocalRegistry extends LocalReads implements RegistryService {
   async deregister(input: unknown, options: WriteOptions = {}): Promise<DeregistrationResult> {
     const { name, id, lease_id } = parseHeartbeatTarget(input);
     checkWriter(name, options);
-    const { result } = await this.#submit({ type: 'deregister', name, id, leaseId: lease_id ?? null }, options);
+    const result = await this.#submit({ type: 'deregister', name, id, leaseId: lease_id ?? null }, options);
     if (result.type !== 'deregistered') throw refusal(result);
     return {
       message: `Instance '${id}' of service '${name}' is deregistered.`,
@@ -210,7 +186,7 @@ export class LocalRegistry extends LocalReads implements RegistryService {
   async #submitUpdate(command: RegisterCommand, update: InstanceUpdate, options: WriteOptions): Promise<CommandResult> {
     const end = this.#beginRegistration(command.registration, options);
     // The instance stays counted for the client that registered it.
-    const { result } = await this.#submit(command, options, { type: 'update', update }).finally(() => end());
+    const result = await this.#submit(command, options, { type: 'update', update }).finally(() => end());
     if (result.type === 'refused') throw refusal(result);
     return result;
   }
@@ -223,7 +199,7 @@ export class LocalRegistry extends LocalReads implements RegistryService {
     // An older leader could not say which members to upgrade.
     await this.#readiness.level(options);
     this.#host.checkLevel(command);
-    const { result } = await this.#submit(command, options);
+    const result = await this.#submit(command, options);
     if (result.type !== 'maintenance') throw refusal(result);
     const { draining, weight, revision } = result;
     return { name, id, draining, weight, revision };
@@ -238,25 +214,26 @@ export class LocalRegistry extends LocalReads implements RegistryService {
   }
 
   /** @param write what the client asked for: another copy with the same idempotency key changes nothing */
-  async #submit(command: ClientCommand, options: ServedOptions, write: unknown = command): Promise<ApplyOutcome> {
-    // Old heartbeats are accepted: otherwise running instances could be removed before their next one. An instance that
-    // ended during the pause stays listed for one more lease (docs/consistency.md, "Requests that waited during a pause").
-    if (command.type !== 'heartbeats') this.#host.rejectOldWrite(options.arrivedMs);
+  async #submit(command: ClientCommand, options: ServedOptions, write: unknown = command): Promise<CommandResult> {
+    this.#host.rejectOldWrite(options.arrivedMs);
     if (!this.#readiness.isServing) {
       return this.#readiness.untilServing(options).then(() => this.#submit(command, options, write));
     }
     const { idempotencyKey } = options;
-    const requestId =
-      idempotencyKey === undefined
-        ? `${this.#bootId}-${(this.#requests++).toString(36)}`
-        : requestIdOf(write, idempotencyKey);
-    const encoded = encodeCommand(requestId, command);
-    return this.#writes.submit(
-      requestId,
-      encoded,
-      command.type,
-      this.#readiness.timeoutMs(options),
-      memoryOfCommand(command),
-    );
+    const requestId = idempotencyKey === undefined ? undefined : requestIdOf(write, idempotencyKey);
+    return this.#log.write(command, this.#readiness.timeoutMs(options), requestId);
   }
+}
+
+/** The same for the same write with the same key, at every member. */
+function requestIdOf(write: unknown, idempotencyKey: string): string {
+  return createHash('sha256')
+    .update(sortedJson([idempotencyKey, write]))
+    .digest('base64url')
+    .slice(0, 22);
+}
+
+function refusal(result: CommandResult): RegistryError {
+  if (result.type === 'refused') return new RegistryError(result.code, result.message, result);
+  throw new Error(`A command was answered with '${result.type}', which is another command's result.`);
 }

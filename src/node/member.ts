@@ -1,10 +1,8 @@
 import { DataLossError } from '../raft/data-loss.ts';
 import { memberIds } from '../raft/membership.ts';
-import type { Entry, NodeId, RaftMessage, RaftStanding, RaftStatus } from '../raft/types.ts';
+import type { NodeId, RaftMessage, RaftStanding, RaftStatus } from '../raft/types.ts';
 import { RegistryError } from '../registry/errors.ts';
-import type { RegistryEvent } from '../registry/machine.ts';
 import type { RegistryState } from '../registry/registry-state.ts';
-import type { Sliced } from '../registry/slices.ts';
 import type { OpenedStorage } from '../storage/storage.ts';
 import type { OperatorRequest, PeerMessage } from '../transport/transport.ts';
 import { encodeBackup } from './backup.ts';
@@ -16,8 +14,8 @@ import { carryOut, drain, type Wish } from './operator-requests.ts';
 import { Parts, type PartsHost } from './parts.ts';
 import { PeerInbox } from './peer-inbox.ts';
 import type { Quotas } from './quotas.ts';
-import { isUpToDate } from './read-gate.ts';
 import type { RejectedHeartbeats } from './rejected-heartbeats.ts';
+import { isUpToDate } from './replicated-log.ts';
 import type { MemberSettings } from './settings.ts';
 import { loadData } from './start-up.ts';
 
@@ -31,11 +29,9 @@ const pauseMs = 500;
 const handOverMs = 1_500;
 
 /**
- * One member of the cluster: drives the consensus core, the store, the transport and the state machine, and offers the
+ * One member of the cluster: starts and stops its parts, gives them the time and the messages of other members, and offers the
  * registry on top of them. Everything of the outside world is handed in, so that a simulator runs this very class.
- *
- * Work is done in turns: whatever arrives is only noted, and one turn of the loop then hands gathered writes over,
- * begins gathered reads and does what the core asks for.
+ * The path of a write is in `Replica`.
  */
 export class Member {
   readonly registry: LocalRegistry;
@@ -51,7 +47,6 @@ export class Member {
   readonly #inbox: PeerInbox;
   /** Whether the last leader failed, instead of handing over to this member. */
   #hasLostLeader = false;
-  #turnScheduled = false;
   #cancelTick: (() => void) | null = null;
   #lastReportMs: number;
   /** Time that the core knows of, as ticks or as missed ticks. */
@@ -80,7 +75,7 @@ export class Member {
     );
     member.#followMembership();
     member.#scheduleTick();
-    member.#wake();
+    member.#parts.replica.wake();
     return member;
   }
 
@@ -99,14 +94,13 @@ export class Member {
       this.#announceFailure = resolve;
     });
     const host: PartsHost = {
-      wake: () => this.#wake(),
+      turned: () => this.#noticeStanding(),
       fail: (error) => this.#fail(error),
       failure: () => this.#failure,
       send: (to, message) => this.#send(to, message),
       dropped: (peer, reason) => this.#dropped(peer, reason),
       askLeader: (request) => this.#askLeader(request),
       followMembership: () => this.#followMembership(),
-      applying: (entry) => this.#applying(entry),
       wholeState: () => this.#wholeState(),
     };
     this.#parts = new Parts(host, settings, environment, opened, state);
@@ -184,7 +178,7 @@ export class Member {
     const { leaderId } = this.#parts.standing;
     if (leaderId === this.#settings.nodeId) this.#parts.membership.request(request);
     else if (leaderId !== null) this.#send(leaderId, request);
-    this.#wake();
+    this.#parts.replica.wake();
   }
 
   /** To be called before the APIs close: that can take seconds, in which heartbeats cannot arrive. */
@@ -201,11 +195,8 @@ export class Member {
     const leaving = new RegistryError('service_unavailable', 'This member is stopping. Ask another one.', {
       retryAfterSeconds: 1,
     });
-    this.#parts.local.close(leaving);
-    this.#parts.writes.close(leaving);
-    this.#parts.reads.close(leaving);
     this.#parts.watches.close(leaving);
-    await this.#parts.driver.close();
+    await this.#parts.replica.close(leaving);
     await this.#parts.snapshots.close();
     await this.#environment.transport.close();
     await this.#environment.archive?.close();
@@ -218,31 +209,11 @@ export class Member {
     if (successor === null) return;
     logger.info({ to: successor }, 'handing leadership over');
     this.#guarded(() => this.#parts.raft.transferLeadership(successor));
-    this.#wake();
+    this.#parts.replica.wake();
     const untilMs = clock.monotonicMs() + handOverMs;
     while (clock.monotonicMs() < untilMs && this.#parts.standing.role === 'leader' && !this.#failure) {
       await new Promise<void>((resolve) => clock.after(this.#settings.tickMs, resolve));
     }
-  }
-
-  #wake(): void {
-    if (this.#turnScheduled || this.#stopped || this.#failure) return;
-    this.#turnScheduled = true;
-    this.#environment.clock.after(0, () => {
-      this.#turnScheduled = false;
-      this.#guarded(() => this.#turn());
-    });
-  }
-
-  #turn(): void {
-    if (!this.#parts.founding.isFounded) return;
-    this.#parts.local.flush();
-    this.#parts.writes.flush();
-    if (this.#parts.proposals.flush()) this.#wake();
-    this.#parts.reads.flush();
-    this.#parts.driver.pump();
-    this.#noticeStanding();
-    this.#parts.snapshots.takeIfDue();
   }
 
   #scheduleTick(): void {
@@ -276,8 +247,7 @@ export class Member {
     // Instances cannot renew their leases while this member serves nobody.
     if (this.#parts.founding.isServing)
       this.#parts.leases.tick(elapsedMs, this.#parts.raft.status(), this.#parts.state);
-    this.#parts.writes.tick();
-    this.#parts.reads.tick();
+    this.#parts.replica.calls.tick();
     this.#parts.snapshots.tick();
     this.#parts.localCluster.tick();
     if (nowMs - this.#lastReportMs >= reportEveryMs) {
@@ -287,7 +257,7 @@ export class Member {
       this.#parts.membership.tick();
       this.#parts.levels.tick();
     }
-    this.#turn();
+    this.#parts.replica.turn();
   }
 
   /** After a pause, messages are read before timers run. So this comes before each message, too. */
@@ -302,8 +272,9 @@ export class Member {
   #report(): void {
     this.#sendReport();
     // Confirms that this member is up to date: for its health, its watches and the age of stale reads.
-    this.#parts.reads.confirm().catch(() => {
-      if (!isUpToDate(this.#parts.reads.levelAtMs, this.#environment.clock.monotonicMs())) this.#parts.watches.cutOff();
+    const { replica, watches } = this.#parts;
+    replica.calls.confirm().catch(() => {
+      if (!isUpToDate(replica.levelAtMs, this.#environment.clock.monotonicMs())) watches.cutOff();
     });
   }
 
@@ -334,7 +305,7 @@ export class Member {
     logger.info({ term: now.term, role: now.role, leader: now.leaderId }, 'leadership changed');
     if (before.leaderId !== now.leaderId) this.#noticeLeader(now);
     // Writes that wait for a leader go to it in the next turn.
-    this.#wake();
+    this.#parts.replica.wake();
   }
 
   #noticeLeader({ role, leaderId }: RaftStanding): void {
@@ -363,40 +334,20 @@ export class Member {
 
   #unreachable(peer: NodeId): void {
     this.#parts.raft.reportUnreachable(peer);
-    this.#parts.writes.unreachable(peer);
+    this.#parts.replica.calls.unreachable(peer);
     this.#parts.snapshots.unreachable(peer);
-    this.#wake();
+    this.#parts.replica.wake();
   }
 
   #exited(peer: NodeId): void {
     this.#parts.raft.reportExited(peer);
     this.#parts.localCluster.exited(peer);
     // The writes that it had not proposed are lost.
-    this.#parts.writes.unreachable(peer);
+    this.#parts.replica.calls.unreachable(peer);
   }
 
   #send(to: NodeId, message: PeerMessage | RaftMessage): void {
     if (!this.#failure) this.#environment.transport.send(to, message);
-  }
-
-  *#applying(entry: Entry): Sliced<void> {
-    this.#parts.snapshots.applied(entry);
-    if (entry.kind === 'membership') {
-      this.#parts.state.skip(entry.index);
-      return;
-    }
-    const decoded = this.#parts.proposals.decode(entry);
-    const applying = this.#parts.state.applying(entry.index, decoded);
-    let step = applying.next();
-    for (; !step.done; step = applying.next()) {
-      for (const event of step.value) this.#notice(event);
-      yield;
-    }
-    for (const event of step.value.events) this.#notice(event);
-    // The first entry sets the revision at which the cluster was founded.
-    if (entry.index === 1) this.#parts.watches.reset(this.#parts.state);
-    this.#parts.writes.applied(step.value, decoded.command);
-    this.#parts.reads.applied();
   }
 
   /** @throws RegistryError when this member stops or fails within an entry */
@@ -406,21 +357,6 @@ export class Member {
       await new Promise<void>((resolve) => this.#environment.clock.after(0, resolve));
     }
     return this.#parts.state;
-  }
-
-  #notice(event: RegistryEvent): void {
-    this.#parts.watches.applied(event);
-    this.#parts.local.applied(event);
-    this.#parts.proposals.changed(event);
-    const { metrics } = this.#environment;
-    if (event.previous?.leaseId !== event.instance.leaseId) {
-      this.#parts.leases.registered(event.instance);
-      return;
-    }
-    // After a start, the log repeats what was counted before.
-    if (this.#parts.reads.levelAtMs === null) return;
-    if (event.type === 'expired') metrics.expired('removed', 1);
-    else if (event.type === 'status' && event.instance.status === 'unhealthy') metrics.expired('unhealthy', 1);
   }
 
   #guarded(work: () => void): void {
@@ -441,11 +377,8 @@ export class Member {
     const gone = new RegistryError('service_unavailable', `This member failed: ${failure.message}`, {
       retryAfterSeconds: 1,
     });
-    this.#parts.local.close(gone);
-    this.#parts.writes.close(gone);
-    this.#parts.reads.close(gone);
     this.#parts.watches.close(gone);
-    void this.#parts.driver.close();
+    void this.#parts.replica.close(gone);
     const announce = (reason: Error) => {
       this.#environment.logger.fatal({ err: reason }, 'this member cannot go on');
       this.#announceFailure(reason);

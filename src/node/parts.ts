@@ -1,6 +1,7 @@
 import { Raft } from '../raft/raft.ts';
 import type { Entry, NodeId, RaftMessage, RaftStanding } from '../raft/types.ts';
 import { memberRolesLevel } from '../registry/levels.ts';
+import type { RegistryEvent } from '../registry/machine.ts';
 import type { RegistryState } from '../registry/registry-state.ts';
 import type { Sliced } from '../registry/slices.ts';
 import type { OpenedStorage } from '../storage/storage.ts';
@@ -20,22 +21,21 @@ import { PauseDetector } from './pause-detector.ts';
 import { Proposals } from './proposals.ts';
 import { Quotas } from './quotas.ts';
 import { raftConfig } from './raft-config.ts';
-import { RaftDriver } from './raft-driver.ts';
-import { ReadGate } from './read-gate.ts';
 import { RejectedHeartbeats } from './rejected-heartbeats.ts';
+import { Replica } from './replica.ts';
+import type { AppliedWrite, StateMachine } from './replicated-log.ts';
 import type { MemberSettings } from './settings.ts';
 import { SnapshotKeeper } from './snapshot-keeper.ts';
 import { Turns } from './turns.ts';
 import { WatchHub } from './watch-hub.ts';
-import { WriteQueue } from './write-queue.ts';
 
 /** Of an instance in a list: the reference, and a part of older versions that only lists keep. */
 const bytesPerReference = 16;
 
 /** What the parts of a member ask of it. */
 export interface PartsHost {
-  /** Plans a turn. */
-  wake(): void;
+  /** A turn of the replica is over. */
+  turned(): void;
   /** Ends this member. */
   fail(error: unknown): void;
   failure(): Error | null;
@@ -43,18 +43,15 @@ export interface PartsHost {
   dropped(peer: NodeId, reason: string): void;
   askLeader(request: OperatorRequest): void;
   followMembership(): void;
-  applying(entry: Entry): Sliced<void>;
   wholeState(): Promise<RegistryState>;
 }
 
-/** The parts of a member, and what each needs of the others. */
-export class Parts {
+/** The parts of a member, and what each needs of the others. For the replica, they are one state machine. */
+export class Parts implements StateMachine {
   readonly quotas: Quotas;
   readonly raft: Raft;
-  readonly driver: RaftDriver;
+  readonly replica: Replica;
   readonly proposals: Proposals;
-  readonly writes: WriteQueue;
-  readonly reads: ReadGate;
   readonly leases: LeaseKeeper;
   readonly snapshots: SnapshotKeeper;
   readonly founding: FoundingDriver;
@@ -72,6 +69,7 @@ export class Parts {
   standing: RaftStanding;
   /** By the wall clock; `null` if this member does not lead. */
   leadsSinceMs: number | null = null;
+  readonly #environment: MemberEnvironment;
 
   constructor(
     host: PartsHost,
@@ -80,7 +78,8 @@ export class Parts {
     opened: OpenedStorage,
     state: RegistryState,
   ) {
-    const { clock, random, storage, metrics, logger } = environment;
+    const { clock, random, storage, logger } = environment;
+    this.#environment = environment;
     this.state = state;
     this.pauses = new PauseDetector(clock);
     this.load = new LoadMeter(clock.monotonicMs());
@@ -104,7 +103,7 @@ export class Parts {
       maxKeptBytes: budget.decoded,
       nowMs: () => clock.monotonicMs(),
       reject: (to, rejected) => {
-        if (to === settings.nodeId) this.writes.receiveRejected(rejected);
+        if (to === settings.nodeId) this.replica.calls.rejected(rejected);
         else host.send(to, rejected);
       },
       quotas: this.quotas,
@@ -124,9 +123,8 @@ export class Parts {
     this.raft = new Raft({ ...config, generation: () => this.founding.generation }, opened.restored);
     this.standing = this.raft.standing();
     const nowMs = () => clock.monotonicMs();
-    const wake = () => host.wake();
+    const wake = () => this.replica.wake();
     const failed = (error: unknown) => host.fail(error);
-    const hasLeft = () => this.founding.hasLeft(settings.nodeId);
     const hasRoles = () => this.state.featureLevel >= memberRolesLevel;
     this.founding = new FoundingDriver(
       {
@@ -180,36 +178,6 @@ export class Parts {
       },
       environment.archive,
     );
-    this.writes = new WriteQueue(
-      {
-        nowMs,
-        wake,
-        leadership: () => this.standing,
-        hasLeft,
-        appliedIndex: () => this.state.appliedIndex,
-        send: (to, message) => {
-          if (to === settings.nodeId) this.proposals.receive(to, message);
-          else host.send(to, message);
-        },
-        written: (result, durationMs) => this.load.written(result, durationMs),
-      },
-      {
-        maxPending: settings.maxPendingWrites,
-        maxPendingBytes: budget.pendingWrites,
-        leaderWaitMs: settings.leaderWaitMs,
-      },
-    );
-    this.reads = new ReadGate(
-      {
-        nowMs,
-        wake,
-        readIndex: (context) => this.raft.readIndex(context),
-        appliedIndex: () => this.state.appliedIndex,
-        leaderId: () => this.standing.leaderId,
-        hasLeft,
-      },
-      random.integer(2 ** 20) * 2 ** 32,
-    );
     this.leases = new LeaseKeeper(
       (command) => {
         this.proposals.proposeOwn(command);
@@ -230,47 +198,32 @@ export class Parts {
       wake,
       failed,
     });
-    this.driver = new RaftDriver(
-      this.raft,
-      storage,
-      {
-        nowMs,
-        wake,
-        failed,
-        send: (message) => host.send(message.to, message),
-        mayApply: () => !environment.archive?.isFull,
-        applying: (entry) => host.applying(entry),
-        restore: async () => {
-          this.state = await this.snapshots.restored();
-          this.writes.restored();
-          this.watches.reset(this.state);
-          this.reads.applied();
-          this.local.restored();
-          logger.info({ index: this.state.appliedIndex }, 'restored a snapshot received from the leader');
-        },
-        readsAnswered: (states) => this.reads.answered(states),
-        snapshotsWanted: (peers) => this.snapshots.wanted(peers),
-      },
-      {
-        writeCompleted: (durationMs, entries, sizeBytes) => {
-          this.load.synced(durationMs);
-          metrics.writeCompleted(durationMs, entries, sizeBytes);
-        },
-      },
-    );
+    this.replica = new Replica({
+      nodeId: settings.nodeId,
+      limits: { ...settings, maxPendingBytes: budget.pendingWrites },
+      environment,
+      raft: this.raft,
+      machine: this,
+      proposals: this.proposals,
+      snapshots: this.snapshots,
+      load: this.load,
+      isFounded: () => this.founding.isFounded,
+      hasLeft: () => this.founding.hasLeft(settings.nodeId),
+      send: (to, message) => host.send(to, message),
+      turned: () => host.turned(),
+      failed,
+    });
     this.local = new LocalRegistry(
       {
         state: () => this.state,
         leader: () => this.standing.leaderId,
         nowMs,
-        wake,
         founding: () => this.founding,
         rejectOldWrite: (arrivedMs) => this.pauses.rejectOldWrite(arrivedMs),
         checkLevel: (command) => this.levels.check(command),
       },
       settings,
-      this.writes,
-      this.reads,
+      this.replica,
       this.watches,
       this.quotas,
       clock,
@@ -285,11 +238,11 @@ export class Parts {
         wholeState: () => host.wholeState(),
         nowMs,
         wallMs: () => clock.wallMs(),
-        levelAtMs: () => this.reads.levelAtMs,
+        levelAtMs: () => this.replica.levelAtMs,
         storage: () => ({ backend: storage.backend, failure: host.failure()?.message ?? null }),
         takeLoad: () => {
           // A write that hangs never completes, and would be missing in the figures.
-          const writeAgeMs = this.driver.writeAgeMs;
+          const writeAgeMs = this.replica.writeAgeMs;
           if (writeAgeMs >= slowDiskMs) this.load.synced(writeAgeMs);
           return {
             ...this.load.take(nowMs()),
@@ -310,5 +263,55 @@ export class Parts {
       settings,
     );
     this.adviceLog = new AdviceLog(() => this.localCluster.advice, logger);
+  }
+
+  get appliedIndex(): number {
+    return this.state.appliedIndex;
+  }
+
+  get mayApply(): boolean {
+    return !this.#environment.archive?.isFull;
+  }
+
+  *applying(entry: Entry): Sliced<AppliedWrite | null> {
+    this.snapshots.applied(entry);
+    if (entry.kind === 'membership') {
+      this.state.skip(entry.index);
+      return null;
+    }
+    const decoded = this.proposals.decode(entry);
+    const applying = this.state.applying(entry.index, decoded);
+    let step = applying.next();
+    for (; !step.done; step = applying.next()) {
+      for (const event of step.value) this.#notice(event);
+      yield;
+    }
+    const { requestId, result, events } = step.value;
+    for (const event of events) this.#notice(event);
+    // The first entry sets the revision at which the cluster was founded.
+    if (entry.index === 1) this.watches.reset(this.state);
+    return requestId === null ? null : { requestId, command: decoded.command, result };
+  }
+
+  #notice(event: RegistryEvent): void {
+    this.watches.applied(event);
+    this.local.applied(event);
+    this.proposals.changed(event);
+    const { metrics } = this.#environment;
+    if (event.previous?.leaseId !== event.instance.leaseId) {
+      this.leases.registered(event.instance);
+      return;
+    }
+    // After a start, the log repeats what was counted before.
+    if (this.replica.levelAtMs === null) return;
+    if (event.type === 'expired') metrics.expired('removed', 1);
+    else if (event.type === 'status' && event.instance.status === 'unhealthy') metrics.expired('unhealthy', 1);
+  }
+
+  async restore(): Promise<void> {
+    this.state = await this.snapshots.restored();
+    this.watches.reset(this.state);
+    this.local.restored();
+    this.#environment.logger.info({ index: this.appliedIndex }, 'restored a snapshot received from the leader');
   }
 }

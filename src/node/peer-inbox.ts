@@ -6,18 +6,18 @@ import type { Parts, PartsHost } from './parts.ts';
 
 /** Decides whether a message of another member counts, and gives it to the part that it is for. */
 export class PeerInbox {
-  readonly #host: Pick<PartsHost, 'send' | 'wake'>;
+  readonly #host: Pick<PartsHost, 'send'>;
   readonly #parts: Parts;
   readonly #metrics: MemberEnvironment['metrics'];
 
-  constructor(host: Pick<PartsHost, 'send' | 'wake'>, parts: Parts, metrics: MemberEnvironment['metrics']) {
+  constructor(host: Pick<PartsHost, 'send'>, parts: Parts, metrics: MemberEnvironment['metrics']) {
     this.#host = host;
     this.#parts = parts;
     this.#metrics = metrics;
   }
 
   receive(from: NodeId, incarnation: string, message: PeerMessage, machine: string): void {
-    const { founding, localCluster, membership, proposals, raft, snapshots, state, writes } = this.#parts;
+    const { founding, localCluster, membership, proposals, raft, replica, snapshots, state } = this.#parts;
     if (message.type === 'introduction') {
       founding.receive(from, incarnation, message, machine);
       return;
@@ -34,7 +34,7 @@ export class PeerInbox {
         proposals.receive(from, message);
         break;
       case 'forward-rejected':
-        writes.receiveRejected(message);
+        replica.calls.rejected(message);
         break;
       case 'snapshot-chunk':
         snapshots.receiveChunk(from, message);
@@ -64,6 +64,6 @@ export class PeerInbox {
       default:
         raft.step(message);
     }
-    this.#host.wake();
+    replica.wake();
   }
 }

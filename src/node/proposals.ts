@@ -1,4 +1,4 @@
-import type { Entry, NodeId, ProposeResult, RaftCore, TermOpening } from '../raft/types.ts';
+import type { Entry, NodeId, RaftCore, TermOpening } from '../raft/types.ts';
 import {
   type ClientCommand,
   type DecodedCommand,
@@ -6,6 +6,7 @@ import {
   decodeCommand,
   encodeCommand,
   requestIdOf,
+  stamping,
 } from '../registry/commands.ts';
 import { RegistryError } from '../registry/errors.ts';
 import type { Command, RegistryEvent, Stamp } from '../registry/machine.ts';
@@ -15,9 +16,6 @@ import { rebuildAdvice } from '../storage/failures.ts';
 import type { ForwardCommands, ForwardedCommand, ForwardedError, ForwardRejected } from '../transport/transport.ts';
 import type { LevelKeeper } from './level-keeper.ts';
 import { type Amount, memoryOfCommand, nothing, type Quotas, sizeOfRegistration, sum } from './quotas.ts';
-
-/** Time that one turn of the event loop spends on proposing. Decoding a large command takes up to a millisecond. */
-const maxProposeMs = 5;
 
 /** Commands of one member that wait to be proposed: twice the writes that it can have in progress. */
 const maxWaitingCommands = 20_000;
@@ -39,13 +37,11 @@ export const shareOf: Readonly<Record<ClientCommand['type'], number>> = {
   register: 0.8,
 };
 
-type Refusal = Extract<ProposeResult, { readonly ok: false }>['reason'];
-
 export interface ProposalsHost {
   nowMs(): number;
   /** Sends back what was not proposed. */
   reject(to: NodeId, rejected: ForwardRejected): void;
-  core(): Pick<RaftCore, 'standing' | 'propose' | 'unapplied'>;
+  core(): Pick<RaftCore, 'standing' | 'propose' | 'refusalOf' | 'unapplied'>;
   stamp(): Stamp;
   readonly levels: Pick<LevelKeeper, 'next' | 'check'>;
   readonly quotas: Pick<Quotas, 'check' | 'checkPace' | 'proposed'>;
@@ -55,7 +51,8 @@ export interface ProposalsHost {
 
 /** A client's command that is in this leader's log and not applied here. */
 interface InLog {
-  readonly index: number;
+  /** Infinite until its block is appended. */
+  index: number;
   /** What a registration may add to the state. */
   size: Amount;
   /** Of a registration that replaces an instance. */
@@ -63,15 +60,21 @@ interface InLog {
 }
 
 interface Kept {
-  readonly data: Uint8Array;
   readonly decoded: DecodedCommand;
   /** Estimated memory. */
   readonly bytes: number;
 }
 
+/** A command that has passed all checks, and waits for the rest of its block. */
+interface Accepted {
+  readonly data: Uint8Array;
+  readonly decoded: DecodedCommand;
+  readonly inLog: InLog;
+}
+
 /**
- * Everything that this member puts into the log while it leads. Each client's command is decoded, checked and encoded
- * again, whichever member it came from, so that every member can apply what the log holds.
+ * Everything that this member puts into the log while it leads. Each client's command is decoded and checked, whichever
+ * member it came from, so that every member can apply what the log holds.
  */
 export class Proposals {
   readonly #host: ProposalsHost;
@@ -124,11 +127,10 @@ export class Proposals {
   }
 
   /**
-   * Proposes what was received, for a limited time: all writes that wait in the cluster reach a new leader at once.
+   * Proposes what was received, for a limited time. Decoding a large command takes up to a millisecond.
    * @returns whether something is left for the next turn
    */
-  flush(): boolean {
-    const untilMs = this.#host.nowMs() + maxProposeMs;
+  flush(untilMs: number): boolean {
     for (let next = this.#received.shift(); next; next = this.#received.shift()) {
       this.#waiting.set(next.from, (this.#waiting.get(next.from) ?? 0) - next.message.commands.length);
       for (const rejected of this.propose(next.message)) this.#host.reject(next.from, rejected);
@@ -138,7 +140,7 @@ export class Proposals {
   }
 
   /**
-   * Proposes clients' commands. Skips those whose entry is in the log already and still has to reach the sender.
+   * Proposes clients' commands as one block. Skips those whose entry is in the log already and still has to reach the sender.
    * @returns what was not proposed, and why
    */
   propose({ commands, appliedIndex }: Omit<ForwardCommands, 'type'>): readonly ForwardRejected[] {
@@ -146,23 +148,34 @@ export class Proposals {
     if (role !== 'leader') return [rejection(commands, null)];
     if (term > this.#term) this.#beginTerm(term, this.#host.core().unapplied());
 
+    const stamp = this.#host.stamp();
+    const stamped = stamping(stamp);
+    const block: Accepted[] = [];
+    let blockBytes = 0;
     const rejections: ForwardRejected[] = [];
     const tooMany: ForwardedCommand[] = [];
     const sentBack: ForwardedCommand[] = [];
     for (const forwarded of commands) {
-      if ((this.#inLog.get(forwarded.requestId)?.index ?? 0) > appliedIndex) continue;
+      const { requestId } = forwarded;
+      if ((this.#inLog.get(requestId)?.index ?? 0) > appliedIndex) continue;
       try {
         const [command, size] = this.#check(forwarded);
-        // The registry may have applied and forgotten this write. The sender knows when it has caught up.
-        const isTooFarBehind = this.#lastIndex - appliedIndex > maxEntriesMissed && command.type !== 'heartbeats';
-        // The quotas do not know yet what the inherited commands add.
-        const isTooEarly = this.#inheritedIndex > 0 && size.bytes > 0;
-        const refusal = isTooFarBehind || isTooEarly ? 'later' : this.#append(forwarded.requestId, command, size);
-        if (refusal !== null) (refusal === 'too-much-uncommitted' ? tooMany : sentBack).push(forwarded);
+        const data = stamped(forwarded.command);
+        // Each type has its own share: a heartbeat must not be refused because of the registrations around it.
+        const refusal = this.#mustWait(command, size, this.#lastIndex + block.length - appliedIndex)
+          ? 'later'
+          : this.#host.core().refusalOf(blockBytes + data.length, shareOf[command.type]);
+        if (refusal !== null) {
+          (refusal === 'too-much-uncommitted' ? tooMany : sentBack).push(forwarded);
+          continue;
+        }
+        block.push({ data, decoded: { requestId, stamp, command }, inLog: this.#reserve(requestId, command, size) });
+        blockBytes += data.length;
       } catch (error) {
         rejections.push(rejection([forwarded], errorFor(error)));
       }
     }
+    if (block.length > 0) this.#append(block);
     if (tooMany.length > 0) rejections.push(rejection(tooMany, errorFor(overloaded())));
     if (sentBack.length > 0) rejections.push(rejection(sentBack, null));
     return rejections;
@@ -182,25 +195,37 @@ export class Proposals {
     return [command, size];
   }
 
-  /** Each command is proposed by itself: a heartbeat must not be refused because of the registrations around it. */
-  #append(requestId: string, command: ClientCommand, size: Amount): Refusal | null {
-    const stamp = this.#host.stamp();
-    const data = encodeCommand(requestId, command, stamp);
-    const proposed = this.#host.core().propose([data], shareOf[command.type]);
-    if (!proposed.ok) return proposed.reason;
+  /** @param missed entries that the sender has not applied */
+  #mustWait(command: ClientCommand, size: Amount, missed: number): boolean {
+    // The registry may have applied and forgotten this write. The sender knows when it has caught up.
+    if (missed > maxEntriesMissed && command.type !== 'heartbeats') return true;
+    // The quotas do not know yet what the inherited commands add.
+    return this.#inheritedIndex > 0 && size.bytes > 0;
+  }
+
+  /** From now on, the command counts for the checks of the next ones. */
+  #reserve(requestId: string, command: ClientCommand, size: Amount): InLog {
     this.#host.quotas.proposed(command, size);
-    const index = proposed.firstIndex;
     const isReplacement = command.type === 'register' && size.instances === 0;
     const replaces = isReplacement
       ? { key: keyOf(command.registration), wholeSize: sizeOfRegistration(command.registration) }
       : null;
-    this.#enter(requestId, { index, size, replaces });
-    const bytes = memoryOfCommand(command);
-    if (this.#keptBytes + bytes <= this.#host.maxKeptBytes) {
-      this.#kept.set(index, { data, decoded: { requestId, stamp, command }, bytes });
+    const inLog = { index: Number.POSITIVE_INFINITY, size, replaces };
+    this.#enter(requestId, inLog);
+    return inLog;
+  }
+
+  #append(block: readonly Accepted[]): void {
+    const proposed = this.#host.core().propose(block.map(({ data }) => data));
+    if (!proposed.ok) throw new Error(`The log refused commands for which it had room: ${proposed.reason}.`);
+    this.#lastIndex = proposed.firstIndex - 1;
+    for (const { decoded, inLog } of block) {
+      inLog.index = ++this.#lastIndex;
+      const bytes = memoryOfCommand(decoded.command);
+      if (this.#keptBytes + bytes > this.#host.maxKeptBytes) continue;
+      this.#kept.set(inLog.index, { decoded, bytes });
       this.#keptBytes += bytes;
     }
-    return null;
   }
 
   /**
@@ -213,7 +238,8 @@ export class Proposals {
     this.#lastIndex = Math.max(this.#lastIndex, index);
     if (index >= this.#inheritedIndex) this.#inheritedIndex = 0;
     const kept = this.#kept.get(index);
-    const decoded = kept?.data === data ? kept.decoded : decodeEntry(index, data);
+    // A later leader can have replaced the entry by one of an earlier term.
+    const decoded = kept && term === this.#term ? kept.decoded : decodeEntry(index, data);
     if (this.#kept.delete(index)) this.#keptBytes -= kept?.bytes ?? 0;
     if (decoded.requestId !== null && this.#inLog.get(decoded.requestId)?.index === index) {
       this.#leave(decoded.requestId);
@@ -232,7 +258,6 @@ export class Proposals {
 
   #enter(requestId: string, entry: InLog): void {
     this.#leave(requestId);
-    this.#lastIndex = entry.index;
     this.#inLog.set(requestId, entry);
     if (entry.replaces) this.#replacing.set(entry.replaces.key, entry);
     this.#reserved = sum(this.#reserved, entry.size);

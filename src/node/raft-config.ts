@@ -1,3 +1,4 @@
+import { sealBlock } from '../codec/block.ts';
 import type { RaftConfig } from '../raft/types.ts';
 import { flowControlWindowBytes } from '../transport/limits.ts';
 import type { Random } from './environment.ts';
@@ -31,6 +32,7 @@ export function raftConfig(
     vouchTicks: ticks(vouchMs),
     randomInteger: (bound) => random.integer(bound),
     openTerm,
+    seal: sealBlock,
     dropped,
   };
 }

@@ -1,7 +1,7 @@
 import { RegistryError } from '../registry/errors.ts';
 import type { CallOptions, ServedOptions } from '../registry/service.ts';
 import type { Clock } from './environment.ts';
-import { isUpToDate, type ReadGate } from './read-gate.ts';
+import { isUpToDate, type ReplicatedLog } from './replicated-log.ts';
 import type { Turns } from './turns.ts';
 
 /** Between two checks whether the cluster is founded. */
@@ -23,14 +23,20 @@ export interface FoundingState {
 export class Readiness {
   readonly #founding: () => FoundingState;
   readonly #settings: ReadinessSettings;
-  readonly #reads: ReadGate;
+  readonly #log: ReplicatedLog;
   readonly #clock: Clock;
   readonly #turns: Turns;
 
-  constructor(founding: () => FoundingState, settings: ReadinessSettings, reads: ReadGate, clock: Clock, turns: Turns) {
+  constructor(
+    founding: () => FoundingState,
+    settings: ReadinessSettings,
+    log: ReplicatedLog,
+    clock: Clock,
+    turns: Turns,
+  ) {
     this.#founding = founding;
     this.#settings = settings;
-    this.#reads = reads;
+    this.#log = log;
     this.#clock = clock;
     this.#turns = turns;
   }
@@ -40,7 +46,7 @@ export class Readiness {
   }
 
   get isUpToDate(): boolean {
-    return isUpToDate(this.#reads.levelAtMs, this.#clock.monotonicMs());
+    return isUpToDate(this.#log.levelAtMs, this.#clock.monotonicMs());
   }
 
   /** @throws RegistryError with what an operator has to do, if this member still belongs to no cluster */
@@ -58,7 +64,7 @@ export class Readiness {
   /** Resolves when this member has applied all writes that were acknowledged before. */
   async level(options: CallOptions): Promise<void> {
     if (!this.isServing) await this.untilServing(options);
-    await this.#reads.level(this.timeoutMs(options), this.#settings.leaderWaitMs);
+    await this.#log.read(this.timeoutMs(options), this.#settings.leaderWaitMs);
   }
 
   /**
@@ -72,7 +78,7 @@ export class Readiness {
     }
     // Linearizable reads gather in their round to the leader.
     await this.#turns.end();
-    const { levelAtMs } = this.#reads;
+    const { levelAtMs } = this.#log;
     if (levelAtMs === null) {
       throw new RegistryError(
         'service_unavailable',

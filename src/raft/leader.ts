@@ -19,6 +19,7 @@ import type {
   PeerProgress,
   ProposeResult,
   RaftConfig,
+  Refusal,
 } from './types.ts';
 
 /** What a leader needs of the member it runs in. */
@@ -94,11 +95,16 @@ export class Leader {
     return Math.max(0, this.#config.maxUncommittedBytes * share - this.#uncommittedBytes);
   }
 
-  propose(commands: readonly Uint8Array[], share: number): ProposeResult {
-    if (this.#transfer !== null) return { ok: false, reason: 'transferring' };
+  refusalOf(sizeBytes: number, share: number): Refusal | null {
+    if (this.#transfer !== null) return 'transferring';
+    return sizeBytes > this.roomBytes(share) ? 'too-much-uncommitted' : null;
+  }
+
+  propose(commands: readonly Uint8Array[]): ProposeResult {
     let sizeBytes = 0;
     for (const command of commands) sizeBytes += command.length;
-    if (sizeBytes > this.roomBytes(share)) return { ok: false, reason: 'too-much-uncommitted' };
+    const reason = this.refusalOf(sizeBytes, 1);
+    if (reason !== null) return { ok: false, reason };
     const firstIndex = this.#log.lastIndex + 1;
     this.#append('command', commands);
     return { ok: true, firstIndex, term: this.#term };
@@ -121,7 +127,7 @@ export class Leader {
     const entries = payloads.map(
       (data, offset): Entry => ({ index: firstIndex + offset, term: this.#term, kind, data }),
     );
-    this.#log.append(entries);
+    this.#log.append(this.#config.seal(entries));
     this.#uncommittedBytes += payloadBytes(entries);
     this.#sendDue = true;
   }

@@ -17,6 +17,7 @@ import type {
   RaftStanding,
   RaftStatus,
   Ready,
+  Refusal,
   RestoredState,
   SnapshotMeta,
   SnapshotReceived,
@@ -70,8 +71,13 @@ export class Raft implements RaftCore {
     this.#roles.step(message);
   }
 
-  propose(commands: readonly Uint8Array[], share = 1): ProposeResult {
-    return this.#roles.leader?.propose(commands, share) ?? { ok: false, reason: 'not-leader' };
+  propose(commands: readonly Uint8Array[]): ProposeResult {
+    return this.#roles.leader?.propose(commands) ?? { ok: false, reason: 'not-leader' };
+  }
+
+  refusalOf(sizeBytes: number, share: number): Refusal | null {
+    const { leader } = this.#roles;
+    return leader ? leader.refusalOf(sizeBytes, share) : 'not-leader';
   }
 
   changeMembership(next: NextMembership): ChangeResult {

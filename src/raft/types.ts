@@ -242,11 +242,15 @@ export interface RaftConfig {
   readonly randomInteger: (bound: number) => number;
   /** Makes the payload of the `term-opening` entry. Must not call back into the core. */
   readonly openTerm: (opening: TermOpening) => Uint8Array;
+  /** Returns the same entries in the form in which they are sent and stored. Called for all that a leader appends. */
+  readonly seal: (entries: readonly Entry[]) => readonly Entry[];
 }
+
+export type Refusal = 'not-leader' | 'transferring' | 'too-much-uncommitted';
 
 export type ProposeResult =
   | { readonly ok: true; readonly firstIndex: number; readonly term: number }
-  | { readonly ok: false; readonly reason: 'not-leader' | 'transferring' | 'too-much-uncommitted' };
+  | { readonly ok: false; readonly reason: Refusal };
 
 /** `busy`: the last change is not complete, or this leader has not committed anything in its term yet. */
 export type ChangeResult = 'begun' | 'not-leader' | 'busy';
@@ -346,11 +350,13 @@ export interface RaftCore {
    * @throws DifferentHistoryError when the leader has committed other entries than this member
    */
   step(message: RaftMessage | SnapshotReceived): void;
+  /** Appends commands to the leader's log, each an entry of its own. All or none. */
+  propose(commands: readonly Uint8Array[]): ProposeResult;
   /**
-   * Appends commands to the leader's log, each an entry of its own. All or none.
-   * @param share of `maxUncommittedBytes` that may be in use afterwards; 1 by default
+   * Why commands of this size would be refused now; `null` if they would be appended.
+   * @param share of `maxUncommittedBytes` that may be in use afterwards
    */
-  propose(commands: readonly Uint8Array[], share?: number): ProposeResult;
+  refusalOf(sizeBytes: number, share: number): Refusal | null;
   /**
    * Begins to change who takes part. A change of voters takes two entries (dissertation, section 4.3); the leader adds the
    * second one by itself.

@@ -1,5 +1,4 @@
 import { loadCodec } from '../codec/load-proto.ts';
-import { inOwnMemory } from '../codec/own-memory.ts';
 import { registrationFromJson, registrationToJson } from './logged-registration.ts';
 import type {
   Command,
@@ -62,8 +61,16 @@ const requestIds = loadCodec<{ readonly requestId: string }>('command.proto', 'm
  */
 export function encodeCommand(requestId: string, command: Command, stamp?: Stamp): Uint8Array {
   const body = bodyOf(command);
-  // The log keeps it.
-  return stamp ? inOwnMemory(codec.encode({ requestId, ...body, stamp })) : codec.encode({ requestId, ...body });
+  return codec.encode(stamp ? { requestId, ...body, stamp } : { requestId, ...body });
+}
+
+/**
+ * Adds a stamp to commands without encoding them again: concatenated protobuf messages are one message. The stamp comes first,
+ * so that a command ends where it ended when it was checked.
+ */
+export function stamping(stamp: Stamp): (command: Uint8Array) => Uint8Array {
+  const bytes = codec.encode({ stamp });
+  return (command) => Buffer.concat([bytes, command]);
 }
 
 /** @throws Error when the bytes are not a stamped command that this version knows */

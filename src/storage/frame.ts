@@ -1,5 +1,7 @@
+import { partsOf, readStoredBlock } from '../codec/block.ts';
 import { checksum } from '../codec/checksum.ts';
-import type { Entry, EntryKind, HardState, LogStart } from '../raft/types.ts';
+import { copyOf } from '../codec/own-memory.ts';
+import type { Entry, HardState, LogStart } from '../raft/types.ts';
 import { StorageDamagedError } from './storage.ts';
 
 /*
@@ -14,7 +16,7 @@ import { StorageDamagedError } from './storage.ts';
  *   16 header checksum of the previous frame   48 term at that index
  *   20 size of the vote in bytes               54 vote: the name of a member, or nothing
  *
- * Entry: data size (4), kind (1), term (6), data.
+ * The entries follow as a block (`codec/block.ts`).
  */
 
 export interface FrameContent {
@@ -39,8 +41,6 @@ export const nextSector = (offset: number) => Math.ceil(offset / sectorBytes) * 
 
 const magic = 0x314d4643;
 const headerBytes = 54;
-const entryHeaderBytes = 11;
-const kinds: readonly EntryKind[] = ['command', 'term-opening', 'membership'];
 
 /** @param seed with which the header checksums of this data directory begin: frames of another one do not fit */
 export function encodeFrame(
@@ -51,19 +51,9 @@ export function encodeFrame(
 ): Buffer {
   const vote = Buffer.from(hardState.votedFor ?? '');
   const entriesAt = headerBytes + vote.length;
-  let end = entriesAt;
-  for (const { data } of entries) end += entryHeaderBytes + data.length;
-  const bytes = Buffer.allocUnsafe(end);
-  let offset = entriesAt;
-  for (const { data, kind, term } of entries) {
-    bytes.writeUInt32LE(data.length, offset);
-    bytes[offset + 4] = kinds.indexOf(kind);
-    bytes.writeUIntLE(term, offset + 5, 6);
-    bytes.set(data, offset + entryHeaderBytes);
-    offset += entryHeaderBytes + data.length;
-  }
+  const bytes = Buffer.concat([Buffer.allocUnsafe(entriesAt), ...partsOf(entries)]);
   bytes.writeUInt32LE(magic, 4);
-  bytes.writeUInt32LE(end - entriesAt, 8);
+  bytes.writeUInt32LE(bytes.length - entriesAt, 8);
   bytes.writeUInt32LE(checksum(bytes.subarray(entriesAt)), 12);
   bytes.writeUInt32LE(previousChecksum, 16);
   bytes.writeUInt32LE(vote.length, 20);
@@ -98,24 +88,17 @@ export function readHeader(bytes: Buffer, at: number, seed: number): FrameHeader
   };
 }
 
-/** `null` if they are not complete. */
-export function readEntries(bytes: Buffer, at: number, { before, entriesAt, end }: FrameHeader): Entry[] | null {
+/** `null` if they are not complete. @throws StorageDamagedError if they were damaged before they were written */
+export function readEntries(
+  bytes: Buffer,
+  at: number,
+  { before, entriesAt, end }: FrameHeader,
+): readonly Entry[] | null {
   if (checksum(bytes.subarray(entriesAt, end)) !== bytes.readUInt32LE(at + 12)) return null;
-  // A copy, so that entries do not keep the whole file in memory.
-  const own = new Uint8Array(bytes.subarray(entriesAt, end));
-  const entries: Entry[] = [];
-  for (let offset = entriesAt; offset < end; ) {
-    const index = before.index + entries.length + 1;
-    const kind = kinds[bytes.readUInt8(offset + 4)];
-    if (!kind) throw new StorageDamagedError(`entry ${index} of the log is of an unknown kind`);
-    const dataAt = offset + entryHeaderBytes;
-    offset = dataAt + bytes.readUInt32LE(offset);
-    entries.push({
-      index,
-      term: bytes.readUIntLE(dataAt - 6, 6),
-      kind,
-      data: own.subarray(dataAt - entriesAt, offset - entriesAt),
-    });
+  try {
+    // A copy, so that entries do not keep the whole file in memory.
+    return readStoredBlock(copyOf(bytes.subarray(entriesAt, end)), before.index + 1);
+  } catch (error) {
+    throw new StorageDamagedError(`in the log, ${(error as Error).message}`);
   }
-  return entries;
 }

@@ -1,8 +1,8 @@
+import { entryOverheadBytes } from '../codec/block.ts';
 import type { PeerMessage } from './transport.ts';
 
 /** The fields of a message that are not counted one by one. */
 const fixedBytes = 64;
-const entryOverheadBytes = 16;
 const stringOverheadBytes = 8;
 
 /** About how many bytes a message takes, in memory and on the wire; never much less than that. */

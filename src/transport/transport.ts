@@ -243,4 +243,4 @@ export interface Transport {
 }
 
 /** Raised with a change of the peer protocol that older members would misread. Log and snapshots have feature levels. */
-export const PROTOCOL_VERSION = 5;
+export const PROTOCOL_VERSION = 6;

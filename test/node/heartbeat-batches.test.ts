@@ -1,19 +1,16 @@
-import { expect, test, vi } from 'vitest';
-import { HeartbeatGatherer } from '../../src/node/heartbeat-gatherer.ts';
+import { expect, test } from 'vitest';
 import { Heartbeats } from '../../src/node/heartbeats.ts';
+import { Readiness } from '../../src/node/readiness.ts';
 import { systemClock } from '../../src/node/system-environment.ts';
 import { Turns } from '../../src/node/turns.ts';
-import { RegistryState } from '../../src/registry/registry-state.ts';
+import { RegistryWorld } from './registry-world.ts';
 
 test('clients share a limit of heartbeats in batches that are in progress', async () => {
-  const state = new RegistryState();
-  const gatherer = new HeartbeatGatherer(vi.fn(), vi.fn());
-  const heartbeats = new Heartbeats(
-    { state: () => state, level: async () => {} },
-    gatherer,
-    new Turns(systemClock),
-    100,
-  );
+  const world = new RegistryWorld();
+  const turns = new Turns(systemClock);
+  const timeouts = { requestTimeoutMs: 5_000, leaderWaitMs: 1_500 };
+  const readiness = new Readiness(() => world.founding, timeouts, world, systemClock, turns);
+  const heartbeats = new Heartbeats(() => world.machine.state, world, readiness, turns, 100);
   const send = (client: string, length: number) =>
     heartbeats.renewAll(Array(length).fill({ name: 'billing', id: 'unknown' }), { client }).then(
       ({ failed }) => failed.length,

@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, test } from 'vitest';
 import { maxEntriesMissed, Proposals } from '../../src/node/proposals.ts';
 import { Quotas } from '../../src/node/quotas.ts';
-import type { Entry, ProposeResult, Role } from '../../src/raft/types.ts';
+import type { Entry, Refusal, Role } from '../../src/raft/types.ts';
 import { decodeCommand, encodeCommand } from '../../src/registry/commands.ts';
 import { RegistryError } from '../../src/registry/errors.ts';
 import type { Command } from '../../src/registry/machine.ts';
@@ -27,8 +27,9 @@ class Core {
   appliedIndex = 0;
   /** Share of the limit of uncommitted bytes that is in use. */
   usedShare = 0;
-  refuses: Extract<ProposeResult, { ok: false }>['reason'] | null = null;
+  refuses: Refusal | null = null;
   log: Entry[] = [];
+  blocks = 0;
   heapBytes = 2 ** 32;
   readonly state = new RegistryState();
   readonly quotas = new Quotas(
@@ -49,9 +50,9 @@ class Core {
         membership: { voters: ['a'], votersOutgoing: [], learners: [], learnersNext: [], joined: [] },
       }),
       unapplied: () => this.log.slice(this.appliedIndex),
-      propose: (commands, share = 1) => {
-        if (share <= this.usedShare) return { ok: false, reason: 'too-much-uncommitted' };
-        if (this.refuses) return { ok: false, reason: this.refuses };
+      refusalOf: (_sizeBytes, share) => (share <= this.usedShare ? 'too-much-uncommitted' : this.refuses),
+      propose: (commands) => {
+        this.blocks++;
         const firstIndex = this.log.length + 1;
         for (const data of commands) this.append(data);
         return { ok: true, firstIndex, term: this.term };
@@ -100,6 +101,24 @@ describe('a leader', () => {
     const decoded = core.applyNext();
     expect(decoded).toEqual(decodeCommand(core.log[0]?.data ?? new Uint8Array()));
     expect(decoded.stamp).toEqual({ wallMs: 5, leaseMs: 7 });
+  });
+
+  test('appends the commands of a message as one block, without encoding them again', () => {
+    const commands = [write('r1'), write('h1', { type: 'heartbeats', leaseIds: [1] })];
+    core.propose(...commands);
+    expect(core.blocks).toBe(1);
+    for (const [at, { command }] of commands.entries()) {
+      expect(core.log[at]?.data.subarray(-command.length)).toEqual(command);
+    }
+  });
+
+  test('does not take an entry of an earlier term for the one that it proposed at this index', () => {
+    core.term = 3;
+    core.propose(write('r1'));
+    core.term = 2;
+    core.log = [];
+    core.append(encodeCommand('other', { type: 'advance-clock' }, stamp));
+    expect(core.applyNext().requestId).toBe('other');
   });
 
   test('sends back the writes of a member that has missed so many entries that it may repeat a forgotten one', () => {
@@ -281,9 +300,9 @@ test('what was received is proposed for a limited time in each turn, and rejecte
     const commands = [write(id), { requestId: `bad-${from}`, command: new Uint8Array() }];
     core.proposals.receive(from, { type: 'forward-commands', commands, appliedIndex: 0 });
   }
-  expect(core.proposals.flush()).toBe(true);
+  expect(core.proposals.flush(core.nowMs + 5)).toBe(true);
   expect(core.log.length).toBeLessThan(4);
-  expect(core.proposals.flush()).toBe(false);
+  expect(core.proposals.flush(core.nowMs + 5)).toBe(false);
   expect(core.rejected).toEqual(['b', 'c', 'b', 'a'].map((from) => [from, [`bad-${from}`]]));
 });
 
@@ -295,9 +314,9 @@ test('a member that forwards more writes than it can have in progress gets them 
   forward('b', write('r2'));
   forward('c', write('r3'));
   expect(core.rejected).toEqual([['b', ['r2']]]);
-  while (core.proposals.flush());
+  while (core.proposals.flush(core.nowMs + 5));
   forward('b', write('r4'));
-  core.proposals.flush();
+  core.proposals.flush(core.nowMs + 5);
   expect(core.requestIds).toEqual(['r1', 'r3', 'r4']);
 });
 

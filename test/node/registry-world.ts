@@ -1,16 +1,17 @@
 import { LocalRegistry } from '../../src/node/local-registry.ts';
+import { PendingCalls } from '../../src/node/pending-calls.ts';
 import { Quotas } from '../../src/node/quotas.ts';
-import { ReadGate } from '../../src/node/read-gate.ts';
+import type { ReplicatedLog } from '../../src/node/replicated-log.ts';
 import { systemClock } from '../../src/node/system-environment.ts';
 import { Turns } from '../../src/node/turns.ts';
 import { WatchHub } from '../../src/node/watch-hub.ts';
-import { WriteQueue } from '../../src/node/write-queue.ts';
-import { decodeClientCommand } from '../../src/registry/commands.ts';
+import { type ClientCommand, decodeClientCommand } from '../../src/registry/commands.ts';
 import { defaultTtlPolicy } from '../../src/registry/lease-times.ts';
+import type { ForwardedCommand } from '../../src/transport/transport.ts';
 import { MachineDriver } from '../registry/machine-driver.ts';
 
-/** The registry of one member whose log takes, commits and applies everything at once. */
-export class RegistryWorld {
+/** The registry of one member on a replicated log without Raft, which commits and applies everything at once. */
+export class RegistryWorld implements ReplicatedLog {
   nowMs = 5_000;
   readonly machine = new MachineDriver();
   /** What comes out of the random source, one after another; then zeros. */
@@ -29,69 +30,68 @@ export class RegistryWorld {
   levels = 0;
   entries = 0;
   readonly registry: LocalRegistry;
-  readonly #writes: WriteQueue;
-  readonly #reads: ReadGate;
+  readonly term = 1;
+  readonly hasLeft = false;
+  readonly #calls: PendingCalls;
   #turnScheduled = false;
 
   constructor({ validateDependencies = false } = {}) {
     const nowMs = () => this.nowMs;
-    const wake = () => this.#wake();
-    this.#writes = new WriteQueue(
-      {
-        nowMs,
-        wake,
-        leadership: () => ({ leaderId: this.led ? 'a' : null, term: 1 }),
-        written: () => {},
-        appliedIndex: () => this.machine.state.appliedIndex,
-        send: (_to, { commands }) => {
-          this.beforeApply();
-          const { state, wallMs, leaseMs } = this.machine;
-          for (const { requestId, command: bytes } of commands) {
-            this.entries++;
-            const command = decodeClientCommand(requestId, bytes);
-            const outcome = state.apply(state.appliedIndex + 1, { requestId, stamp: { wallMs, leaseMs }, command });
-            this.#writes.applied(outcome);
-          }
-        },
-      },
-      { maxPending: 1_000, maxPendingBytes: 2 ** 20, leaderWaitMs: 1_500 },
-    );
-    this.#reads = new ReadGate(
-      {
-        nowMs,
-        wake,
-        appliedIndex: () => this.machine.state.appliedIndex,
-        leaderId: () => (this.led ? 'a' : null),
-        readIndex: (context) => {
-          this.levels++;
-          this.beforeLevel();
-          const index = this.led ? this.machine.state.appliedIndex : null;
-          setImmediate(() => this.#reads.answered([{ context, index }]));
-        },
-      },
-      1,
+    const clock = { ...systemClock, monotonicMs: nowMs };
+    const random = { integer: () => 0, hex: (digits: number) => this.draws.shift() ?? '0'.repeat(digits) };
+    const timeouts = { requestTimeoutMs: 5_000, leaderWaitMs: 1_500 };
+    this.#calls = new PendingCalls(
+      this,
+      { ...timeouts, maxPendingWrites: 1_000, maxPendingBytes: 2 ** 20 },
+      clock,
+      random,
     );
     this.registry = new LocalRegistry(
       {
         state: () => this.machine.state,
-        leader: () => (this.led ? 'a' : null),
+        leader: () => this.leaderId,
         nowMs,
-        wake,
         founding: () => this.founding,
         rejectOldWrite: () => this.rejectOldWrite(),
         checkLevel: () => this.checkLevel(),
       },
-      { ttlPolicy: defaultTtlPolicy, validateDependencies, requestTimeoutMs: 5_000, leaderWaitMs: 1_500 },
-      this.#writes,
-      this.#reads,
+      { ttlPolicy: defaultTtlPolicy, validateDependencies, ...timeouts },
+      this,
       new WatchHub(this.machine.state, new Turns(systemClock)),
       new Quotas(
         { nowMs, state: () => this.machine.state, smallestHeapBytes: () => 2 ** 32 },
         { maxInstances: 1_000, maxStateBytes: null },
       ),
-      { ...systemClock, monotonicMs: nowMs },
-      { integer: () => 0, hex: (digits) => this.draws.shift() ?? '0'.repeat(digits) },
+      clock,
+      random,
     );
+  }
+
+  get leaderId(): string | null {
+    return this.led ? 'a' : null;
+  }
+
+  get appliedIndex(): number {
+    return this.machine.state.appliedIndex;
+  }
+
+  get levelAtMs(): number | null {
+    return this.#calls.levelAtMs;
+  }
+
+  write(command: ClientCommand, timeoutMs: number, requestId?: string) {
+    this.#wake();
+    return this.#calls.write(command, timeoutMs, requestId);
+  }
+
+  renew(leaseIds: readonly number[], client: string) {
+    this.#wake();
+    return this.#calls.renew(leaseIds, client);
+  }
+
+  read(timeoutMs: number, leaderWaitMs: number) {
+    this.#wake();
+    return this.#calls.read(timeoutMs, leaderWaitMs);
   }
 
   #wake(): void {
@@ -99,17 +99,39 @@ export class RegistryWorld {
     this.#turnScheduled = true;
     setImmediate(() => {
       this.#turnScheduled = false;
-      this.registry.flush();
-      this.#writes.flush();
-      this.#reads.flush();
+      for (const { commands } of this.#calls.takeWrites()) this.#apply(commands);
+      const context = this.#calls.takeRead();
+      if (context !== null) this.#confirm(context);
+      if (this.#calls.hasCallers) this.#wake();
+    });
+  }
+
+  #apply(commands: readonly ForwardedCommand[]): void {
+    this.beforeApply();
+    const { state, wallMs, leaseMs } = this.machine;
+    for (const { requestId, command: bytes } of commands) {
+      this.entries++;
+      const command = decodeClientCommand(requestId, bytes);
+      const { result } = state.apply(state.appliedIndex + 1, { requestId, stamp: { wallMs, leaseMs }, command });
+      this.#calls.applied({ requestId, command, result });
+    }
+  }
+
+  #confirm(context: number): void {
+    this.levels++;
+    this.beforeLevel();
+    const index = this.led ? this.appliedIndex : null;
+    setImmediate(() => {
+      this.#calls.confirmed({ context, index });
+      this.#calls.endReads();
     });
   }
 
   /** Moves the clock, as a member's ticks do. */
   async pass(durationMs: number): Promise<void> {
     this.nowMs += durationMs;
-    this.#writes.tick();
-    this.#reads.tick();
+    this.#calls.tick();
+    if (this.#calls.hasCallers) this.#wake();
     await new Promise((resolve) => setImmediate(resolve));
   }
 }

@@ -1,6 +1,12 @@
 import { describe, expect, test } from 'vitest';
 import { loadCodec } from '../../src/codec/load-proto.ts';
-import { decodeClientCommand, decodeCommand, encodeCommand, requestIdOf } from '../../src/registry/commands.ts';
+import {
+  decodeClientCommand,
+  decodeCommand,
+  encodeCommand,
+  requestIdOf,
+  stamping,
+} from '../../src/registry/commands.ts';
 import type { Command } from '../../src/registry/machine.ts';
 import { SeededRandom } from '../transport/random-messages.ts';
 import { registration } from './machine-driver.ts';
@@ -206,7 +212,17 @@ describe("a client's command", () => {
   });
 });
 
-test('a command in the log keeps no more memory than it needs', () => {
-  const { buffer, byteLength } = encodeCommand('', { type: 'advance-clock' }, { wallMs: 1, leaseMs: 1 });
-  expect(buffer.byteLength).toBe(byteLength);
+test('a stamp is added to a command without changing it, also if it ends within a text', () => {
+  const stamp = { wallMs: 1, leaseMs: 2 };
+  const whole = encodeCommand('r1', { type: 'deregister', name: 'svc', id: 'one', leaseId: null });
+  // The request id once more, which claims to be longer than the rest of the message.
+  for (const bytes of [whole, Buffer.from([...whole, 0x0a, 9, ...Buffer.from('r1')])]) {
+    let command: Command;
+    try {
+      command = decodeClientCommand('r1', bytes);
+    } catch {
+      continue;
+    }
+    expect(decodeCommand(stamping(stamp)(bytes))).toEqual({ requestId: 'r1', stamp, command });
+  }
 });

@@ -19,7 +19,7 @@ export const founders: readonly Founder[] = [
 ];
 
 export function entry(index: number, term = 1, text = `entry ${index} of ${term}`, kind: EntryKind = 'command'): Entry {
-  return { index, term, kind, data: new Uint8Array(Buffer.from(text)) };
+  return { index, term, kind, data: Buffer.from(text) };
 }
 
 /** Entries `from` to `to`, both included. */

@@ -1,5 +1,6 @@
 import protobuf from 'protobufjs';
 import { describe, expect, it } from 'vitest';
+import { entryOverheadBytes, partsOf, sealBlock } from '../../src/codec/block.ts';
 import { loadCodec } from '../../src/codec/load-proto.ts';
 import { decodeBatch, encodeBatch } from '../../src/codec/peer-codec.ts';
 import type { AppendRequest, Entry } from '../../src/raft/types.ts';
@@ -59,8 +60,8 @@ describe('a batch that is encoded and decoded', () => {
   it('keeps no more memory than the log entries in it need', () => {
     const entry: Entry = { index: 1, term: 1, kind: 'command', data: Buffer.from('short') };
     const request = randomMessage('append-request', new SeededRandom(1)) as AppendRequest;
-    const [message] = decodeBatch(encode({ ...request, entries: [entry] })).messages;
-    expect((message as AppendRequest).entries[0]?.data.buffer.byteLength).toBe(5);
+    const [message] = decodeBatch(encode({ ...request, prevLogIndex: 0, entries: [entry] })).messages;
+    expect((message as AppendRequest).entries[0]?.data.buffer.byteLength).toBe(5 + entryOverheadBytes);
   });
 });
 
@@ -110,10 +111,23 @@ describe('bytes that are no batch', () => {
     }
   });
 
-  it('are an error that names the kind of an entry that nobody knows', () => {
-    const entry = { index: 1, term: 1, kind: 9, data: Buffer.alloc(0) };
-    const bytes = wire.encode({ messages: [{ appendRequest: { term: 1, entries: [entry] } }] });
-    expect(() => decodeBatch(bytes)).toThrow("of kind '9'");
+  it('are an error when an entry was damaged after its leader had encoded it', () => {
+    const entries = sealBlock([{ index: 1, term: 1, kind: 'command', data: Buffer.from('text') }]);
+    const request = {
+      ...(randomMessage('append-request', new SeededRandom(1)) as AppendRequest),
+      prevLogIndex: 0,
+      entries,
+    };
+    entries[0]?.data.fill(0);
+    expect(() => decodeBatch(encode(request))).toThrow('entry 1 fails the checksum that its leader computed');
+  });
+
+  it('are an error when all of their messages together have so many entries that they could exhaust the heap', () => {
+    const empty = { term: 1, kind: 'command', data: Buffer.alloc(0) } as const;
+    const blocks = partsOf(sealBlock(Array.from({ length: 12_000 }, (_, at) => ({ ...empty, index: at + 1 }))));
+    const message = { appendRequest: { blocks } };
+    expect(decodeBatch(wire.encode({ messages: [message] })).messages).toHaveLength(1);
+    expect(() => void decodeBatch(wire.encode({ messages: [message, message] }))).toThrow('too many entries');
   });
 
   it('are an error when a snapshot chunk names no snapshot, or one without members', () => {
@@ -125,7 +139,7 @@ describe('bytes that are no batch', () => {
 
   it('are an error when they have so many fields that decoding could exhaust the heap', () => {
     const empty = Array<object>(60_000).fill({});
-    for (const messages of [empty, [{ appendRequest: { entries: empty } }]]) {
+    for (const messages of [empty, [{ appendRequest: { blocks: Array(60_000).fill(Buffer.alloc(0)) } }]]) {
       expect(() => void decodeBatch(wire.encode({ messages }))).toThrow('too many fields');
     }
   });
@@ -172,7 +186,7 @@ it('an entry that is encoded for two followers is left as it was', () => {
     entries: Object.freeze([entry]),
     commitOnly: false,
   };
-  expect(decodeBatch(encode(request, request)).messages).toStrictEqual([request, request]);
+  expect(decodeBatch(encode(request, request)).messages).toEqual([request, request]);
   expect(entry).toStrictEqual({ index: 1, term: 1, kind: 'command', data: Buffer.from('payload') });
 });
 

@@ -1,3 +1,4 @@
+import { sealBlock } from '../../src/codec/block.ts';
 import type { EntryKind, Role } from '../../src/raft/types.ts';
 import type { PeerMessage } from '../../src/transport/transport.ts';
 
@@ -98,21 +99,26 @@ const generators: Generators = {
   'vote-request': voteRequest,
   'pre-vote-response': voteResponse,
   'vote-response': voteResponse,
-  'append-request': (random) => ({
-    from,
-    to,
-    term: random.count(),
-    prevLogIndex: random.count(),
-    prevLogTerm: random.count(),
-    commitIndex: random.count(),
-    commitOnly: random.oneOf([false, true]),
-    entries: random.list(() => ({
-      index: random.count(),
-      term: random.count(),
+  'append-request': (random) => {
+    const prevLogIndex = Math.floor(random.count() / 2);
+    let index = prevLogIndex;
+    const entries = random.list(() => ({
+      index: ++index,
+      term: random.count() % 2 ** 48,
       kind: random.oneOf<EntryKind>(['command', 'term-opening', 'membership']),
       data: random.bytes(),
-    })),
-  }),
+    }));
+    return {
+      from,
+      to,
+      term: random.count(),
+      prevLogIndex,
+      prevLogTerm: random.count(),
+      commitIndex: random.count(),
+      commitOnly: random.oneOf([false, true]),
+      entries: sealBlock(entries),
+    };
+  },
   'append-response': (random) => ({
     from,
     to,

@@ -192,17 +192,17 @@ export const limitMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'Registrations that wait for a leader take any amount of memory',
-    file: 'src/node/write-queue.ts',
-    search: 'this.#pendingBytes + memoryBytes > this.#limits.maxPendingBytes',
-    replacement: 'this.#pendingBytes + memoryBytes > Number.POSITIVE_INFINITY',
-    caughtBy: [{ test: 'test/node/write-queue.test.ts', named: 'when all that wait take too much memory' }],
+    file: 'src/node/pending-calls.ts',
+    search: ' || bytes + memoryBytes <= this.#limits.maxPendingBytes',
+    replacement: ' || true',
+    caughtBy: [{ test: 'test/node/pending-writes.test.ts', named: 'when all that wait take too much memory' }],
   },
   {
     problem: null,
     title: 'A leader keeps any amount of decoded commands',
     file: 'src/node/proposals.ts',
-    search: 'this.#keptBytes + bytes <= this.#host.maxKeptBytes',
-    replacement: 'this.#keptBytes + bytes <= Number.POSITIVE_INFINITY',
+    search: 'if (this.#keptBytes + bytes > this.#host.maxKeptBytes) continue;',
+    replacement: '',
     caughtBy: [{ test: 'test/node/proposals.test.ts', named: 'keeps decoded commands up to a limit' }],
   },
   {
@@ -345,10 +345,10 @@ export const limitMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A member that applies entries late never counts as up to date',
-    file: 'src/node/read-gate.ts',
-    search: 'return this.level(upToDateMs);',
-    replacement: 'return this.level(1_000);',
-    caughtBy: [{ test: 'test/node/read-gate.test.ts', named: 'applies entries two seconds late' }],
+    file: 'src/node/pending-calls.ts',
+    search: 'return this.read(upToDateMs, upToDateMs);',
+    replacement: 'return this.read(1_000, 1_000);',
+    caughtBy: [{ test: 'test/node/pending-reads.test.ts', named: 'applies entries two seconds late' }],
   },
   {
     problem: null,
@@ -361,10 +361,10 @@ export const limitMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A heartbeat that waits while its member stops is never answered',
-    file: 'src/node/heartbeat-gatherer.ts',
-    search: 'next = this.#gathering.shift()) next.fail(error);',
-    replacement: 'next = this.#gathering.shift());',
-    caughtBy: [{ test: 'test/node/heartbeat-gatherer.test.ts', named: 'closing ends the heartbeats' }],
+    file: 'src/node/pending-calls.ts',
+    search: 'next = this.#renewers.shift()) next.fail(error);',
+    replacement: 'next = this.#renewers.shift());',
+    caughtBy: [{ test: 'test/node/pending-heartbeats.test.ts', named: 'closing ends the heartbeats' }],
   },
   {
     problem: null,

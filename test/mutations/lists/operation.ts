@@ -67,8 +67,8 @@ export const operationMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'An update ends with the result of an earlier attempt',
-    file: 'src/node/write-queue.ts',
-    search: 'command && isOtherAttempt(command, write)',
+    file: 'src/node/pending-calls.ts',
+    search: 'isOtherAttempt(command, row.command)',
     replacement: 'false',
     caughtBy: [{ test: 'test/node/repeated-update.test.ts', named: 'a late copy of an earlier attempt' }],
   },

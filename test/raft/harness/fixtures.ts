@@ -36,6 +36,7 @@ export const testConfig: Omit<RaftConfig, 'id'> = {
   vouchTicks: 100,
   randomInteger: () => 0,
   dropped: () => {},
+  seal: (entries) => entries,
   openTerm: ({ term, vouched }) => bytes(`open ${term}${vouched ? '' : ' cold'}`),
 };
 

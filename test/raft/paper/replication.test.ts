@@ -120,9 +120,8 @@ describe("the leader's side of log replication (paper, section 5.3)", () => {
     core.leadOpened();
     core.propose('x'.repeat(1_500));
     expect(core.status.roomBytes).toBe(500);
-    const proposal = [new Uint8Array(200)];
-    expect(core.core.propose(proposal, 0.8)).toEqual({ ok: false, reason: 'too-much-uncommitted' });
-    expect(core.core.propose(proposal, 0.9).ok).toBe(true);
+    expect([0.8, 0.9].map((share) => core.core.refusalOf(200, share))).toEqual(['too-much-uncommitted', null]);
+    expect(core.core.propose([new Uint8Array(200)]).ok).toBe(true);
     expect(core.core.propose([new Uint8Array(300)]).ok).toBe(true);
     expect(core.status.roomBytes).toBe(0);
   });
