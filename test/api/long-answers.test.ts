@@ -91,7 +91,7 @@ test('HEAD has the headers of a long answer and nothing else', async () => {
 
 test.each(['identity', 'gzip'])('HEAD does not encode a long answer that nobody gets (%s)', async (encoding) => {
   const { url } = await started(startInside);
-  const encoded = vi.spyOn(recordsJson, 'some');
+  const encoded = vi.spyOn(recordsJson, 'next');
   onTestFinished(() => encoded.mockRestore());
   const encodingsAfter = async (...methods: readonly string[]) => {
     encoded.mockClear();

@@ -144,9 +144,7 @@ const told: readonly InstanceRecord[] = [
 
 test('the JSON of a record is that of JSON.stringify, whatever was told of its registration before', () => {
   for (const record of told) expect(recordsJson.one(record)).toBe(JSON.stringify(record));
-  for (const some of [told, told.slice(0, 1), []]) {
-    expect(`[${recordsJson.some(some)}]`).toBe(JSON.stringify(some));
-  }
+  for (const record of told) expect(recordsJson.next(record).toString()).toBe(`,${JSON.stringify(record)}`);
 });
 
 test('the bytes of a record say the same as its message, whatever was told of its registration before', () => {

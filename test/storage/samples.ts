@@ -1,3 +1,4 @@
+import { sealBlock } from '../../src/codec/block.ts';
 import type { Entry, EntryKind, Founder, HardState, Membership, SnapshotMeta } from '../../src/raft/types.ts';
 import type { SnapshotWriter, Storage, StorageIdentity } from '../../src/storage/storage.ts';
 
@@ -19,7 +20,7 @@ export const founders: readonly Founder[] = [
 ];
 
 export function entry(index: number, term = 1, text = `entry ${index} of ${term}`, kind: EntryKind = 'command'): Entry {
-  return { index, term, kind, data: Buffer.from(text) };
+  return sealBlock([{ index, term, kind, data: Buffer.from(text) }])[0] as Entry;
 }
 
 /** Entries `from` to `to`, both included. */

@@ -6,11 +6,11 @@ const project = join(import.meta.dirname, '../..');
 
 /** Makes `test/storage/crash-writer.ts` and what it imports into plain JavaScript for a process of its own. @returns its path */
 export async function transpiledWriter(directory: string): Promise<string> {
-  const modules = ['src/storage', 'src/raft'].flatMap((folder) =>
+  const modules = ['src/storage', 'src/raft', 'src/codec'].flatMap((folder) =>
     readdirSync(join(project, folder)).map((name) => join(folder, name)),
   );
   const writer = 'test/storage/crash-writer.ts';
-  for (const source of [...modules, 'src/codec/checksum.ts', 'test/storage/samples.ts', writer]) {
+  for (const source of [...modules, 'test/storage/samples.ts', writer]) {
     const { code } = await transformWithOxc(readFileSync(join(project, source), 'utf8'), source, {
       target: 'es2023',
       typescript: { rewriteImportExtensions: 'rewrite' },

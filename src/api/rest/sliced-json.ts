@@ -2,9 +2,6 @@ import { Readable } from 'node:stream';
 import type { Sliced } from '../../registry/slices.ts';
 import { bytesPerSlice, concatenating, encodingTurns } from '../encoding-turns.ts';
 
-/** Elements of lists that are encoded before their size is known. */
-const elementsAtOnce = 10;
-
 /** Longer lists are sent while they are encoded, so their length is not known in advance. */
 const mostElementsAtOnce = 1_000;
 
@@ -21,13 +18,13 @@ export class ListInPieces {
 /** How elements become JSON. */
 export interface ElementJson<T> {
   one(element: T): string;
-  /** With commas between them. */
-  some(elements: readonly T[]): string | Buffer;
+  /** With a comma before it. */
+  next(element: T): Buffer;
 }
 
 /** @param toJson the same text as `JSON.stringify` makes, or less */
 export function elementJson<T>(toJson: (element: T) => string): ElementJson<T> {
-  return { one: toJson, some: (elements) => elements.map(toJson).join() };
+  return { one: toJson, next: (element) => Buffer.from(`,${toJson(element)}`) };
 }
 
 const whole: ElementJson<unknown> = elementJson(JSON.stringify);
@@ -45,6 +42,8 @@ export async function jsonInSlices<T extends object>(
   json: ElementJson<T> = whole,
 ): Promise<string | Buffer | Readable> {
   if (body instanceof ListInPieces) return Readable.from(sendingPieces(body, client), { objectMode: false });
+  // A single record has no long list.
+  if (json !== whole && !isList(body)) return json.one(body);
   const lists = Array.isArray(body) ? [body] : Object.values(body).filter(Array.isArray);
   const longest = Math.max(0, ...lists.map(({ length }) => length));
   if (longest === 0 && !isList(body)) return json.one(body);
@@ -76,7 +75,7 @@ async function* sendingPieces({ pieces }: ListInPieces, client: string): AsyncGe
 function* gathering<T extends object>(body: T | readonly T[], json: ElementJson<T>): Sliced<Buffer> {
   const all: Buffer[] = [];
   for (const { parts, sizeBytes } of slicesOf(body, json)) {
-    all.push(...parts);
+    for (const part of parts) all.push(part);
     // The last one is shorter.
     if (sizeBytes >= bytesPerSlice) yield;
   }
@@ -112,9 +111,9 @@ function* partsOfObject(body: object): Generator<string | Buffer, void> {
 
 function* partsOfList<T>(start: string, list: readonly T[], json: ElementJson<T>): Generator<string | Buffer, void> {
   yield `${start}[`;
-  for (let begin = 0; begin < list.length; begin += elementsAtOnce) {
-    if (begin > 0) yield ',';
-    yield json.some(list.slice(begin, begin + elementsAtOnce));
+  for (let at = 0; at < list.length; at++) {
+    const element = json.next(list[at] as T);
+    yield at === 0 ? element.subarray(1) : element;
   }
   yield ']';
 }
