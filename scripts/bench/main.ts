@@ -23,6 +23,7 @@ interface Flags {
   readonly quick?: boolean;
   readonly goals?: boolean;
   readonly node?: string;
+  readonly previous?: string;
   readonly only?: readonly string[];
   readonly rounds?: number;
   readonly seconds?: number;
@@ -42,6 +43,7 @@ function commandLine(): Command {
     .option('--quick', 'about three minutes: fewer cases, one short round each')
     .option('--goals', 'about 16 minutes: only the cases that the goals need, 3 rounds of 2 s')
     .option('--node <BINARY>', 'also measure the scenarios with goals with this other version of Node.js')
+    .option('--previous <PROGRAM>', 'bin/chora-manifest.js of another built version, for the scenario "versions"')
     .option('--only <NAMES>', 'only these scenarios, with commas between them', (text: string) => text.split(','))
     .option('--rounds <COUNT>', `repeat each measurement so often (default: ${fullSettings.rounds})`, count)
     .option('--seconds <SECONDS>', `length of one measurement (default: ${fullSettings.durationMs / 1_000})`, count)
@@ -71,6 +73,7 @@ Examples:
   $ npm run bench -- --quick
   $ npm run bench -- --goals --node /opt/node-24/bin/node --json results.json
   $ npm run bench -- --only heartbeat-rest,heartbeat-grpc --rounds 3 --seconds 5
+  $ npm run bench -- --only versions --previous ../earlier/bin/chora-manifest.js
   $ npm run bench -- --only register-grpc --no-etcd --cpu-profile profiles
   $ npm run bench -- --json results.json && npm run bench -- --report results.json
 
@@ -143,6 +146,7 @@ async function main(parameters: readonly string[]): Promise<number> {
   const settings = {
     ...base,
     onlyGoals: flags.goals === true,
+    previous: flags.previous,
     rounds: flags.rounds ?? base.rounds,
     durationMs: flags.seconds === undefined ? base.durationMs : flags.seconds * 1_000,
   };

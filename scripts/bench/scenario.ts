@@ -48,6 +48,8 @@ export interface StageSettings {
   readonly durationMs: number;
   /** Before each measurement. */
   readonly warmUpMs: number;
+  /** Path of `bin/chora-manifest.js` of another version. */
+  readonly previous?: string | undefined;
 }
 
 /** What came out, ready to be shown: a table, the goals, and lines for plots. */

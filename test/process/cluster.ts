@@ -39,6 +39,8 @@ export interface ClusterOptions {
   readonly manual?: boolean;
   /** Path of the Node.js binary for the members. */
   readonly node?: string | undefined;
+  /** Path of `bin/chora-manifest.js` of another release. */
+  readonly program?: string | undefined;
 }
 
 interface MemberProcess {
@@ -60,12 +62,14 @@ export class Cluster {
   readonly invited: ChildProcess[] = [];
   readonly #env: Record<string, string>;
   readonly #node: string;
+  readonly #program: string;
 
-  private constructor(directory: string, members: readonly MemberProcess[], { env, node }: ClusterOptions) {
+  private constructor(directory: string, members: readonly MemberProcess[], options: ClusterOptions) {
     this.directory = directory;
     this.members = members;
-    this.#env = { ...env };
-    this.#node = node ?? process.execPath;
+    this.#env = { ...options.env };
+    this.#node = options.node ?? process.execPath;
+    this.#program = options.program ?? fastProgram();
   }
 
   static async start(options: ClusterOptions = {}): Promise<Cluster> {
@@ -120,7 +124,7 @@ export class Cluster {
     return member;
   }
 
-  startMember(i: number, env: Readonly<Record<string, string>> = {}, release = fastProgram()): ChildProcess {
+  startMember(i: number, env: Readonly<Record<string, string>> = {}, release = this.#program): ChildProcess {
     const member = this.#member(i);
     if (member.child) throw new Error(`${member.id} is already running.`);
     // Benchmarks, and tests that limit the heap, need the defaults of V8.

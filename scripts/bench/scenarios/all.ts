@@ -11,6 +11,7 @@ import { mixedScenario } from './mixed.ts';
 import { registerGrpcScenario, registerRestScenario } from './register.ts';
 import { restartScenario } from './restart.ts';
 import { snapshotScenario } from './snapshot.ts';
+import { versionsScenario } from './versions.ts';
 
 /** In the order in which they run and are shown. */
 export const allScenarios: readonly Scenario[] = [
@@ -25,6 +26,7 @@ export const allScenarios: readonly Scenario[] = [
   mixedScenario,
   leaderKilledScenario,
   restartScenario,
+  versionsScenario,
   membershipScenario,
   snapshotScenario,
   growthScenario,

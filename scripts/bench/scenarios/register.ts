@@ -7,6 +7,15 @@ import { startFleets } from './fleet.ts';
 
 const known = 10_000;
 
+/** Another million in front for each run, so that no id comes twice. */
+export function freshNumbers(): () => LoadPlan['numbers'] {
+  let first = 0;
+  return () => {
+    first += 1_000_000;
+    return { first, count: 1_000_000 };
+  };
+}
+
 function registrations(face: 'REST' | 'gRPC'): Scenario {
   return {
     name: `register-${face.toLowerCase()}`,
@@ -34,15 +43,7 @@ function registrations(face: 'REST' | 'gRPC'): Scenario {
           ? [{ system: etcd, operation: `put ${what}`, request: put, numbers: numbers(), growsRevision: true }]
           : []),
       ];
-      // Another million in front for each run, so that no id comes twice.
-      const fresh = contenders('new ids', () => {
-        let next = 1_000_000;
-        return () => {
-          const first = next;
-          next += 1_000_000;
-          return { first, count: 1_000_000 };
-        };
-      });
+      const fresh = contenders('new ids', freshNumbers);
       const again = contenders(`one of ${known} ids again`, () => () => ({ first: 0, count: known }));
       const caseOf = (inFlight: number, via: Via, who: Contender[]): Case => ({ inFlight, via, contenders: who });
       const most = { ...caseOf(256, 'all', fresh), goal: { text: 'registrations', throughputAtLeast: 1 } };

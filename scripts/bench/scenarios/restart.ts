@@ -1,3 +1,4 @@
+import { labelOf } from '../compare.ts';
 import { firstAnswer } from '../load/first-answer.ts';
 import type { GrpcRequest } from '../load/load.ts';
 import { median } from '../percentiles.ts';
@@ -8,7 +9,9 @@ import type { System } from '../systems/system.ts';
 import { getGrpc, rangeEtcd } from '../workloads.ts';
 import { longLeases } from './fleet.ts';
 
-const counts = { full: 100_000, quick: 10_000 };
+export const restartInstances = 100_000;
+
+const counts = { full: restartInstances, quick: 10_000 };
 const timeoutMs = 120_000;
 /** The service that is asked for has a hundred instances, whose status and times may change. */
 const tolerance = { less: 4_096, more: 4_096 };
@@ -39,7 +42,7 @@ export const restartScenario: Scenario = {
   },
 };
 
-async function restarts(stage: Stage, system: System): Promise<Row> {
+export async function restarts(stage: Stage, system: System): Promise<Row> {
   const unprobed = system.name === 'manifest' ? getGrpc('linearizable') : rangeEtcd(false);
   const request = await probed(system.grpcTargets[0] ?? '', unprobed, tolerance);
   const rounds: { readonly firstAnswerMs: number; readonly allAnswerMs: number }[] = [];
@@ -47,13 +50,13 @@ async function restarts(stage: Stage, system: System): Promise<Row> {
     stage.signal.throwIfAborted();
     const found = await restart(system, request);
     stage.say(
-      `  ${system.name}: first answer ${found.firstAnswerMs.toFixed(0)} ms, all ${found.allAnswerMs.toFixed(0)} ms`,
+      `  ${labelOf(system)}: first answer ${found.firstAnswerMs.toFixed(0)} ms, all ${found.allAnswerMs.toFixed(0)} ms`,
     );
     rounds.push(found);
   }
   return {
     case: 'all members killed',
-    system: system.name,
+    system: labelOf(system),
     operation: system.name === 'manifest' ? 'get, gRPC' : 'range',
     values: {
       firstAnswerMs: median(rounds.map(({ firstAnswerMs }) => firstAnswerMs)),

@@ -14,6 +14,8 @@ export interface ManifestOptions {
   readonly members?: number;
   /** By default, the one that runs the benchmark. */
   readonly node?: NodeBinary;
+  /** `bin/chora-manifest.js` of another version. */
+  readonly program?: string;
   /** Variables beside the defaults. */
   readonly env?: Readonly<Record<string, string>>;
   /** Where each member leaves a CPU profile of its whole life. */
@@ -27,8 +29,8 @@ export class ManifestSystem implements System {
   readonly cluster: Cluster;
   readonly #isProfiled: boolean;
 
-  private constructor(cluster: Cluster, isProfiled: boolean, node: NodeBinary | undefined) {
-    this.label = node && `manifest, Node ${Number.parseInt(node.version, 10)}`;
+  private constructor(cluster: Cluster, isProfiled: boolean, label: string | undefined) {
+    this.label = label;
     this.cluster = cluster;
     this.#isProfiled = isProfiled;
   }
@@ -37,6 +39,7 @@ export class ManifestSystem implements System {
     members = 3,
     env = {},
     node,
+    program,
     cpuProfileDirectory,
   }: ManifestOptions = {}): Promise<ManifestSystem> {
     // With source maps the program is not bundled, so the profile shows the file of each function.
@@ -47,8 +50,14 @@ export class ManifestSystem implements System {
             NODE_OPTIONS: `--enable-source-maps --import ${profiler}`,
             BENCH_PROFILE_DIRECTORY: resolve(cpuProfileDirectory),
           };
-    const cluster = await Cluster.start({ nodes: members, env: { ...quotas, ...env, ...profile }, node: node?.path });
-    const system = new ManifestSystem(cluster, cpuProfileDirectory !== undefined, node);
+    const cluster = await Cluster.start({
+      nodes: members,
+      env: { ...quotas, ...env, ...profile },
+      node: node?.path,
+      program,
+    });
+    const label = program ? 'manifest, previous' : node && `manifest, Node ${Number.parseInt(node.version, 10)}`;
+    const system = new ManifestSystem(cluster, cpuProfileDirectory !== undefined, label);
     try {
       await system.#listsItself();
       // What it takes to start is no part of the profile.
