@@ -1,9 +1,15 @@
 import { createHash } from 'node:crypto';
-import type { ClientCommand } from '../registry/commands.ts';
+import { maxActorCharacters } from '../registry/commands.ts';
 import { RegistryError } from '../registry/errors.ts';
 import { sortedJson } from '../registry/json-values.ts';
 import type { TtlPolicy } from '../registry/lease-times.ts';
-import type { CommandResult, RegisterCommand, RegistryEvent } from '../registry/machine.ts';
+import type {
+  CommandResult,
+  DeregisterCommand,
+  RegisterCommand,
+  RegistryEvent,
+  SetMaintenanceCommand,
+} from '../registry/machine.ts';
 import type {
   DeregistrationResult,
   HeartbeatResult,
@@ -15,7 +21,7 @@ import type {
   RegistrationBody,
   RegistrationResult,
 } from '../registry/records.ts';
-import type { RegistryService, ServedOptions } from '../registry/service.ts';
+import type { InstanceKey, RegistryService, ServedOptions } from '../registry/service.ts';
 import { parseHeartbeatTarget, parseMaintenance, parseRegistration, parseUpdate } from '../registry/validation.ts';
 import { formatTimestamp } from '../registry/views.ts';
 import { ClientShares, type EndRegistration } from './client-shares.ts';
@@ -33,6 +39,8 @@ import type { WatchHub } from './watch-hub.ts';
 /** Draws of an instance id before this member takes one that is in use after all. */
 const maxIdDraws = 8;
 
+type RequestedCommand = RegisterCommand | DeregisterCommand | SetMaintenanceCommand;
+
 export interface LocalRegistryHost extends ReadsHost {
   founding(): FoundingState;
   /**
@@ -41,10 +49,11 @@ export interface LocalRegistryHost extends ReadsHost {
    */
   rejectOldWrite(arrivedMs: number | undefined): void;
   /** @throws RegistryError for a command that a member may not know yet */
-  checkLevel(command: ClientCommand): void;
+  checkLevel(command: RequestedCommand): void;
 }
 
 export interface LocalRegistrySettings extends ReadinessSettings {
+  readonly nodeId: string;
   readonly ttlPolicy: TtlPolicy;
   readonly validateDependencies: boolean;
 }
@@ -113,7 +122,7 @@ export class LocalRegistry extends LocalReads implements RegistryService {
       const command = { type: 'register', registration, validateDependencies, leaseId } as const;
       // Members can have another setting, and a repeated registration can have a lease.
       const result = await this.#submit(command, options, { type: 'register', registration });
-      if (result.type !== 'registered') throw refusal(result);
+      if (result.type !== 'registered') throw refusal(result, registration);
       endWithLease();
       // A repeated registration is not carried out again, and the instance can have been removed since.
       const isListed = this.#host.state().leaseIdOf(registration.name, registration.id) !== null;
@@ -168,7 +177,7 @@ export class LocalRegistry extends LocalReads implements RegistryService {
     const { name, id, lease_id } = parseHeartbeatTarget(input);
     checkWriter(name, options);
     const result = await this.#submit({ type: 'deregister', name, id, leaseId: lease_id ?? null }, options);
-    if (result.type !== 'deregistered') throw refusal(result);
+    if (result.type !== 'deregistered') throw refusal(result, { name, id });
     return {
       message: `Instance '${id}' of service '${name}' is deregistered.`,
       deregistered_at: formatTimestamp(result.deregisteredAtMs),
@@ -187,7 +196,7 @@ export class LocalRegistry extends LocalReads implements RegistryService {
     const end = this.#beginRegistration(command.registration, options);
     // The instance stays counted for the client that registered it.
     const result = await this.#submit(command, options, { type: 'update', update }).finally(() => end());
-    if (result.type === 'refused') throw refusal(result);
+    if (result.type === 'refused') throw refusal(result, update);
     return result;
   }
 
@@ -200,7 +209,7 @@ export class LocalRegistry extends LocalReads implements RegistryService {
     await this.#readiness.level(options);
     this.#host.checkLevel(command);
     const result = await this.#submit(command, options);
-    if (result.type !== 'maintenance') throw refusal(result);
+    if (result.type !== 'maintenance') throw refusal(result, update);
     const { draining, weight, revision } = result;
     return { name, id, draining, weight, revision };
   }
@@ -214,14 +223,19 @@ export class LocalRegistry extends LocalReads implements RegistryService {
   }
 
   /** @param write what the client asked for: another copy with the same idempotency key changes nothing */
-  async #submit(command: ClientCommand, options: ServedOptions, write: unknown = command): Promise<CommandResult> {
+  async #submit(command: RequestedCommand, options: WriteOptions, write: unknown = command): Promise<CommandResult> {
     this.#host.rejectOldWrite(options.arrivedMs);
     if (!this.#readiness.isServing) {
       return this.#readiness.untilServing(options).then(() => this.#submit(command, options, write));
     }
     const { idempotencyKey } = options;
     const requestId = idempotencyKey === undefined ? undefined : requestIdOf(write, idempotencyKey);
-    return this.#log.write(command, this.#readiness.timeoutMs(options), requestId);
+    const actor = options.isMember ? `member ${this.#settings.nodeId}` : options.client;
+    return this.#log.write(
+      { ...command, actor: actor?.slice(0, maxActorCharacters) },
+      this.#readiness.timeoutMs(options),
+      requestId,
+    );
   }
 }
 
@@ -233,7 +247,27 @@ function requestIdOf(write: unknown, idempotencyKey: string): string {
     .slice(0, 22);
 }
 
-function refusal(result: CommandResult): RegistryError {
-  if (result.type === 'refused') return new RegistryError(result.code, result.message, result);
-  throw new Error(`A command was answered with '${result.type}', which is another command's result.`);
+/** Explains why the state machine did not carry out a command. */
+function refusal(result: CommandResult, { name, id }: InstanceKey): RegistryError {
+  if (result.type !== 'refused') {
+    throw new Error(`A command was answered with '${result.type}', which is another command's result.`);
+  }
+  switch (result.code) {
+    case 'service_not_found':
+      return new RegistryError(result.code, `No instance '${id}' of service '${name}' is registered.`);
+    case 'lease_mismatch':
+      return new RegistryError(
+        result.code,
+        `Instance '${id}' of service '${name}' was registered again and has another lease now. Leave it to the process that registered it last.`,
+        { field: 'lease_id', details: result.details },
+      );
+    case 'dependency_not_found': {
+      const missing = result.details.missing_dependencies.join(', ') + (result.more ? ` and ${result.more} more` : '');
+      return new RegistryError(
+        result.code,
+        `These dependencies are not registered: ${missing}. Start them first, or register without declaring them.`,
+        { field: 'metadata.dependencies', details: result.details },
+      );
+    }
+  }
 }

@@ -57,6 +57,8 @@ export class CommandExecutor {
   leaseMs = 0;
   /** Of the current slice of the entry that is being applied. */
   events: RegistryEvent[] = [];
+  /** Of the command that is being applied. */
+  #actor: string | undefined;
   readonly #catalog: Catalog;
   readonly #tombstones: Tombstones;
   readonly #supportedLevel: number;
@@ -80,6 +82,7 @@ export class CommandExecutor {
   }
 
   *execute(command: Command): Sliced<CommandResult> {
+    this.#actor = 'actor' in command ? command.actor : undefined;
     switch (command.type) {
       case 'register':
         return this.#register(command);
@@ -177,7 +180,7 @@ export class CommandExecutor {
 
   #deregister({ name, id, leaseId }: DeregisterCommand): CommandResult {
     const instance = this.#catalog.find(name, id);
-    if (!instance) return notListed(name, id);
+    if (!instance) return notListed;
     const isNewer = leaseId !== null && leaseId > instance.leaseId && this.isLeaseOfLostData(leaseId, instance);
     if (leaseId !== null && leaseId !== instance.leaseId && !isNewer) return leaseMismatch(instance);
     this.#remove(instance, 'deregistered');
@@ -186,7 +189,7 @@ export class CommandExecutor {
 
   #setMaintenance({ name, id, draining, weight }: SetMaintenanceCommand): CommandResult {
     const previous = this.#catalog.find(name, id);
-    if (!previous) return notListed(name, id);
+    if (!previous) return notListed;
     const before = previous.maintenance ?? inService;
     const maintenance = { draining: draining ?? before.draining, weight: weight ?? before.weight };
     const isSame = maintenance.draining === before.draining && maintenance.weight === before.weight;
@@ -282,7 +285,8 @@ export class CommandExecutor {
   #announce(type: ChangeType, instance: Instance, previous: Instance | null): void {
     const service = this.#catalog.service(instance.registration.name);
     const serviceSize = service?.size ?? 0;
-    this.events.push({ type, revision: this.revision, atMs: this.wallMs, instance, previous, serviceSize });
+    const { revision, wallMs: atMs } = this;
+    this.events.push({ type, revision, atMs, instance, previous, serviceSize, actor: this.#actor });
     service?.changed(this.wallMs);
   }
 }

@@ -19,6 +19,9 @@ export const maxCommandBytes = 128 * 1024;
 
 const maxRequestIdCharacters = 64;
 
+/** The history keeps it for each change. */
+export const maxActorCharacters = 100;
+
 interface WireCommand {
   readonly requestId?: string;
   readonly register?: {
@@ -37,6 +40,7 @@ interface WireCommand {
   readonly advanceClock?: Record<string, never>;
   readonly raiseLevel?: { readonly featureLevel: number };
   readonly setMaintenance?: MaintenanceUpdate;
+  readonly actor?: string | undefined;
   readonly stamp?: Stamp | null;
 }
 
@@ -60,8 +64,8 @@ const requestIds = loadCodec<{ readonly requestId: string }>('command.proto', 'm
  * @throws Error when a heartbeat command's leases do not ascend
  */
 export function encodeCommand(requestId: string, command: Command, stamp?: Stamp): Uint8Array {
-  const body = bodyOf(command);
-  return codec.encode(stamp ? { requestId, ...body, stamp } : { requestId, ...body });
+  const actor = 'actor' in command ? command.actor : undefined;
+  return codec.encode({ requestId, actor, stamp: stamp ?? null, ...bodyOf(command) });
 }
 
 /**
@@ -97,6 +101,7 @@ export function decodeClientCommand(requestId: string, bytes: Uint8Array): Clien
     throw new Error('Its request id is missing, too long or not the one that it was sent with.');
   }
   if (wire.stamp) throw new Error('It has a stamp, which only the leader may add.');
+  if ((wire.actor?.length ?? 0) > maxActorCharacters) throw new Error('Its actor is too long.');
   const command = commandOf(wire);
   switch (command.type) {
     case 'register':
@@ -109,7 +114,7 @@ export function decodeClientCommand(requestId: string, bytes: Uint8Array): Clien
       parseHeartbeatTarget({ name: command.name, id: command.id, lease_id: command.leaseId ?? undefined });
       return command;
     case 'set-maintenance': {
-      const { type: _, ...update } = command;
+      const { type: _type, actor: _actor, ...update } = command;
       parseMaintenance(update);
       return command;
     }
@@ -160,17 +165,18 @@ function bodyOf(command: Command): WireCommand {
 }
 
 function commandOf(wire: WireCommand): Command {
+  const actor = wire.actor ? { actor: wire.actor } : {};
   if (wire.register) {
     const { registrationJson, validateDependencies, updatesRevision, leaseId } = wire.register;
     const registration = registrationFromJson(textOf(registrationJson));
     const update = updatesRevision === 0 ? {} : { updatesRevision };
     const fence = leaseId === 0 ? {} : { leaseId };
-    return { type: 'register', registration, validateDependencies, ...update, ...fence };
+    return { type: 'register', registration, validateDependencies, ...update, ...fence, ...actor };
   }
   if (wire.heartbeats) return { type: 'heartbeats', leaseIds: sums(wire.heartbeats.leaseIdDeltas) };
   if (wire.deregister) {
     const { name, id, leaseId } = wire.deregister;
-    return { type: 'deregister', name, id, leaseId: leaseId === 0 ? null : leaseId };
+    return { type: 'deregister', name, id, leaseId: leaseId === 0 ? null : leaseId, ...actor };
   }
   if (wire.expire) {
     const items = wire.expire.items.map(({ leaseId, heartbeatIndex, removed }) => ({
@@ -187,7 +193,7 @@ function commandOf(wire: WireCommand): Command {
   if (wire.advanceClock) return { type: 'advance-clock' };
   if (wire.setMaintenance) {
     const { name, id, draining, weight } = wire.setMaintenance;
-    return { type: 'set-maintenance', name, id, ...given({ draining, weight }) };
+    return { type: 'set-maintenance', name, id, ...given({ draining, weight }), ...actor };
   }
   if (wire.raiseLevel) return { type: 'raise-level', featureLevel: wire.raiseLevel.featureLevel };
   throw new Error('It is of no type that this version knows.');

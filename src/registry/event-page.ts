@@ -12,13 +12,14 @@ type Own = readonly [
   atMs: number,
   previous: 'none' | 'same' | 'other',
   serviceSize?: number | null,
+  actor?: string | null,
 ];
 
 export function encodeEvents(events: readonly RegistryEvent[]): string {
   let text = '';
-  for (const { type, revision, atMs, instance, previous, serviceSize = null } of events) {
+  for (const { type, revision, atMs, instance, previous, serviceSize = null, actor = null } of events) {
     const kind = previous === null ? 'none' : previous === instance ? 'same' : 'other';
-    text += `${JSON.stringify([type, revision, atMs, kind, serviceSize] satisfies Own)}\n${lineOf(instance)}`;
+    text += `${JSON.stringify([type, revision, atMs, kind, serviceSize, actor] satisfies Own)}\n${lineOf(instance)}`;
     if (previous && kind === 'other') text += lineOf(previous);
   }
   return text;
@@ -29,10 +30,18 @@ export function decodeEvents(text: string): readonly RegistryEvent[] {
   const lines = text.split('\n');
   const events: RegistryEvent[] = [];
   for (let at = 0; at < lines.length - 1; ) {
-    const [type, revision, atMs, kind, serviceSize] = JSON.parse(lines[at++] ?? '') as Own;
+    const [type, revision, atMs, kind, serviceSize, actor] = JSON.parse(lines[at++] ?? '') as Own;
     const instance = instanceIn(lines[at++] ?? '');
     const previous = kind === 'none' ? null : kind === 'same' ? instance : instanceIn(lines[at++] ?? '');
-    events.push({ type, revision, atMs, instance, previous, serviceSize: serviceSize ?? undefined });
+    events.push({
+      type,
+      revision,
+      atMs,
+      instance,
+      previous,
+      serviceSize: serviceSize ?? undefined,
+      actor: actor ?? undefined,
+    });
   }
   return events;
 }

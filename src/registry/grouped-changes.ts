@@ -29,6 +29,8 @@ export interface ChangeGroup {
   readonly count: number;
   /** Of the instances that changed. */
   readonly ids: ReadonlySet<string>;
+  /** `undefined` unless all have the same one. */
+  readonly actor: string | undefined;
 }
 
 /**
@@ -42,7 +44,7 @@ export function* groupingChanges(
   combines: boolean,
   maxGroups: number,
 ): Sliced<readonly ChangeGroup[]> {
-  const groups: { latest: RegistryEvent; earliest: RegistryEvent; count: number; ids: Set<string> }[] = [];
+  const groups: ({ -readonly [Key in keyof ChangeGroup]: ChangeGroup[Key] } & { ids: Set<string> })[] = [];
   const byKind = new Map<string, (typeof groups)[number]>();
   const rollouts = new Rollouts();
   const pace = new Pace(sliceEvents);
@@ -53,11 +55,13 @@ export function* groupingChanges(
     if (group && Math.abs(group.earliest.atMs - event.atMs) <= maxGapMs) {
       group.earliest = event;
       group.count++;
+      if (group.actor !== event.actor) group.actor = undefined;
       group.ids.add(event.instance.registration.id);
       continue;
     }
     if (groups.length === maxGroups) break;
-    const begun = { latest: event, earliest: event, count: 1, ids: new Set([event.instance.registration.id]) };
+    const ids = new Set([event.instance.registration.id]);
+    const begun = { latest: event, earliest: event, count: 1, ids, actor: event.actor };
     groups.push(begun);
     if (combines) byKind.set(kind, begun);
   }
@@ -121,13 +125,14 @@ function differences(before: Metadata, after: Metadata): unknown[] {
 }
 
 /** @param filter that the changes match */
-export function toPastChange({ latest, earliest, count, ids }: ChangeGroup, filter: InstanceFilter): PastChange {
+export function toPastChange({ latest, earliest, count, ids, actor }: ChangeGroup, filter: InstanceFilter): PastChange {
   const { type, revision, record } = toChangeEvent(latest, filter);
   const { changed = [] } = record;
   return {
     type,
     revision,
     at: formatTimestamp(latest.atMs),
+    actor: actor ?? null,
     record,
     before: latest.previous && earlierValues(latest.previous, changed),
     count,

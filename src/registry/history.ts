@@ -20,6 +20,11 @@ export interface PastChange {
   readonly revision: number;
   /** When the leader received it. */
   readonly at: string;
+  /**
+   * Who asked for it: the address of the client, or `member NAME`. `null` for changes of the status, for expiry, and if the
+   * changes of a group have different ones.
+   */
+  readonly actor: string | null;
   /** The instance after the change. */
   readonly record: WatchedRecord;
   /** Earlier values of the fields in `record.changed`; `null` for a new instance. */

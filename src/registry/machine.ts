@@ -3,7 +3,6 @@
  * `registry-state.ts`; the commands' bytes are defined by `proto/internal/command.proto` and made by `commands.ts`.
  */
 
-import type { ErrorCode } from './errors.ts';
 import type { Maintenance } from './maintenance.ts';
 import type { ChangeType, MaintenanceUpdate, Registration, RegistrationResult, Status, Ttl } from './records.ts';
 
@@ -18,7 +17,13 @@ export interface Stamp {
   readonly leaseMs: number;
 }
 
-export interface RegisterCommand {
+/** A command that changes what a client has asked for. */
+interface Requested {
+  /** Who asked: the address of the client, or `member NAME`. Set by the member that received the request. */
+  readonly actor?: string | undefined;
+}
+
+export interface RegisterCommand extends Requested {
   readonly type: 'register';
   readonly registration: Registration;
   /** Refuse with `dependency_not_found` when a declared dependency is not listed. */
@@ -38,7 +43,7 @@ export interface HeartbeatsCommand {
   readonly leaseIds: readonly number[];
 }
 
-export interface DeregisterCommand {
+export interface DeregisterCommand extends Requested {
   readonly type: 'deregister';
   readonly name: string;
   readonly id: string;
@@ -47,7 +52,7 @@ export interface DeregisterCommand {
 }
 
 /** Sets what an operator decides about an instance. What is absent stays as it is. */
-export interface SetMaintenanceCommand extends MaintenanceUpdate {
+export interface SetMaintenanceCommand extends MaintenanceUpdate, Requested {
   readonly type: 'set-maintenance';
 }
 
@@ -109,13 +114,19 @@ export type CommandResult =
   | { readonly type: 'deregistered'; readonly deregisteredAtMs: number }
   | ({ readonly type: 'maintenance'; readonly revision: number } & Maintenance)
   | { readonly type: 'done' }
+  | Refusal;
+
+/** Only a code and data. The API adds the sentences, so that their wording is no part of the replicated state. */
+export type Refusal = { readonly type: 'refused' } & (
+  | { readonly code: 'service_not_found' }
+  | { readonly code: 'lease_mismatch'; readonly details: { readonly current_lease_id: number } }
   | {
-      readonly type: 'refused';
-      readonly code: ErrorCode;
-      readonly message: string;
-      readonly field?: string | undefined;
-      readonly details?: Readonly<Record<string, unknown>> | undefined;
-    };
+      readonly code: 'dependency_not_found';
+      readonly details: { readonly missing_dependencies: readonly string[] };
+      /** Number of further ones that are missing; 0 if absent. */
+      readonly more?: number | undefined;
+    }
+);
 
 export interface RenewedLease {
   readonly status: Status;
@@ -135,6 +146,8 @@ export interface RegistryEvent {
   readonly previous: Instance | null;
   /** Instances of its service after the change. Events that earlier releases have archived lack it. */
   readonly serviceSize?: number | undefined;
+  /** Of the command. Absent for changes of the status, and for expiry. */
+  readonly actor?: string | undefined;
 }
 
 /** What applying one entry did. */

@@ -109,17 +109,22 @@ class AgingMap<T extends Aging> {
   }
 }
 
-/** Without the names and messages. */
+/** Without the names. */
 const bytesPerTombstone = 250;
 const bytesPerRequest = 320;
 const bytesPerRegistration = 470;
+const bytesPerName = 32;
 
 /** The key has the names, too. */
 const memoryOfTombstone = ({ name, id }: Tombstone) => bytesPerTombstone + 2 * (name.length + id.length);
 
 function memoryOfRequest({ result }: RememberedRequest): number {
-  // The details repeat parts of the message.
-  if (result.type === 'refused') return bytesPerRequest + 2 * result.message.length;
+  if (result.type === 'refused' && result.code === 'dependency_not_found') {
+    return result.details.missing_dependencies.reduce(
+      (sum, { length }) => sum + bytesPerName + length,
+      bytesPerRegistration,
+    );
+  }
   if (result.type !== 'registered') return bytesPerRequest;
   const { name, id, version } = result.result;
   return bytesPerRegistration + name.length + id.length + version.length;

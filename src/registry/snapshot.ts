@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { checkLevel, firstLevel, latestLevel } from './levels.ts';
 import { registrationFromJson, registrationToJson } from './logged-registration.ts';
-import type { Instance, Tombstone } from './machine.ts';
+import type { CommandResult, Instance, Refusal, Tombstone } from './machine.ts';
 import { defaultWeight, orDefault } from './maintenance.ts';
 import type { RememberedRequest } from './memories.ts';
 import type { Status } from './records.ts';
@@ -271,11 +271,22 @@ function requestIn(line: string): RememberedRequest {
   if (typeof requestId !== 'string' || typeof result !== 'object' || result === null) {
     throw new Error('The snapshot is damaged: a request has no id or no result.');
   }
-  const texts = result.type === 'registered' ? [result.result?.name, result.result?.id, result.result?.version] : [];
-  if ([...texts, result.type === 'refused' ? result.message : ''].some((text) => typeof text !== 'string')) {
-    throw new Error('The snapshot is damaged: the result of a request is incomplete.');
-  }
-  return { requestId, atLeaseMs, result };
+  if (!isComplete(result)) throw new Error('The snapshot is damaged: the result of a request is incomplete.');
+  return { requestId, atLeaseMs, result: result.type === 'refused' ? withoutSentences(result) : result };
+}
+
+function isComplete(result: CommandResult): boolean {
+  const areTexts = (values: unknown) => Array.isArray(values) && values.every((each) => typeof each === 'string');
+  if (result.type === 'registered') return areTexts([result.result?.name, result.result?.id, result.result?.version]);
+  if (result.type !== 'refused' || result.code === 'service_not_found') return true;
+  if (result.code === 'lease_mismatch') return Number.isSafeInteger(result.details?.current_lease_id);
+  return areTexts(result.details?.missing_dependencies);
+}
+
+/** Builds before the first release stored them. */
+function withoutSentences(refusal: Refusal): Refusal {
+  const { message: _message, field: _field, ...data } = refusal as Refusal & Record<'message' | 'field', unknown>;
+  return data;
 }
 
 function checkCounts(...counts: readonly unknown[]): void {

@@ -20,7 +20,8 @@ export interface GetHistoryRequest extends QueryRequest {
   readonly limit?: number | undefined;
 }
 
-interface PastChangeMessage extends Omit<PastChange, 'type' | 'record' | 'service_instances'> {
+interface PastChangeMessage extends Omit<PastChange, 'type' | 'record' | 'service_instances' | 'actor'> {
+  readonly actor?: string | null | undefined;
   readonly service_instances?: number | null | undefined;
   readonly change: ChangeMessage;
 }
@@ -90,12 +91,13 @@ export function fromGetHistoryResponse(response: GetHistoryResponse): ReadRespon
 }
 
 function fromPastChange(message: PastChangeMessage): PastChange {
-  const { change, before, revision, at, service_instances = null, ...earliest } = message;
+  const { change, before, revision, at, actor = null, service_instances = null, ...earliest } = message;
   const earlier = before ? only(change.changed, before) : null;
   return {
     type: change.type,
     revision,
     at,
+    actor,
     record: fromChange(change),
     before: earlier,
     service_instances,

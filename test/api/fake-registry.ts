@@ -204,7 +204,16 @@ export class FakeRegistry implements RegistryService, ClusterService {
     const atMs = startMs + this.#seconds * 1_000;
     const previous = before ? instanceOf(before) : null;
     const serviceSize = [...this.#instances.values()].filter(({ name }) => name === after.name).length;
-    this.#events.add({ type, revision: this.#revision, atMs, instance: instanceOf(after), previous, serviceSize });
+    const actor = type === 'status' ? undefined : '127.0.0.1';
+    this.#events.add({
+      type,
+      revision: this.#revision,
+      atMs,
+      instance: instanceOf(after),
+      previous,
+      serviceSize,
+      actor,
+    });
   }
 
   #absent(name: string, id: string): RegistryError {

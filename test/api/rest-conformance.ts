@@ -560,6 +560,7 @@ export function restConformance(where: string, start: Start, skipped: readonly s
           count: 1,
           instances: 1,
           service_instances: 2,
+          actor: '127.0.0.1',
           first_revision: updated?.revision,
           first_at: updated?.at,
         });

@@ -15,7 +15,7 @@ function change(revision: number, more: Partial<PastChange> = {}): PastChange {
   const record = { ...instance, version: '2.1.0', changed: ['version'] };
   const before = { version: '2.0.3' };
   const group = { count: 1, instances: 1, service_instances: 1, first_revision: revision, first_at: at };
-  return { type: 'updated', revision, at, record, before, ...group, ...more };
+  return { type: 'updated', revision, at, actor: '10.0.0.7', record, before, ...group, ...more };
 }
 
 /** A member with these changes, the latest first. */
@@ -36,16 +36,18 @@ const history = (args: readonly string[] = [], isTerminal = false) =>
 describe('history', () => {
   it('shows past changes with old and new values', async () => {
     const registered = { type: 'registered', before: null, record: instance } as const;
-    const several = [change(14, { count: 3, instances: 2 }), change(12, { count: 2 })];
+    const several = [change(14, { count: 3, instances: 2, actor: null }), change(12, { count: 2 })];
     await start([...several, change(10), change(7, registered)]);
     const { code, out, err } = await history();
     expect({ code, err }).toEqual({ code: 0, err: '' });
     expect(out.split('\n')).toEqual([
-      'TIME                      REVISION  EVENT       NAME     ID            CHANGES',
-      '2026-01-01T00:00:14.000Z  14        updated     billing  2 instances   version: 2.0.3 → 2.1.0',
-      '2026-01-01T00:00:12.000Z  12        updated     billing  b-1, 2 times  version: 2.0.3 → 2.1.0',
-      '2026-01-01T00:00:10.000Z  10        updated     billing  b-1           version: 2.0.3 → 2.1.0',
-      expect.stringMatching(/^2026-01-01T00:00:07.000Z {2}7 {9}registered {2}billing {2}b-1 {11}\d\S* REST=http/),
+      'TIME                      REVISION  EVENT       NAME     ID            BY        CHANGES',
+      '2026-01-01T00:00:14.000Z  14        updated     billing  2 instances   -         version: 2.0.3 → 2.1.0',
+      '2026-01-01T00:00:12.000Z  12        updated     billing  b-1, 2 times  10.0.0.7  version: 2.0.3 → 2.1.0',
+      '2026-01-01T00:00:10.000Z  10        updated     billing  b-1           10.0.0.7  version: 2.0.3 → 2.1.0',
+      expect.stringMatching(
+        /^2026-01-01T00:00:07.000Z {2}7 {9}registered {2}billing {2}b-1 {11}10.0.0.7 {2}\d\S* REST=http/,
+      ),
       '',
     ]);
   });
@@ -60,7 +62,7 @@ describe('history', () => {
       change(7, { ...registered, count: 2, instances: 2 }),
     ]);
     const [, several, one, others] = (await history()).out.split('\n');
-    expect([several, others].join()).not.toContain('10.0.0');
+    expect([several, others].join()).not.toContain('//10.0.0');
     expect(one).toContain('REST: http://10.0.0.1 → http://10.0.0.2');
   });
 

@@ -97,6 +97,22 @@ test('services that need each other can register again after the registry lost i
   expect(await registry.register({ ...billing, lease_id: 7 })).toMatchObject({ created: true });
 });
 
+test('refusals of the state machine get their field and their sentences here', async () => {
+  const { registry } = new RegistryWorld({ validateDependencies: true });
+  const dependencies = Array.from({ length: 12 }, (_, i) => `missing-${i}`);
+  await expect(registry.register({ ...record('one'), metadata: { dependencies } })).rejects.toMatchObject({
+    field: 'metadata.dependencies',
+    message: expect.stringMatching(/missing-8, missing-9 and 2 more\. Start/),
+  });
+  const { lease_id } = await registry.register(record('one'));
+  await registry.register(record('one'));
+  await expect(registry.deregister({ ...target, lease_id })).rejects.toMatchObject({
+    field: 'lease_id',
+    message: expect.stringContaining("Instance 'one' of service 'svc' was registered again"),
+    details: { current_lease_id: lease_id + 1 },
+  });
+});
+
 test('a repeated update fails if its lease or the instance has ended since', async () => {
   const { registry } = world;
   const { lease_id } = await registry.register(record('one'));

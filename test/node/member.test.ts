@@ -27,6 +27,27 @@ test('a write through any member is read from every other at once', async () => 
   }
 });
 
+test('the history of every member says who asked for each change', async () => {
+  cluster = new MemoryCluster();
+  await cluster.start();
+  const { registry } = cluster.member('b');
+  const one = { name: 'svc', id: 'one' };
+  await registry.register(record('svc', 'one'), { client: '10.0.0.1' });
+  await registry.register(record('svc', 'two'), { client: '10.0.0.2' });
+  await registry.update({ ...one, version: '2.0.0' }, { client: '10.0.0.3' });
+  await registry.setMaintenance({ ...one, draining: true }, { client: '10.0.0.4' });
+  await registry.deregister(one, { client: '10.0.0.5', idempotencyKey: 'key' });
+  // The same write from another address.
+  await registry.deregister(one, { client: '10.0.0.6', idempotencyKey: 'key' });
+  await registry.deregister({ name: 'svc', id: 'two' }, { isMember: true });
+  for (const id of ids) {
+    const actors = async (grouped: boolean) =>
+      (await cluster.member(id).registry.history({ grouped })).value.changes.map(({ actor }) => actor).reverse();
+    expect(await actors(false)).toEqual([1, 2, 3, 4, 5].map((host) => `10.0.0.${host}`).concat('member b'));
+    expect((await actors(true)).slice(0, 2)).toEqual([null, '10.0.0.3']);
+  }
+});
+
 test('heartbeats renew, and those for a lease that is not there say why', async () => {
   cluster = new MemoryCluster();
   await cluster.start();

@@ -55,7 +55,7 @@ export class RegistryWorld implements ReplicatedLog {
         rejectOldWrite: () => this.rejectOldWrite(),
         checkLevel: () => this.checkLevel(),
       },
-      { ttlPolicy: defaultTtlPolicy, validateDependencies, ...timeouts },
+      { nodeId: 'a', ttlPolicy: defaultTtlPolicy, validateDependencies, ...timeouts },
       this,
       new WatchHub(this.machine.state, new Turns(systemClock)),
       new Quotas(

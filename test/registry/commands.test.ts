@@ -7,9 +7,12 @@ import {
   requestIdOf,
   stamping,
 } from '../../src/registry/commands.ts';
+import { decodeEvents, encodeEvents } from '../../src/registry/event-page.ts';
 import type { Command } from '../../src/registry/machine.ts';
+import { RegistryState } from '../../src/registry/registry-state.ts';
+import { CaptureDecoder, encodeCapture } from '../../src/registry/snapshot.ts';
 import { SeededRandom } from '../transport/random-messages.ts';
-import { registration } from './machine-driver.ts';
+import { MachineDriver, registration } from './machine-driver.ts';
 import { RandomLog } from './random-commands.ts';
 
 const log = new RandomLog(11);
@@ -114,8 +117,8 @@ describe('bytes are refused', () => {
 
   test('with a field that this version does not know, wherever it stands', () => {
     const bytes = encodeCommand('r', { type: 'deregister', name: 'a', id: 'b', leaseId: 1 }, stamp);
-    // Field 14 of the command, a varint; then field 9 of the deregistration, whose length grows by the two bytes.
-    expect(() => decodeCommand(Uint8Array.of(...bytes, 14 << 3, 1))).toThrow('a field that this version does not know');
+    // Field 13 of the command, a varint; then field 9 of the deregistration, whose length grows by the two bytes.
+    expect(() => decodeCommand(Uint8Array.of(...bytes, 13 << 3, 1))).toThrow('a field that this version does not know');
     const at = bytes.indexOf((4 << 3) | 2);
     const inner = [bytes[at] ?? 0, (bytes[at + 1] ?? 0) + 2, 9 << 3, 1];
     const nested = Uint8Array.of(...bytes.subarray(0, at), ...inner, ...bytes.subarray(at + 2));
@@ -225,4 +228,24 @@ test('a stamp is added to a command without changing it, also if it ends within 
     }
     expect(decodeCommand(stamping(stamp)(bytes))).toEqual({ requestId: 'r1', stamp, command });
   }
+});
+
+test('the actor of a command is kept with its changes, also on disk, and does not count for later ones', () => {
+  const machine = new MachineDriver();
+  const command = { type: 'register', registration: registration('svc', 'one'), validateDependencies: false } as const;
+  const { events } = machine.apply({ ...command, actor: '10.0.0.7' });
+  const later = machine.apply({ type: 'open-term', term: 9, coldStart: true }).events;
+  const stored = decodeEvents(encodeEvents([...events, ...later]));
+  expect(stored.map(({ actor }) => actor)).toEqual(['10.0.0.7', undefined]);
+  const long = encodeCommand('r1', { ...command, actor: 'x'.repeat(101) });
+  expect(() => decodeClientCommand('r1', long)).toThrow('actor is too long');
+});
+
+test('the state keeps no sentences, also if a snapshot has them', () => {
+  const machine = new MachineDriver();
+  expect(machine.deregister('svc', 'one')).toStrictEqual({ type: 'refused', code: 'service_not_found' });
+  const text = Buffer.concat([...encodeCapture(machine.state.capture())]).toString();
+  const decoder = new CaptureDecoder();
+  decoder.push(Buffer.from(text.replace('"service_not_found"', '$&,"message":"No instance."')));
+  expect(RegistryState.restore(decoder.finish()).hash()).toBe(machine.state.hash());
 });

@@ -27,6 +27,7 @@ function changeOf(changed: readonly string[] | undefined, before: PastChange['be
     before,
     count: 1,
     service_instances: 1,
+    actor: null,
     first_revision: 7,
     instances: 1,
     first_at: at,

@@ -148,7 +148,6 @@ describe('a registration', () => {
     expect(again(first.lease_id)).toMatchObject({
       type: 'refused',
       code: 'lease_mismatch',
-      field: 'lease_id',
       details: { current_lease_id: 2 },
     });
     expect(machine.state.revision).toBe(revision);
@@ -203,7 +202,6 @@ describe('dependencies', () => {
     expect(result).toMatchObject({
       type: 'refused',
       code: 'dependency_not_found',
-      field: 'metadata.dependencies',
       details: { missing_dependencies: ['orders'] },
     });
     expect([events, machine.state.revision, machine.statusOf('billing', 'one')]).toEqual([[], before, undefined]);
@@ -216,7 +214,7 @@ describe('dependencies', () => {
       registration: registration('billing', 'one', { dependencies }),
       validateDependencies: true,
     });
-    expect(result).toMatchObject({ message: expect.stringMatching(/missing-8, missing-9 and 990 more\. Start/) });
+    expect(result).toMatchObject({ details: { missing_dependencies: dependencies.slice(0, 10) }, more: 990 });
     expect(JSON.stringify(result).length).toBeLessThan(1_000);
   });
 
@@ -320,7 +318,6 @@ describe('a deregistration', () => {
     expect(machine.deregister('billing', 'one', 1)).toMatchObject({
       type: 'refused',
       code: 'lease_mismatch',
-      field: 'lease_id',
       details: { current_lease_id: 2 },
     });
     expect(machine.statusOf('billing', 'one')).toBe('up');

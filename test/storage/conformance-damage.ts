@@ -139,7 +139,7 @@ export function describeDamage(lives: () => Lives): void {
     it('an entry of an unknown kind is found although every checksum is right', async () => {
       const { storage } = await lives().begin();
       await storage.write(append(hardState(1), entry(1), entry(2, 1, 'x', 'later' as EntryKind)));
-      expect(await refused(() => {})).toContain('entry 2 of the log is of an unknown kind');
+      expect(await refused(() => {})).toContain('in the log, entry 2 is of a kind that this version does not know');
     });
 
     it('the refusal says where, and what to do, and comes again at the next start', async () => {

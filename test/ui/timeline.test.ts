@@ -106,6 +106,7 @@ describeInBrowser('the timeline', () => {
     const [{ revision } = { revision: 0 }] = (await history('?type=updated')).changes;
     await using page = await openUi(registry.url, { path: `/timeline/${revision}`, size: 'phone' });
     await page.locator('.change-details ins').waitFor();
+    expect(await page.locator('.change-details h2').textContent()).toContain(', by 127.0.0.1');
     expect(await page.locator('.change-details dt').nth(1).textContent()).toBe('metadata.region');
   });
 

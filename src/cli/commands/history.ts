@@ -30,6 +30,7 @@ const columns: readonly Column<PastChange>[] = [
   { title: 'EVENT', value: ({ type }) => type, colour: ({ record }) => colourOfStatus(record.status) },
   { title: 'NAME', value: ({ record }) => record.name },
   { title: 'ID', value: whatChanged },
+  { title: 'BY', value: ({ actor }) => actor ?? '-' },
   { title: 'CHANGES', value: changesIn },
 ];
 

@@ -40,6 +40,7 @@ export function ChangeDetails({ change }: { readonly change: PastChange }) {
           <a href={linkTo('services', record.name, { instance: record.id })}>{record.id}</a>{' '}
           <span class="soft">
             <Since time={at} suffix=" ago" />
+            {change.actor && `, by ${change.actor}`}
           </span>
         </h2>
         {change.count > 1 && <span class="soft">the latest of {counted(change.count, 'change')}</span>}

@@ -223,6 +223,9 @@ class PastChange(TypedDict):
     type: str
     revision: int
     at: str
+    #: Who asked for the change: the address of the client, or ``member NAME``. ``None`` for changes of the status, for
+    #: expiry, and if the changes of a group have different ones.
+    actor: Optional[str]
     #: The instance after the change.
     record: WatchedRecord
     #: Earlier values of the fields in ``record["changed"]``. ``None`` for a new instance.

@@ -96,6 +96,7 @@ const changes: HistoryPage = {
       count: 2,
       instances: 2,
       service_instances: 3,
+      actor: '10.0.0.7',
       first_revision: 40,
       first_at: '2026-01-01T12:00:00.000Z',
     },

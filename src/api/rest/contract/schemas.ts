@@ -247,6 +247,12 @@ export const schemas = {
         type: historySchemas.type.element,
         revision: count,
         at: timestamp.describe('When the leader received the change.'),
+        actor: z
+          .string()
+          .nullable()
+          .describe(
+            'Who asked for the change: the address of the client, or "member NAME". null for changes of the status, for expiry, and if the changes of a group have different ones.',
+          ),
         record: watched,
         // JSON has no `undefined`.
         before: instance

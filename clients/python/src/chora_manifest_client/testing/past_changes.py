@@ -75,6 +75,8 @@ def _change(state: State, group: Sequence[Event], conditions: Filter) -> Record:
     previous = latest.previous
     return {
         "type": kind, "revision": revision, "at": time_text(latest.seconds), "record": record,
+        # This registry has only clients on loopback.
+        "actor": None if latest.type in ("status", "expired") else "127.0.0.1",
         "before": previous and {name: previous[name] for name in record["changed"] if name in previous},
         "count": len(group), "instances": len({event.record["id"] for event in group}),
         "service_instances": _size_after(state, latest),
