@@ -1,9 +1,11 @@
 import { once } from 'node:events';
 import http2 from 'node:http2';
+import { buffer } from 'node:stream/consumers';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { type ClientDuplexStream, status as grpcStatus } from '@grpc/grpc-js';
-import { beforeEach, describe, expect, test } from 'vitest';
+import { beforeEach, describe, expect, onTestFinished, test } from 'vitest';
+import { MessageReader, withPrefix } from '../../src/api/grpc/protocol/message-reader.ts';
 import { waitFor } from '../process/wait-for.ts';
 import { PausableProxy } from '../transport/tcp.ts';
 import { registrationWith } from './bad-input-cases.ts';
@@ -47,6 +49,24 @@ describe('a stream of heartbeats', () => {
       { renewed: 1, failed: [{ id: 'nobody', error: 'service_not_found' }] },
       { renewed: 0, failed: [] },
     ]);
+  });
+
+  test('serves short messages that wait together, in one place, and responds in their order', async () => {
+    await stop();
+    await start({ limits: { requestsInFlight: 1 } });
+    const { path, requestSerialize, responseDeserialize } = definitionOf(`${registry}/HeartbeatStream`);
+    const ids = Array.from({ length: 21 }, (_, position) => `nobody-${position}`);
+    const messages = ids.map((id) => withPrefix(requestSerialize({ instances: [{ name: 'billing', id }] })));
+    const session = http2.connect(`http://${face.address}`);
+    onTestFinished(() => session.destroy());
+    const stream = session.request({ ':method': 'POST', ':path': path, 'content-type': 'application/grpc' });
+    const letGo = face.fake.hold();
+    stream.end(Buffer.concat(messages));
+    await face.fake.held(16);
+    letGo();
+    const responses = new MessageReader(() => {});
+    responses.add(await buffer(stream));
+    for (const id of ids) expect(responseDeserialize(responses.next() as Buffer)).toMatchObject({ failed: [{ id }] });
   });
 
   test('renews the others of a batch with a malformed heartbeat', async () => {

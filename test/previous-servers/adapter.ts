@@ -165,6 +165,7 @@ function streamMethods(call: Call) {
         ({ value }) => value ?? null,
         () => null,
       ),
+    nextShort: () => [],
     send: (message: unknown) =>
       new Promise<void>((resolve) => {
         call.once('cancelled', resolve).write(message, () => {

@@ -46,10 +46,11 @@ export const mixedScenario: Scenario = {
     const goals: Goal[] = [];
     for (const node of stage.nodes) {
       const manifest = await stage.startManifest({ env: { MANIFEST_REMOVE_AFTER: String(removeAfterSeconds) }, node });
-      for (const heartbeats of await prepareManifest(stage, manifest, count)) {
+      const kinds = await prepareManifest(stage, manifest, count);
+      for (const heartbeats of kinds) {
         const hasGoal = heartbeats.perMessage === 1;
         if (onlyGoals && !hasGoal) continue;
-        const found = await measure(stage, manifest, heartbeats, await restOfManifest(manifest), count);
+        const found = await measure(stage, manifest, heartbeats, await restOfManifest(manifest), count, kinds[0]);
         rows.push(...found);
         if (hasGoal && found[0]) goals.push(goalOf(found[0], count));
       }
@@ -127,12 +128,14 @@ async function restOfEtcd({ grpcTargets }: System): Promise<Rest> {
   };
 }
 
+/** @param reports batches with which the fleet reports before the load begins */
 async function measure(
   stage: Stage,
   system: System,
   heartbeats: Heartbeats,
   { get, register, watches }: Rest,
   count: number,
+  reports?: Heartbeats,
 ): Promise<Row[]> {
   const { grpcTargets: targets } = system;
   const messages = count / heartbeats.perMessage;
@@ -160,15 +163,7 @@ async function measure(
       },
     ],
   };
-  // The whole fleet reports once, whatever became of it while everything was set up.
-  await stage.load({
-    targets,
-    request: heartbeats.request,
-    inFlight: 64,
-    durationMs: 120_000,
-    requests: messages,
-    numbers: { first: 0, count: messages },
-  });
+  if (reports) await reportTwice(stage, targets, reports, count);
   const expiredBefore = await expiries(system);
   let cpuBefore: readonly number[] = [];
   let startedMs = 0;
@@ -181,6 +176,16 @@ async function measure(
   const memory = system.pids().map((pid) => residentBytesOf(pid) / 2 ** 20);
   const expired = (await expiries(system)) - expiredBefore;
   return describe(system, heartbeats, result, { seconds: durationMs / 1_000, cpu, memory, expired });
+}
+
+/**
+ * Instances become unhealthy while everything is set up. The first round makes them healthy again, and takes long. The second
+ * one is short, so that no lease runs out before the load reaches it.
+ */
+async function reportTwice(stage: Stage, targets: readonly string[], batch: Heartbeats, count: number): Promise<void> {
+  const requests = count / batch.perMessage;
+  const plan = { targets, request: batch.request, inFlight: 64, durationMs: 120_000, requests };
+  for (let round = 0; round < 2; round++) await stage.load({ ...plan, numbers: { first: 0, count: requests } });
 }
 
 function describe(

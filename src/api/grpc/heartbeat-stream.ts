@@ -2,6 +2,7 @@ import { setImmediate } from 'node:timers';
 import { status as grpcStatus } from '@grpc/grpc-js';
 import type { HeartbeatsResult, HeartbeatTarget } from '../../registry/records.ts';
 import { type ErrorDetail, toErrorDetail } from '../../wire/error-detail.ts';
+import type { Account } from '../admission.ts';
 import { memoryOfBody } from '../body-memory.ts';
 import { asRegistryError } from '../error-table.ts';
 import { parseHeartbeatBatch } from '../heartbeat-batch.ts';
@@ -11,6 +12,13 @@ import { type CallContext, callOptionsOf, decoded, failure, type Undecodable } f
 import type { StreamingCall } from './protocol/streaming-call.ts';
 
 const name = 'HeartbeatStream';
+
+/**
+ * Short messages that wait in a stream are served together. Each would otherwise take a commit of its own, and a stream that
+ * gets messages faster than entries are committed would fall behind until its instances expire.
+ */
+const mostWaiting = 15;
+const shortBytes = 256;
 
 export interface HeartbeatsRequest {
   readonly instances: readonly HeartbeatTarget[];
@@ -23,7 +31,7 @@ interface HeartbeatStreamResponse extends HeartbeatsResult {
 
 type Stream = StreamingCall<HeartbeatsRequest | Undecodable, HeartbeatStreamResponse>;
 
-/** Serves a stream of batches. It responds to each one before it reads the next, so a client that sends too fast waits. */
+/** Serves a stream of batches. It responds before it reads on, so a client that sends too fast waits. */
 export function heartbeatStream(context: CallContext, leases: HeartbeatService): (stream: Stream) => void {
   return (stream) => {
     const { requestId = '' } = callOptionsOf(stream, Number.POSITIVE_INFINITY, false);
@@ -55,11 +63,12 @@ export function heartbeatStream(context: CallContext, leases: HeartbeatService):
       const request = await stream.next();
       if (request === null || isOver) return false;
       isIdle = false;
-      const requestBytes = memoryOfBody(request);
-      const response = await responseTo(context, leases, stream, request, requestBytes);
-      if (stream.cancelled) return false;
-      const taken = stream.send(response);
-      if (taken) {
+      const requests = [request, ...stream.nextShort(mostWaiting, shortBytes)];
+      const requestBytes = memoryOfBody(requests);
+      for (const response of await responsesTo(context, leases, stream, requests, requestBytes)) {
+        if (stream.cancelled) return false;
+        const taken = stream.send(response);
+        if (!taken) continue;
         // With thousands of failures, a response can have 1 MB. The request is kept as long.
         const unread = context.heldMemory.hold(stream.responseBytes + requestBytes, () => stream.client.socket);
         await taken;
@@ -94,31 +103,40 @@ function statusOfGone(stream: Stream): grpcStatus {
   return stream.getDeadline() - 1 <= Date.now() ? grpcStatus.DEADLINE_EXCEEDED : grpcStatus.CANCELLED;
 }
 
-async function responseTo(
+/** The requests take one place together. */
+async function responsesTo(
   context: CallContext,
   leases: HeartbeatService,
   stream: Stream,
-  request: HeartbeatsRequest | Undecodable,
+  requests: readonly (HeartbeatsRequest | Undecodable)[],
   requestBytes: number,
-): Promise<HeartbeatStreamResponse> {
+): Promise<HeartbeatStreamResponse[]> {
   // A stream has no use for its own deadline here: each batch has the registry's usual time.
-  const client = stream.client.name;
   const options = callOptionsOf(stream, Number.POSITIVE_INFINITY, context.passTokenOn);
-  try {
-    const account = context.gate.enter('heartbeat', client);
-    try {
-      const { instances } = decoded(request);
-      account.keep(requestBytes);
-      return await leases.heartbeats(parseHeartbeatBatch({ instances }, context.limits.heartbeatsPerRequest), options);
-    } finally {
-      account.close();
-    }
-  } catch (thrown) {
+  const failed = (thrown: unknown): HeartbeatStreamResponse => {
     const error = asRegistryError(thrown);
     const { requestId = '' } = options;
     if (error.code === 'internal_error') {
       context.logger.error({ err: thrown, requestId }, 'a batch of heartbeats failed inside');
     }
     return { renewed: 0, failed: [], error: toErrorDetail(error, requestId) };
+  };
+  const responseTo = async (request: HeartbeatsRequest | Undecodable) => {
+    try {
+      const { instances } = decoded(request);
+      return await leases.heartbeats(parseHeartbeatBatch({ instances }, context.limits.heartbeatsPerRequest), options);
+    } catch (thrown) {
+      return failed(thrown);
+    }
+  };
+  let account: Account | undefined;
+  try {
+    account = context.gate.enter('heartbeat', stream.client.name);
+    account.keep(requestBytes);
+    return await Promise.all(requests.map(responseTo));
+  } catch (thrown) {
+    return Array(requests.length).fill(failed(thrown));
+  } finally {
+    account?.close();
   }
 }

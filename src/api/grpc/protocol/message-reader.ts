@@ -55,6 +55,12 @@ export class MessageReader {
     this.#end += part.length;
   }
 
+  /** Whether the next message is complete, not compressed, and has at most this length. */
+  hasShortMessage(mostBytes: number): boolean {
+    if (this.waitingBytes < prefixBytes || this.#buffer[this.#start] !== 0) return false;
+    return this.#buffer.readUInt32BE(this.#start + 1) <= Math.min(mostBytes, this.waitingBytes - prefixBytes);
+  }
+
   /** @returns the next message if it is complete. It is a part of a larger buffer. @throws a status */
   next(): Buffer | null {
     if (this.waitingBytes < prefixBytes) return null;

@@ -221,6 +221,17 @@ export class ServerCall<Request = unknown> extends EventEmitter implements Strea
     this.client.countLater(this as ServerCall);
   }
 
+  /** Takes the next messages of a stream that have arrived, up to the first one that is longer than `mostBytes`. */
+  takeShortMessages(most: number, mostBytes: number): Request[] {
+    const requests: Request[] = [];
+    this.#orStatus(() => {
+      while (requests.length < most && this.#reader.hasShortMessage(mostBytes)) {
+        requests.push(this.#deserialize(this.#reader.next() as Buffer));
+      }
+    });
+    return requests;
+  }
+
   #endRequests(): void {
     if (this.#reader.waitingBytes > 0)
       throw { code: grpcStatus.INTERNAL, details: 'The last message is not complete.' };

@@ -109,6 +109,11 @@ export class StreamingCall<Request, Response> extends Duplex {
     });
   }
 
+  /** After `next`: the short messages that wait behind its message. */
+  nextShort(most: number, mostBytes: number): Request[] {
+    return this.#call.takeShortMessages(most, mostBytes);
+  }
+
   #handOver(message: Request | null): boolean {
     const take = this.#take;
     this.#take = null;
