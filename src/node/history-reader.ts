@@ -64,12 +64,12 @@ export class HistoryReader {
   /** Reserves memory for changes that it reads from the archive. The others are in memory anyway. */
   async read(query: HistoryQuery, { client, reserve }: Reader): Promise<ReadPage & { readonly isArchived?: true }> {
     const read = await this.#readMemory(query, client);
-    const { changes, next, begins_after } = read.page;
+    const { changes, next, begins_after, begins_at } = read.page;
     if (next !== null || !this.#archive || this.#archive.startRevision >= begins_after) return read;
     if (changes.length > 0) return { ...read, page: { ...read.page, next: begins_after + 1 } };
     await reserve?.(maxArchiveReads * maxPageBytes);
     const before = Math.min(query.before ?? begins_after + 1, begins_after + 1);
-    const older = await this.#readArchive(this.#archive, query, before, client);
+    const older = await this.#readArchive(this.#archive, query, before, Date.parse(begins_at), client);
     return { ...read, page: { ...read.page, ...older }, isArchived: true };
   }
 
@@ -78,16 +78,18 @@ export class HistoryReader {
     archive: EventArchive,
     { before: _before, grouped = false, limit = defaultHistoryLimit, types, ...filter }: HistoryQuery,
     before: number,
+    memoryStartMs: number,
     client: Reader['client'],
   ) {
     const events: RegistryEvent[] = [];
     let position = before;
-    let searchedMs = archive.startMs;
+    let searchedMs = memoryStartMs;
     for (let reads = 0; reads < maxArchiveReads && (grouped || events.length < limit); reads++) {
       const part = await archive.around(position - 1, client);
       if (!part) {
+        // Otherwise this part is damaged or was not stored, and nothing before it was searched.
+        if (position <= archive.startRevision + 1) searchedMs = archive.startMs;
         position = 0;
-        searchedMs = archive.startMs;
         break;
       }
       for (const event of part.toReversed()) {

@@ -31,6 +31,7 @@ beforeEach(async () => {
   const history = new EventHistory({ revision: 0, wallMs: 0 }, 10, 2 ** 30);
   for (let i = 1; i <= 400; i++) {
     if (i === 51) archive.continueFrom(machine.state);
+    machine.wallMs += 10;
     const changed = registration(i % 2 === 0 ? 'web' : 'billing', `i-${i}`);
     const { events } = machine.apply({ type: 'register', registration: changed, validateDependencies: false });
     for (const event of events) {
@@ -72,6 +73,15 @@ test('changes that match only on disk are on the first page', async () => {
   const { page } = await reader.read({ name: 'web', types: ['registered'], before: 60 }, {});
   expect(page.changes.map(({ revision }) => revision)).toEqual([58, 56, 54, 52]);
   expect(page).toMatchObject({ next: null, total: 5 });
+});
+
+test('a search that ends at a damaged page does not claim the time before it', async () => {
+  await database.put('0000000000000151', Buffer.from('damaged'));
+  const { page: readable } = await reader.read({ before: 391, limit: 1_000 }, {});
+  expect(readable.next).toBeNull();
+  expect(readable.changes.at(-1)).toMatchObject({ revision: 251, at: readable.searched_back_to });
+  const { page } = await reader.read({ before: 251 }, {});
+  expect(page).toMatchObject({ changes: [], next: null, searched_back_to: page.begins_at });
 });
 
 test('changes on disk are combined, too', async () => {
