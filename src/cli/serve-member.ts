@@ -62,7 +62,14 @@ export async function serveMember(options: MemberOptions, logger: Logger): Promi
     clock: systemClock,
     random: systemRandom,
     storage,
-    archive: files ? new EventArchive(() => files.database, logger) : undefined,
+    archive: files
+      ? new EventArchive(
+          () => files.database,
+          logger,
+          {},
+          () => files.discardDatabase(),
+        )
+      : undefined,
     transport,
     logger,
     metrics,

@@ -62,6 +62,7 @@ const keyOf = (revision: number) => String(revision).padStart(16, '0');
  */
 export class EventArchive {
   readonly #openDatabase: () => Database;
+  readonly #discardDatabase: (() => Promise<void>) | undefined;
   readonly #logger: Logger;
   readonly #limits: ArchiveLimits;
   #database: Database | null = null;
@@ -88,8 +89,17 @@ export class EventArchive {
   /** Most of those who wait find their page in memory then. */
   readonly #reads = new OneAtATime();
 
-  /** @param database is open when `open` is called */
-  constructor(database: () => Database, logger: Logger, limits: Partial<ArchiveLimits> = {}) {
+  /**
+   * @param database is open when `open` is called
+   * @param discard gives the next process an empty database
+   */
+  constructor(
+    database: () => Database,
+    logger: Logger,
+    limits: Partial<ArchiveLimits> = {},
+    discard?: () => Promise<void>,
+  ) {
+    this.#discardDatabase = discard;
     this.#openDatabase = database;
     this.#logger = logger;
     this.#limits = { ...defaultLimits, ...limits };
@@ -224,6 +234,8 @@ export class EventArchive {
           { err: error },
           'the history cannot be stored; solve the problem and restart this member soon, or its history begins anew',
         );
+        // LevelDB opens a database with a damaged table, and would fail again after each restart.
+        if ((error as { code?: string }).code === 'LEVEL_CORRUPTION') await this.#discardDatabase?.().catch(() => {});
       }
     });
     return this.#turn;

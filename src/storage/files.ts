@@ -150,6 +150,11 @@ export class DiskFiles implements Files {
     return this.#database;
   }
 
+  /** The next `lock` replaces the database, which cannot be opened without this file's content. To close it now would end the lock. */
+  async discardDatabase(): Promise<void> {
+    await (await this.create(`${databaseFolder}/CURRENT`, 0)).close();
+  }
+
   /** Node has no file locks. LevelDB has one that ends with its process, so it protects the whole directory. */
   async #openDatabase(isRetry = false): Promise<Level<string, Buffer>> {
     const folder = this.#at(databaseFolder);

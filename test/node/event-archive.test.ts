@@ -1,4 +1,4 @@
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Level } from 'level';
@@ -6,6 +6,7 @@ import { pino } from 'pino';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { type ArchiveLimits, EventArchive, maxPageBytes, reservedDiskBytes } from '../../src/node/event-archive.ts';
 import type { RegistryEvent } from '../../src/registry/machine.ts';
+import { DiskFiles } from '../../src/storage/files.ts';
 import { listed } from '../registry/instances.ts';
 import { registration } from '../registry/machine-driver.ts';
 
@@ -264,6 +265,40 @@ test('a damaged page is not returned, and a damaged end begins the archive anew'
   add(1, 5);
   await archive.store();
   expect(await readAll(1)).toEqual(events(1, 5));
+});
+
+test('a database that LevelDB finds damaged is replaced at the next start', async () => {
+  const files = new DiskFiles(join(directory, 'data'));
+  const start = async () => {
+    await files.unlock();
+    await files.lock([]);
+    archive = new EventArchive(
+      () => files.database,
+      pino({ level: 'silent' }),
+      {},
+      () => files.discardDatabase(),
+    );
+    await archive.open();
+  };
+  await start();
+  add(1, 1_000);
+  await archive.store();
+  await start();
+  const folder = join(directory, 'data/history');
+  const table = join(folder, readdirSync(folder).find((name) => name.endsWith('.ldb')) ?? '');
+  const bytes = readFileSync(table);
+  writeFileSync(table, bytes.fill(0, bytes.length >> 1, (bytes.length >> 1) + 512));
+  await start();
+  // A compaction finds the damage. From then on, LevelDB refuses all writes.
+  await files.database.del('0000000000000002');
+  await (files.database as unknown as { compactRange(from: string, to: string): Promise<void> }).compactRange('', 'z');
+  add(1_001, 1_005);
+  await archive.store();
+  expect(archive.failure).toContain('Corruption');
+  await start();
+  expect(await files.database.keys().all()).toEqual([]);
+  await archive.close();
+  await files.unlock();
 });
 
 test('a database that fails ends the archive and nothing else', async () => {
