@@ -478,8 +478,8 @@ export const memberMutations: readonly Mutation[] = [
     problem: null,
     title: 'A stream of heartbeats holds the batch that it answered last',
     file: 'src/api/grpc/heartbeat-stream.ts',
-    search: '      isIdle = false;\n      const requestBytes',
-    replacement: '      isIdle = false;\n      Object.assign(stream, { last: request });\n      const requestBytes',
+    search: '      isIdle = false;\n      const requests',
+    replacement: '      isIdle = false;\n      Object.assign(stream, { last: request });\n      const requests',
     caughtBy: [{ test: 'test/api/heartbeat-stream.test.ts', named: 'holds no batch' }],
   },
   {
