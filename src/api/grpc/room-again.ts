@@ -3,6 +3,8 @@ import { stuckMs, tooSlow } from '../stopping.ts';
 
 /** Waits for a stream to take more, or to be over. @throws RegistryError when its client does not read */
 export function roomAgain(stream: Writable): Promise<void> {
+  // A stream that is over has no more events to wait for.
+  if (stream.destroyed) return Promise.resolve();
   return new Promise((resolve, reject) => {
     const end = () => {
       clearTimeout(stuck);
