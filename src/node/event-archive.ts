@@ -2,6 +2,7 @@ import type { Level } from 'level';
 import type { Logger } from 'pino';
 import { checksum } from '../codec/checksum.ts';
 import { type HistoryStart, memoryReplacedBy } from '../registry/event-history.ts';
+import { decodeIndexRow, encodeIndexRow, type IndexRow } from '../registry/event-index.ts';
 import { decodeEvents, encodeEvents } from '../registry/event-page.ts';
 import { memoryOf } from '../registry/logged-registration.ts';
 import type { RegistryEvent } from '../registry/machine.ts';
@@ -55,6 +56,9 @@ const defaultLimits: ArchiveLimits = {
 
 /** In the order of the revisions. */
 const keyOf = (revision: number) => String(revision).padStart(16, '0');
+
+/** The row of the index for the page that begins with this revision. All rows come before all pages. */
+const indexKeyOf = (revision: number) => `!${keyOf(revision)}`;
 
 /**
  * The events of the last weeks, in LevelDB. Everything in it comes from the log, so its loss costs nothing but the history: it
@@ -197,7 +201,7 @@ export class EventArchive {
         const events = this.#waiting.slice(0, eventsPerPage);
         const [first] = events;
         if (!first) return;
-        await database.batch(pagesOf(events).map((page) => ({ type: 'put', ...page })));
+        await database.batch(pagesOf(events).flatMap(putsOf));
         // Otherwise the archive begins anew, and these pages are deleted next.
         if (this.#waiting[0] !== first) return;
         this.#waiting.splice(0, events.length);
@@ -251,7 +255,8 @@ export class EventArchive {
     const keptMs = Math.min(Date.now(), this.#lastMs) - this.#limits.maxAgeMs;
     let first = await this.#firstPage();
     while (first[0] && first[0].revision <= oldestTenth && (first.at(-1)?.atMs ?? 0) < keptMs) {
-      await database.del(keyOf(first[0].revision));
+      const { revision } = first[0];
+      await database.batch([keyOf(revision), indexKeyOf(revision)].map((key) => ({ type: 'del', key })));
       first = await this.#firstPage();
     }
     this.#beginWith(first);
@@ -262,9 +267,11 @@ export class EventArchive {
     const maxBytes = Math.min(this.#limits.maxBytes, freeBytes);
     if ((await sized.approximateSize('', keyOf(this.#storedRevision))) <= maxBytes) return;
     // LevelDB frees the space when it compacts, so it is worth doing for more than a page.
-    const keptKey = keyOf(this.#oldestTenth);
-    await database.clear({ lt: keptKey });
-    await sized.compactRange('', keptKey);
+    const kept = this.#oldestTenth;
+    for (const key of [keyOf, indexKeyOf]) {
+      await database.clear({ gte: key(0), lt: key(kept) });
+      await sized.compactRange(key(0), key(kept));
+    }
     this.#beginWith(await this.#firstPage());
   }
 
@@ -280,8 +287,44 @@ export class EventArchive {
   }
 
   async #page(range: { lte?: string; reverse?: boolean }): Promise<Events | null> {
-    const [found] = (await this.#database?.iterator({ ...range, limit: 1 }).all()) ?? [];
-    return found ? decodeEvents(unsealed(found[1])) : null;
+    const [found] = (await this.#database?.iterator({ ...range, gte: keyOf(0), limit: 1 }).all()) ?? [];
+    return found ? decodeEvents(unsealed(found[1]).toString()) : null;
+  }
+
+  /** Rows of the index for pages that begin before a revision, latest first. Where rows are missing, use `around`. */
+  index(before: number, limit: number, client?: string): Promise<readonly IndexRow[]> {
+    const range = { gte: indexKeyOf(0), lt: indexKeyOf(before), reverse: true, limit, highWaterMarkBytes: 1024 ** 2 };
+    return this.#reads.run(client, async () => {
+      // Outdated events can have the same revisions, until they are deleted.
+      const lastRevision = this.#storedRevision;
+      const isCurrent = (row: IndexRow) => row.firstRevision > this.#startRevision && row.lastRevision <= lastRevision;
+      try {
+        const found = (await this.#database?.iterator(range).all()) ?? [];
+        return found.map(([key, value]) => decodeIndexRow(Number(key.slice(1)), unsealed(value))).filter(isCurrent);
+      } catch (error) {
+        this.#logger.warn({ err: error }, 'the index of the stored history is damaged: searches take longer');
+        return [];
+      }
+    });
+  }
+
+  /** The events of a page that may have one of these names or ids. `null` if the archive does not have it. */
+  pageOf({ firstRevision }: IndexRow, names: readonly string[], client?: string): Promise<Events | null> {
+    return this.#reads.run(client, () =>
+      this.#unlessDamaged(async () => {
+        const value = await this.#database?.get(keyOf(firstRevision));
+        return value ? decodeEvents(unsealed(value).toString(), names) : null;
+      }),
+    );
+  }
+
+  async #unlessDamaged(read: () => Promise<Events | null>): Promise<Events | null> {
+    try {
+      return await read();
+    } catch (error) {
+      this.#logger.warn({ err: error }, 'a part of the stored history is damaged');
+      return null;
+    }
   }
 
   /** Some events in order, of which one has this revision. `null` if the archive does not have it. */
@@ -295,20 +338,15 @@ export class EventArchive {
     const isWanted = (page: Events) => (page[0]?.revision ?? 0) <= revision && revision <= (page.at(-1)?.revision ?? 0);
     const recent = this.#recentPages.find(isWanted);
     if (recent) return recent;
-    try {
-      const page = await this.#page({ lte: keyOf(revision), reverse: true });
-      // Otherwise it was deleted meanwhile.
-      if (!page || !isWanted(page)) return null;
-      this.#recentPages.push(page);
-      // At least that of a full page, so that there are few to search.
-      const bytesOf = (events: Events = []) => Math.max(maxPageBytes, memoryOfEvents(events));
-      this.#recentBytes += bytesOf(page);
-      while (this.#recentBytes > this.#limits.recentBytes) this.#recentBytes -= bytesOf(this.#recentPages.shift());
-      return page;
-    } catch (error) {
-      this.#logger.warn({ err: error }, 'a part of the stored history is damaged');
-      return null;
-    }
+    const page = await this.#unlessDamaged(() => this.#page({ lte: keyOf(revision), reverse: true }));
+    // Otherwise it was deleted meanwhile.
+    if (!page || !isWanted(page)) return null;
+    this.#recentPages.push(page);
+    // At least that of a full page, so that there are few to search.
+    const bytesOf = (events: Events = []) => Math.max(maxPageBytes, memoryOfEvents(events));
+    this.#recentBytes += bytesOf(page);
+    while (this.#recentBytes > this.#limits.recentBytes) this.#recentBytes -= bytesOf(this.#recentPages.shift());
+    return page;
   }
 
   async close(): Promise<void> {
@@ -317,7 +355,7 @@ export class EventArchive {
   }
 }
 
-function pagesOf(events: Events): { readonly key: string; readonly value: Buffer }[] {
+function pagesOf(events: Events): Events[] {
   const pages: RegistryEvent[][] = [];
   // So that the first event begins a page.
   let bytes = maxPageBytes;
@@ -329,7 +367,15 @@ function pagesOf(events: Events): { readonly key: string; readonly value: Buffer
     }
     pages.at(-1)?.push(event);
   }
-  return pages.map((page) => ({ key: keyOf(page[0]?.revision ?? 0), value: sealed(encodeEvents(page)) }));
+  return pages;
+}
+
+function putsOf(page: Events) {
+  const revision = page[0]?.revision ?? 0;
+  return [
+    { type: 'put', key: keyOf(revision), value: sealed(Buffer.from(encodeEvents(page))) } as const,
+    { type: 'put', key: indexKeyOf(revision), value: sealed(encodeIndexRow(page)) } as const,
+  ];
 }
 
 /** Estimated heap of events that were read from the archive. */
@@ -341,17 +387,17 @@ function memoryOfEvent({ instance, previous }: RegistryEvent): number {
   return memoryOf(instance.registration) + (previous && previous !== instance ? memoryOf(previous.registration) : 0);
 }
 
-/** The text with its checksum in front: LevelDB does not always report damage. */
-function sealed(text: string): Buffer {
-  const value = Buffer.from(`0000${text}`);
-  value.writeUInt32LE(checksum(value.subarray(4)));
+/** The bytes with their checksum in front: LevelDB does not always report damage. */
+function sealed(bytes: Buffer): Buffer {
+  const value = Buffer.concat([Buffer.alloc(4), bytes]);
+  value.writeUInt32LE(checksum(bytes));
   return value;
 }
 
 /** @throws Error if the value is damaged */
-function unsealed(value: Buffer): string {
+function unsealed(value: Buffer): Buffer {
   if (value.length < 4 || checksum(value.subarray(4)) !== value.readUInt32LE()) {
     throw new Error('A page of the history fails its checksum.');
   }
-  return value.toString('utf8', 4);
+  return value.subarray(4);
 }

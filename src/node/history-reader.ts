@@ -1,17 +1,19 @@
 import type { EventHistory } from '../registry/event-history.ts';
+import { IndexSearch } from '../registry/event-index.ts';
 import type { HistoryQuery } from '../registry/history.ts';
 import type { RegistryEvent } from '../registry/machine.ts';
 import {
   defaultHistoryLimit,
   describingChanges,
-  isWanted,
+  instanceFilterOf,
   PastChanges,
   type ReadPage,
+  wantedBy,
 } from '../registry/past-changes.ts';
 import { RecentMap } from '../registry/recent-map.ts';
 import type { ServedOptions } from '../registry/service.ts';
 import { formatTimestamp } from '../registry/views.ts';
-import { type EventArchive, maxPageBytes } from './event-archive.ts';
+import { type EventArchive, maxPageBytes, memoryOfEvents } from './event-archive.ts';
 import { OneAtATime } from './one-at-a-time.ts';
 import type { Turns } from './turns.ts';
 
@@ -29,6 +31,12 @@ const charactersPerChange = 100;
 
 /** Parts of the archive read for one page, of up to 100 events each. */
 const maxArchiveReads = 50;
+
+/** A part in which only the events of some services are decoded counts as this share of a read. */
+const shareOfNamedRead = 1 / 4;
+
+/** Rows of the index read for one page: those of up to 200,000 events. */
+const maxIndexRows = 2_000;
 
 interface Reading {
   readonly limit: number;
@@ -66,6 +74,7 @@ export class HistoryReader {
     const read = await this.#readMemory(query, client);
     const { changes, next, begins_after, begins_at } = read.page;
     if (next !== null || !this.#archive || this.#archive.startRevision >= begins_after) return read;
+    if (query.since && Date.parse(query.since) > Date.parse(begins_at)) return read;
     if (changes.length > 0) return { ...read, page: { ...read.page, next: begins_after + 1 } };
     await reserve?.(maxArchiveReads * maxPageBytes);
     const before = Math.min(query.before ?? begins_after + 1, begins_after + 1);
@@ -76,29 +85,44 @@ export class HistoryReader {
   /** A page of changes before a revision. It can be empty although there are more: an answer must not take too long. */
   async #readArchive(
     archive: EventArchive,
-    { before: _before, grouped = false, limit = defaultHistoryLimit, types, ...filter }: HistoryQuery,
+    query: HistoryQuery,
     before: number,
     memoryStartMs: number,
     client: Reader['client'],
   ) {
+    const { grouped = false, limit = defaultHistoryLimit } = query;
+    const filter = instanceFilterOf(query);
+    const isWanted = wantedBy(query);
+    const search = new IndexSearch(query);
+    const rows = search.canSkip ? await archive.index(before, maxIndexRows, client) : [];
     const events: RegistryEvent[] = [];
     let position = before;
     let searchedMs = memoryStartMs;
-    for (let reads = 0; reads < maxArchiveReads && (grouped || events.length < limit); reads++) {
-      const part = await archive.around(position - 1, client);
+    let [reads, bytes, nextRow] = [0, 0, 0];
+    const hasRoom = () => reads < maxArchiveReads && bytes < maxArchiveReads * maxPageBytes && nextRow < maxIndexRows;
+    while (hasRoom() && (grouped || events.length < limit) && searchedMs >= search.sinceMs) {
+      // The latest events, and those that earlier builds have stored, are not in the index.
+      const row = (rows[nextRow]?.lastRevision ?? 0) >= position - 1 ? rows[nextRow++] : undefined;
+      if (row && !search.mayMatch(row)) {
+        [position, searchedMs] = [row.firstRevision, row.firstMs];
+        continue;
+      }
+      reads += row && search.names.length > 0 ? shareOfNamedRead : 1;
+      const part = await (row ? archive.pageOf(row, search.names, client) : archive.around(position - 1, client));
       if (!part) {
         // Otherwise this part is damaged or was not stored, and nothing before it was searched.
         if (position <= archive.startRevision + 1) searchedMs = archive.startMs;
         position = 0;
         break;
       }
-      for (const event of part.toReversed()) {
-        if (event.revision < position && isWanted(event, types, filter)) events.push(event);
-      }
-      position = part[0]?.revision ?? 0;
-      searchedMs = part[0]?.atMs ?? searchedMs;
+      const found = part.filter((event) => event.revision < position && isWanted(event)).reverse();
+      for (const event of found) events.push(event);
+      bytes += memoryOfEvents(found);
+      position = row?.firstRevision ?? part[0]?.revision ?? 0;
+      searchedMs = row?.firstMs ?? part[0]?.atMs ?? searchedMs;
       await this.#turns.next({ client });
     }
+    if (searchedMs < search.sinceMs) position = 0;
     const { changes, taken } = await this.#turns.inSlices(describingChanges(events, filter, grouped, limit), {
       client,
     });
@@ -131,11 +155,11 @@ export class HistoryReader {
     return reading.result;
   }
 
-  #changesFor({ before: _before, grouped: _grouped, limit: _limit, types, ...filter }: HistoryQuery): PastChanges {
-    const key = JSON.stringify([types, filter]);
+  #changesFor({ before: _before, grouped: _grouped, limit: _limit, ...conditions }: HistoryQuery): PastChanges {
+    const key = JSON.stringify(conditions);
     let changes = this.#filters.get(key);
     if (!changes) {
-      changes = new PastChanges(this.#history, types, filter);
+      changes = new PastChanges(this.#history, conditions);
       this.#filters.set(key, changes);
     }
     return changes;

@@ -6,6 +6,7 @@ import type { HistoryPage, HistoryQuery } from '../registry/history.ts';
 import { defaultSearchLimit } from '../registry/history-queries.ts';
 import type { Instance } from '../registry/machine.ts';
 import type { Overview, SearchQuery } from '../registry/overview.ts';
+import { instanceFilterOf } from '../registry/past-changes.ts';
 import { defaultLimit, maxLimit } from '../registry/queries.ts';
 import type { ChangeType, InstanceRecord, WatchEvent } from '../registry/records.ts';
 import type { RegistryState } from '../registry/registry-state.ts';
@@ -154,11 +155,10 @@ export class LocalReads {
     return { ...answer, value: { services, total, next } };
   }
 
-  async history({ types, ...query }: HistoryQuery, options: ServedOptions = {}): Promise<ReadResponse<HistoryPage>> {
-    const { before: _before, grouped: _grouped, limit: _limit, ...filter } = query;
-    await this.#hold(() => filter, options, types);
+  async history(query: HistoryQuery, options: ServedOptions = {}): Promise<ReadResponse<HistoryPage>> {
+    await this.#hold(() => instanceFilterOf(query), options, query.types);
     const staleness = await this.#readiness.ready(options);
-    const { page, revision, isArchived } = await this.#history.read({ types, ...query }, options);
+    const { page, revision, isArchived } = await this.#history.read(query, options);
     // Each with its earlier values.
     if (!isArchived) await options.reserve?.(memoryOfRecords(2 * page.changes.length, this.#quotas.used));
     return { ...this.#answer(page, staleness), revision };

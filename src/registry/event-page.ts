@@ -25,11 +25,22 @@ export function encodeEvents(events: readonly RegistryEvent[]): string {
   return text;
 }
 
-/** @throws Error if the text is damaged */
-export function decodeEvents(text: string): readonly RegistryEvent[] {
+/**
+ * @param names if there are any, events that have none of them as a name or id may be omitted
+ * @throws Error if the text is damaged
+ */
+export function decodeEvents(text: string, names: readonly string[] = []): readonly RegistryEvent[] {
   const lines = text.split('\n');
   const events: RegistryEvent[] = [];
+  const quoted = names.map((name) => JSON.stringify(name));
+  const isOther = (line = '') => quoted.length > 0 && !quoted.some((name) => line.includes(name));
   for (let at = 0; at < lines.length - 1; ) {
+    if (isOther(lines[at + 1])) {
+      // Only the first line of an event begins with a text.
+      do at++;
+      while (at < lines.length - 1 && lines[at]?.[1] !== '"');
+      continue;
+    }
     const [type, revision, atMs, kind, serviceSize, actor] = JSON.parse(lines[at++] ?? '') as Own;
     const instance = instanceIn(lines[at++] ?? '');
     const previous = kind === 'none' ? null : kind === 'same' ? instance : instanceIn(lines[at++] ?? '');

@@ -21,8 +21,19 @@ const changeType = z.enum(changeTypes, {
   error: `must be ${changeTypes.slice(0, -1).join(', ')} or ${changeTypes.at(-1)}`,
 });
 
+const time = z.iso.datetime({
+  offset: true,
+  error: 'must be a time such as 2026-01-01T12:00:00Z (in a URL, write + as %2B)',
+});
+
 /** The valid values of the parameters of the history that are not filters. */
-export const historySchemas = { type: z.array(changeType), before: revision, grouped: truth } as const;
+export const historySchemas = {
+  type: z.array(changeType),
+  since: time,
+  until: time,
+  before: revision,
+  grouped: truth,
+} as const;
 
 /**
  * @param alsoAllowed parameters that the caller reads itself
@@ -34,6 +45,8 @@ export function parseHistoryQuery(raw: Raw, alsoAllowed: readonly string[] = [])
     types: repeated(raw, 'type', changeTypes.length, (values) =>
       values.map((value) => parseWith(changeType, value, 'invalid_parameter', 'type')),
     ),
+    since: optional(raw, 'since', time),
+    until: optional(raw, 'until', time),
     before: wholeNumber(raw, 'before', revision),
     grouped: flag(raw, 'grouped'),
     limit: wholeNumber(raw, 'limit', listSchemas.limit),

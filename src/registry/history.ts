@@ -5,6 +5,10 @@ import type { InstanceFilter } from './service.ts';
 export interface HistoryQuery extends InstanceFilter {
   /** Only these types of changes. */
   readonly types?: readonly ChangeType[] | undefined;
+  /** Only changes from this time on, such as `2026-01-01T12:00:00Z` (RFC 3339). */
+  readonly since?: string | undefined;
+  /** Only changes before this time. */
+  readonly until?: string | undefined;
   /** Only changes before this revision, for the next page. */
   readonly before?: number | undefined;
   /** Combines changes of one service that are equal and close together. */

@@ -1,4 +1,5 @@
 import { type EventHistory, isFailure } from './event-history.ts';
+import { timesOf } from './event-index.ts';
 import { matchingCost } from './filters.ts';
 import { comparingCost, groupingChanges, toPastChange } from './grouped-changes.ts';
 import type { ChangesInInterval, HistoryPage, HistoryQuery, PastChange } from './history.ts';
@@ -35,17 +36,17 @@ const intervalLengths = [
 /** The changes in the history that match a filter. Each event is checked only once, however many pages are read. */
 export class PastChanges {
   readonly #history: () => EventHistory;
-  readonly #types: HistoryQuery['types'];
+  readonly #isWanted: (event: RegistryEvent) => boolean;
   readonly #filter: InstanceFilter;
   #checkedThrough = 0;
   /** Revisions of the events that match, ascending. */
   #matches: number[] = [];
 
   /** @param history it can be replaced when the state is, by one with higher revisions */
-  constructor(history: () => EventHistory, types: HistoryQuery['types'], filter: InstanceFilter) {
+  constructor(history: () => EventHistory, query: HistoryQuery) {
     this.#history = history;
-    this.#types = types;
-    this.#filter = filter;
+    this.#isWanted = wantedBy(query);
+    this.#filter = instanceFilterOf(query);
   }
 
   /** Reads a page in slices. It shows the latest state at some time after the first step. Several can be read at the same time. */
@@ -76,15 +77,33 @@ export class PastChanges {
       this.#checkedThrough = Math.max(this.#checkedThrough, history.startRevision);
       if (this.#checkedThrough === history.lastRevision) break;
       const event = history.at(++this.#checkedThrough);
-      if (isWanted(event, this.#types, this.#filter)) this.#matches.push(event.revision);
+      if (this.#isWanted(event)) this.#matches.push(event.revision);
       if (pace.isOver(cost(event.instance))) yield;
     }
     this.#matches.splice(0, lowerBound(this.#matches, this.#history().startRevision + 1));
   }
 }
 
-export function isWanted(event: RegistryEvent, types: HistoryQuery['types'], filter: InstanceFilter): boolean {
-  return (types === undefined || types.includes(event.type)) && concerns(event, filter);
+export function instanceFilterOf(query: HistoryQuery): InstanceFilter {
+  const {
+    types: _types,
+    since: _since,
+    until: _until,
+    before: _before,
+    grouped: _grouped,
+    limit: _limit,
+    ...filter
+  } = query;
+  return filter;
+}
+
+/** Whether an event matches, on whichever page. */
+export function wantedBy(query: HistoryQuery): (event: RegistryEvent) => boolean {
+  const { types } = query;
+  const filter = instanceFilterOf(query);
+  const [sinceMs, untilMs] = timesOf(query);
+  return (event) =>
+    sinceMs <= event.atMs && event.atMs < untilMs && (!types || types.includes(event.type)) && concerns(event, filter);
 }
 
 /**

@@ -113,7 +113,7 @@ type Query = ListQuery & WatchQuery & HistoryQuery;
 
 const parameterOf: ReadonlyMap<string, string> = new Map<keyof Query, string>([
   ...Object.entries(filterParameters).map(([parameter, { field }]) => [field, parameter] as const),
-  ...(['limit', 'offset', 'cursor', 'from', 'initial', 'before', 'grouped'] as const).map(
+  ...(['limit', 'offset', 'cursor', 'from', 'initial', 'since', 'until', 'before', 'grouped'] as const).map(
     (name) => [name, name] as const,
   ),
   ['types', 'type'],
@@ -187,6 +187,9 @@ function expectedInstead(field: keyof Query, value: unknown): string | null {
     case 'from':
     case 'before':
       return isWhole(value) ? null : 'a whole number, 0 or more';
+    case 'since':
+    case 'until':
+      return typeof value === 'string' && isTime(value) ? null : 'a time such as "2026-01-01T12:00:00Z"';
     case 'initial':
     case 'grouped':
       return typeof value === 'boolean' ? null : 'true or false';
@@ -197,6 +200,11 @@ function expectedInstead(field: keyof Query, value: unknown): string | null {
 
 function isText(value: unknown): boolean {
   return typeof value === 'string';
+}
+
+/** In the form of RFC 3339. */
+export function isTime(text: string): boolean {
+  return /^\d{4}-\d\d-\d\dT[\d:.]+(Z|[+-]\d\d:\d\d)$/.test(text) && !Number.isNaN(Date.parse(text));
 }
 
 function isWhole(value: unknown): value is number {

@@ -15,6 +15,8 @@ import { type ChangeMessage, fromChange, toChange } from './watch-messages.ts';
 
 export interface GetHistoryRequest extends QueryRequest {
   readonly types?: HistoryQuery['types'];
+  readonly since?: string | undefined;
+  readonly until?: string | undefined;
   readonly before_revision?: number | undefined;
   readonly grouped?: boolean | undefined;
   readonly limit?: number | undefined;
@@ -46,14 +48,14 @@ export interface SearchResponse extends QueryResponse {
 }
 
 export function toGetHistoryRequest(query: HistoryQuery, options: ReadOptions): GetHistoryRequest {
-  const { types, before: before_revision, grouped, limit, ...filter } = query;
-  return { types, before_revision, grouped, limit, ...toQueryRequest(filter, options) };
+  const { types, since, until, before: before_revision, grouped, limit, ...filter } = query;
+  return { types, since, until, before_revision, grouped, limit, ...toQueryRequest(filter, options) };
 }
 
 /** Not validated yet. */
 export function fromGetHistoryRequest(request: GetHistoryRequest): HistoryQuery {
-  const { filter, types, before_revision: before, grouped, limit } = request;
-  return { ...fromFilter(filter), types, before, grouped, limit: limit || undefined };
+  const { filter, types, since, until, before_revision: before, grouped, limit } = request;
+  return { ...fromFilter(filter), types, since, until, before, grouped, limit: limit || undefined };
 }
 
 /** Its lists still have the elements of the page, for `toHistoryMessage`. */

@@ -322,7 +322,7 @@ export class FakeRegistry implements RegistryService, ClusterService {
   async history(query: HistoryQuery, options: ServedOptions = {}): Promise<ReadResponse<HistoryPage>> {
     await this.#enter(options);
     const { before, grouped, limit, types, ...filter } = query;
-    const changes = new PastChanges(() => this.#events, types, filter);
+    const changes = new PastChanges(() => this.#events, { types, ...filter });
     return this.#answer(inOneGo(changes.reading({ before, grouped, limit })).page, options);
   }
 

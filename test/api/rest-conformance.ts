@@ -565,6 +565,9 @@ export function restConformance(where: string, start: Start, skipped: readonly s
           first_at: updated?.at,
         });
         expect(registered).toMatchObject({ type: 'registered', before: null });
+        const at = updated?.at ?? '';
+        expect((await historyOf(`?since=${at}`)).changes).toEqual(whole.changes.filter((each) => each.at >= at));
+        expect((await historyOf(`?until=${at}`)).changes).toEqual(whole.changes.filter((each) => each.at < at));
         expect(registered?.record).not.toHaveProperty('changed');
         expect((await historyOf('?grouped=true')).changes.map(({ type, count }) => [type, count])).toEqual([
           ['deregistered', 1],

@@ -66,6 +66,13 @@ describe('history', () => {
     expect(one).toContain('REST: http://10.0.0.1 → http://10.0.0.2');
   });
 
+  it('takes times for --since and --until', async () => {
+    await start([change(12), change(10)]);
+    const { out } = await history(['--since', '2026-01-01T00:00:11Z', '--until', '2026-01-01T02:00:00+01:00']);
+    expect(out.trim().split('\n')).toHaveLength(2);
+    expect(member.requests.at(-1)?.url.searchParams.get('until')).toBe('2026-01-01T01:00:00.000Z');
+  });
+
   it('sends the filters', async () => {
     await start([]);
     const filters = ['--type', 'expired', '--type', 'status', '--tag', 'core', '--grouped'];

@@ -84,6 +84,39 @@ test('a search that ends at a damaged page does not claim the time before it', a
   expect(page).toMatchObject({ changes: [], next: null, searched_back_to: page.begins_at });
 });
 
+const timeOf = (revision: number) => new Date(machine.wallMs - 10 * (400 - revision)).toISOString();
+
+test.each([7, 1_000])('pages of %d have the changes between two times, in memory and on disk', async (limit) => {
+  expect(await revisions({ limit, since: timeOf(120), until: timeOf(395) })).toEqual(downTo(120, 394, 1));
+  expect(await revisions({ limit, since: timeOf(151), until: timeOf(251), services: ['web'] })).toEqual(
+    downTo(152, 250, 2),
+  );
+  expect(await revisions({ limit, since: timeOf(398) })).toEqual([400, 399, 398]);
+  expect(await revisions({ limit, until: timeOf(51) })).toEqual([]);
+});
+
+test.each<[string, () => HistoryQuery, number[]]>([
+  ['an instance', () => ({ instance_id: 'i-170' }), [170]],
+  ['a service without changes', () => ({ services: ['other'] }), []],
+  ['a time', () => ({ since: timeOf(160), until: timeOf(162) }), [161, 160]],
+])('a search for %s reads only the pages that can match', async (_what, query, found) => {
+  const reads = [vi.spyOn(archive, 'pageOf'), vi.spyOn(archive, 'around')];
+  const { page } = await reader.read({ ...query(), before: 351 }, {});
+  expect([page.changes.map(({ revision }) => revision), page.next]).toEqual([found, null]);
+  // One more read may find the beginning of the archive.
+  expect(reads.map(({ mock }) => mock.calls.length)).toEqual([
+    Math.min(1, found.length),
+    expect.toSatisfy((count) => count <= 1),
+  ]);
+});
+
+test.each(['missing', 'damaged'])('a search finds everything if a row of the index is %s', async (how) => {
+  const key = '!0000000000000151';
+  expect(await database.get(key)).toBeDefined();
+  await (how === 'missing' ? database.del(key) : database.put(key, Buffer.from('damaged')));
+  expect(await revisions({ services: ['web'] })).toEqual(downTo(52, 400, 2));
+});
+
 test('changes on disk are combined, too', async () => {
   const { page } = await reader.read({ grouped: true, before: 391 }, {});
   expect(page.changes.map(({ count, record }) => [record.name, count])).toEqual([

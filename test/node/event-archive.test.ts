@@ -184,7 +184,7 @@ test('events wait while the disk is full, and are stored when there is space aga
   await restart({ freeBytes: async () => freeBytes });
   add(151, 300);
   await archive.store({ sync: true });
-  expect(await database.keys().all()).toHaveLength(2);
+  expect(await database.keys({ gte: '0' }).all()).toHaveLength(2);
   expect(await readAll(1)).toEqual(events(1, 300));
   freeBytes = 1024 ** 3;
   add(301, 301);

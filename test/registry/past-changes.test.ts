@@ -31,7 +31,7 @@ function register(name: string, id: string, version = '1.0.0'): void {
 }
 
 function reading({ types, before, grouped, limit, ...filter }: HistoryQuery = {}): Sliced<ReadPage> {
-  return new PastChanges(() => history, types, filter).reading({ before, grouped, limit });
+  return new PastChanges(() => history, { types, ...filter }).reading({ before, grouped, limit });
 }
 
 const pageOf = (query?: HistoryQuery) => inOneGo(reading(query)).page;
@@ -217,7 +217,7 @@ describe('between two slices', () => {
   });
 
   test('new changes and other readers do not lose or repeat any', () => {
-    const changes = new PastChanges(() => history, undefined, {});
+    const changes = new PastChanges(() => history, {});
     const { result, pauses } = interrupted(changes.reading({ limit: 1_000 }), () => {
       register('web', 'late');
       inOneGo(changes.reading({ limit: 1 }));
@@ -235,7 +235,7 @@ describe('between two slices', () => {
       for (let i = 0; i < 100; i++) register('web', 'late');
     });
     expect(result.page).toMatchObject({ total: 1_000, begins_after: result.revision - 1_000 });
-    const changes = new PastChanges(() => history, undefined, {});
+    const changes = new PastChanges(() => history, {});
     const { result: afterRestore } = interrupted(changes.reading({}), () => {
       register('web', 'lost');
       history = newHistory();

@@ -2,7 +2,7 @@ import { type Command, Option } from 'commander';
 import type { ManifestClient } from '../../client/index.ts';
 import { commonDifferences } from '../../registry/differences.ts';
 import type { HistoryQuery, PastChange } from '../../registry/history.ts';
-import { changeTypes } from '../../registry/query-parameters.ts';
+import { changeTypes, isTime } from '../../registry/query-parameters.ts';
 import type { ChangeType } from '../../registry/records.ts';
 import { type CommandIo, hint } from '../command-io.ts';
 import { addConnectionOptions, type ConnectionFlags, clientFor } from '../connection-options.ts';
@@ -19,6 +19,7 @@ const defaultLimit = 50;
 
 interface HistoryFlags extends ConnectionFlags, FilterFlags {
   readonly since?: string;
+  readonly until?: string;
   readonly type?: readonly ChangeType[];
   readonly grouped?: boolean;
   readonly limit?: string;
@@ -44,7 +45,8 @@ export function addHistoryCommand(program: Command, io: CommandIo): void {
     );
   addConnectionOptions(
     addFilterOptions(command)
-      .option('--since <TIME>', 'how far to go back, such as 30m, 2h or 7d')
+      .option('--since <TIME>', 'how far to go back, such as 30m, 2h or 7d, or a time such as 2026-01-01T12:00:00Z')
+      .option('--until <TIME>', 'omit what happened from then on; in the same forms')
       // The registry checks the values. `choices` alone would accept only one of them.
       .addOption(
         new Option('--type <TYPE>', 'this type of change; can be repeated').choices(changeTypes).argParser(collect),
@@ -60,6 +62,9 @@ Examples:
   $ chora-manifest history
   $ chora-manifest history billing --since 2h --grouped
 
+  The hour before an outage:
+  $ chora-manifest history --since 2026-01-01T11:00:00Z --until 2026-01-01T12:00:00Z
+
   The instances that stopped without deregistering in the last 24 hours:
   $ chora-manifest history --since 24h --type expired -o json | jq -r '.[].record.id'
 ${exitCodesHelp}`,
@@ -68,16 +73,22 @@ ${exitCodesHelp}`,
 }
 
 async function history(names: readonly string[], flags: HistoryFlags, io: CommandIo): Promise<void> {
-  const sinceMs = flags.since === undefined ? 0 : Date.now() - durationMsOf(flags.since, '--since', Date.now());
+  const sinceMs = flags.since === undefined ? 0 : timeMsOf(flags.since, '--since');
+  const until = flags.until === undefined ? undefined : new Date(timeMsOf(flags.until, '--until')).toISOString();
   const unlimited = flags.since === undefined ? defaultLimit : Number.POSITIVE_INFINITY;
   const limit = flags.limit === undefined ? unlimited : wholeNumberOf(flags.limit, '--limit', 1);
-  const query = { ...filterFrom(flags, names), types: flags.type, grouped: flags.grouped };
+  const query = { ...filterFrom(flags, names), types: flags.type, until, grouped: flags.grouped };
   const { changes, hasOlder, reachedAt } = await read(await clientFor(flags), query, sinceMs, limit);
   const data = await renderData(changes, flags.output);
   io.write(data ?? (changes.length === 0 ? '' : `${renderTable(columns, changes, io.colour)}\n`));
   if (changes.length === 0) hint(io, 'No matching changes.\n');
   if (hasOlder) hint(io, 'There are older changes. Show more with --limit COUNT.\n');
   else if (Date.parse(reachedAt) > sinceMs) hint(io, `The history begins at ${reachedAt}.\n`);
+}
+
+/** A time, or how long ago it was. */
+function timeMsOf(text: string, flag: string): number {
+  return isTime(text) ? Date.parse(text) : Date.now() - durationMsOf(text, flag, Date.now());
 }
 
 interface Found {

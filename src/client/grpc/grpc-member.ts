@@ -207,7 +207,7 @@ class GrpcMember implements Member {
 
   async history(query: HistoryQuery = {}, options: ReadOptions = {}): Promise<ReadResponse<HistoryPage>> {
     checkFilters(query);
-    checkOnlyFilters(query, 'types', 'before', 'grouped', 'limit');
+    checkOnlyFilters(query, 'types', 'since', 'until', 'before', 'grouped', 'limit');
     return fromGetHistoryResponse(await this.#call(method.history, toGetHistoryRequest(query, options), options));
   }
 

@@ -222,6 +222,8 @@ class ManifestClient(SyncManifestClient):
         self,
         *,
         type: Union[str, Iterable[str], None] = None,
+        since: Optional[str] = None,
+        until: Optional[str] = None,
         before: Optional[int] = None,
         grouped: bool = False,
         limit: int = 100,
@@ -230,7 +232,7 @@ class ManifestClient(SyncManifestClient):
     ) -> HistoryPage:
         """See ``history``."""
         page = functools.partial(self.history, type=type, before=before, grouped=grouped, limit=limit)
-        return await self._in_thread(functools.partial(page, consistency=consistency, **filters))
+        return await self._in_thread(functools.partial(page, since=since, until=until, consistency=consistency, **filters))
 
     async def search_async(self, text: str, limit: int = 10, *, consistency: Optional[str] = None) -> List[SearchHit]:
         """See ``search``."""

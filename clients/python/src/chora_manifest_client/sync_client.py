@@ -353,6 +353,8 @@ class SyncManifestClient:
         self,
         *,
         type: Union[str, Iterable[str], None] = None,
+        since: Optional[str] = None,
+        until: Optional[str] = None,
         before: Optional[int] = None,
         grouped: bool = False,
         limit: int = 100,
@@ -363,6 +365,8 @@ class SyncManifestClient:
 
         Args:
             type: ``registered``, ``updated``, ``status``, ``deregistered`` or ``expired``, or several of them.
+            since: only changes from this time on, such as ``"2026-01-01T12:00:00Z"``.
+            until: only changes before this time.
             before: only changes before this revision. For the next page, use ``next`` of the previous one.
             grouped: combine equal changes of one service that are at most 60 seconds apart.
             limit: at most this many, up to 1000.
@@ -383,6 +387,8 @@ class SyncManifestClient:
                 "next": None, "searched_back_to": "1970-01-01T00:00:00.000Z", "intervals": [], "interval_seconds": 1,
             }  # fmt: skip
         page = _query(
+            since=since,
+            until=until,
             before=None if before is None else str(before),
             grouped="true" if grouped else None,
             limit=str(limit),

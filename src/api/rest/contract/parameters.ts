@@ -80,6 +80,8 @@ export const queryParameters = {
     description:
       'Only changes of this type: registered, updated, status, deregistered or expired. Can be repeated for several types.',
   },
+  since: { schema: historySchemas.since, description: 'Only changes from this time on, such as 2026-01-01T12:00:00Z.' },
+  until: { schema: historySchemas.until, description: 'Only changes before this time.' },
   before: {
     schema: historySchemas.before,
     description: 'Only changes before this revision. For the next page, use next of the previous one.',

@@ -137,6 +137,8 @@ export const getHistory = {
     ...instanceFilters,
     ...serviceFilters,
     'type',
+    'since',
+    'until',
     'before',
     'grouped',
     'limit',

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import json
-from typing import Any, Dict, List, Optional, Sequence, Set
+from datetime import datetime
+from typing import Any, Dict, List, Optional, Sequence, Set, Tuple
 
 from .state import Event, Filter, Record, State, concerns, shown, time_text
 
@@ -15,9 +16,17 @@ _INTERVAL_SECONDS = (
 
 
 def history_page(
-    state: State, conditions: Filter, types: Sequence[str], before: Optional[int], grouped: bool, limit: int
+    state: State,
+    conditions: Filter,
+    types: Sequence[str],
+    times: Tuple[float, float],
+    before: Optional[int],
+    grouped: bool,
+    limit: int,
 ) -> Record:
-    matching = [event for event in state.history if concerns(event, conditions) and (not types or event.type in types)]
+    # Times are shown in whole milliseconds.
+    in_time = [event for event in state.history if times[0] <= _shown_seconds(event) < times[1]]
+    matching = [event for event in in_time if concerns(event, conditions) and (not types or event.type in types)]
     earlier = [event for event in reversed(matching) if before is None or event.revision < before]
     groups = _grouped(earlier, grouped, limit)
     taken = sum(map(len, groups))
@@ -32,6 +41,10 @@ def history_page(
         "searched_back_to": time_text(last.seconds if last else state.first_seconds),
         **_intervals(matching, state.now() - state.first_seconds),
     }
+
+
+def _shown_seconds(event: Event) -> float:
+    return datetime.strptime(time_text(event.seconds), "%Y-%m-%dT%H:%M:%S.%f%z").timestamp()
 
 
 def _grouped(events: Sequence[Event], combines: bool, limit: int) -> List[List[Event]]:

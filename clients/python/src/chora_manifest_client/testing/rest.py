@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import base64
+import contextlib
 import itertools
 import json
 import math
@@ -10,6 +11,7 @@ import re
 import uuid
 import zlib
 from dataclasses import dataclass, field
+from datetime import datetime
 from typing import Any, Callable, Dict, Iterable, Iterator, List, Mapping, Optional, Sequence, Tuple
 from urllib.parse import parse_qs, unquote, urlencode
 
@@ -475,7 +477,8 @@ class RestApi:
         return self._shown(call, graph)
 
     def _history(self, call: Call) -> Reply:
-        _refuse_unknown(call.query, (*_FILTERS, *_OF_ALL, "type", "before", "grouped", "limit", "consistency", *_POLL))
+        own = ("type", "since", "until", "before", "grouped", "limit")
+        _refuse_unknown(call.query, (*_FILTERS, *_OF_ALL, *own, "consistency", *_POLL))
         conditions = _filter(call.query)
         types = call.query.get("type", [])
         for kind in types:
@@ -484,8 +487,9 @@ class RestApi:
         before = _number(call.query, "before", 0) if "before" in call.query else None
         grouped = _choice(call.query, "grouped", ("true", "false")) == "true"
         limit = _number(call.query, "limit", 1, 1_000, 100)
+        times = (_seconds(call.query, "since", -math.inf), _seconds(call.query, "until", math.inf))
         self._poll(call, conditions)
-        return self._shown(call, history_page(self.state, conditions, types, before, grouped, limit))
+        return self._shown(call, history_page(self.state, conditions, types, times, before, grouped, limit))
 
     def _search(self, call: Call) -> Reply:
         _refuse_unknown(call.query, ("q", "limit", "consistency"))
@@ -735,6 +739,17 @@ def _number(query: Query, name: str, least: int, most: int = 2**53 - 1, default:
     if re.fullmatch(r"[0-9]{1,16}", text) and least <= int(text) <= most:
         return int(text)
     raise invalid(name, f"must be an integer from {least} to {most}", text, "invalid_parameter")
+
+
+def _seconds(query: Query, name: str, default: float) -> float:
+    """Of a time in the form of RFC 3339."""
+    text = _one(query, name)
+    if text is None:
+        return default
+    for form in ("%Y-%m-%dT%H:%M:%S%z", "%Y-%m-%dT%H:%M:%S.%f%z"):
+        with contextlib.suppress(ValueError):
+            return datetime.strptime(text, form).timestamp()
+    raise invalid(name, "must be a time such as 2026-01-01T12:00:00Z", text, "invalid_parameter")
 
 
 def _choice(query: Query, name: str, allowed: Sequence[str]) -> Optional[str]:
