@@ -319,6 +319,11 @@ describe.each(protocols)('over %s', (protocol) => {
       expect(await clientOf([await member()]).list({}, { timeoutMs: Number.MAX_SAFE_INTEGER })).toEqual([]);
     });
 
+    test('does not advise a new registration for an update of draining, because it would be ignored there', async () => {
+      const update = clientOf([await member()]).update({ ...target, draining: true } as never);
+      await expect(update).rejects.toThrow('draining cannot be updated. Change the maintenance');
+    });
+
     test('rejects an unknown lease time, and a weight that is no whole number', async () => {
       const client = clientOf([await member()]);
       const misspelled = { ...validRegistration, ttl: { remove_afer: 90 } as never };

@@ -76,7 +76,10 @@ export function checkUpdate(update: unknown): InstanceUpdate {
     const field = updateFields.find((known) => known === key);
     // A record that was read has a revision, and can be sent back.
     if (!field && 'revision' in (update as object) && Object.hasOwn(typeOf, key)) continue;
-    if (!field) throw wrong(key, `${key} cannot be updated. Register the instance again.`);
+    const advice = Object.hasOwn(typeOfMaintenance, key)
+      ? 'Change the maintenance of the instance instead.'
+      : 'Register the instance again.';
+    if (!field) throw wrong(key, `${key} cannot be updated. ${advice}`);
     checkType(field, value);
   }
   return update as InstanceUpdate;
