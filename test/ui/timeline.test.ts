@@ -47,7 +47,7 @@ describeInBrowser('the timeline', () => {
   it('shows the details of the first change that arrives in an empty list', async () => {
     await using registry = await startWith([]);
     await using page = await openUi(registry.url, { path: '/timeline?service=billing' });
-    await page.getByText('No matching changes.').waitFor();
+    await page.getByText(/^No matching changes in the last \d+ \w+\.\s*$/).waitFor();
     await registry.register(instanceOf('billing', 1));
     await page.locator('.change').waitFor();
     expect(await page.locator('.change-details').count()).toBe(1);

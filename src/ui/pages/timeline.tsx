@@ -218,18 +218,20 @@ function Older({ page, isHeld = false, query }: OlderProps) {
     if (!isHeld || !changes[0] || opensTab) return;
     history.replaceState(history.state, '', linkBefore(changes[0].revision + 1));
   };
-  if (next === null) return changes.length === 0 ? <p class="soft none">No matching changes.</p> : null;
+  if (next === null && changes.length > 0) return null;
   return (
     <p class="none">
-      {/* The registry searches only a part of the older changes for each page. */}
+      {/* The registry searches only a part of the older changes for each page, and its history can be short. */}
       {changes.length === 0 && (
         <span class="soft">
           No matching changes in the last <Since time={searched_back_to} />.{' '}
         </span>
       )}
-      <a class="action" href={linkBefore(next)} onClick={keepShown}>
-        Older changes
-      </a>
+      {next !== null && (
+        <a class="action" href={linkBefore(next)} onClick={keepShown}>
+          Older changes
+        </a>
+      )}
     </p>
   );
 }
