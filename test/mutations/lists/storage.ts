@@ -156,6 +156,14 @@ export const storageMutations: readonly Mutation[] = [
     caughtBy: [{ test: 'test/storage/block.test.ts', named: 'another position' }],
   },
   {
+    problem: null,
+    title: 'A search skips the pages of the history that have no row in the index',
+    file: 'src/node/history-reader.ts',
+    search: '(rows[nextRow]?.lastRevision ?? 0) >= position - 1 ?',
+    replacement: 'rows[nextRow] ?',
+    caughtBy: [{ test: 'test/node/archived-changes.test.ts', named: 'a row of the index is' }],
+  },
+  {
     problem: 32,
     title: 'The checksum of a header is not compared',
     file: 'src/storage/frame.ts',
