@@ -47,7 +47,12 @@ export class Connections {
   }
 
   #accept(socket: Socket): void {
-    const client = clientOf(socket.remoteAddress ?? '');
+    // It was reset already, but its request can still be read. Neither the history nor a quota would know its client.
+    if (socket.remoteAddress === undefined) {
+      socket.destroy();
+      return;
+    }
+    const client = clientOf(socket.remoteAddress);
     endInTurns(socket, client);
     const ofClient = this.#byClient.get(client) ?? { client, idle: new Set(), busy: new Set() };
     const connection: Connection = { socket, client, ofClient, requests: 0, hasHeartbeats: false };

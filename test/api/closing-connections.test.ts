@@ -1,3 +1,4 @@
+import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, Socket } from 'node:net';
 import { pino } from 'pino';
@@ -48,6 +49,26 @@ test.each([
     server.close();
   }
   expect(most).toBe(1);
+});
+
+test('nothing is read from a connection that was reset before it was accepted: its client has no address', async () => {
+  const server = createServer();
+  new Connections(100, 'REST', pino({ enabled: false })).watch(server);
+  const received = new Promise<string>((resolve) => {
+    server.on('connection', (socket) => {
+      let text = '';
+      socket.on('error', () => {}).on('close', () => resolve(text));
+      socket.on('data', (bytes) => {
+        text += bytes;
+      });
+    });
+  });
+  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
+  const { port } = server.address() as AddressInfo;
+  // This process accepts nothing while it waits for the client.
+  const client = `const socket = net.connect(${port}, '127.0.0.1'); socket.write('request', () => socket.resetAndDestroy());`;
+  execFileSync(process.execPath, ['-e', client]);
+  expect(await received.finally(() => server.close())).toBe('');
 });
 
 /** @param destroyAll destroys the sockets, now or later. @returns the most that were destroyed in one turn */
