@@ -15,7 +15,7 @@ import type { ServedOptions } from '../registry/service.ts';
 import { formatTimestamp } from '../registry/views.ts';
 import { type EventArchive, maxPageBytes, memoryOfEvents } from './event-archive.ts';
 import { OneAtATime } from './one-at-a-time.ts';
-import type { Turns } from './turns.ts';
+import type { Requester, Turns } from './turns.ts';
 
 /** Each takes up to 400 KB for the revisions that match. */
 const maxRememberedFilters = 32;
@@ -50,7 +50,7 @@ const newPages = () =>
     (query, { limit }) => limit + changesPerPage + query.length / charactersPerChange,
   );
 
-type Reader = Pick<ServedOptions, 'client' | 'reserve'>;
+type Reader = Requester & Pick<ServedOptions, 'reserve'>;
 
 /** Reads the history for clients. Equal queries share one page until the next change. */
 export class HistoryReader {
@@ -70,15 +70,17 @@ export class HistoryReader {
   }
 
   /** Reserves memory for changes that it reads from the archive. The others are in memory anyway. */
-  async read(query: HistoryQuery, { client, reserve }: Reader): Promise<ReadPage & { readonly isArchived?: true }> {
-    const read = await this.#readMemory(query, client);
+  async read(query: HistoryQuery, reader: Reader): Promise<ReadPage & { readonly isArchived?: true }> {
+    const read = await this.#readMemory(query, reader.client);
     const { changes, next, begins_after, begins_at } = read.page;
     if (next !== null || !this.#archive || this.#archive.startRevision >= begins_after) return read;
     if (query.since && Date.parse(query.since) > Date.parse(begins_at)) return read;
     if (changes.length > 0) return { ...read, page: { ...read.page, next: begins_after + 1 } };
-    await reserve?.(maxArchiveReads * maxPageBytes);
+    await reader.reserve?.(maxArchiveReads * maxPageBytes);
+    // Hundreds of requests can have waited for that, and all long responses to this client wait behind them.
+    reader.check?.();
     const before = Math.min(query.before ?? begins_after + 1, begins_after + 1);
-    const older = await this.#readArchive(this.#archive, query, before, Date.parse(begins_at), client);
+    const older = await this.#readArchive(this.#archive, query, before, Date.parse(begins_at), reader);
     return { ...read, page: { ...read.page, ...older }, isArchived: true };
   }
 
@@ -88,8 +90,9 @@ export class HistoryReader {
     query: HistoryQuery,
     before: number,
     memoryStartMs: number,
-    client: Reader['client'],
+    requester: Requester,
   ) {
+    const { client } = requester;
     const { grouped = false, limit = defaultHistoryLimit } = query;
     const filter = instanceFilterOf(query);
     const isWanted = wantedBy(query);
@@ -120,12 +123,10 @@ export class HistoryReader {
       bytes += memoryOfEvents(found);
       position = row?.firstRevision ?? part[0]?.revision ?? 0;
       searchedMs = row?.firstMs ?? part[0]?.atMs ?? searchedMs;
-      await this.#turns.next({ client });
+      await this.#turns.next(requester);
     }
     if (searchedMs < search.sinceMs) position = 0;
-    const { changes, taken } = await this.#turns.inSlices(describingChanges(events, filter, grouped, limit), {
-      client,
-    });
+    const { changes, taken } = await this.#turns.inSlices(describingChanges(events, filter, grouped, limit), requester);
     const last = taken < events.length ? events[taken - 1] : undefined;
     return {
       changes,

@@ -158,7 +158,8 @@ export class LocalReads {
   async history(query: HistoryQuery, options: ServedOptions = {}): Promise<ReadResponse<HistoryPage>> {
     await this.#hold(() => instanceFilterOf(query), options, query.types);
     const staleness = await this.#readiness.ready(options);
-    const { page, revision, isArchived } = await this.#history.read(query, options);
+    const reader = { ...this.#requesterOf(options), reserve: options.reserve };
+    const { page, revision, isArchived } = await this.#history.read(query, reader);
     // Each with its earlier values.
     if (!isArchived) await options.reserve?.(memoryOfRecords(2 * page.changes.length, this.#quotas.used));
     return { ...this.#answer(page, staleness), revision };

@@ -163,3 +163,12 @@ test('a member that starts reads no more changes from disk than its memory keeps
   // Each of these events has a page of its own.
   expect(read.mock.calls.length).toBeLessThanOrEqual(kept + 1);
 });
+
+test.each([0, 1])('the disk is not searched for a client that went away after %d reads', async (reads) => {
+  const around = vi.spyOn(archive, 'around');
+  const check = () => {
+    if (around.mock.calls.length >= reads) throw new Error('gone');
+  };
+  await expect(reader.read({ before: 391, limit: 1_000 }, { check })).rejects.toThrow('gone');
+  expect(around).toHaveBeenCalledTimes(reads);
+});
