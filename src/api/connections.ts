@@ -48,7 +48,8 @@ export class Connections {
 
   #accept(socket: Socket): void {
     // It was reset already, but its request can still be read. Neither the history nor a quota would know its client.
-    if (socket.remoteAddress === undefined) {
+    // Unix sockets never have an address, and no port either.
+    if (socket.remoteAddress === undefined && socket.localPort !== undefined) {
       socket.destroy();
       return;
     }

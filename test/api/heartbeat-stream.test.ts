@@ -62,7 +62,7 @@ describe('a stream of heartbeats', () => {
     const stream = session.request({ ':method': 'POST', ':path': path, 'content-type': 'application/grpc' });
     const letGo = face.fake.hold();
     stream.end(Buffer.concat(messages));
-    await face.fake.held(16);
+    await face.fake.held(8);
     letGo();
     const responses = new MessageReader(() => {});
     responses.add(await buffer(stream));

@@ -17,7 +17,7 @@ const name = 'HeartbeatStream';
  * Short messages that wait in a stream are served together. Each would otherwise take a commit of its own, and a stream that
  * gets messages faster than entries are committed would fall behind until its instances expire.
  */
-const mostWaiting = 15;
+const mostWaiting = 7;
 const shortBytes = 256;
 
 export interface HeartbeatsRequest {
