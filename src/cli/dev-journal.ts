@@ -79,6 +79,9 @@ export class DevJournal {
 
   /** If several members claim to lead, the one with the highest term is the leader. */
   #updateLeader(nowMs: number): readonly JournalLine[] {
+    // The others can elect a leader before the first member listens. Commands and clients use its address by default.
+    const [first] = this.#members.values();
+    if (!this.#ready && first?.state === 'starting') return [];
     let leader: string | null = null;
     let term = -1;
     for (const [id, { leader: named }] of this.#members) {

@@ -30,6 +30,13 @@ describe('the journal of a cluster', () => {
     expect([journal.ready, journal.leader]).toEqual([true, 'node-2']);
   });
 
+  it('does not say that the cluster is ready before the first member responds or has ended', () => {
+    const [slow, failing] = [journalOfThree(), journalOfThree()];
+    for (const journal of [slow, failing]) expect(journal.observed('node-2', says('node-2', 1), 2_000)).toEqual([]);
+    expect(texts(slow.observed('node-1', says(null, 0), 3_000))).toEqual(['cluster ready: leader node-2 (2.0 s)']);
+    expect(texts(failing.ended('node-1', 'ended', 3_000))).toContain('cluster ready: leader node-2 (2.0 s)');
+  });
+
   it('repeats the advice of a member that waits for its operator, once and not at once', () => {
     const journal = journalOfThree();
     const waits: Observation = {
@@ -96,6 +103,7 @@ describe('the journal of a cluster', () => {
 
   it('believes the greater term where two say that they lead', () => {
     const journal = journalOfThree();
+    journal.observed('node-1', says('node-2', 1), 2_000);
     journal.observed('node-2', says('node-2', 1), 2_000);
     expect(texts(journal.observed('node-1', says('node-1', 2), 3_000))).toEqual(['node-1 is the leader in term 2']);
     expect(texts(journal.observed('node-2', says('node-2', 1), 3_100))).toEqual([]);
