@@ -220,12 +220,7 @@ test('a stamp is added to a command without changing it, also if it ends within 
   const whole = encodeCommand('r1', { type: 'deregister', name: 'svc', id: 'one', leaseId: null });
   // The request id once more, which claims to be longer than the rest of the message.
   for (const bytes of [whole, Buffer.from([...whole, 0x0a, 9, ...Buffer.from('r1')])]) {
-    let command: Command;
-    try {
-      command = decodeClientCommand('r1', bytes);
-    } catch {
-      continue;
-    }
+    const command = decodeClientCommand('r1', bytes);
     expect(decodeCommand(stamping(stamp)(bytes))).toEqual({ requestId: 'r1', stamp, command });
   }
 });

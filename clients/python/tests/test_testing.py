@@ -281,6 +281,15 @@ class Registry(unittest.TestCase):
         page = self.client.history()
         self.assertEqual((page["total"], page["begins_after"]), (0, lost_after + 1_000_000_000))
 
+    def test_the_history_can_be_searched_by_time(self) -> None:
+        for name in ("first", "second", "third"):
+            self.client.register(name, "1.0.0", {"CLI": name})
+            self.registry.advance(1)
+        third, second, _ = (each["at"] for each in self.client.history()["changes"])
+        page = self.client.history(since=second, until=third)
+        self.assertEqual([each["record"]["name"] for each in page["changes"]], ["second"])
+        self.assertEqual(asyncio.run(self.client.history_async(since=second, until=third))["changes"], page["changes"])
+
     def test_a_search_finds_names_addresses_tags_and_owners(self) -> None:
         self.client.register("billing", "1.0.0", {"CLI": "pay"}, {"tags": ["pay"], "owner": "Payments"}, instance_id="b-1")
         hits = self.client.search("PAY")
