@@ -267,10 +267,11 @@ export class PendingCalls {
   // Responses arrive.
 
   /** The leader did not take these through the message that it answers; an earlier copy of one may still be in its log. */
-  rejected({ requestIds, error }: ForwardRejected): void {
+  rejected({ requestIds, appliedIndex, error }: ForwardRejected): void {
     for (const requestId of requestIds) {
       const row = this.#writeRow(requestId);
-      if (!row?.isSent) continue;
+      // A message from before the first copy had an earlier attempt with the same idempotency key.
+      if (!row?.isSent || appliedIndex < row.sentAtIndex) continue;
       // It waits for the next tick rather than for the next turn, so that two members do not pass it to and fro.
       row.isSent = false;
       row.copiesOut--;

@@ -119,7 +119,7 @@ export class Proposals {
     const waiting = (this.#waiting.get(from) ?? 0) + message.commands.length;
     // A faulty member can send them faster than they are checked.
     if (waiting > maxWaitingCommands) {
-      this.#host.reject(from, rejection(message.commands, null));
+      this.#host.reject(from, rejection(message.commands, message.appliedIndex, null));
       return;
     }
     this.#waiting.set(from, waiting);
@@ -145,7 +145,7 @@ export class Proposals {
    */
   propose({ commands, appliedIndex }: Omit<ForwardCommands, 'type'>): readonly ForwardRejected[] {
     const { role, term } = this.#host.core().standing();
-    if (role !== 'leader') return [rejection(commands, null)];
+    if (role !== 'leader') return [rejection(commands, appliedIndex, null)];
     if (term > this.#term) this.#beginTerm(term, this.#host.core().unapplied());
 
     const stamp = this.#host.stamp();
@@ -172,12 +172,12 @@ export class Proposals {
         block.push({ data, decoded: { requestId, stamp, command }, inLog: this.#reserve(requestId, command, size) });
         blockBytes += data.length;
       } catch (error) {
-        rejections.push(rejection([forwarded], errorFor(error)));
+        rejections.push(rejection([forwarded], appliedIndex, errorFor(error)));
       }
     }
     if (block.length > 0) this.#append(block);
-    if (tooMany.length > 0) rejections.push(rejection(tooMany, errorFor(overloaded())));
-    if (sentBack.length > 0) rejections.push(rejection(sentBack, null));
+    if (tooMany.length > 0) rejections.push(rejection(tooMany, appliedIndex, errorFor(overloaded())));
+    if (sentBack.length > 0) rejections.push(rejection(sentBack, appliedIndex, null));
     return rejections;
   }
 
@@ -305,9 +305,10 @@ function decodeEntry(index: number, data: Uint8Array): DecodedCommand {
 
 function rejection(
   commands: readonly Pick<ForwardedCommand, 'requestId'>[],
+  appliedIndex: number,
   error: ForwardedError | null,
 ): ForwardRejected {
-  return { type: 'forward-rejected', requestIds: commands.map(({ requestId }) => requestId), error };
+  return { type: 'forward-rejected', appliedIndex, requestIds: commands.map(({ requestId }) => requestId), error };
 }
 
 function errorFor(error: unknown): ForwardedError {

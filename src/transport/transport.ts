@@ -28,6 +28,8 @@ export interface ForwardCommands {
 /** These commands were not proposed and never will be through this message. */
 export interface ForwardRejected {
   readonly type: 'forward-rejected';
+  /** Of that message. */
+  readonly appliedIndex: number;
   readonly requestIds: readonly string[];
   /** For the client. `null`: the receiver does not lead, so the writes go to the next leader. */
   readonly error: ForwardedError | null;

@@ -22,8 +22,8 @@ const overloaded: ForwardedError = {
   retryAfterSeconds: 1,
 };
 
-function rejected(error: ForwardedError | null): ForwardRejected {
-  return { type: 'forward-rejected', requestIds: ['r1'], error };
+function rejected(error: ForwardedError | null, appliedIndex = world.appliedIndex): ForwardRejected {
+  return { type: 'forward-rejected', appliedIndex, requestIds: ['r1'], error };
 }
 
 let world: CallsWorld;
@@ -237,6 +237,24 @@ describe('a write', () => {
     world.calls.rejected(rejected(overloaded));
     await settled();
     expect(write.ended).toBe('outcome_unknown');
+  });
+
+  test('does not fail with the late rejection of an earlier attempt that had the same request id', async () => {
+    world.leaderId = 'b';
+    submit('r1');
+    world.turn();
+    world.leaderId = 'c';
+    world.term = 2;
+    world.turn();
+    const ofSecondCopy = rejected(overloaded);
+    apply('r1');
+    world.appliedIndex++;
+    const nextAttempt = submit('r1');
+    world.turn();
+    world.calls.rejected(ofSecondCopy);
+    apply('r1');
+    await settled();
+    expect(nextAttempt.ended).toBe('done');
   });
 
   test('refused because the other does not lead waits for the next tick, and no longer than it may', async () => {

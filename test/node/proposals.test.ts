@@ -131,7 +131,7 @@ describe('a leader', () => {
     }));
     const heartbeat = write('r2', { type: 'heartbeats', leaseIds: [1] });
     expect(core.propose(write('r1'), heartbeat)).toEqual([
-      { type: 'forward-rejected', requestIds: ['r1'], error: null },
+      { type: 'forward-rejected', appliedIndex: 0, requestIds: ['r1'], error: null },
     ]);
     core.appliedIndex = 2;
     expect(core.propose(write('r1'))).toEqual([]);
@@ -201,7 +201,9 @@ describe('a leader', () => {
 
   test('that hands over its leadership sends the writes back', () => {
     core.refuses = 'transferring';
-    expect(core.propose(write('r1'))).toEqual([{ type: 'forward-rejected', requestIds: ['r1'], error: null }]);
+    expect(core.propose(write('r1'))).toEqual([
+      { type: 'forward-rejected', appliedIndex: 0, requestIds: ['r1'], error: null },
+    ]);
   });
 
   test('that lost its leadership decodes the entries of its successor', () => {
@@ -322,7 +324,9 @@ test('a member that forwards more writes than it can have in progress gets them 
 
 test('a follower sends back everything', () => {
   core.role = 'follower';
-  expect(core.propose(write('r1'))).toEqual([{ type: 'forward-rejected', requestIds: ['r1'], error: null }]);
+  expect(core.propose(write('r1'))).toEqual([
+    { type: 'forward-rejected', appliedIndex: 0, requestIds: ['r1'], error: null },
+  ]);
   expect(core.log).toEqual([]);
 });
 

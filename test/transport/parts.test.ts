@@ -96,7 +96,7 @@ describe('the size of a message', () => {
       entries: many((index) => ({ index, term: 1, kind: 'command', data })),
     },
     { type: 'forward-commands', appliedIndex: 0, commands: many(() => ({ requestId, command: data })) },
-    { type: 'forward-rejected', requestIds: many(() => requestId), error: null },
+    { type: 'forward-rejected', appliedIndex: 7, requestIds: many(() => requestId), error: null },
     chunk(1, 100_000),
   ];
 

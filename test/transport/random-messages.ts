@@ -153,6 +153,7 @@ const generators: Generators = {
     commands: random.list(() => ({ requestId: random.text(), command: random.bytes() })),
   }),
   'forward-rejected': (random) => ({
+    appliedIndex: random.count(),
     requestIds: random.list(() => random.text()),
     error: random.oneOf([
       null,

@@ -187,6 +187,14 @@ export const memberMutations: readonly Mutation[] = [
   },
   {
     problem: 34,
+    title: 'The late rejection of an earlier attempt ends the next one',
+    file: 'src/node/pending-calls.ts',
+    search: ' || appliedIndex < row.sentAtIndex',
+    replacement: '',
+    caughtBy: [{ test: 'test/node/pending-writes.test.ts' }],
+  },
+  {
+    problem: 34,
     title: 'A write that may be in a log is said to have failed for certain',
     file: 'src/node/pending-calls.ts',
     search: "row.kind === 'write' && row.copiesOut > 0 ? outcomeUnknown() : certain",
