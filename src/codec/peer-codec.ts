@@ -53,6 +53,8 @@ const fieldOf: Readonly<Record<PeerMessage['type'], string>> = {
   'different-history': 'differentHistory',
   introduction: 'introduction',
   'operator-request': 'operatorRequest',
+  'history-request': 'historyRequest',
+  'history-page': 'historyPage',
 };
 const typeOf = new Map(Object.entries(fieldOf).map(([type, field]) => [field, type as PeerMessage['type']]));
 
@@ -154,6 +156,8 @@ function fromWire(type: PeerMessage['type'], fields: Fields, from: string, to: s
     case 'snapshot-ack':
     case 'different-history':
     case 'operator-request':
+    case 'history-request':
+    case 'history-page':
       return message({});
     default:
       return message({ from, to });

@@ -21,6 +21,8 @@ export const reservedDiskBytes = 32 * 1024 ** 2;
 const maxWaitingBytes = 16 * 1024 ** 2;
 /** How often events that are too old are looked for, in rounds of storing. */
 const deleteOldEvery = 60;
+/** Copying ends at this share of the allowed size. Otherwise, it would bring back what was deleted to make room. */
+const copiedShare = 0.8;
 
 type Database = Level<string, Buffer>;
 /** What LevelDB can do in Node, and not in browsers. */
@@ -62,7 +64,7 @@ const indexKeyOf = (revision: number) => `!${keyOf(revision)}`;
 
 /**
  * The events of the last weeks, in LevelDB. Everything in it comes from the log, so its loss costs nothing but the history: it
- * then begins anew.
+ * then begins anew, and `HistoryCopier` gets the earlier events from other members.
  */
 export class EventArchive {
   readonly #openDatabase: () => Database;
@@ -84,6 +86,8 @@ export class EventArchive {
   #fullTimer: NodeJS.Timeout | undefined;
   /** All events in the database are outdated. They are deleted before the next ones are stored. */
   #isOutdated = false;
+  /** Earlier events would not be kept. */
+  #isComplete = false;
   #timer: NodeJS.Timeout | null = null;
   #rounds = 0;
   #failure: string | null = null;
@@ -122,6 +126,11 @@ export class EventArchive {
     return this.#storedRevision + this.#waiting.length;
   }
 
+  /** The latest of the earlier events, which other members may have. `null` if none is wanted. */
+  get missingRevision(): number | null {
+    return this.#database && !this.#isComplete && this.#startRevision > 0 ? this.#startRevision : null;
+  }
+
   /** Whether further events have to wait. A member that catches up makes them faster than they are stored. */
   get isFull(): boolean {
     return this.#database !== null && this.#replacedBytes > this.#limits.replacedBytes;
@@ -155,7 +164,9 @@ export class EventArchive {
 
   #beginAnew({ revision, wallMs }: HistoryStart): void {
     if (this.lastRevision > this.#startRevision) {
-      this.#logger.warn('the stored history lacks later changes and begins anew: earlier changes are deleted');
+      this.#logger.warn(
+        'the stored history lacks later changes and begins anew: earlier changes are deleted, and copied from members that have them',
+      );
     }
     this.#startRevision = revision;
     this.#startMs = wallMs;
@@ -164,6 +175,9 @@ export class EventArchive {
     this.#waiting = [];
     this.#replacedBytes = 0;
     this.#isOutdated = true;
+    this.#isComplete = false;
+    this.#recentPages.length = 0;
+    this.#recentBytes = 0;
   }
 
   /** After a restart, events are applied again that the archive has. */
@@ -171,6 +185,8 @@ export class EventArchive {
     // The log was replaced by an older copy than the archive, and continued with other events.
     if (event.revision === this.lastRevision && event.atMs !== this.#lastMs) {
       this.#beginAnew({ revision: event.revision, wallMs: event.atMs });
+      // The other members may not have noticed it yet.
+      this.#isComplete = true;
     }
     if (event.revision <= this.lastRevision || !this.#database) return;
     this.#waiting.push(event);
@@ -190,13 +206,8 @@ export class EventArchive {
     this.#timer = null;
     const { lastRevision } = this;
     return this.#inTurn(async (database) => {
-      const { location } = database as unknown as SizedDatabase;
-      const freeBytes = (await this.#limits.freeBytes(location)) - reservedDiskBytes;
-      if (freeBytes <= 0) return this.#limitWaiting();
-      if (this.#isOutdated) {
-        this.#isOutdated = false;
-        await database.clear();
-      }
+      const allowedBytes = await this.#prepare(database);
+      if (allowedBytes <= 0) return this.#limitWaiting();
       while (this.#storedRevision < lastRevision) {
         const events = this.#waiting.slice(0, eventsPerPage);
         const [first] = events;
@@ -212,8 +223,51 @@ export class EventArchive {
       if (sync) await database.del('none', { sync: true } as object);
       if (this.#rounds++ % deleteOldEvery === 0) await this.#deleteOld(database);
       // Each time: a busy registry can fill a small disk within a minute.
-      await this.#limitSize(database, freeBytes);
+      await this.#limitSize(database, allowedBytes);
     });
+  }
+
+  /**
+   * Stores a page from another member, if it ends with `missingRevision`.
+   * @throws Error if the events are no page
+   */
+  prepend(events: Events): Promise<void> {
+    const [first, last] = [events[0], events.at(-1)];
+    const isInOrder = events.every(
+      ({ revision, atMs }, at) => revision === (first?.revision ?? 0) + at && Number.isFinite(atMs),
+    );
+    if (!first || !last || first.revision < 1 || events.length > eventsPerPage || !isInOrder) {
+      throw new Error('The events are no page of the history.');
+    }
+    const puts = pagesOf(events).flatMap(putsOf);
+    // The archive can begin anew at any time.
+    const fits = () => last.revision === this.missingRevision && !this.#isOutdated;
+    return this.#inTurn(async (database) => {
+      const allowedBytes = await this.#prepare(database);
+      const sizeBytes = await this.#sizeOf(database);
+      if (allowedBytes <= 0 || !fits()) return;
+      this.#isComplete = sizeBytes > copiedShare * allowedBytes || last.atMs < this.#keptMs;
+      if (this.#isComplete) return;
+      await database.batch(puts);
+      if (!fits()) return;
+      this.#startRevision = first.revision - 1;
+      this.#startMs = first.atMs;
+    });
+  }
+
+  /** Deletes outdated events, unless the disk is full. @returns the size that the archive may have */
+  async #prepare(database: Database): Promise<number> {
+    const { location } = database as unknown as SizedDatabase;
+    const freeBytes = (await this.#limits.freeBytes(location)) - reservedDiskBytes;
+    if (freeBytes > 0 && this.#isOutdated) {
+      this.#isOutdated = false;
+      await database.clear();
+    }
+    return Math.min(this.#limits.maxBytes, freeBytes);
+  }
+
+  #sizeOf(database: Database): Promise<number> {
+    return (database as unknown as SizedDatabase).approximateSize('', keyOf(this.#storedRevision));
   }
 
   /** Needs no message: the advice of the member says that its disk is almost full. */
@@ -249,10 +303,14 @@ export class EventArchive {
     return this.#startRevision + Math.ceil((this.#storedRevision - this.#startRevision) / 10);
   }
 
+  /** The clock of a leader can be wrong, and so can this one. */
+  get #keptMs(): number {
+    return Math.min(Date.now(), this.#lastMs) - this.#limits.maxAgeMs;
+  }
+
   async #deleteOld(database: Database): Promise<void> {
-    const oldestTenth = this.#oldestTenth;
-    // The clock of a leader can be wrong, and so can this one. When a machine starts, both are: so not all is deleted at once.
-    const keptMs = Math.min(Date.now(), this.#lastMs) - this.#limits.maxAgeMs;
+    // When a machine starts, both clocks can be wrong: so not all is deleted at once.
+    const [oldestTenth, keptMs] = [this.#oldestTenth, this.#keptMs];
     let first = await this.#firstPage();
     while (first[0] && first[0].revision <= oldestTenth && (first.at(-1)?.atMs ?? 0) < keptMs) {
       const { revision } = first[0];
@@ -262,15 +320,13 @@ export class EventArchive {
     this.#beginWith(first);
   }
 
-  async #limitSize(database: Database, freeBytes: number): Promise<void> {
-    const sized = database as unknown as SizedDatabase;
-    const maxBytes = Math.min(this.#limits.maxBytes, freeBytes);
-    if ((await sized.approximateSize('', keyOf(this.#storedRevision))) <= maxBytes) return;
+  async #limitSize(database: Database, allowedBytes: number): Promise<void> {
+    if ((await this.#sizeOf(database)) <= allowedBytes) return;
     // LevelDB frees the space when it compacts, so it is worth doing for more than a page.
     const kept = this.#oldestTenth;
     for (const key of [keyOf, indexKeyOf]) {
       await database.clear({ gte: key(0), lt: key(kept) });
-      await sized.compactRange(key(0), key(kept));
+      await (database as unknown as SizedDatabase).compactRange(key(0), key(kept));
     }
     this.#beginWith(await this.#firstPage());
   }
@@ -330,6 +386,12 @@ export class EventArchive {
   /** Some events in order, of which one has this revision. `null` if the archive does not have it. */
   around(revision: number, client?: string): Promise<Events | null> {
     return this.#reads.run(client, () => this.#read(revision));
+  }
+
+  /** For another member: a page that ends with this revision. `null` if the archive does not have it. */
+  async pageUpTo(revision: number, client: string): Promise<Events | null> {
+    const events = (await this.around(revision, client))?.filter((event) => event.revision <= revision) ?? [];
+    return pagesOf(events.slice(-eventsPerPage)).at(-1) ?? null;
   }
 
   async #read(revision: number): Promise<Events | null> {

@@ -250,6 +250,7 @@ export class Member {
     this.#parts.replica.calls.tick();
     this.#parts.snapshots.tick();
     this.#parts.localCluster.tick();
+    this.#parts.historyCopier?.tick(nowMs, () => this.#peers());
     if (nowMs - this.#lastReportMs >= reportEveryMs) {
       this.#lastReportMs = nowMs;
       this.#report();

@@ -10,6 +10,7 @@ import { AdviceLog } from './advice-log.ts';
 import { slowDiskMs } from './cluster-advice.ts';
 import type { MemberEnvironment } from './environment.ts';
 import { FoundingDriver } from './founding-driver.ts';
+import { HistoryCopier } from './history-copier.ts';
 import { LeaseKeeper } from './lease-keeper.ts';
 import { LevelKeeper } from './level-keeper.ts';
 import { LoadMeter } from './load-meter.ts';
@@ -59,6 +60,7 @@ export class Parts implements StateMachine {
   readonly levels: LevelKeeper;
   readonly pauses: PauseDetector;
   readonly watches: WatchHub;
+  readonly historyCopier: HistoryCopier | undefined;
   readonly local: LocalRegistry;
   readonly localCluster: LocalCluster;
   readonly adviceLog: AdviceLog;
@@ -178,6 +180,7 @@ export class Parts implements StateMachine {
       },
       environment.archive,
     );
+    this.historyCopier = environment.archive && new HistoryCopier(environment.archive, host);
     this.leases = new LeaseKeeper(
       (command) => {
         this.proposals.proposeOwn(command);

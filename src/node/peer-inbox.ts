@@ -56,6 +56,10 @@ export class PeerInbox {
       case 'different-history':
         stopOnDifferentHistory(raft.status(), from, message);
         break;
+      case 'history-request':
+      case 'history-page':
+        this.#parts.historyCopier?.receive(from, message);
+        return;
       case 'pre-vote-request':
       case 'vote-request':
         // Otherwise members that have not received the backup could begin without it.

@@ -5,7 +5,8 @@ export const lanes = ['exchange', 'snapshots'] as const;
 export type Lane = (typeof lanes)[number];
 
 export function laneOf(message: PeerMessage): Lane {
-  return message.type === 'snapshot-chunk' || message.type === 'snapshot-ack' ? 'snapshots' : 'exchange';
+  const { type } = message;
+  return type === 'snapshot-chunk' || type === 'snapshot-ack' || type === 'history-page' ? 'snapshots' : 'exchange';
 }
 
 export interface QueueLimits {

@@ -21,6 +21,7 @@ export function messageBytes(message: PeerMessage): number {
         fixedBytes + (message.error?.message.length ?? 0),
       );
     case 'snapshot-chunk':
+    case 'history-page':
       return message.data.length + 2 * fixedBytes;
     default:
       return fixedBytes;

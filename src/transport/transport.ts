@@ -179,6 +179,18 @@ export interface OperatorRequest {
   readonly lostDirectory?: string | undefined;
 }
 
+/** Asks for the page of the history that ends with a revision. A member that does not have it sends no response. */
+export interface HistoryRequest {
+  readonly type: 'history-request';
+  readonly revision: number;
+}
+
+export interface HistoryPage {
+  readonly type: 'history-page';
+  /** As `encodeEvents` writes them. */
+  readonly data: Uint8Array;
+}
+
 export type PeerMessage =
   | Introduction
   | RaftMessage
@@ -188,6 +200,8 @@ export type PeerMessage =
   | SnapshotAck
   | MemberReport
   | DifferentHistory
+  | HistoryRequest
+  | HistoryPage
   | OperatorRequest;
 
 /** Who is speaking. Sent with every batch of messages and checked against the receiver's own. */

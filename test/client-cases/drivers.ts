@@ -75,7 +75,7 @@ export class Driver {
 
   /** Waits for a line that meets the condition. */
   async prints(what: string, isIt: (line: unknown) => boolean = () => true): Promise<unknown> {
-    return waitFor(() => this.lines.find(isIt), {
+    return waitFor(() => this.lines.find(isIt) as object | undefined, {
       timeoutMs: 30_000,
       what: `${what}; it printed ${JSON.stringify(this.lines)} ${this.errors.join('\n')}`,
     });

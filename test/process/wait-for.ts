@@ -1,5 +1,5 @@
-/** Looks again and again until `look` gives something, forgiving errors on the way. */
-export async function waitFor<T>(
+/** Repeats `look` until it returns something, and ignores its errors meanwhile. `false` would count, so its type is excluded. */
+export async function waitFor<T extends true | string | number | object | null>(
   look: () => Promise<T | undefined> | T | undefined,
   options: { readonly timeoutMs: number; readonly what: string; readonly everyMs?: number },
 ): Promise<T> {

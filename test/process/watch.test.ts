@@ -1,3 +1,4 @@
+import { readFileSync } from 'node:fs';
 import { afterEach, expect, test } from 'vitest';
 import { ManifestClient } from '../../src/client/grpc/index.ts';
 import { openEvents, type SentEvent } from '../event-source.ts';
@@ -112,7 +113,7 @@ test('long polls and watches return each change, also after a restart of all mem
 });
 
 test('after a restart of all members and a snapshot, a watch resumes from the changes on disk', async () => {
-  // All entries are kept, so that no member needs a snapshot of the leader: its history would begin there.
+  // All entries are kept, so that no member needs a snapshot of the leader: it would have to copy the history first.
   cluster = await Cluster.start({ env: { MANIFEST_SNAPSHOT_EVERY_ENTRIES: '200' } });
   const { urls } = cluster;
   for (let i = 0; i < 300; i++)
@@ -149,4 +150,35 @@ test('after a restart of all members and a snapshot, a watch resumes from the ch
   }
   const initial = await collect(`${urls[1]}/v1/watch?initial=true&service=kept`, ({ event }) => event === 'synced');
   expect(initial.map(({ event }) => event)).toEqual([...Array(20).fill('current'), 'synced']);
+});
+
+test('a member that catches up from a snapshot copies the history, and a watch resumes from it', async () => {
+  const env = { MANIFEST_SNAPSHOT_EVERY_ENTRIES: '100', MANIFEST_KEEP_ENTRIES: '5' };
+  cluster = await Cluster.start({ env });
+  const [present = '', , away = ''] = cluster.urls;
+  const register = async (from: number, to: number) => {
+    for (let i = from; i < to; i++) await call(present, 'POST', '/v1/services', registration('kept', `k-${i % 20}`));
+  };
+  await register(0, 30);
+  await cluster.kill(2, 'SIGTERM');
+  await register(30, 330);
+  cluster.startMember(2);
+  await cluster.ready();
+  await register(330, 331);
+
+  const changesAt = async (url: string) => {
+    const changes: { revision: number }[] = [];
+    for (let before = ''; before !== '&before=null'; ) {
+      const { body } = await call(url, 'GET', `/v1/history?service=kept&type=registered&type=updated${before}`);
+      changes.push(...body.changes);
+      before = `&before=${body.next}`;
+    }
+    return changes;
+  };
+  const expected = await changesAt(present);
+  expect(expected).toHaveLength(331);
+  await expect.poll(() => changesAt(away), { timeout: 60_000 }).toEqual(expected);
+  expect(readFileSync(cluster.members[2]?.logFile ?? '', 'utf8')).toContain('begins anew');
+  const [from = 0, until = 0] = [expected.at(-1)?.revision, expected[0]?.revision];
+  expect(await hearOverSse(away, `&service=kept&from=${from}`, until)).toHaveLength(330);
 });

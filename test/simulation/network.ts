@@ -339,6 +339,9 @@ export function describe(message: PeerMessage): string {
       return `report ${message.role} applied ${message.appliedIndex}`;
     case 'different-history':
       return `different-history term ${message.term} applied ${message.appliedIndex}`;
+    case 'history-request':
+    case 'history-page':
+      return message.type;
     case 'introduction':
       return `introduction ${message.founded ? 'founded' : 'not founded'} ${message.founders.map(({ id, incarnation }) => `${id}=${incarnation.slice(0, 4)}`).join(' ')}`;
     case 'operator-request':

@@ -209,6 +209,8 @@ const generators: Generators = {
     replaces: random.text(),
     drained: random.boolean(),
   }),
+  'history-request': (random) => ({ revision: random.count() }),
+  'history-page': (random) => ({ data: random.bytes() }),
   'different-history': (random) => ({ term: random.count(), appliedIndex: random.count() }),
   introduction: (random) => ({
     configured: [random.text(), random.text()],

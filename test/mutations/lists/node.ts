@@ -186,6 +186,14 @@ export const memberMutations: readonly Mutation[] = [
     caughtBy: [{ test: 'test/node/pending-writes.test.ts', named: 'is not sent by the first turn afterwards' }],
   },
   {
+    problem: 37,
+    title: 'A copied page of the history is stored although it leaves a gap',
+    file: 'src/node/event-archive.ts',
+    search: 'last.revision === this.missingRevision && ',
+    replacement: '',
+    caughtBy: [{ test: 'test/node/history-copier.test.ts' }],
+  },
+  {
     problem: 34,
     title: 'The late rejection of an earlier attempt ends the next one',
     file: 'src/node/pending-calls.ts',
