@@ -1,10 +1,13 @@
 import { once } from 'node:events';
 import http from 'node:http';
+import net from 'node:net';
 import { Metadata } from '@grpc/grpc-js';
 import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
 import { Account, AdmissionGate } from '../../src/api/admission.ts';
 import { ResponseRoom } from '../../src/api/long-responses.ts';
+import { frameFlag, frameType } from '../../src/http2/frames.ts';
 import { RegistryError } from '../../src/registry/errors.ts';
+import { block, frame, numbers, opening } from '../http2/frames.ts';
 import { startGrpc, startInside } from './faces.ts';
 import { FakeRegistry } from './fake-registry.ts';
 import { definitionOf, RawClient } from './grpc-calls.ts';
@@ -104,4 +107,30 @@ test.each([
   expect(close).not.toHaveBeenCalled();
   end();
   await expect.poll(() => close).toHaveBeenCalled();
+});
+
+test('gRPC does not begin a read that was cancelled while it waited for its turn', async () => {
+  const { fake, read, end } = slowRegistry();
+  const face = await startGrpc({}, fake);
+  const socket = net.connect(Number(face.address.split(':').at(-1)), '127.0.0.1').resume();
+  onTestFinished(() => {
+    end();
+    socket.destroy();
+    return face.close();
+  });
+  const head = block(
+    { name: ':method', value: 'POST' },
+    { name: ':scheme', value: 'http' },
+    { name: ':path', value: '/manifest.v1.Cluster/Figures' },
+    { name: 'content-type', value: 'application/grpc' },
+  );
+  const call = (id: number) => [
+    frame(frameType.headers, frameFlag.endHeaders, id, head),
+    frame(frameType.data, frameFlag.endStream, id, Buffer.alloc(5)),
+  ];
+  const enter = vi.spyOn(AdmissionGate.prototype, 'enter');
+  socket.write(Buffer.concat([opening, ...call(1), frame(frameType.rstStream, 0, 1, numbers(8)), ...call(3)]));
+  await expect.poll(() => enter).toHaveBeenCalledTimes(2);
+  await expect.poll(() => read).toHaveBeenCalled();
+  expect(read).toHaveBeenCalledTimes(1);
 });

@@ -58,6 +58,11 @@ export interface UnaryCall {
   isGone(): boolean;
 }
 
+/** Ends work whose result nobody waits for. @throws RegistryError `service_unavailable` */
+export function checkPresent(call: UnaryCall): void {
+  if (call.isGone()) throw new RegistryError('service_unavailable', 'The client is gone.');
+}
+
 /** A request that was refused before its message could be made, and why. */
 export class Undecodable {
   readonly error: RegistryError;
@@ -168,7 +173,11 @@ export function unary<Request, Response>(
       if (rules.isWrite) account.keep(memoryOfBody(request));
       if (!account.hasPlace) call.once('cancelled', () => account?.abandon());
       if (rules.isTrivial?.(request)) return respond(request, options, endOfCall);
-      return turnToBegin(admission, call.client.name).then(() => respond(request, options, endOfCall));
+      return turnToBegin(admission, call.client.name).then(() => {
+        // Thousands can be cancelled while they wait, and later requests from their address wait behind them.
+        if (!rules.isWrite) checkPresent(endOfCall);
+        return respond(request, options, endOfCall);
+      });
     };
     const succeed = (response: Response) => {
       endOfCall.forget();

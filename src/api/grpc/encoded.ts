@@ -1,8 +1,7 @@
 import type { MethodDefinition } from '@grpc/grpc-js';
-import { RegistryError } from '../../registry/errors.ts';
 import { Pace, type Sliced } from '../../registry/slices.ts';
 import { bytesPerSlice, concatenating, encodingTurns } from '../encoding-turns.ts';
-import type { UnaryCall } from './calls.ts';
+import { checkPresent, type UnaryCall } from './calls.ts';
 
 /** Encoding a message takes longer than JSON. */
 export const messageBytesPerSlice = bytesPerSlice / 2;
@@ -52,10 +51,7 @@ export async function inTurns(work: Sliced<Buffer>, call: UnaryCall): Promise<En
   if (turn) await turn;
   const first = work.next();
   if (first.done) return new Encoded(first.value);
-  const check = () => {
-    if (call.isGone()) throw new RegistryError('service_unavailable', 'The client is gone.');
-  };
-  const requester = { client: call.client(), check };
+  const requester = { client: call.client(), check: () => checkPresent(call) };
   await encodingTurns.next(requester);
   return new Encoded(await encodingTurns.inSlices(work, requester));
 }
