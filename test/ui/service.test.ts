@@ -165,6 +165,16 @@ describeInBrowser('the page of a service', () => {
     }
   });
 
+  it('also marks a draining instance that is unhealthy', async () => {
+    await using registry = await startWith(instancesOf('billing', 2));
+    await registry.setMaintenance({ name: 'billing', id: 'billing-2', draining: true });
+    await registry.advance(1_801_000);
+    await using page = await openUi(registry.url, { path: '/services/billing' });
+    const icons = page.getByRole('row', { name: 'billing-2' }).locator('td:first-child > svg');
+    const names = () => icons.evaluateAll((all) => all.map((icon) => icon.getAttribute('aria-label')));
+    await expect.poll(names, patience).toEqual(['unhealthy', 'draining']);
+  });
+
   it('says which instances keep failing, and which version they have, also on a phone', async () => {
     await using registry = await startWith(instancesOf('billing', 2));
     const failing = instancesOf('billing', 3, { version: '1.1.0' }).slice(2);

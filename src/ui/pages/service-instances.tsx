@@ -156,7 +156,8 @@ function Row({ service, instance, nextRemovalAt, isFailing, hasEnvironment, hasW
   return (
     <tr class={isRemoved ? 'removed' : ''}>
       <td>
-        <Icon name={draining && status === 'up' ? 'draining' : status} />
+        {!(draining && status === 'up') && <Icon name={status} />}
+        {draining && <Icon name="draining" />}
         {/* Screen readers would read a space in the shortened id. */}
         <button type="button" aria-label={isRemoved ? `${id}, removed` : id} aria-expanded={isOpen} onClick={toggle}>
           <b>
