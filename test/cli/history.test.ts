@@ -22,7 +22,8 @@ function change(revision: number, more: Partial<PastChange> = {}): PastChange {
 async function start(changes: readonly PastChange[]): Promise<void> {
   member = await ScriptedMember.start(({ url }) => {
     const before = Number(url.searchParams.get('before') ?? Number.POSITIVE_INFINITY);
-    const earlier = changes.filter(({ revision }) => revision < before);
+    const since = url.searchParams.get('since') ?? '';
+    const earlier = changes.filter(({ revision, at }) => revision < before && at >= since);
     const page = earlier.slice(0, Number(url.searchParams.get('limit')));
     const next = page.length < earlier.length ? page.at(-1)?.revision : null;
     const searched_back_to = next === null ? beginsAt : page.at(-1)?.first_at;
@@ -71,6 +72,12 @@ describe('history', () => {
     const { out } = await history(['--since', '2026-01-01T00:00:11Z', '--until', '2026-01-01T02:00:00+01:00']);
     expect(out.trim().split('\n')).toHaveLength(2);
     expect(member.requests.at(-1)?.url.searchParams.get('until')).toBe('2026-01-01T01:00:00.000Z');
+  });
+
+  it('sends --since, so that a group does not count earlier changes', async () => {
+    await start([]);
+    await history(['--grouped', '--since', '2026-01-01T01:00:11+01:00']);
+    expect(member.last.url.searchParams.get('since')).toBe('2026-01-01T00:00:11.000Z');
   });
 
   it('sends the filters', async () => {
@@ -135,6 +142,14 @@ describe('history', () => {
     });
     await history(['--since', '1h']);
     expect(member.requests).toHaveLength(4);
+  });
+
+  it.each(['2026-01-01', '2026-01-01T12:00:00'])('shows how to write the time %s', async (time) => {
+    await start([]);
+    expect(await history(['--until', time])).toMatchObject({
+      code: 2,
+      err: `error: --until must be a time with a time zone, such as 2026-01-01T12:00:00Z, not "${time}"\n`,
+    });
   });
 
   it('rejects a time that is no duration', async () => {

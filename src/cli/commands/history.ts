@@ -6,7 +6,7 @@ import { changeTypes, isTime } from '../../registry/query-parameters.ts';
 import type { ChangeType } from '../../registry/records.ts';
 import { type CommandIo, hint } from '../command-io.ts';
 import { addConnectionOptions, type ConnectionFlags, clientFor } from '../connection-options.ts';
-import { exitCodesHelp } from '../exit-codes.ts';
+import { CommandError, exitCodes, exitCodesHelp } from '../exit-codes.ts';
 import { addFilterOptions, type FilterFlags, filterFrom } from '../filter-options.ts';
 import { collect, durationMsOf, wholeNumberOf } from '../flag-values.ts';
 import { type Column, renderData, renderTable } from '../output.ts';
@@ -74,10 +74,11 @@ ${exitCodesHelp}`,
 
 async function history(names: readonly string[], flags: HistoryFlags, io: CommandIo): Promise<void> {
   const sinceMs = flags.since === undefined ? 0 : timeMsOf(flags.since, '--since');
+  const since = flags.since === undefined ? undefined : new Date(sinceMs).toISOString();
   const until = flags.until === undefined ? undefined : new Date(timeMsOf(flags.until, '--until')).toISOString();
   const unlimited = flags.since === undefined ? defaultLimit : Number.POSITIVE_INFINITY;
   const limit = flags.limit === undefined ? unlimited : wholeNumberOf(flags.limit, '--limit', 1);
-  const query = { ...filterFrom(flags, names), types: flags.type, until, grouped: flags.grouped };
+  const query = { ...filterFrom(flags, names), types: flags.type, since, until, grouped: flags.grouped };
   const { changes, hasOlder, reachedAt } = await read(await clientFor(flags), query, sinceMs, limit);
   const data = await renderData(changes, flags.output);
   io.write(data ?? (changes.length === 0 ? '' : `${renderTable(columns, changes, io.colour)}\n`));
@@ -88,7 +89,12 @@ async function history(names: readonly string[], flags: HistoryFlags, io: Comman
 
 /** A time, or how long ago it was. */
 function timeMsOf(text: string, flag: string): number {
-  return isTime(text) ? Date.parse(text) : Date.now() - durationMsOf(text, flag, Date.now());
+  if (isTime(text)) return Date.parse(text);
+  if (/^\d{4}-/.test(text)) {
+    const message = `${flag} must be a time with a time zone, such as 2026-01-01T12:00:00Z, not "${text}"`;
+    throw new CommandError(message, exitCodes.usage);
+  }
+  return Date.now() - durationMsOf(text, flag, Date.now());
 }
 
 interface Found {
@@ -103,8 +109,7 @@ async function read(client: ManifestClient, query: HistoryQuery, sinceMs: number
   const changes: PastChange[] = [];
   for (let before: number | undefined; ; ) {
     const page = await client.history({ ...query, before, limit: Math.min(pageSize, limit - changes.length) });
-    const recent = page.changes.filter(({ at }) => Date.parse(at) >= sinceMs);
-    for (const change of recent) changes.push(change);
+    for (const change of page.changes) changes.push(change);
     const isComplete = page.next === null || Date.parse(page.searched_back_to) < sinceMs;
     if (isComplete || changes.length >= limit)
       return { changes, hasOlder: !isComplete, reachedAt: page.searched_back_to };
