@@ -68,7 +68,7 @@ describeInBrowser('the web UI', () => {
         .observe(document, { childList: true, subtree: true });
     `);
     // The second status is read two seconds after the first, when the other responses are there.
-    const statuses: unknown[] = [];
+    const statuses: object[] = [];
     await page.route('**/v1/cluster', (route) => route.continue().then(() => statuses.push(route)));
     await page.route('**/v1/history?*', async (route) => {
       const before = statuses.length;
