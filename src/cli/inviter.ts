@@ -196,6 +196,8 @@ function commonOptionsOf(options: MemberOptions): Admission['options'] {
     ...sharedOptions,
     'replace-after',
     'rejoin',
+    'history-days',
+    'history-max-bytes',
     'backup-dir',
     'backup-every',
     'backup-keep',

@@ -66,7 +66,7 @@ export async function serveMember(options: MemberOptions, logger: Logger): Promi
       ? new EventArchive(
           () => files.database,
           logger,
-          {},
+          { maxAgeMs: options.historyDays * 24 * 3_600_000, maxBytes: options.historyMaxBytes },
           () => files.discardDatabase(),
         )
       : undefined,

@@ -48,6 +48,8 @@ export interface MemberOptions {
   readonly snapshotEveryEntries: number;
   readonly snapshotEveryBytes: number;
   readonly keepEntries: number;
+  readonly historyDays: number;
+  readonly historyMaxBytes: number;
   /** Empty: no scheduled backups. */
   readonly backupDir: string;
   readonly backupEverySeconds: number;

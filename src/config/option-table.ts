@@ -11,6 +11,7 @@ export type OptionSection =
   | 'Health'
   | 'Consensus'
   | 'Snapshots'
+  | 'History'
   | 'Backups'
   | 'Quotas'
   | 'Requests';
@@ -360,6 +361,24 @@ export const optionTable = [
     fallback: '5000',
     placeholder: 'COUNT',
     description: 'log entries to keep after a snapshot, so that a slow member does not need the whole snapshot',
+  },
+  {
+    name: 'history-days',
+    key: 'historyDays',
+    section: 'History',
+    schema: schema.wholeNumber({ unit: 'days', minimum: 1, maximum: 36_500 }),
+    fallback: '30',
+    placeholder: 'DAYS',
+    description: 'how long this member keeps past changes on its disk',
+  },
+  {
+    name: 'history-max-bytes',
+    key: 'historyMaxBytes',
+    section: 'History',
+    schema: schema.wholeNumber({ unit: 'bytes', minimum: 16 * 1024 ** 2, maximum: 1_000_000_000_000 }),
+    fallback: '1073741824',
+    placeholder: 'BYTES',
+    description: 'most disk space for past changes; the oldest ones are deleted first',
   },
   {
     name: 'backup-dir',

@@ -167,6 +167,8 @@ function assemble(
     snapshotEveryEntries: values['snapshot-every-entries'],
     snapshotEveryBytes: values['snapshot-every-bytes'],
     keepEntries: values['keep-entries'],
+    historyDays: values['history-days'],
+    historyMaxBytes: values['history-max-bytes'],
     backupDir: values['backup-dir'],
     backupEverySeconds: values['backup-every'],
     backupKeep: values['backup-keep'],

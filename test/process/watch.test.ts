@@ -1,3 +1,4 @@
+import { randomBytes } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { afterEach, expect, test } from 'vitest';
 import { ManifestClient } from '../../src/client/grpc/index.ts';
@@ -152,6 +153,17 @@ test('after a restart of all members and a snapshot, a watch resumes from the ch
   expect(initial.map(({ event }) => event)).toEqual([...Array(20).fill('current'), 'synced']);
 });
 
+/** The registrations of the service `kept`, from all pages of the history. */
+async function changesAt(url: string): Promise<{ revision: number }[]> {
+  const changes: { revision: number }[] = [];
+  for (let before = ''; before !== '&before=null'; ) {
+    const { body } = await call(url, 'GET', `/v1/history?service=kept&type=registered&type=updated${before}`);
+    changes.push(...body.changes);
+    before = `&before=${body.next}`;
+  }
+  return changes;
+}
+
 test('a member that catches up from a snapshot copies the history, and a watch resumes from it', async () => {
   const env = { MANIFEST_SNAPSHOT_EVERY_ENTRIES: '100', MANIFEST_KEEP_ENTRIES: '5' };
   cluster = await Cluster.start({ env });
@@ -166,19 +178,32 @@ test('a member that catches up from a snapshot copies the history, and a watch r
   await cluster.ready();
   await register(330, 331);
 
-  const changesAt = async (url: string) => {
-    const changes: { revision: number }[] = [];
-    for (let before = ''; before !== '&before=null'; ) {
-      const { body } = await call(url, 'GET', `/v1/history?service=kept&type=registered&type=updated${before}`);
-      changes.push(...body.changes);
-      before = `&before=${body.next}`;
-    }
-    return changes;
-  };
   const expected = await changesAt(present);
   expect(expected).toHaveLength(331);
   await expect.poll(() => changesAt(away), { timeout: 60_000 }).toEqual(expected);
   expect(readFileSync(cluster.members[2]?.logFile ?? '', 'utf8')).toContain('begins anew');
   const [from = 0, until = 0] = [expected.at(-1)?.revision, expected[0]?.revision];
   expect(await hearOverSse(away, `&service=kept&from=${from}`, until)).toHaveLength(330);
+});
+
+test('--history-max-bytes limits the history', async () => {
+  const env = { MANIFEST_SNAPSHOT_EVERY_ENTRIES: '200', MANIFEST_HISTORY_MAX_BYTES: String(16 * 1024 ** 2) };
+  cluster = await Cluster.start({ nodes: 1, env });
+  const url = cluster.url(0);
+  // A change has the record before and after it: 16 KB that cannot be compressed.
+  const changes = 2_000;
+  const register = async (id: string) => {
+    const metadata = { text: randomBytes(6_000).toString('base64') };
+    const { status } = await call(url, 'POST', '/v1/services', { ...registration('kept', id), metadata });
+    expect(status).toBeLessThan(300);
+  };
+  const ids = Array.from({ length: 200 }, (_, i) => `k-${i}`);
+  for (let done = 0; done < changes; done += ids.length) await Promise.all(ids.map(register));
+  // Otherwise the changes are still in memory.
+  await cluster.kill(0, 'SIGTERM');
+  cluster.startMember(0);
+  await cluster.ready();
+  const { length } = await changesAt(url);
+  expect(length).toBeGreaterThan(500);
+  expect(length).toBeLessThan(changes);
 });

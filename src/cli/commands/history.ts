@@ -41,7 +41,7 @@ export function addHistoryCommand(program: Command, io: CommandIo): void {
     .argument('[NAME...]', 'show only these services')
     .summary('show past changes')
     .description(
-      'Shows past changes of the matching instances, the latest first. The registry keeps them for up to 30 days.',
+      'Shows past changes of the matching instances, the latest first. The registry keeps them for 30 days by default.',
     );
   addConnectionOptions(
     addFilterOptions(command)

@@ -132,7 +132,7 @@ export const getHistory = {
   prefixes: ['/v1'],
   summary: 'List past changes',
   description:
-    'Returns the changes of the instances that match all filters, latest first, and how many there were over time. Pages reach back for up to 30 days. The numbers are of the latest changes only: begins_after and begins_at say from where on.',
+    'Returns the changes of the instances that match all filters, latest first, and how many there were over time. Pages reach back for 30 days by default. The numbers are of the latest changes only: begins_after and begins_at say from where on.',
   query: [
     ...instanceFilters,
     ...serviceFilters,
