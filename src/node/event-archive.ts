@@ -390,7 +390,14 @@ export class EventArchive {
 
   /** For another member: a page that ends with this revision. `null` if the archive does not have it. */
   async pageUpTo(revision: number, client: string): Promise<Events | null> {
-    const events = (await this.around(revision, client))?.filter((event) => event.revision <= revision) ?? [];
+    let events: Events = [];
+    // A quiet registry stores each event on a page of its own. One of those per request would take hours.
+    while (events.length < eventsPerPage && memoryOfEvents(events) < maxPageBytes) {
+      const last = revision - events.length;
+      const earlier = (await this.around(last, client))?.filter((event) => event.revision <= last) ?? [];
+      if (earlier.length === 0) break;
+      events = [...earlier, ...events];
+    }
     return pagesOf(events.slice(-eventsPerPage)).at(-1) ?? null;
   }
 

@@ -143,3 +143,12 @@ test('if nobody has earlier events, the members are asked in turn, and finally o
   tickUntil(10_000, 30 * minutes);
   expect(tickUntil(30 * minutes, 40 * minutes)).toHaveLength(10);
 });
+
+test('the short pages of a quiet registry are copied together', async () => {
+  const { archive } = await member(1_000);
+  for (const event of events(1_001, 1_030)) {
+    archive.add(event);
+    await archive.store();
+  }
+  expect(await archive.pageUpTo(1_025, 'member b')).toEqual(events(1_001, 1_025));
+});
