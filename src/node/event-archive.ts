@@ -1,19 +1,25 @@
 import type { Level } from 'level';
 import type { Logger } from 'pino';
-import { checksum } from '../codec/checksum.ts';
 import { type HistoryStart, memoryReplacedBy } from '../registry/event-history.ts';
-import { decodeIndexRow, encodeIndexRow, type IndexRow } from '../registry/event-index.ts';
-import { decodeEvents, encodeEvents } from '../registry/event-page.ts';
-import { memoryOf } from '../registry/logged-registration.ts';
+import { decodeIndexRow, type IndexRow } from '../registry/event-index.ts';
+import { decodeEvents } from '../registry/event-page.ts';
 import type { RegistryEvent } from '../registry/machine.ts';
 import { freeBytesIn } from '../storage/free-space.ts';
+import {
+  deletionsOf,
+  type Events,
+  eventsPerPage,
+  indexKeyOf,
+  keyOf,
+  maxPageBytes,
+  memoryOfEvents,
+  pagesOf,
+  putsOf,
+  unsealed,
+} from './archive-pages.ts';
 import { processBudget } from './memory-budget.ts';
 import { OneAtATime } from './one-at-a-time.ts';
 
-/** Most events stored under one key, and with one write. */
-const eventsPerPage = 100;
-/** Estimated heap of a page that was read, so that long registrations make shorter pages. */
-export const maxPageBytes = 256 * 1024;
 const storeEveryMs = 1_000;
 /** With less free space than this, nothing is written: after a failed write, LevelDB can refuse all later ones. */
 export const reservedDiskBytes = 32 * 1024 ** 2;
@@ -31,8 +37,6 @@ interface SizedDatabase {
   approximateSize(from: string, to: string): Promise<number>;
   compactRange(from: string, to: string): Promise<void>;
 }
-
-type Events = readonly RegistryEvent[];
 
 export interface ArchiveLimits {
   readonly maxAgeMs: number;
@@ -55,12 +59,6 @@ const defaultLimits: ArchiveLimits = {
   mostFullMs: 5_000,
   freeBytes: freeBytesIn,
 };
-
-/** In the order of the revisions. */
-const keyOf = (revision: number) => String(revision).padStart(16, '0');
-
-/** The row of the index for the page that begins with this revision. All rows come before all pages. */
-const indexKeyOf = (revision: number) => `!${keyOf(revision)}`;
 
 /**
  * The events of the last weeks, in LevelDB. Everything in it comes from the log, so its loss costs nothing but the history: it
@@ -313,8 +311,7 @@ export class EventArchive {
     const [oldestTenth, keptMs] = [this.#oldestTenth, this.#keptMs];
     let first = await this.#firstPage();
     while (first[0] && first[0].revision <= oldestTenth && (first.at(-1)?.atMs ?? 0) < keptMs) {
-      const { revision } = first[0];
-      await database.batch([keyOf(revision), indexKeyOf(revision)].map((key) => ({ type: 'del', key })));
+      await database.batch(deletionsOf(first));
       first = await this.#firstPage();
     }
     this.#beginWith(first);
@@ -422,51 +419,4 @@ export class EventArchive {
     await this.store();
     this.#database = null;
   }
-}
-
-function pagesOf(events: Events): Events[] {
-  const pages: RegistryEvent[][] = [];
-  // So that the first event begins a page.
-  let bytes = maxPageBytes;
-  for (const event of events) {
-    bytes += memoryOfEvent(event);
-    if (bytes > maxPageBytes) {
-      pages.push([]);
-      bytes = memoryOfEvent(event);
-    }
-    pages.at(-1)?.push(event);
-  }
-  return pages;
-}
-
-function putsOf(page: Events) {
-  const revision = page[0]?.revision ?? 0;
-  return [
-    { type: 'put', key: keyOf(revision), value: sealed(Buffer.from(encodeEvents(page))) } as const,
-    { type: 'put', key: indexKeyOf(revision), value: sealed(encodeIndexRow(page)) } as const,
-  ];
-}
-
-/** Estimated heap of events that were read from the archive. */
-export function memoryOfEvents(events: Events): number {
-  return events.reduce((sum, event) => sum + memoryOfEvent(event), 0);
-}
-
-function memoryOfEvent({ instance, previous }: RegistryEvent): number {
-  return memoryOf(instance.registration) + (previous && previous !== instance ? memoryOf(previous.registration) : 0);
-}
-
-/** The bytes with their checksum in front: LevelDB does not always report damage. */
-function sealed(bytes: Buffer): Buffer {
-  const value = Buffer.concat([Buffer.alloc(4), bytes]);
-  value.writeUInt32LE(checksum(bytes));
-  return value;
-}
-
-/** @throws Error if the value is damaged */
-function unsealed(value: Buffer): Buffer {
-  if (value.length < 4 || checksum(value.subarray(4)) !== value.readUInt32LE()) {
-    throw new Error('A page of the history fails its checksum.');
-  }
-  return value.subarray(4);
 }

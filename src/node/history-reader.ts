@@ -13,7 +13,8 @@ import {
 import { RecentMap } from '../registry/recent-map.ts';
 import type { ServedOptions } from '../registry/service.ts';
 import { formatTimestamp } from '../registry/views.ts';
-import { type EventArchive, maxPageBytes, memoryOfEvents } from './event-archive.ts';
+import { maxPageBytes, memoryOfEvents } from './archive-pages.ts';
+import type { EventArchive } from './event-archive.ts';
 import { OneAtATime } from './one-at-a-time.ts';
 import type { Requester, Turns } from './turns.ts';
 
