@@ -86,6 +86,8 @@ export class EventArchive {
   #isOutdated = false;
   /** Earlier events would not be kept. */
   #isComplete = false;
+  /** A read did not find this revision, although it was stored. */
+  #damagedRevision = 0;
   #timer: NodeJS.Timeout | null = null;
   #rounds = 0;
   #failure: string | null = null;
@@ -124,8 +126,9 @@ export class EventArchive {
     return this.#storedRevision + this.#waiting.length;
   }
 
-  /** The latest of the earlier events, which other members may have. `null` if none is wanted. */
+  /** A damaged event, or the latest of the earlier ones. Other members may have it. `null` if none is wanted. */
   get missingRevision(): number | null {
+    if (this.#database && this.#damagedRevision > this.#startRevision) return this.#damagedRevision;
     return this.#database && !this.#isComplete && this.#startRevision > 0 ? this.#startRevision : null;
   }
 
@@ -244,6 +247,7 @@ export class EventArchive {
       const allowedBytes = await this.#prepare(database);
       const sizeBytes = await this.#sizeOf(database);
       if (allowedBytes <= 0 || !fits()) return;
+      if (last.revision > this.#startRevision) return this.#repair(database, events, last.revision);
       this.#isComplete = sizeBytes > copiedShare * allowedBytes || last.atMs < this.#keptMs;
       if (this.#isComplete) return;
       await database.batch(puts);
@@ -251,6 +255,17 @@ export class EventArchive {
       this.#startRevision = first.revision - 1;
       this.#startMs = first.atMs;
     });
+  }
+
+  /** The copy can begin within an earlier page. Readers accept pages that overlap. */
+  async #repair(database: Database, events: Events, revision: number): Promise<void> {
+    // The read may have failed only once.
+    if (!(await this.#read(revision))) {
+      await database.batch([...events.flatMap((event) => deletionsOf([event])), ...pagesOf(events).flatMap(putsOf)]);
+      // Finds out whether the damage continues.
+      await this.#read(revision - events.length);
+    }
+    if (this.#damagedRevision === revision) this.#damagedRevision = 0;
   }
 
   /** Deletes outdated events, unless the disk is full. @returns the size that the archive may have */
@@ -362,13 +377,18 @@ export class EventArchive {
   }
 
   /** The events of a page that may have one of these names or ids. `null` if the archive does not have it. */
-  pageOf({ firstRevision }: IndexRow, names: readonly string[], client?: string): Promise<Events | null> {
-    return this.#reads.run(client, () =>
-      this.#unlessDamaged(async () => {
+  pageOf({ firstRevision, lastRevision }: IndexRow, names: readonly string[], client?: string): Promise<Events | null> {
+    return this.#reads.run(client, async () => {
+      const page = await this.#unlessDamaged(async () => {
         const value = await this.#database?.get(keyOf(firstRevision));
         return value ? decodeEvents(unsealed(value).toString(), names) : null;
-      }),
-    );
+      });
+      if (page) return page;
+      // Another page can have replaced it since the row was read.
+      const other = await this.#read(lastRevision);
+      const hasAll = other?.some(({ revision }) => revision === firstRevision);
+      return other && hasAll ? other.filter(({ revision }) => revision >= firstRevision) : null;
+    });
   }
 
   async #unlessDamaged(read: () => Promise<Events | null>): Promise<Events | null> {
@@ -405,8 +425,11 @@ export class EventArchive {
     const recent = this.#recentPages.find(isWanted);
     if (recent) return recent;
     const page = await this.#unlessDamaged(() => this.#page({ lte: keyOf(revision), reverse: true }));
-    // Otherwise it was deleted meanwhile.
-    if (!page || !isWanted(page)) return null;
+    // It is damaged, or was deleted meanwhile. In the second case, it is before the start and is not copied.
+    if (!page || !isWanted(page)) {
+      this.#damagedRevision = revision;
+      return null;
+    }
     this.#recentPages.push(page);
     // At least that of a full page, so that there are few to search.
     const bytesOf = (events: Events = []) => Math.max(maxPageBytes, memoryOfEvents(events));

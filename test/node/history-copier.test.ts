@@ -44,7 +44,7 @@ async function member(start: number, limits: Partial<ArchiveLimits> = {}) {
   for (const event of events(start + 1, 1_000)) archive.add(event);
   await archive.store();
   const host = { send: vi.fn<(to: string, message: PeerMessage) => void>(), dropped: vi.fn() };
-  return { archive, open, host, copier: new HistoryCopier(archive, host) };
+  return { archive, database, open, host, copier: new HistoryCopier(archive, host) };
 }
 
 type TestMember = Awaited<ReturnType<typeof member>>;
@@ -75,6 +75,20 @@ test('earlier events are copied from the members that have them, with their inde
   for (const row of await restarted.index(1_001, 100)) found.unshift(...((await restarted.pageOf(row, [])) ?? []));
   expect(found).toEqual(events(31, 1_000));
   expect([restarted.startRevision, own.archive.startMs]).toEqual([30, 31 * minutes]);
+});
+
+test.each(['damaged', 'missing'])('pages that a search finds %s are copied again', async (how) => {
+  const own = await member(0);
+  for (const key of ['0000000000000301', '0000000000000401']) {
+    await (how === 'missing' ? own.database.del(key) : own.database.put(key, Buffer.from('damaged')));
+  }
+  expect(await own.archive.around(500)).toBeNull();
+  const other = await member(30);
+  await copy(own, { b: other }, () => own.archive.missingRevision === null);
+  const restarted = await own.open();
+  const found: RegistryEvent[] = [];
+  for (const row of await restarted.index(1_001, 100)) found.unshift(...((await restarted.pageOf(row, [])) ?? []));
+  expect(found).toEqual(events(1, 1_000));
 });
 
 test('events that are too old are not copied, so members do not return them to each other', async () => {

@@ -296,8 +296,8 @@ export const storageMutations: readonly Mutation[] = [
     problem: 37,
     title: 'Who reads the history on disk continues after missing changes',
     file: 'src/node/event-archive.ts',
-    search: 'if (!page || !isWanted(page)) return null;',
-    replacement: 'if (!page) return null;',
+    search: 'if (!page || !isWanted(page)) {',
+    replacement: 'if (!page) {',
     caughtBy: [{ test: 'test/node/event-archive.test.ts', named: 'lost watch event' }],
   },
   {
