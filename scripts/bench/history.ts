@@ -18,6 +18,8 @@ const hourMs = 3_600_000;
 /** As in a member. */
 const eventsInMemory = 50_000;
 const rounds = 9;
+/** A member stores once a second, which is after three of these changes. A higher number shows the CPU time under load. */
+const changesPerStore = Number(process.argv[2] ?? 3);
 
 const machine = new MachineDriver();
 machine.openTerm(1, false);
@@ -42,7 +44,7 @@ try {
   for (const [count, event] of events.entries()) {
     history.add(event);
     archive.add(event);
-    if (count % 3_000 === 0) await archive.store();
+    if (count % changesPerStore === 0) await archive.store();
   }
   await archive.store({ sync: true });
   const { user, system } = process.cpuUsage(cpuBefore);

@@ -77,7 +77,9 @@ export class EventArchive {
   #lastMs = 0;
   /** Last revision in the database. */
   #storedRevision = 0;
-  /** Events after that. */
+  /** The last pages in the database, while they are too short to fill one together. */
+  #shortPages: Events[] = [];
+  /** Events after the stored revision. */
   #waiting: RegistryEvent[] = [];
   /** Of the registrations that these events replaced or removed. The state has the others. */
   #replacedBytes = 0;
@@ -173,6 +175,7 @@ export class EventArchive {
     this.#startMs = wallMs;
     this.#lastMs = wallMs;
     this.#storedRevision = revision;
+    this.#shortPages = [];
     this.#waiting = [];
     this.#replacedBytes = 0;
     this.#isOutdated = true;
@@ -210,12 +213,21 @@ export class EventArchive {
       const allowedBytes = await this.#prepare(database);
       if (allowedBytes <= 0) return this.#limitWaiting();
       while (this.#storedRevision < lastRevision) {
-        const events = this.#waiting.slice(0, eventsPerPage);
+        // The oldest ones may have been deleted.
+        const short = this.#shortPages.filter(([event]) => (event?.revision ?? 0) > this.#startRevision);
+        const earlier = short.flat();
+        const events = this.#waiting.slice(0, eventsPerPage - earlier.length);
         const [first] = events;
         if (!first) return;
-        await database.batch(pagesOf(events).flatMap(putsOf));
+        // Otherwise, a quiet registry has a page for each change, and a search has to read them all.
+        const joined = [...earlier, ...events];
+        const isFilled = joined.length === eventsPerPage || memoryOfEvents(joined) > maxPageBytes;
+        await database.batch(
+          isFilled ? [...short.flatMap(deletionsOf), ...pagesOf(joined).flatMap(putsOf)] : putsOf(events),
+        );
         // Otherwise the archive begins anew, and these pages are deleted next.
         if (this.#waiting[0] !== first) return;
+        this.#shortPages = isFilled ? [] : [...short, events];
         this.#waiting.splice(0, events.length);
         this.#storedRevision += events.length;
         for (const event of events) this.#replacedBytes -= memoryReplacedBy(event);
@@ -262,6 +274,7 @@ export class EventArchive {
     // The read may have failed only once.
     if (!(await this.#read(revision))) {
       await database.batch([...events.flatMap((event) => deletionsOf([event])), ...pagesOf(events).flatMap(putsOf)]);
+      this.#shortPages = [];
       // Finds out whether the damage continues.
       await this.#read(revision - events.length);
     }
@@ -408,7 +421,7 @@ export class EventArchive {
   /** For another member: a page that ends with this revision. `null` if the archive does not have it. */
   async pageUpTo(revision: number, client: string): Promise<Events | null> {
     let events: Events = [];
-    // A quiet registry stores each event on a page of its own. One of those per request would take hours.
+    // Pages can be short. One of those per request would take hours.
     while (events.length < eventsPerPage && memoryOfEvents(events) < maxPageBytes) {
       const last = revision - events.length;
       const earlier = (await this.around(last, client))?.filter((event) => event.revision <= last) ?? [];

@@ -105,6 +105,8 @@ export class HistoryReader {
     let [reads, bytes, nextRow] = [0, 0, 0];
     const hasRoom = () => reads < maxArchiveReads && bytes < maxArchiveReads * maxPageBytes && nextRow < maxIndexRows;
     while (hasRoom() && (grouped || events.length < limit) && searchedMs >= search.sinceMs) {
+      // Short pages can have been joined since their rows were read.
+      while ((rows[nextRow]?.firstRevision ?? -1) >= position) nextRow++;
       // The latest events, and those that earlier builds have stored, are not in the index.
       const row = (rows[nextRow]?.lastRevision ?? 0) >= position - 1 ? rows[nextRow++] : undefined;
       if (row && !search.mayMatch(row)) {

@@ -16,6 +16,7 @@ import { MachineDriver, registration } from '../registry/machine-driver.ts';
 let directory: string;
 let database: Level<string, Buffer>;
 let archive: EventArchive;
+let history: EventHistory;
 let reader: HistoryReader;
 let machine: MachineDriver;
 
@@ -28,7 +29,7 @@ beforeEach(async () => {
   await archive.open();
   machine = new MachineDriver();
   machine.openTerm(1, false);
-  const history = new EventHistory({ revision: 0, wallMs: 0 }, 10, 2 ** 30);
+  history = new EventHistory({ revision: 0, wallMs: 0 }, 10, 2 ** 30);
   for (let i = 1; i <= 400; i++) {
     if (i === 51) archive.continueFrom(machine.state);
     machine.wallMs += 10;
@@ -115,6 +116,37 @@ test.each(['missing', 'damaged'])('a search finds everything if a row of the ind
   expect(await database.get(key)).toBeDefined();
   await (how === 'missing' ? database.del(key) : database.put(key, Buffer.from('damaged')));
   expect(await revisions({ services: ['web'] })).toEqual(downTo(52, 400, 2));
+});
+
+/** As in a quiet registry: each change is stored alone. */
+async function storeSingly(count: number): Promise<void> {
+  await archive.store();
+  for (let i = 0; i < count; i++) {
+    const changed = registration('web', `single-${archive.lastRevision}`);
+    const { events } = machine.apply({ type: 'register', registration: changed, validateDependencies: false });
+    for (const event of events) {
+      history.add(event);
+      archive.add(event);
+    }
+    await archive.store();
+  }
+}
+
+test('short pages are joined, so that a search in a quiet registry reads as few as in a busy one', async () => {
+  await storeSingly(52);
+  const rows = await archive.index(453, 100);
+  expect(rows.map(({ firstRevision }) => firstRevision)).toEqual([452, 451, 351, 251, 151, 51]);
+  expect(await database.keys().all()).toHaveLength(2 * rows.length);
+});
+
+test.each([440, 441])('a search before %d finds each change once while short pages are joined', async (before) => {
+  await storeSingly(49);
+  const rows = await archive.index(440, 100);
+  await storeSingly(1);
+  vi.spyOn(archive, 'index').mockResolvedValue(rows);
+  const { page } = await reader.read({ before, services: ['web'], limit: 1_000 }, {});
+  const expected = [...downTo(401, before - 1, 1), ...downTo(52, 400, 2)];
+  expect(page.changes.map(({ revision }) => revision)).toEqual(expected);
 });
 
 test('changes on disk are combined, too', async () => {
