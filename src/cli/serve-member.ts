@@ -47,7 +47,12 @@ export interface RunningMember {
 /** Puts one member together and starts it: store, transport, member, APIs. @throws if any of them cannot start */
 export async function serveMember(options: MemberOptions, logger: Logger): Promise<RunningMember> {
   const metrics = new PrometheusMetrics();
-  const files = options.storage === 'disk' ? new DiskFiles(options.dataDir) : null;
+  const historyDeleted = (reason: string) =>
+    logger.warn(
+      { reason },
+      'the stored history cannot be opened and begins anew: earlier changes are deleted, and copied from members that have them',
+    );
+  const files = options.storage === 'disk' ? new DiskFiles(options.dataDir, historyDeleted) : null;
   const freeSpace = files && new BackgroundValue(() => freeBytesIn(options.dataDir));
   const storage = files ? new DurableStorage(files) : memoryStorage();
   const missingFiles = files && new BackgroundValue(() => files.missing());

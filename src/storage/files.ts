@@ -118,6 +118,7 @@ class OpenFile implements DataFile {
 export class DiskFiles implements Files {
   readonly backend = 'disk';
   readonly place: string;
+  readonly #onHistoryDeleted: ((reason: string) => void) | undefined;
   #database: Level<string, Buffer> | null = null;
   #lockInode: number | null = null;
   readonly #folderInodes = new Map<string, number>();
@@ -128,8 +129,10 @@ export class DiskFiles implements Files {
   #noteTimer: NodeJS.Timeout | null = null;
   #writingNote: Promise<void> = Promise.resolve();
 
-  constructor(directory: string) {
+  /** @param onHistoryDeleted is told why `lock` has deleted the database */
+  constructor(directory: string, onHistoryDeleted?: (reason: string) => void) {
     this.place = directory;
+    this.#onHistoryDeleted = onHistoryDeleted;
   }
 
   async lock(folders: readonly string[]): Promise<void> {
@@ -170,6 +173,7 @@ export class DiskFiles implements Files {
       if (isRetry || !(isDamaged || isDiskFull)) throw error;
       // The history begins anew: it is worth less than a member that runs. The locked file stays: another process may be waiting for it.
       for (const name of await this.list(databaseFolder)) if (name !== 'LOCK') await fs.rm(join(folder, name));
+      this.#onHistoryDeleted?.(message);
       return this.#openDatabase(true);
     }
   }

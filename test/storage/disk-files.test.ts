@@ -99,8 +99,11 @@ test.each([
   await files.database.put('1', Buffer.from('event'));
   await files.unlock();
   damage(join(root, 'data/history'));
+  const reasons: string[] = [];
+  files = new DiskFiles(join(root, 'data'), (reason) => reasons.push(reason));
   await files.lock([]);
   expect(await files.database.keys().all()).toEqual([]);
+  expect(reasons).toEqual([expect.stringMatching(/CURRENT|MANIFEST/)]);
 });
 
 test('a note replaces the beginning of its file, and is written at the latest when the files are closed', async () => {
