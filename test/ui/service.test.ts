@@ -173,6 +173,9 @@ describeInBrowser('the page of a service', () => {
     const icons = page.getByRole('row', { name: 'billing-2' }).locator('td:first-child > svg');
     const names = () => icons.evaluateAll((all) => all.map((icon) => icon.getAttribute('aria-label')));
     await expect.poll(names, patience).toEqual(['unhealthy', 'draining']);
+    // The browser shows only "…" for a button that does not fit into its cell.
+    const cell = page.getByRole('row', { name: 'billing-2' }).locator('td:first-child');
+    expect(await cell.evaluate((each) => each.scrollWidth - each.clientWidth)).toBe(0);
   });
 
   it('says which instances keep failing, and which version they have, also on a phone', async () => {
