@@ -51,6 +51,12 @@ it('warns if clients have no other instance', async () => {
   );
 });
 
+it('does not warn if clients use another instance that is not up either', async () => {
+  await registry.advance(31_000);
+  expect((await drain('billing', 'billing-1')).err).toBe('');
+  expect(await statuses()).toEqual(['billing-2  unhealthy', 'billing-1  unhealthy,draining']);
+});
+
 it('changes the weight', async () => {
   expect((await drain('billing', 'billing-1', '--weight', '10')).out).toBe(
     'billing/billing-1 is in use with weight 10\n',

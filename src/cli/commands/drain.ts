@@ -1,5 +1,6 @@
 import type { Command } from 'commander';
 import type { ManifestClient } from '../../client/manifest-client.ts';
+import { Rotation } from '../../client/rotation.ts';
 import { RegistryError } from '../../registry/errors.ts';
 import { defaultWeight } from '../../registry/maintenance.ts';
 import type { MaintenanceResult } from '../../registry/records.ts';
@@ -53,7 +54,7 @@ async function drain(name: string, id: string, flags: DrainFlags, io: CommandIo)
     throw new CommandError(`${error.message} [${error.code}]`, exitCodes.notFound, await idsHint(client, name));
   });
   io.write((await renderData(result, flags.output)) ?? `${name}/${id} ${describe(result)}\n`);
-  if (result.draining && !(await hasOther(client, name))) {
+  if (result.draining && new Rotation().choose(await client.getInstances(name))?.draining) {
     io.writeError(`warning: no other instance of ${name} is up, so clients still use this one\n`);
   }
 }
@@ -67,11 +68,6 @@ function changesIn({ weight, undo }: DrainFlags): { readonly draining?: boolean;
 function describe({ draining, weight }: MaintenanceResult): string {
   const share = weight === defaultWeight ? '' : ` with weight ${weight}`;
   return draining ? `is draining${share}` : `is in use${share}`;
-}
-
-async function hasOther(client: ManifestClient, name: string): Promise<boolean> {
-  const instances = await client.getInstances(name);
-  return instances.some(({ status, draining }) => status === 'up' && !draining);
 }
 
 async function idsHint(client: ManifestClient, name: string): Promise<string> {
