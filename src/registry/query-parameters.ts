@@ -204,7 +204,9 @@ function isText(value: unknown): boolean {
 
 /** In the form of RFC 3339. */
 export function isTime(text: string): boolean {
-  return /^\d{4}-\d\d-\d\dT[\d:.]+(Z|[+-]\d\d:\d\d)$/.test(text) && !Number.isNaN(Date.parse(text));
+  if (!/^\d{4}-\d\d-\d\dT[\d:.]+(Z|[+-]\d\d:\d\d)$/.test(text) || Number.isNaN(Date.parse(text))) return false;
+  // `Date.parse` reads February 30 as a day in March.
+  return new Date(text.slice(0, 10)).getUTCDate() === Number(text.slice(8, 10));
 }
 
 function isWhole(value: unknown): value is number {

@@ -144,12 +144,21 @@ describe('history', () => {
     expect(member.requests).toHaveLength(4);
   });
 
-  it.each(['2026-01-01', '2026-01-01T12:00:00'])('shows how to write the time %s', async (time) => {
+  it.each(['2026-01-01', '2026-01-01T12:00:00', '2026-02-30T12:00:00Z'])(
+    'shows how to write the time %s',
+    async (time) => {
+      await start([]);
+      expect(await history(['--until', time])).toMatchObject({
+        code: 2,
+        err: `error: --until must be a time with a time zone, such as 2026-01-01T12:00:00Z, not "${time}"\n`,
+      });
+    },
+  );
+
+  it('rejects --since after --until', async () => {
     await start([]);
-    expect(await history(['--until', time])).toMatchObject({
-      code: 2,
-      err: `error: --until must be a time with a time zone, such as 2026-01-01T12:00:00Z, not "${time}"\n`,
-    });
+    const { code, err } = await history(['--since', '1h', '--until', '2h']);
+    expect([code, err]).toEqual([2, 'error: --since must be earlier than --until\n']);
   });
 
   it('rejects a time that is no duration', async () => {

@@ -76,6 +76,7 @@ async function history(names: readonly string[], flags: HistoryFlags, io: Comman
   const sinceMs = flags.since === undefined ? 0 : timeMsOf(flags.since, '--since');
   const since = flags.since === undefined ? undefined : new Date(sinceMs).toISOString();
   const until = flags.until === undefined ? undefined : new Date(timeMsOf(flags.until, '--until')).toISOString();
+  if (since && until && since >= until) throw new CommandError('--since must be earlier than --until', exitCodes.usage);
   const unlimited = flags.since === undefined ? defaultLimit : Number.POSITIVE_INFINITY;
   const limit = flags.limit === undefined ? unlimited : wholeNumberOf(flags.limit, '--limit', 1);
   const query = { ...filterFrom(flags, names), types: flags.type, since, until, grouped: flags.grouped };
