@@ -148,7 +148,7 @@ export class EventArchive {
     this.#database = this.#openDatabase();
     try {
       const [first] = await this.#firstPage();
-      const last = (await this.#page({ reverse: true }))?.at(-1);
+      const last = (await this.#lastPage())?.at(-1);
       if (!first || !last) return;
       this.#startRevision = first.revision - 1;
       this.#startMs = first.atMs;
@@ -363,12 +363,20 @@ export class EventArchive {
     this.#startMs = first.atMs;
   }
 
+  /** Deletes damaged pages before it. They are copied again like other earlier events. */
   async #firstPage(): Promise<Events> {
-    return (await this.#page({})) ?? [];
+    for (;;) {
+      const [found] = (await this.#database?.iterator({ gte: keyOf(0), limit: 1 }).all()) ?? [];
+      if (!found) return [];
+      const page = await this.#unlessDamaged(async () => decodeEvents(unsealed(found[1]).toString()));
+      if (page) return page;
+      await this.#database?.del(found[0]);
+      this.#isComplete = false;
+    }
   }
 
-  async #page(range: { lte?: string; reverse?: boolean }): Promise<Events | null> {
-    const [found] = (await this.#database?.iterator({ ...range, gte: keyOf(0), limit: 1 }).all()) ?? [];
+  async #lastPage(range: { lte?: string } = {}): Promise<Events | null> {
+    const [found] = (await this.#database?.iterator({ ...range, gte: keyOf(0), reverse: true, limit: 1 }).all()) ?? [];
     return found ? decodeEvents(unsealed(found[1]).toString()) : null;
   }
 
@@ -437,7 +445,7 @@ export class EventArchive {
     const isWanted = (page: Events) => (page[0]?.revision ?? 0) <= revision && revision <= (page.at(-1)?.revision ?? 0);
     const recent = this.#recentPages.find(isWanted);
     if (recent) return recent;
-    const page = await this.#unlessDamaged(() => this.#page({ lte: keyOf(revision), reverse: true }));
+    const page = await this.#unlessDamaged(() => this.#lastPage({ lte: keyOf(revision) }));
     // It is damaged, or was deleted meanwhile. In the second case, it is before the start and is not copied.
     if (!page || !isWanted(page)) {
       this.#damagedRevision = revision;
