@@ -53,6 +53,29 @@ describeInBrowser('the timeline', () => {
     expect(await page.locator('.change-details').count()).toBe(1);
   });
 
+  it('shows the changes between two times', async () => {
+    await using registry = await startWith([instanceOf('early', 1)]);
+    for (const name of ['wanted', 'late']) {
+      await registry.advance(600_000);
+      await registry.register(instanceOf(name, 1));
+    }
+    const { changes } = (await (await fetch(`${registry.url}/v1/history?service=wanted`)).json()) as HistoryPage;
+    const after = (minutes: number) => new Date(Date.parse(changes[0]?.at ?? '') + minutes * 60_000);
+    await using page = await openUi(registry.url, { path: `/timeline?since=${after(-5).toISOString()}` });
+    const rows = () => page.locator('.change').allTextContents();
+    await expect.poll(rows).toEqual([expect.stringContaining('late'), expect.stringContaining('wanted')]);
+    // The fields have the time zone of the browser.
+    const local = (time: Date) =>
+      page.evaluate((ms) => new Date(ms).toLocaleString('sv').slice(0, 16).replace(' ', 'T'), +time);
+    expect(await page.getByLabel('From', { exact: true }).inputValue()).toBe(await local(after(-5)));
+    await page.getByLabel('Until').fill(await local(after(5)));
+    await expect.poll(rows).toEqual([expect.stringContaining('wanted')]);
+    await page.getByRole('heading', { name: 'Changes at the chosen times' }).waitFor();
+    await expectAccessible(page);
+    await page.getByLabel('Until').fill(await local(after(-2)));
+    await page.getByText('No matching changes at these times in the last').waitFor();
+  });
+
   let registry: TestRegistry;
   let client: ManifestClient;
   const history = async (query = '') => {

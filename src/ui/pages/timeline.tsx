@@ -48,16 +48,21 @@ function Latest({ query }: { readonly query: Query }) {
   }
   const { change: shown } = pointed.key === view.key ? pointed : first.current;
   const page = view.value;
-  const headline = page && (
-    <>
-      {/* With an empty text between them, screen readers would join the words around the space. */}
-      {counted(page.total, 'change') + subjectOf(query)}{' '}
-      <span class="soft">
-        in <Since time={page.begins_at} />
-        {page.failures > 0 && `, ${counted(page.failures, 'failure')}`}
-      </span>
-    </>
-  );
+  // The total has only the latest changes, and the chosen times can be before those.
+  const headline =
+    page &&
+    (hasTimes(query) ? (
+      `Changes${subjectOf(query)} at the chosen times`
+    ) : (
+      <>
+        {/* With an empty text between them, screen readers would join the words around the space. */}
+        {counted(page.total, 'change') + subjectOf(query)}{' '}
+        <span class="soft">
+          in <Since time={page.begins_at} />
+          {page.failures > 0 && `, ${counted(page.failures, 'failure')}`}
+        </span>
+      </>
+    ));
   return (
     <Changes headline={headline} view={view} error={view.error} query={query} revision={null}>
       <div class="columns">
@@ -80,6 +85,10 @@ function Latest({ query }: { readonly query: Query }) {
       </div>
     </Changes>
   );
+}
+
+function hasTimes({ since, until }: Query): boolean {
+  return Boolean(since || until);
 }
 
 /** The filters that links set, and for which the page has no field. */
@@ -162,7 +171,9 @@ function Changes({ headline, view, error, at, query, revision, children }: Chang
   const isLoaded = headline !== null && page !== null;
   // For screen readers. They would read the headline again with each new change.
   const found = useRef({ key: view.key, text: '' });
-  if (page && view.key !== found.current.key) found.current = { key: view.key, text: counted(page.total, 'change') };
+  if (page && view.key !== found.current.key) {
+    found.current = { key: view.key, text: counted(hasTimes(query) ? page.changes.length : page.total, 'change') };
+  }
   return (
     <>
       {isLoaded ? (
@@ -224,7 +235,7 @@ function Older({ page, isHeld = false, query }: OlderProps) {
       {/* The registry searches only a part of the older changes for each page, and its history can be short. */}
       {changes.length === 0 && (
         <span class="soft">
-          No matching changes in the last <Since time={searched_back_to} />.{' '}
+          No matching changes {hasTimes(query) && 'at these times '}in the last <Since time={searched_back_to} />.{' '}
         </span>
       )}
       {next !== null && (

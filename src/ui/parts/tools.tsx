@@ -65,6 +65,29 @@ export function TextFilter({ title, value = '', onChange, isLowerCase }: TextFil
   );
 }
 
+/** `value` is a time of the API. The field shows it in the time zone of the browser. */
+export function TimeFilter({ title, value = '', onChange }: Omit<TextFilterProps, 'isLowerCase'>) {
+  const field = useRef<HTMLInputElement>(null);
+  const timeIn = (input: HTMLInputElement) => new Date(input.value).toJSON() ?? '';
+  // Only if something else changes the filter: a new value would clear a time that is half typed.
+  useLayoutEffect(() => {
+    if (!field.current || timeIn(field.current) === value) return;
+    const time = new Date(value);
+    field.current.value = new Date(+time - time.getTimezoneOffset() * 60_000).toJSON()?.slice(0, 16) ?? '';
+  }, [value]);
+  return (
+    <label class="time-filter">
+      <span class="soft">{title}</span>
+      <input
+        ref={field}
+        type="datetime-local"
+        max="9999-12-31T23:59"
+        onInput={({ currentTarget }) => onChange(timeIn(currentTarget))}
+      />
+    </label>
+  );
+}
+
 interface ChoiceProps {
   readonly title: string;
   readonly value: string | undefined;

@@ -1,19 +1,31 @@
 import type { HistoryQuery } from '../../registry/history.ts';
 import type { ChangeType, QueryableStatus } from '../../registry/records.ts';
-import { Choice, environments, NameFilter } from '../parts/tools.tsx';
+import { Choice, environments, NameFilter, TimeFilter } from '../parts/tools.tsx';
 import { linkTo, type Route, replaceRoute } from '../route.ts';
 
 type Query = Route['query'];
 
 /** The filters of `GET /v1/history` that the URL of the page can have, by the same names. */
-const filters = ['name', 'service', 'instance_id', 'type', 'status', 'environment', 'owner', 'region', 'tag'] as const;
+const filters = [
+  'name',
+  'service',
+  'instance_id',
+  'type',
+  'status',
+  'environment',
+  'owner',
+  'region',
+  'tag',
+  'since',
+  'until',
+] as const;
 
 export function filtersOf(query: Query): Query {
   return Object.fromEntries(filters.flatMap((filter) => (query[filter] ? [[filter, query[filter]]] : [])));
 }
 
 export function historyFilter(query: Query): HistoryQuery {
-  const { name, service, instance_id, type, status, environment, owner, region, tag } = query;
+  const { name, service, instance_id, type, status, environment, owner, region, tag, since, until } = query;
   return {
     name,
     services: service ? [service] : undefined,
@@ -23,6 +35,8 @@ export function historyFilter(query: Query): HistoryQuery {
     environment,
     metadata: owner || region ? { ...(owner && { owner }), ...(region && { region }) } : undefined,
     tags: tag ? [tag] : undefined,
+    since: since || undefined,
+    until: until || undefined,
   };
 }
 
@@ -64,6 +78,8 @@ export function Filters({ query, revision }: FiltersProps) {
       {select('type', 'Change', types)}
       {select('status', 'Status', statuses)}
       {select('environment', 'Environment', environments)}
+      <TimeFilter title="From" value={query.since} onChange={(time) => change('since', time)} />
+      <TimeFilter title="Until" value={query.until} onChange={(time) => change('until', time)} />
       {Object.keys(used).length > 0 && (
         <a class="action" href={linkTo('timeline', revision)}>
           Show all
