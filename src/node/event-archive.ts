@@ -29,6 +29,8 @@ const maxWaitingBytes = 16 * 1024 ** 2;
 const deleteOldEvery = 60;
 /** Copying ends at this share of the allowed size. Otherwise, it would bring back what was deleted to make room. */
 const copiedShare = 0.8;
+/** The second message is that for a table that was cut short. */
+const damagedTable = /^Corruption|\.ldb: Invalid argument/;
 
 type Database = Level<string, Buffer>;
 /** What LevelDB can do in Node, and not in browsers. */
@@ -319,7 +321,7 @@ export class EventArchive {
           'the history cannot be stored; solve the problem and restart this member soon, or its history begins anew',
         );
         // LevelDB opens a database with a damaged table, and would fail again after each restart.
-        if ((error as { code?: string }).code === 'LEVEL_CORRUPTION') await this.#discardDatabase?.().catch(() => {});
+        if (damagedTable.test(this.#failure)) await this.#discardDatabase?.().catch(() => {});
       }
     });
     return this.#turn;

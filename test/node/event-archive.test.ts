@@ -268,7 +268,10 @@ test('a damaged page is not returned, and a damaged end begins the archive anew'
   expect(await readAll(1)).toEqual(events(1, 5));
 });
 
-test('a database that LevelDB finds damaged is replaced at the next start', async () => {
+test.each<[string, string, (table: Buffer) => Buffer]>([
+  ['an altered', 'Corruption', (table) => table.fill(0, table.length >> 1, (table.length >> 1) + 512)],
+  ['a truncated', 'Invalid argument', (table) => table.subarray(0, 1_000)],
+])('a database with %s table is replaced at the next start', async (_how, failure, damage) => {
   const files = new DiskFiles(join(directory, 'data'));
   const start = async () => {
     await files.unlock();
@@ -287,15 +290,14 @@ test('a database that LevelDB finds damaged is replaced at the next start', asyn
   await start();
   const folder = join(directory, 'data/history');
   const table = join(folder, readdirSync(folder).find((name) => name.endsWith('.ldb')) ?? '');
-  const bytes = readFileSync(table);
-  writeFileSync(table, bytes.fill(0, bytes.length >> 1, (bytes.length >> 1) + 512));
+  writeFileSync(table, damage(readFileSync(table)));
   await start();
   // A compaction finds the damage. From then on, LevelDB refuses all writes.
   await files.database.del('0000000000000002');
   await (files.database as unknown as { compactRange(from: string, to: string): Promise<void> }).compactRange('', 'z');
   add(1_001, 1_005);
   await archive.store();
-  expect(archive.failure).toContain('Corruption');
+  expect(archive.failure).toContain(failure);
   await start();
   expect(await files.database.keys().all()).toEqual([]);
   await archive.close();
