@@ -262,8 +262,9 @@ export class EventArchive {
       const sizeBytes = await this.#sizeOf(database);
       if (allowedBytes <= 0 || !fits()) return;
       if (last.revision > this.#startRevision) return this.#repair(database, events, last.revision);
-      this.#isComplete = sizeBytes > copiedShare * allowedBytes || last.atMs < this.#keptMs;
-      if (this.#isComplete) return;
+      this.#isComplete = sizeBytes > copiedShare * this.#limits.maxBytes || last.atMs < this.#keptMs;
+      // The disk can have more space later.
+      if (this.#isComplete || sizeBytes > copiedShare * allowedBytes) return;
       await database.batch(puts);
       if (!fits()) return;
       this.#startRevision = first.revision - 1;
@@ -350,12 +351,17 @@ export class EventArchive {
   async #limitSize(database: Database, allowedBytes: number): Promise<void> {
     if ((await this.#sizeOf(database)) <= allowedBytes) return;
     // LevelDB frees the space when it compacts, so it is worth doing for more than a page.
-    const kept = this.#oldestTenth;
+    const [start, kept] = [this.#startRevision, this.#oldestTenth];
     for (const key of [keyOf, indexKeyOf]) {
       await database.clear({ gte: key(0), lt: key(kept) });
       await (database as unknown as SizedDatabase).compactRange(key(0), key(kept));
     }
     this.#beginWith(await this.#firstPage());
+    if (allowedBytes === this.#limits.maxBytes || this.#startRevision === start) return;
+    this.#isComplete = false;
+    this.#logger.warn(
+      'deleted the oldest changes of the history: the disk has too little free space; free some, or lower history-max-bytes',
+    );
   }
 
   #beginWith([first]: Events): void {

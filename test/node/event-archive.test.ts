@@ -178,6 +178,20 @@ test.each<[string, Partial<ArchiveLimits>]>([
   expect(archive.startRevision).toBe(3_800);
 });
 
+test('events that are deleted for lack of disk space are reported, and copied when there is space again', async () => {
+  add(1, 1_000);
+  await archive.close();
+  let freeBytes = reservedDiskBytes + 100;
+  await restart({ freeBytes: async () => freeBytes });
+  await archive.store();
+  await archive.prepend(events(1, 100));
+  expect([archive.startRevision, archive.missingRevision]).toEqual([100, 100]);
+  expect(logged.join()).toContain('the disk has too little free space');
+  freeBytes = 1024 ** 3;
+  await archive.prepend(events(1, 100));
+  expect(await readAll(1)).toEqual(events(1, 1_000));
+});
+
 test('events wait while the disk is full, and are stored when there is space again', async () => {
   add(1, 150);
   await archive.close();
