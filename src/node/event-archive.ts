@@ -444,7 +444,9 @@ export class EventArchive {
       if (earlier.length === 0) break;
       events = [...earlier, ...events];
     }
-    return pagesOf(events.slice(-eventsPerPage)).at(-1) ?? null;
+    // Divided from the end: otherwise, the last page is what remains, often a single event.
+    const [page] = pagesOf(events.slice(-eventsPerPage).reverse());
+    return page ? [...page].reverse() : null;
   }
 
   async #read(revision: number): Promise<Events | null> {

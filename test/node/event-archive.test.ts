@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { Level } from 'level';
 import { pino } from 'pino';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { maxPageBytes } from '../../src/node/archive-pages.ts';
+import { maxPageBytes, memoryOfEvents } from '../../src/node/archive-pages.ts';
 import { type ArchiveLimits, EventArchive, reservedDiskBytes } from '../../src/node/event-archive.ts';
 import type { RegistryEvent } from '../../src/registry/machine.ts';
 import { DiskFiles } from '../../src/storage/files.ts';
@@ -316,6 +316,27 @@ test.each<[string, string, (table: Buffer) => Buffer]>([
   expect(await files.database.keys().all()).toEqual([]);
   await archive.close();
   await files.unlock();
+});
+
+// Members copied one or two changes per request.
+test('another member gets a full page, also if 100 events are a little too large for one', async () => {
+  const instance = {
+    ...listed('billing', 'i', 1),
+    registration: registration('billing', 'i', { text: 'x'.repeat(2_000) }),
+  };
+  const large = (revision: number): RegistryEvent => ({
+    type: 'registered',
+    instance,
+    previous: null,
+    revision,
+    atMs: 1,
+  });
+  const fitting = Math.floor(maxPageBytes / memoryOfEvents([large(1)]));
+  expect(fitting).toBeLessThan(100);
+  for (let revision = 1; revision <= fitting + 1; revision++) archive.add(large(revision));
+  await archive.store();
+  const page = await archive.pageUpTo(fitting + 1, 'member b');
+  expect(page?.map(({ revision }) => revision)).toEqual(Array.from({ length: fitting }, (_, at) => at + 2));
 });
 
 test('a database that fails ends the archive and nothing else', async () => {
