@@ -373,12 +373,16 @@ export class EventArchive {
 
   /** Deletes damaged pages before it. They are copied again like other earlier events. */
   async #firstPage(): Promise<Events> {
+    // A damaged key need not be text.
+    const asBytes = { keyEncoding: 'buffer' };
     for (;;) {
-      const [found] = (await this.#database?.iterator({ gte: keyOf(0), limit: 1 }).all()) ?? [];
+      const range = { ...asBytes, gte: Buffer.from(keyOf(0)), limit: 1 };
+      const [found] = (await this.#database?.iterator(range).all()) ?? [];
       if (!found) return [];
       const page = await this.#unlessDamaged(async () => decodeEvents(unsealed(found[1]).toString()));
-      if (page) return page;
-      await this.#database?.del(found[0]);
+      // The checksum does not cover the key, and pages are deleted by the key that they should have.
+      if (page && found[0].toString() === keyOf(page[0]?.revision ?? 0)) return page;
+      await this.#database?.del(found[0], asBytes);
       this.#isComplete = false;
     }
   }

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { Level } from 'level';
 import { pino } from 'pino';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { maxPageBytes, memoryOfEvents } from '../../src/node/archive-pages.ts';
+import { keyOf, maxPageBytes, memoryOfEvents } from '../../src/node/archive-pages.ts';
 import { type ArchiveLimits, EventArchive, reservedDiskBytes } from '../../src/node/event-archive.ts';
 import type { RegistryEvent } from '../../src/registry/machine.ts';
 import { DiskFiles } from '../../src/storage/files.ts';
@@ -155,6 +155,22 @@ test('events that are too old are deleted, but not all at once: the clock can be
   expect([archive.startRevision, archive.startMs]).toEqual([700, 701 * minutes]);
   expect(await archive.around(700)).toBeNull();
   expect(await readAll(701)).toEqual(events(701, 1_010));
+});
+
+// Such a page was found again and again. Each snapshot waits for the archive, so the member took no more.
+test.each([
+  ['another revision', 0x33],
+  ['no text', 0xb1],
+])('the oldest page is deleted if its key is damaged and is %s', async (_what, lastByte) => {
+  add(1, 300);
+  await archive.store();
+  const key = Buffer.from(keyOf(1)).fill(lastByte, 15);
+  await database.put(key, await database.get(keyOf(1)), { keyEncoding: 'buffer' });
+  await database.del(keyOf(1));
+  await restart({ maxAgeMs: 150 * minutes });
+  await archive.store();
+  expect(archive.startRevision).toBe(100);
+  expect(await readAll(101)).toEqual(events(101, 300));
 });
 
 test.each<[string, Partial<ArchiveLimits>]>([
