@@ -2,6 +2,7 @@ import { close, constants, fdatasync, fsync, open, read, readdir, readFile, rena
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { Level } from 'level';
+import { findDamagedTable } from './leveldb-tables.ts';
 import { makeDirectory } from './make-directory.ts';
 import { StorageLockedError } from './storage.ts';
 
@@ -161,6 +162,9 @@ export class DiskFiles implements Files {
   /** Node has no file locks. LevelDB has one that ends with its process, so it protects the whole directory. */
   async #openDatabase(isRetry = false): Promise<Level<string, Buffer>> {
     const folder = this.#at(databaseFolder);
+    const damagedTable = await findDamagedTable(folder);
+    // Nothing is deleted yet: another process may have the lock.
+    if (damagedTable) await this.discardDatabase();
     const database = new Level<string, Buffer>(folder, { valueEncoding: 'buffer' });
     try {
       await database.open();
@@ -173,7 +177,7 @@ export class DiskFiles implements Files {
       if (isRetry || !(isDamaged || isDiskFull)) throw error;
       // The history begins anew: it is worth less than a member that runs. The locked file stays: another process may be waiting for it.
       for (const name of await this.list(databaseFolder)) if (name !== 'LOCK') await fs.rm(join(folder, name));
-      this.#onHistoryDeleted?.(message);
+      this.#onHistoryDeleted?.(damagedTable ? `${damagedTable} is damaged` : message);
       return this.#openDatabase(true);
     }
   }

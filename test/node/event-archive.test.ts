@@ -301,7 +301,7 @@ test('a damaged page is not returned, and a damaged end begins the archive anew'
 test.each<[string, string, (table: Buffer) => Buffer]>([
   ['an altered', 'Corruption', (table) => table.fill(0, table.length >> 1, (table.length >> 1) + 512)],
   ['a truncated', 'Invalid argument', (table) => table.subarray(0, 1_000)],
-])('a database with %s table is replaced at the next start', async (_how, failure, damage) => {
+])('a database with %s table is replaced at the next start', async (how, failure, damage) => {
   const files = new DiskFiles(join(directory, 'data'));
   const start = async () => {
     await files.unlock();
@@ -321,7 +321,8 @@ test.each<[string, string, (table: Buffer) => Buffer]>([
   const folder = join(directory, 'data/history');
   const table = join(folder, readdirSync(folder).find((name) => name.endsWith('.ldb')) ?? '');
   writeFileSync(table, damage(readFileSync(table)));
-  await start();
+  // A start would find the altered table. Without one, the truncated table would end this process.
+  if (how === 'a truncated') await start();
   // A compaction finds the damage. From then on, LevelDB refuses all writes.
   await files.database.del('0000000000000002');
   await (files.database as unknown as { compactRange(from: string, to: string): Promise<void> }).compactRange('', 'z');

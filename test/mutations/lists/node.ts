@@ -194,6 +194,14 @@ export const memberMutations: readonly Mutation[] = [
     caughtBy: [{ test: 'test/node/history-copier.test.ts' }],
   },
   {
+    problem: null,
+    title: 'LevelDB is opened with a damaged table',
+    file: 'src/storage/files.ts',
+    search: 'if (damagedTable) await this.discardDatabase();',
+    replacement: '',
+    caughtBy: [{ test: 'test/storage/leveldb-tables.test.ts', named: 'begins anew' }],
+  },
+  {
     problem: 34,
     title: 'The late rejection of an earlier attempt ends the next one',
     file: 'src/node/pending-calls.ts',
