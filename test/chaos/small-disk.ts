@@ -26,7 +26,7 @@ export class SmallDisk {
 
   /** Takes what is left of the space. */
   fill(): void {
-    const file = openSync(this.#ballast, 'w');
+    const file = openSync(this.#ballast, 'a');
     try {
       // To the last byte: by pieces, then by ever smaller ones.
       for (let bytes = pieceBytes; bytes >= 1; ) {

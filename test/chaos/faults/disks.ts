@@ -1,3 +1,4 @@
+import { call } from '../../process/rest.ts';
 import type { ChaosCluster } from '../chaos-cluster.ts';
 import { type ActiveFault, type Fault, fault, nameOf, type Scene } from '../fault.ts';
 import type { SmallDisk } from '../small-disk.ts';
@@ -15,8 +16,13 @@ async function fullDisk(scene: Scene): Promise<ActiveFault> {
   const { cluster } = scene;
   const member = cluster.smallDiskMember;
   const disk = smallDiskOf(cluster);
-  disk.fill();
-  await endsByItself(scene, member, /disk .*full/i);
+  const url = cluster.processes.url(member);
+  await endsByItself(scene, member, /disk .*full/i, async () => {
+    // The member frees space by deleting its history, and its log is preallocated. Only the next snapshot
+    // needs space, so write entries that change nothing until one is due.
+    disk.fill();
+    await Promise.allSettled(Array.from({ length: 50 }, () => call(url, 'DELETE', '/v1/services/nobody/none')));
+  });
   return {
     what: `${nameOf(member)}, until its last byte`,
     heal: async () => {

@@ -4,8 +4,13 @@ import { nameOf, type Scene } from '../fault.ts';
 const patienceMs = 60_000;
 
 /** Waits until a running member has ended with an error and a word about it. @throws when it goes on */
-export async function endsByItself({ cluster, traffic }: Scene, member: number, words: RegExp): Promise<void> {
-  await waitFor(() => (cluster.processes.isRunning(member) ? undefined : true), {
+export async function endsByItself(
+  { cluster, traffic }: Scene,
+  member: number,
+  words: RegExp,
+  meanwhile = async (): Promise<void> => {},
+): Promise<void> {
+  await waitFor(() => (cluster.processes.isRunning(member) ? meanwhile().then(() => undefined) : true), {
     timeoutMs: patienceMs,
     what: `${nameOf(member)} to end by itself with ${words}`,
   });
