@@ -46,6 +46,8 @@ def main() -> None:
                         problems.append(f"{name}: {instance_id} is still listed")
                 except ManifestError as error:
                     problems.append(f"{name}: {error!r}")
+                    # The instance may still be registered. Under the same name, every later read would look wrong.
+                    name = f"caller-{number}-{calls[number]}"
 
     threads = [threading.Thread(target=keep_calling, args=(number,)) for number in range(THREADS)]
     for thread in threads:
