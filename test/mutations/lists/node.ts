@@ -291,7 +291,7 @@ export const memberMutations: readonly Mutation[] = [
     replacement: '',
     caughtBy: [
       { test: 'test/node/watch-hub.test.ts', named: 'lost watch event' },
-      { simulatorSeeds: 30, from: 160, world: 'faults' },
+      { simulatorSeeds: 30, world: 'faults' },
     ],
   },
   {
