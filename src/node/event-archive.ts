@@ -291,6 +291,8 @@ export class EventArchive {
     if (freeBytes > 0 && this.#isOutdated) {
       this.#isOutdated = false;
       await database.clear();
+      // Otherwise, deleted events count in the size, and leave no room for a copy.
+      await (database as unknown as SizedDatabase).compactRange('', keyOf(Number.MAX_SAFE_INTEGER));
     }
     return Math.min(this.#limits.maxBytes, freeBytes);
   }

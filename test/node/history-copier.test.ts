@@ -1,3 +1,4 @@
+import { randomBytes } from 'node:crypto';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -104,6 +105,17 @@ test('no events are copied into an archive that is almost as large as it may be'
   size.mockResolvedValue(0.9 * 1024 ** 3);
   await own.archive.prepend(events(801, 900));
   expect([own.archive.startRevision, own.archive.missingRevision]).toEqual([900, null]);
+});
+
+test('deleted events take no space, so a member with a full history copies it after a snapshot', async () => {
+  const own = await member(0, { maxBytes: 1_000_000 });
+  await own.database.put('0000000000000002', randomBytes(850_000));
+  // Only tables count.
+  await (own.database as unknown as { compactRange(from: string, to: string): Promise<void> }).compactRange('0', '9');
+  own.archive.continueFrom({ revision: 2_000, wallMs: 2_000 * minutes });
+  await own.archive.store();
+  await own.archive.prepend(events(1_901, 2_000));
+  expect([own.archive.startRevision, own.archive.missingRevision]).toEqual([1_900, 1_900]);
 });
 
 test('no events are copied to a full disk', async () => {
