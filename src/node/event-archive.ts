@@ -194,6 +194,10 @@ export class EventArchive {
       // The other members may not have noticed it yet.
       this.#isComplete = true;
     }
+    // The archive is from a cluster with greater revisions. If only a clock was wrong, the log has all its events.
+    if (event.revision <= this.#startRevision && event.atMs > this.#lastMs) {
+      this.#beginAnew({ revision: event.revision - 1, wallMs: event.atMs });
+    }
     if (event.revision <= this.lastRevision || !this.#database) return;
     this.#waiting.push(event);
     this.#lastMs = event.atMs;

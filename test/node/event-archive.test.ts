@@ -113,6 +113,22 @@ test('the archive begins anew where it has other events than the log, which an o
   expect(await readAll(111)).toEqual(others.slice(10));
 });
 
+test('the archive begins anew if it is from another cluster with greater revisions', async () => {
+  archive.continueFrom({ revision: 1_000, wallMs: 1_000 * minutes });
+  add(1_001, 1_010);
+  await archive.close();
+  await restart();
+  archive.continueFrom({ revision: 100, wallMs: 100 * minutes });
+  // An earlier event can be one that the log repeats after a restart.
+  add(101, 101);
+  expect(archive.lastRevision).toBe(1_010);
+  const later = events(102, 120).map((each) => ({ ...each, atMs: each.atMs + 2_000 * minutes }));
+  for (const each of later) archive.add(each);
+  await archive.store();
+  expect(archive.missingRevision).toBe(101);
+  expect(await readAll(102)).toEqual(later);
+});
+
 test('pages of long registrations are shorter, so that reading them takes little memory (flood of updates)', async () => {
   const metadata = { list: Array(3_000).fill({}) };
   const instance = { ...listed('billing', 'i', 1), registration: { ...registration('billing', 'i'), metadata } };
