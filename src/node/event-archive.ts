@@ -201,13 +201,17 @@ export class EventArchive {
     if (event.revision <= this.lastRevision || !this.#database) return;
     this.#waiting.push(event);
     this.#lastMs = event.atMs;
-    this.#timer ??= setTimeout(() => void this.store(), storeEveryMs).unref();
+    this.#storeSoon();
     const wasFull = this.isFull;
     this.#replacedBytes += memoryReplacedBy(event);
     if (wasFull || !this.isFull) return;
     void this.store();
     clearTimeout(this.#fullTimer);
     this.#fullTimer = setTimeout(() => this.isFull && this.#dropWaiting(), this.#limits.mostFullMs).unref();
+  }
+
+  #storeSoon(): void {
+    this.#timer ??= setTimeout(() => void this.store(), storeEveryMs).unref();
   }
 
   /** @param sync the events so far survive a power failure when it resolves */
@@ -363,7 +367,10 @@ export class EventArchive {
       await (database as unknown as SizedDatabase).compactRange(key(0), key(kept));
     }
     this.#beginWith(await this.#firstPage());
-    if (allowedBytes === this.#limits.maxBytes || this.#startRevision === start) return;
+    if (this.#startRevision === start) return;
+    // A tenth may not be enough, and a quiet registry has no other reason for the next round.
+    this.#storeSoon();
+    if (allowedBytes === this.#limits.maxBytes) return;
     this.#isComplete = false;
     this.#logger.warn(
       'deleted the oldest changes of the history: the disk has too little free space; free some, or lower history-max-bytes',

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Level } from 'level';
 import { pino } from 'pino';
-import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { keyOf, maxPageBytes, memoryOfEvents } from '../../src/node/archive-pages.ts';
 import { type ArchiveLimits, EventArchive, reservedDiskBytes } from '../../src/node/event-archive.ts';
 import type { RegistryEvent } from '../../src/registry/machine.ts';
@@ -199,6 +199,8 @@ test.each<[string, Partial<ArchiveLimits>]>([
   await (database as unknown as { compactRange(from: string, to: string): Promise<void> }).compactRange('0', '9');
   await archive.close();
   await restart(limits);
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
+  onTestFinished(() => void vi.useRealTimers());
   add(20_001, 20_001);
   await archive.store();
   expect(archive.startRevision).toBe(2_000);
@@ -208,6 +210,8 @@ test.each<[string, Partial<ArchiveLimits>]>([
   add(20_002, 20_002);
   await archive.store();
   expect(archive.startRevision).toBe(3_800);
+  // A quiet registry continues, too. Each attempt of `waitFor` advances the timers.
+  await vi.waitFor(() => expect(archive.startRevision).toBeGreaterThan(6_000), { timeout: 10_000 });
 });
 
 test('events that are deleted for lack of disk space are reported, and copied when there is space again', async () => {
