@@ -1,3 +1,4 @@
+import type { Level } from 'level';
 import { checksum } from '../codec/checksum.ts';
 import { encodeIndexRow } from '../registry/event-index.ts';
 import { encodeEvents } from '../registry/event-page.ts';
@@ -10,6 +11,17 @@ export const eventsPerPage = 100;
 export const maxPageBytes = 256 * 1024;
 
 export type Events = readonly RegistryEvent[];
+
+export type Database = Level<string, Buffer>;
+
+/** What LevelDB can do in Node, and not in browsers. */
+interface SizedDatabase {
+  readonly location: string;
+  approximateSize(from: string, to: string): Promise<number>;
+  compactRange(from: string, to: string): Promise<void>;
+}
+
+export const sized = (database: Database) => database as unknown as SizedDatabase;
 
 /** In the order of the revisions. */
 export const keyOf = (revision: number) => String(revision).padStart(16, '0');
@@ -43,6 +55,14 @@ export function putsOf(page: Events) {
 /** Deletes the page that begins with the first of these events. */
 export function deletionsOf([first]: Events) {
   return [keyOf, indexKeyOf].map((key) => ({ type: 'del', key: key(first?.revision ?? 0) }) as const);
+}
+
+/** Deletes the pages that begin before a revision, and frees their space. */
+export async function deleteBefore(database: Database, revision: number): Promise<void> {
+  for (const key of [keyOf, indexKeyOf]) {
+    await database.clear({ gte: key(0), lt: key(revision) });
+    await sized(database).compactRange(key(0), key(revision));
+  }
 }
 
 /** Estimated heap of events that were read from the archive. */

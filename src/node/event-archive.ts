@@ -1,4 +1,3 @@
-import type { Level } from 'level';
 import type { Logger } from 'pino';
 import { type HistoryStart, memoryReplacedBy } from '../registry/event-history.ts';
 import { decodeIndexRow, type IndexRow } from '../registry/event-index.ts';
@@ -6,6 +5,8 @@ import { decodeEvents } from '../registry/event-page.ts';
 import type { RegistryEvent } from '../registry/machine.ts';
 import { freeBytesIn } from '../storage/free-space.ts';
 import {
+  type Database,
+  deleteBefore,
   deletionsOf,
   type Events,
   eventsPerPage,
@@ -15,6 +16,7 @@ import {
   memoryOfEvents,
   pagesOf,
   putsOf,
+  sized,
   unsealed,
 } from './archive-pages.ts';
 import { processBudget } from './memory-budget.ts';
@@ -31,14 +33,6 @@ const deleteOldEvery = 60;
 const copiedShare = 0.8;
 /** The second message is that for a table that was cut short. */
 const damagedTable = /^Corruption|\.ldb: Invalid argument/;
-
-type Database = Level<string, Buffer>;
-/** What LevelDB can do in Node, and not in browsers. */
-interface SizedDatabase {
-  readonly location: string;
-  approximateSize(from: string, to: string): Promise<number>;
-  compactRange(from: string, to: string): Promise<void>;
-}
 
 export interface ArchiveLimits {
   readonly maxAgeMs: number;
@@ -294,19 +288,18 @@ export class EventArchive {
 
   /** Deletes outdated events, unless the disk is full. @returns the size that the archive may have */
   async #prepare(database: Database): Promise<number> {
-    const { location } = database as unknown as SizedDatabase;
-    const freeBytes = (await this.#limits.freeBytes(location)) - reservedDiskBytes;
+    const freeBytes = (await this.#limits.freeBytes(sized(database).location)) - reservedDiskBytes;
     if (freeBytes > 0 && this.#isOutdated) {
       this.#isOutdated = false;
       await database.clear();
       // Otherwise, deleted events count in the size, and leave no room for a copy.
-      await (database as unknown as SizedDatabase).compactRange('', keyOf(Number.MAX_SAFE_INTEGER));
+      await sized(database).compactRange('', keyOf(Number.MAX_SAFE_INTEGER));
     }
     return Math.min(this.#limits.maxBytes, freeBytes);
   }
 
   #sizeOf(database: Database): Promise<number> {
-    return (database as unknown as SizedDatabase).approximateSize('', keyOf(this.#storedRevision));
+    return sized(database).approximateSize('', keyOf(this.#storedRevision));
   }
 
   /** Needs no message: the advice of the member says that its disk is almost full. */
@@ -360,12 +353,12 @@ export class EventArchive {
 
   async #limitSize(database: Database, allowedBytes: number): Promise<void> {
     if ((await this.#sizeOf(database)) <= allowedBytes) return;
+    // Pages that were deleted for their age still count.
+    await deleteBefore(database, this.#startRevision);
+    if ((await this.#sizeOf(database)) <= allowedBytes) return;
     // LevelDB frees the space when it compacts, so it is worth doing for more than a page.
     const [start, kept] = [this.#startRevision, this.#oldestTenth];
-    for (const key of [keyOf, indexKeyOf]) {
-      await database.clear({ gte: key(0), lt: key(kept) });
-      await (database as unknown as SizedDatabase).compactRange(key(0), key(kept));
-    }
+    await deleteBefore(database, kept);
     this.#beginWith(await this.#firstPage());
     if (this.#startRevision === start) return;
     // A tenth may not be enough, and a quiet registry has no other reason for the next round.

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { Level } from 'level';
 import { pino } from 'pino';
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
-import { keyOf, maxPageBytes, memoryOfEvents } from '../../src/node/archive-pages.ts';
+import { keyOf, maxPageBytes, memoryOfEvents, sized } from '../../src/node/archive-pages.ts';
 import { type ArchiveLimits, EventArchive, reservedDiskBytes } from '../../src/node/event-archive.ts';
 import type { RegistryEvent } from '../../src/registry/machine.ts';
 import { DiskFiles } from '../../src/storage/files.ts';
@@ -196,7 +196,7 @@ test.each<[string, Partial<ArchiveLimits>]>([
   add(1, 20_000);
   await archive.store();
   // So that everything counts.
-  await (database as unknown as { compactRange(from: string, to: string): Promise<void> }).compactRange('0', '9');
+  await sized(database).compactRange('0', '9');
   await archive.close();
   await restart(limits);
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
@@ -212,6 +212,18 @@ test.each<[string, Partial<ArchiveLimits>]>([
   expect(archive.startRevision).toBe(3_800);
   // A quiet registry continues, too. Each attempt of `waitFor` advances the timers.
   await vi.waitFor(() => expect(archive.startRevision).toBeGreaterThan(6_000), { timeout: 10_000 });
+});
+
+test('events that were deleted for their age take no space from the others', async () => {
+  add(1, 20_000);
+  await archive.store();
+  // Only tables count.
+  await sized(database).compactRange('0', '9');
+  const maxBytes = 0.97 * (await sized(database).approximateSize('', '9'));
+  await archive.close();
+  await restart({ maxAgeMs: 18_950 * minutes, maxBytes });
+  await archive.store();
+  expect(archive.startRevision).toBe(1_000);
 });
 
 test('events that are deleted for lack of disk space are reported, and copied when there is space again', async () => {

@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { Level } from 'level';
 import { pino } from 'pino';
 import { expect, onTestFinished, test, vi } from 'vitest';
+import { sized } from '../../src/node/archive-pages.ts';
 import { type ArchiveLimits, EventArchive, reservedDiskBytes } from '../../src/node/event-archive.ts';
 import { askNextMemberMs, HistoryCopier } from '../../src/node/history-copier.ts';
 import { encodeEvents } from '../../src/registry/event-page.ts';
@@ -111,7 +112,7 @@ test('deleted events take no space, so a member with a full history copies it af
   const own = await member(0, { maxBytes: 1_000_000 });
   await own.database.put('0000000000000002', randomBytes(850_000));
   // Only tables count.
-  await (own.database as unknown as { compactRange(from: string, to: string): Promise<void> }).compactRange('0', '9');
+  await sized(own.database).compactRange('0', '9');
   own.archive.continueFrom({ revision: 2_000, wallMs: 2_000 * minutes });
   await own.archive.store();
   await own.archive.prepend(events(1_901, 2_000));
