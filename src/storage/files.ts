@@ -176,7 +176,9 @@ export class DiskFiles implements Files {
       const isDiskFull = /No space left/.test(message);
       if (isRetry || !(isDamaged || isDiskFull)) throw error;
       // The history begins anew: it is worth less than a member that runs. The locked file stays: another process may be waiting for it.
-      for (const name of await this.list(databaseFolder)) if (name !== 'LOCK') await fs.rm(join(folder, name));
+      for (const entry of await fs.readdir(folder, { withFileTypes: true })) {
+        if (entry.name !== 'LOCK' && !entry.isDirectory()) await fs.rm(join(folder, entry.name));
+      }
       this.#onHistoryDeleted?.(damagedTable ? `${damagedTable} is damaged` : message);
       return this.#openDatabase(true);
     }

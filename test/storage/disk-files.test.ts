@@ -99,6 +99,8 @@ test.each([
   await files.database.put('1', Buffer.from('event'));
   await files.unlock();
   damage(join(root, 'data/history'));
+  // As on a file system of its own.
+  mkdirSync(join(root, 'data/history/lost+found'));
   const reasons: string[] = [];
   files = new DiskFiles(join(root, 'data'), (reason) => reasons.push(reason));
   await files.lock([]);
