@@ -71,6 +71,7 @@ describeInBrowser('the timeline', () => {
     await page.getByLabel('Until').fill(await local(after(5)));
     await expect.poll(rows).toEqual([expect.stringContaining('wanted')]);
     await page.getByRole('heading', { name: 'Changes at the chosen times' }).waitFor();
+    expect(await page.locator('.history-chart').count()).toBe(0);
     await expectAccessible(page);
     await page.getByLabel('Until').fill(await local(after(-2)));
     await page.getByText('No matching changes at these times in the last').waitFor();

@@ -197,7 +197,8 @@ function Changes({ headline, view, error, at, query, revision, children }: Chang
       )}
       {isLoaded && (
         <>
-          <Chart page={page} at={at} />
+          {/* The chart has only the latest changes, and the chosen times can be before those. */}
+          {!hasTimes(query) && <Chart page={page} at={at} />}
           {children}
         </>
       )}
