@@ -179,10 +179,7 @@ export function targetOf(request: RestRequest): Record<string, unknown> {
   const { body } = request;
   if (body === undefined || body === null) return target;
   if (typeof body !== 'object' || Array.isArray(body)) {
-    throw new RegistryError(
-      'validation_error',
-      'The request body must be a JSON object such as {"lease_id": 7}, or empty.',
-    );
+    throw new RegistryError('validation_error', 'The request body must be a JSON object with named fields, or empty.');
   }
   for (const [field, value] of Object.entries(target)) {
     const sent = (body as Record<string, unknown>)[field];
