@@ -35,6 +35,15 @@ const history = (args: readonly string[] = [], isTerminal = false) =>
   run(['history', ...args, '--url', member.url], { isTerminal });
 
 describe('history', () => {
+  it.each([
+    [[], null],
+    [['--stale'], 'stale'],
+  ])('with %j, the consistency is %s', async (args, consistency) => {
+    await start([change(7)]);
+    await history(args);
+    expect(member.requests.map(({ url }) => url.searchParams.get('consistency'))).toEqual([consistency]);
+  });
+
   it('shows past changes with old and new values', async () => {
     const registered = { type: 'registered', before: null, record: instance } as const;
     const several = [change(14, { count: 3, instances: 2, actor: null }), change(12, { count: 2 })];

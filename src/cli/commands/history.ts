@@ -1,7 +1,6 @@
 import { type Command, Option } from 'commander';
-import type { ManifestClient } from '../../client/index.ts';
 import { commonDifferences } from '../../registry/differences.ts';
-import type { HistoryQuery, PastChange } from '../../registry/history.ts';
+import type { HistoryPage, HistoryQuery, PastChange } from '../../registry/history.ts';
 import { changeTypes, isTime } from '../../registry/query-parameters.ts';
 import type { ChangeType } from '../../registry/records.ts';
 import { type CommandIo, hint } from '../command-io.ts';
@@ -23,6 +22,7 @@ interface HistoryFlags extends ConnectionFlags, FilterFlags {
   readonly type?: readonly ChangeType[];
   readonly grouped?: boolean;
   readonly limit?: string;
+  readonly stale?: boolean;
 }
 
 const columns: readonly Column<PastChange>[] = [
@@ -52,6 +52,7 @@ export function addHistoryCommand(program: Command, io: CommandIo): void {
         new Option('--type <TYPE>', 'this type of change; can be repeated').choices(changeTypes).argParser(collect),
       )
       .option('--grouped', 'combine equal changes of one service')
+      .option('--stale', 'also works while the registry has no leader; the latest changes can be missing')
       .option('--limit <COUNT>', `show at most COUNT changes (default: ${defaultLimit}, or all with --since)`),
     ['table', 'json', 'yaml'],
   )
@@ -80,7 +81,10 @@ async function history(names: readonly string[], flags: HistoryFlags, io: Comman
   const unlimited = flags.since === undefined ? defaultLimit : Number.POSITIVE_INFINITY;
   const limit = flags.limit === undefined ? unlimited : wholeNumberOf(flags.limit, '--limit', 1);
   const query = { ...filterFrom(flags, names), types: flags.type, since, until, grouped: flags.grouped };
-  const { changes, hasOlder, reachedAt } = await read(await clientFor(flags), query, sinceMs, limit);
+  const client = await clientFor(flags);
+  const consistency = flags.stale ? 'stale' : undefined;
+  const readPage = (page: HistoryQuery) => client.history({ ...query, ...page }, { consistency });
+  const { changes, hasOlder, reachedAt } = await read(readPage, sinceMs, limit);
   const data = await renderData(changes, flags.output);
   io.write(data ?? (changes.length === 0 ? '' : `${renderTable(columns, changes, io.colour)}\n`));
   if (changes.length === 0) hint(io, 'No matching changes.\n');
@@ -109,10 +113,14 @@ interface Found {
   readonly reachedAt: string;
 }
 
-async function read(client: ManifestClient, query: HistoryQuery, sinceMs: number, limit: number): Promise<Found> {
+async function read(
+  readPage: (page: HistoryQuery) => Promise<HistoryPage>,
+  sinceMs: number,
+  limit: number,
+): Promise<Found> {
   const changes: PastChange[] = [];
   for (let before: number | undefined; ; ) {
-    const page = await client.history({ ...query, before, limit: Math.min(pageSize, limit - changes.length) });
+    const page = await readPage({ before, limit: Math.min(pageSize, limit - changes.length) });
     for (const change of page.changes) changes.push(change);
     const isComplete = page.next === null || Date.parse(page.searched_back_to) < sinceMs;
     if (isComplete || changes.length >= limit)
