@@ -65,9 +65,11 @@ export class CatchUp {
       network.cut(id, behind.id);
       network.cut(behind.id, id);
     }
-    const sinceMs = this.#world.nowMs;
-    const firstIndex = lastIndexOf(leader);
-    await this.#until('the log is compacted', () => startOf(leader) > firstIndex + snapshotEveryEntries);
+    const cutIndex = lastIndexOf(leader);
+    await this.#until('the log is compacted', () => startOf(leader) > cutIndex + snapshotEveryEntries);
+    // Not earlier: a write that began on a slow disk could still delay the entries.
+    const [sinceMs, firstIndex] = [this.#world.nowMs, lastIndexOf(leader)];
+    await this.#until('more entries come', () => lastIndexOf(leader) > firstIndex + snapshotEveryEntries);
     const entryMs = (this.#world.nowMs - sinceMs) / Math.max(1, lastIndexOf(leader) - firstIndex);
     network.snapshotMs = 2 * snapshotEveryEntries * entryMs;
     for (const { id } of others) {
