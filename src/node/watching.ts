@@ -13,6 +13,9 @@ import type { WatchHub } from './watch-hub.ts';
 /** How often a quiet watch gets an event, so that its client can tell a quiet registry from a lost member. */
 const progressMs = 15_000;
 
+/** The same while it searches past events. That can take minutes, and a client waits only briefly for its first event. */
+const searchProgressMs = 200;
+
 /** Records and events delivered before sockets and timers get their turn: each is encoded and written on the way. */
 const eventsPerTurn = 100;
 
@@ -91,6 +94,7 @@ export class Watching {
     const { client } = options;
     let subscription = first;
     let isProgressDue = !begun;
+    let quietSinceMs = this.#clock.monotonicMs();
     try {
       while (!options.signal?.aborted) {
         if (subscription.isBehind) await this.#turns.next({ client });
@@ -121,7 +125,11 @@ export class Watching {
           yield toChangeEvent(event, filter);
           if (++delivered % eventsPerTurn === 0) await this.#turns.next({ client });
         }
-        if (due.revisions.length > 0 || due.isArchived || subscription.isBehind) continue;
+        const isSearching = due.revisions.length === 0 && (due.isArchived || subscription.isBehind);
+        if (isSearching && this.#clock.monotonicMs() - quietSinceMs < searchProgressMs) continue;
+        if (isSearching) yield { type: 'progress', revision: subscription.position };
+        quietSinceMs = this.#clock.monotonicMs();
+        if (isSearching || due.revisions.length > 0) continue;
         if (isProgressDue) yield { type: 'progress', revision: subscription.position };
         isProgressDue = (await this.#wait(subscription, progressMs, options.signal)) === 'quiet';
       }

@@ -294,6 +294,26 @@ describe('a watch', () => {
     for (const revision of [2, 3, 4]) expect((await unread.next()).value).toMatchObject({ revision });
   });
 
+  test('gets its position while the archive has no match for long, so that its client does not begin again', async () => {
+    const around = async (revision: number) => {
+      await new Promise<void>((resolve) => clock.after(100, resolve));
+      return stored.slice(revision - 1, revision);
+    };
+    for (let i = 0; i < 6; i++) register('api');
+    const stored = hub.history.after(0, 6);
+    begin({ historyEvents: 1 });
+    for (let i = 0; i < 6; i++) register('api');
+    register('web');
+    Object.assign(hub, { archive: { around } });
+    const { events } = watch({ services: ['web'], from: 1 });
+    for (let i = 0; i < 6; i++) {
+      await turns();
+      await clock.pass(100, 100);
+    }
+    await turns();
+    expect(events).toEqual(['progress 3', 'progress 5', 'registered one 7']);
+  });
+
   test('gets its position every 15 s, so that silence means a lost member', async () => {
     const { events } = watch({ services: ['web'] });
     await turns();
