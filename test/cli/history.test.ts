@@ -89,9 +89,9 @@ describe('history', () => {
     expect(member.last.url.searchParams.get('since')).toBe('2026-01-01T00:00:11.000Z');
   });
 
-  it('tells a script, too, that the history begins after --since', async () => {
+  it.each(['--since', '--until'])('tells a script, too, that the history begins after %s', async (flag) => {
     await start([]);
-    const result = await history(['--since', '2025-12-31T00:00:00Z', '-o', 'json']);
+    const result = await history([flag, '2025-12-31T00:00:00Z', '-o', 'json']);
     expect(result).toEqual({ code: 0, out: '[]\n', err: `The history begins at ${beginsAt}.\n` });
   });
 

@@ -89,8 +89,8 @@ async function history(names: readonly string[], flags: HistoryFlags, io: Comman
   io.write(data ?? (changes.length === 0 ? '' : `${renderTable(columns, changes, io.colour)}\n`));
   if (changes.length === 0) hint(io, 'No matching changes.\n');
   if (hasOlder) hint(io, 'There are older changes. Show more with --limit COUNT.\n');
-  else if (Date.parse(reachedAt) > sinceMs && (io.isTerminal || since)) {
-    // With --since, a script would take the result for all changes of that time.
+  else if (Date.parse(reachedAt) > sinceMs && (io.isTerminal || since || (until && reachedAt >= until))) {
+    // With --since or --until, a script would take the result for all changes of that time.
     io.writeError(`The history begins at ${reachedAt}.\n`);
   }
 }
