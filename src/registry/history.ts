@@ -65,7 +65,7 @@ export interface HistoryPage {
   readonly begins_at: string;
   /** For `before`: gets the next page, which can be empty. `null` on the last one. */
   readonly next: number | null;
-  /** All matching changes since this time are on this page or an earlier one. */
+  /** All matching changes after this time are on this page or an earlier one. */
   readonly searched_back_to: string;
   /** All matching changes by time, oldest first. At most 240. Intervals without changes are omitted. */
   readonly intervals: readonly ChangesInInterval[];

@@ -109,7 +109,7 @@ interface Found {
   readonly changes: readonly PastChange[];
   /** Whether `limit` omitted some. */
   readonly hasOlder: boolean;
-  /** All changes since this time were searched. */
+  /** All changes after this time were searched. */
   readonly reachedAt: string;
 }
 

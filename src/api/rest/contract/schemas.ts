@@ -285,7 +285,7 @@ export const schemas = {
       .describe(
         'Send it as before to get the next page. null on the last one. A page can be empty although there is a next one.',
       ),
-    searched_back_to: timestamp.describe('All matching changes since this time are on this page or an earlier one.'),
+    searched_back_to: timestamp.describe('All matching changes after this time are on this page or an earlier one.'),
     intervals: z
       .array(z.object({ at: timestamp, changes: count, failures: count }))
       .describe(
