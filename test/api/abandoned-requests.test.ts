@@ -121,6 +121,7 @@ test('gRPC does not begin a read that was cancelled while it waited for its turn
   const head = block(
     { name: ':method', value: 'POST' },
     { name: ':scheme', value: 'http' },
+    { name: ':authority', value: 'registry.test' },
     { name: ':path', value: '/manifest.v1.Cluster/Figures' },
     { name: 'content-type', value: 'application/grpc' },
   );

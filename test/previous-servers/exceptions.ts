@@ -25,6 +25,7 @@ const exceptions: Readonly<Record<string, readonly string[]>> = {
     'messages that arrive together are processed in many turns',
     'calls with the same deadline end in different turns',
   ],
+  'grpc-js reports a cancellation only after the call has begun': ['does not begin a read that was cancelled'],
   'grpc-js does not show which messages wait': ['serves short messages that wait together'],
   'the test spies on a class of our server': ['reads over gRPC that get the same result at once'],
   'the adapter loads reflection at the start': ['reflection is unavailable while its files cannot be read'],
