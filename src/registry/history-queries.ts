@@ -23,7 +23,7 @@ const changeType = z.enum(changeTypes, {
 
 const time = z.iso.datetime({
   offset: true,
-  error: 'must be a time such as 2026-01-01T12:00:00Z (in a URL, write + as %2B)',
+  error: 'must be a time as text, such as 2026-01-01T12:00:00Z (in a URL, write + as %2B)',
 });
 
 /** The valid values of the parameters of the history that are not filters. */

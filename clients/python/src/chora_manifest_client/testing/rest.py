@@ -749,7 +749,7 @@ def _seconds(query: Query, name: str, default: float) -> float:
     for form in ("%Y-%m-%dT%H:%M:%S%z", "%Y-%m-%dT%H:%M:%S.%f%z"):
         with contextlib.suppress(ValueError):
             return datetime.strptime(text, form).timestamp()
-    raise invalid(name, "must be a time such as 2026-01-01T12:00:00Z", text, "invalid_parameter")
+    raise invalid(name, "must be a time as text, such as 2026-01-01T12:00:00Z", text, "invalid_parameter")
 
 
 def _choice(query: Query, name: str, allowed: Sequence[str]) -> Optional[str]:
