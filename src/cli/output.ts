@@ -29,7 +29,7 @@ export function renderTable<T>(columns: readonly Column<T>[], rows: readonly T[]
   const table = columns.map((column, position) => {
     const values = rows.map((row) => printable(column.value(row)));
     const isLast = position === columns.length - 1;
-    const width = isLast ? 0 : Math.max(...[column.title, ...values].map((value) => [...value].length));
+    const width = isLast ? 0 : [column.title, ...values].reduce((most, value) => Math.max(most, [...value].length), 0);
     return { ...column, values, width };
   });
   const heading = table.map(({ title, width }) => paint(pad(title, width), 'bold', colour));

@@ -17,6 +17,11 @@ describe('a table', () => {
     expect(renderTable(columns, [])).toBe('ID  LENGTH');
   });
 
+  it('can have more rows than a function can have arguments, as the history of a large fleet does', () => {
+    const rows = Array<string>(200_000).fill('a');
+    expect(renderTable(columns, rows).split('\n')).toHaveLength(200_001);
+  });
+
   it('is as wide in colour as it is without', () => {
     const coloured = [{ title: 'ID', value: (row: string) => row, colour: () => 'red' as const }, ...columns];
     const plain = renderTable(coloured, ['a', 'bcd']);
