@@ -72,7 +72,7 @@ export class HistoryReader {
 
   /** Reserves memory for changes that it reads from the archive. The others are in memory anyway. */
   async read(query: HistoryQuery, reader: Reader): Promise<ReadPage & { readonly isArchived?: true }> {
-    const read = await this.#readMemory(query, reader.client);
+    const read = await this.#readMemory(query, reader);
     const { changes, next, begins_after, begins_at } = read.page;
     if (next !== null || !this.#archive || this.#archive.startRevision >= begins_after) return read;
     if (query.since && Date.parse(query.since) > Date.parse(begins_at)) return read;
@@ -138,7 +138,7 @@ export class HistoryReader {
     };
   }
 
-  #readMemory(query: HistoryQuery, client: Reader['client']): Promise<ReadPage> {
+  #readMemory(query: HistoryQuery, { client, check }: Requester): Promise<ReadPage> {
     const { startRevision, lastRevision } = this.#history();
     // Pages of earlier revisions would keep changes in memory that the history has forgotten.
     if (this.#readings.startRevision !== startRevision || this.#readings.lastRevision !== lastRevision) {
@@ -146,17 +146,16 @@ export class HistoryReader {
     }
     const { pages } = this.#readings;
     const key = JSON.stringify(query);
-    let reading = pages.get(key);
-    if (!reading) {
+    const begin = () => {
+      // Thousands of queries can wait here, and would take minutes after their client has gone.
+      check?.();
       const { limit = defaultHistoryLimit } = query;
-      // The first client may go away while others wait.
-      const result = this.#pages.run(client, () =>
-        this.#turns.inSlices(this.#changesFor(query).reading(query), { client }),
-      );
-      reading = { limit, result };
-      pages.set(key, reading);
-    }
-    return reading.result;
+      // Once it has begun, the first client may go away while others wait.
+      const result = this.#turns.inSlices(this.#changesFor(query).reading(query), { client });
+      pages.set(key, { limit, result });
+      return result;
+    };
+    return pages.get(key)?.result ?? this.#pages.run(client, () => pages.get(key)?.result ?? begin());
   }
 
   #changesFor({ before: _before, grouped: _grouped, limit: _limit, ...conditions }: HistoryQuery): PastChanges {

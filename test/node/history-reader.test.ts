@@ -52,6 +52,18 @@ test('different pages are read one at a time, because each needs a list of all m
   expect(most).toBe(1);
 });
 
+test('a query that nobody waits for any more is skipped, and an equal one of another client is not', async () => {
+  const check = () => {
+    throw new Error('The client is gone.');
+  };
+  const results = await Promise.allSettled([
+    reader.read({ limit: 1 }, { client: 'first' }),
+    reader.read({ limit: 2 }, { client: 'gone', check }),
+    reader.read({ limit: 2 }, { client: 'waiting' }),
+  ]);
+  expect(results.map(({ status }) => status)).toEqual(['fulfilled', 'rejected', 'fulfilled']);
+});
+
 test('a history that a snapshot replaced is read again, also at the same revision', async () => {
   expect(await reader.read({}, { client: 'one client' })).toMatchObject({ page: { total: 1, begins_after: 0 } });
   history = new EventHistory(machine.state, 100, 2 ** 20);
