@@ -75,27 +75,13 @@ export class Watching {
     await this.#host.ready(options);
     if (withState) await options.turn?.();
     // In the same breath as the state is looked at, so that nothing falls in between.
-    const subscription = this.#subscribe(filter, from ?? this.#host.state().revision, options);
+    let subscription = this.#subscribe(filter, from ?? this.#host.state().revision, options);
+    // A watcher that has heard nothing yet is told at once how far it has come.
+    let isProgressDue = !withState;
     try {
       if (withState) yield* this.#deliverState(filter, client);
-      yield* this.#follow(subscription, filter, options, withState);
-    } finally {
-      subscription.close();
-    }
-  }
-
-  /** @param begun whether the watcher has heard anything yet: else it is told at once how far it has come */
-  async *#follow(
-    first: Subscription,
-    filter: InstanceFilter,
-    options: ServedOptions,
-    begun: boolean,
-  ): AsyncGenerator<WatchEvent, void> {
-    const { client } = options;
-    let subscription = first;
-    let isProgressDue = !begun;
-    let quietSinceMs = this.#clock.monotonicMs();
-    try {
+      let quietSinceMs = this.#clock.monotonicMs();
+      // This loop has no function of its own: `yield*` would keep the last event in memory until the next one comes.
       while (!options.signal?.aborted) {
         if (subscription.isBehind) await this.#turns.next({ client });
         const due = this.#takeFromMemory(subscription) ?? (await this.#takeFromArchive(subscription, filter, client));
@@ -114,17 +100,8 @@ export class Watching {
           yield* this.#deliverState(filter, client, { type: 'compacted', revision: state.revision, new_cluster });
           continue;
         }
-        let delivered = 0;
-        for (const revision of due.revisions) {
-          const event = due.eventOf(revision);
-          if (!event) {
-            subscription.continueAfter(revision - 1);
-            break;
-          }
-          isProgressDue = false;
-          yield toChangeEvent(event, filter);
-          if (++delivered % eventsPerTurn === 0) await this.#turns.next({ client });
-        }
+        const hasDelivered = due.revisions.length > 0 && (yield* this.#deliver(due, subscription, filter, client));
+        if (hasDelivered) isProgressDue = false;
         const isSearching = due.revisions.length === 0 && (due.isArchived || subscription.isBehind);
         if (isSearching && this.#clock.monotonicMs() - quietSinceMs < searchProgressMs) continue;
         if (isSearching) yield { type: 'progress', revision: subscription.position };
@@ -136,6 +113,29 @@ export class Watching {
     } finally {
       subscription.close();
     }
+  }
+
+  /**
+   * Its own function, so that no variable keeps the last event while the watch waits for the next ones.
+   * @returns whether it delivered any
+   */
+  async *#deliver(
+    due: DueEvents,
+    subscription: Subscription,
+    filter: InstanceFilter,
+    client: string | undefined,
+  ): AsyncGenerator<WatchEvent, boolean> {
+    let delivered = 0;
+    for (const revision of due.revisions) {
+      const event = due.eventOf(revision);
+      if (!event) {
+        subscription.continueAfter(revision - 1);
+        break;
+      }
+      yield toChangeEvent(event, filter);
+      if (++delivered % eventsPerTurn === 0) await this.#turns.next({ client });
+    }
+    return delivered > 0;
   }
 
   /** @returns `null` if the history in memory does not have the next events */

@@ -294,6 +294,22 @@ describe('a watch', () => {
     for (const revision of [2, 3, 4]) expect((await unread.next()).value).toMatchObject({ revision });
   });
 
+  test('does not keep its last event in memory while it waits for the next page of the archive', async () => {
+    begin({ historyEvents: 1 });
+    register('web');
+    const stored = encodeEvents(hub.history.after(0, 1));
+    const around = async (revision: number) => (revision > 1 ? new Promise(() => {}) : decodeEvents(stored));
+    for (let i = 0; i < 5; i++) register('api');
+    Object.assign(hub, { archive: { around } });
+    const waiting = watching.watch({ from: 0 }, {});
+    const take = async () => new WeakRef((await waiting.next()).value ?? {});
+    const event = await take();
+    void waiting.next();
+    await waitFor(() => !isKept(event) || undefined, { timeoutMs: 2_000, what: 'the event to be freed' });
+    // Otherwise, the whole watch could have been freed.
+    void waiting.return();
+  });
+
   test('gets its position while the archive has no match for long, so that its client does not begin again', async () => {
     const around = async (revision: number) => {
       await new Promise<void>((resolve) => clock.after(100, resolve));

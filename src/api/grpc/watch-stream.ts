@@ -60,9 +60,17 @@ async function deliver(
   const consistency = parseConsistency(request.consistency);
   if (context.closing.aborted) return;
   const turn = () => turnToSearch(options.client ?? '');
-  for await (const event of context.registry.watch(query, { ...options, turn, consistency })) {
-    if (!stream.write(toWatchResponse(event))) await roomAgain(stream);
-    if (options.signal.aborted) return;
+  const events = context.registry.watch(query, { ...options, turn, consistency })[Symbol.asyncIterator]();
+  // `for await` would keep the last event in memory until the next one comes.
+  const sendNext = async () => {
+    const next = await events.next();
+    if (!next.done && !stream.write(toWatchResponse(next.value))) await roomAgain(stream);
+    return !next.done && !options.signal.aborted;
+  };
+  try {
+    while (await sendNext());
+  } finally {
+    await events.return?.();
   }
 }
 

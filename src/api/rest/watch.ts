@@ -44,11 +44,16 @@ export function watchRoute(
       const options = { ...callOptions(request, passTokenOn), turn, consistency, signal };
       const events = registry.watch(query, options)[Symbol.asyncIterator]();
       // Until the first event, the watch can fail with an error response.
-      const first = await events.next();
-      begin(reply, retryText() + aheadText(query.from, first.done ? undefined : first.value));
+      let next: IteratorResult<WatchEvent> | null = await events.next();
+      begin(reply, retryText() + aheadText(query.from, next.done ? undefined : next.value));
       const stream = new EventStream(reply.raw, memory);
       try {
-        for (let next = first; !next.done; next = await events.next()) await stream.send(next.value);
+        while (!next.done) {
+          await stream.send(next.value);
+          // Thousands of watches can wait here, each with its own copy of a long record from the history on disk.
+          next = null;
+          next = await events.next();
+        }
         stream.close(errorBody(stopping(), request.id));
       } catch (thrown) {
         const error = asRegistryError(thrown);

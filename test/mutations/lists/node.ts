@@ -306,9 +306,8 @@ export const memberMutations: readonly Mutation[] = [
     problem: 37,
     title: 'A watch of the present state goes on from the end of its delivery',
     file: 'src/node/watching.ts',
-    search: 'yield* this.#follow(subscription, filter, options, withState);',
-    replacement:
-      'yield* this.#follow(this.#hub.subscribe(filter, from ?? this.#host.state().revision), filter, options, withState);',
+    search: 'let quietSinceMs =',
+    replacement: 'subscription = this.#hub.subscribe(filter, from ?? this.#host.state().revision); let quietSinceMs =',
     caughtBy: [
       { test: 'test/node/watching.test.ts', named: 'of the present state misses nothing' },
       { simulatorSeeds: 30 },
