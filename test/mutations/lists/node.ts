@@ -307,7 +307,8 @@ export const memberMutations: readonly Mutation[] = [
     title: 'A watch of the present state goes on from the end of its delivery',
     file: 'src/node/watching.ts',
     search: 'let quietSinceMs =',
-    replacement: 'subscription = this.#hub.subscribe(filter, from ?? this.#host.state().revision); let quietSinceMs =',
+    replacement:
+      'subscription.close(); subscription = this.#hub.subscribe(filter, from ?? this.#host.state().revision); let quietSinceMs =',
     caughtBy: [
       { test: 'test/node/watching.test.ts', named: 'of the present state misses nothing' },
       { simulatorSeeds: 30 },
