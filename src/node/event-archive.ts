@@ -468,7 +468,11 @@ export class EventArchive {
     const page = await this.#unlessDamaged(() => this.#lastPage({ lte: keyOf(revision) }));
     // It is damaged, or was deleted meanwhile. In the second case, it is before the start and is not copied.
     if (!page || !isWanted(page)) {
-      this.#damagedRevision = revision;
+      // A copy ends with this revision, and a watch finds the first event of a page.
+      const range = { gt: keyOf(revision), lte: keyOf(this.#storedRevision), limit: 1 };
+      const keys = this.#database?.keys(range).all();
+      const [next = this.#storedRevision + 1] = (await keys?.catch(() => undefined)) ?? [];
+      this.#damagedRevision = Number(next) - 1 || revision;
       return null;
     }
     this.#recentPages.push(page);

@@ -93,6 +93,15 @@ test.each(['damaged', 'missing'])('pages that a search finds %s are copied again
   expect(found).toEqual(events(1, 1_000));
 });
 
+test.each(['damaged', 'missing'])('a page that a watch finds %s is copied up to its end', async (how) => {
+  const own = await member(0);
+  const key = '0000000000000301';
+  await (how === 'missing' ? own.database.del(key) : own.database.put(key, Buffer.from('damaged')));
+  expect(await own.archive.around(301)).toBeNull();
+  await copy(own, { b: await member(0) }, () => own.archive.missingRevision === null);
+  expect(await own.archive.around(302)).toEqual(events(301, 400));
+});
+
 test('events that are too old are not copied, so members do not return them to each other', async () => {
   const own = await member(900, { maxAgeMs: 250 * minutes });
   await copy(own, { b: await member(0) }, () => own.archive.missingRevision === null);
