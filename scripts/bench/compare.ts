@@ -1,9 +1,7 @@
-import { startBareSocket } from './floors/bare-socket.ts';
-import { goalOf, type Wanted } from './goals.ts';
 import type { LoadPlan, LoadResult, Request } from './load/load.ts';
 import { median } from './percentiles.ts';
 import { cpuSecondsOf } from './process-usage.ts';
-import type { Column, Goal, Row, Stage } from './scenario.ts';
+import type { Column, Row, Stage } from './scenario.ts';
 import type { System } from './systems/system.ts';
 
 /** Which members are asked, each by an equal share. */
@@ -33,8 +31,6 @@ export interface Case {
   readonly inFlight: number;
   readonly via: Via;
   readonly contenders: readonly Contender[];
-  /** For each contender of Manifest. The first contender of etcd is the reference. */
-  readonly goal?: Wanted & { readonly text: string };
 }
 
 export const throughputColumns: readonly Column[] = [
@@ -70,12 +66,10 @@ export async function compare(
   stage: Stage,
   cases: readonly Case[],
   roundCount = stage.settings.rounds,
-): Promise<{ readonly rows: readonly Row[]; readonly goals: readonly Goal[] }> {
+): Promise<{ readonly rows: readonly Row[] }> {
   const rows: Row[] = [];
-  const goals: Goal[] = [];
   const warm = new Set<Contender>();
   for (const one of cases) {
-    if (stage.settings.onlyGoals && !one.goal) continue;
     const rounds = one.contenders.map((): Round[] => []);
     const generators = one.contenders.map(() => '');
     for (let round = 0; round < roundCount; round++) {
@@ -106,42 +100,12 @@ export async function compare(
       };
     });
     rows.push(...found);
-    const floors = new Map<string, Row>();
-    for (const [i, contender] of one.contenders.entries()) {
-      const own = found[i];
-      if (!one.goal || !own || contender.system.name !== 'manifest') continue;
-      const floor = floors.get(own.operation) ?? (await measureFloor(stage, one, contender));
-      floors.set(own.operation, floor);
-      const text = `${one.goal.text}, ${contender.request.kind === 'rest' ? 'REST' : 'gRPC'}`;
-      goals.push(goalOf(text, one.goal, own, found[reference], floor));
-    }
-    rows.push(...floors.values());
   }
-  return { rows, goals };
+  return { rows };
 }
 
 export function labelOf({ label, name }: System): string {
   return label ?? name;
-}
-
-/** The same load against a bare socket. One round is enough: it has no disk, no elections and little garbage. */
-async function measureFloor(stage: Stage, one: Case, { system, request, operation, numbers }: Contender): Promise<Row> {
-  if (request.kind === 'rest') await stage.onlyRuns(system);
-  const bare = await startBareSocket(request, system.restTargets[0] ?? '');
-  try {
-    await stage.onlyRuns(null);
-    const targets = one.via === 'all' ? system.restTargets.map(() => bare.target) : [bare.target];
-    const load = (durationMs: number) =>
-      stage.load({ targets, request, inFlight: one.inFlight, durationMs, numbers: numbers() });
-    await load(stage.settings.warmUpMs);
-    const cpuBefore = cpuSecondsOf([bare.pid]);
-    const result = await load(stage.settings.durationMs);
-    const values = roundOf(result, cpuSecondsOf([bare.pid]) - cpuBefore, 1);
-    stage.say(`  ${nameOf(one)}, bare socket, ${operation}: ${describe(values)}`);
-    return { case: nameOf(one), system: 'bare socket', operation, values: { ...values, generator: result.generator } };
-  } finally {
-    bare.stop();
-  }
 }
 
 function nameOf({ inFlight, via }: Case): string {

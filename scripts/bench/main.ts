@@ -4,24 +4,23 @@ import { join } from 'node:path';
 import { Command, CommanderError, InvalidArgumentError } from 'commander';
 import { isInstalled } from './load/run-program.ts';
 import { nodeAt } from './machine.ts';
-import { goalCells } from './report/goal-table.ts';
 import { type CpuProfile, sharesOf } from './report/profile.ts';
 import { cellsOf, plainTable } from './report/table.ts';
 import { writeReport } from './report/write-report.ts';
 import type { ScenarioResult } from './results.ts';
 import { runBench } from './run-bench.ts';
 import type { StageSettings } from './scenario.ts';
-import { allScenarios, goalScenarios, scenariosNamed } from './scenarios/all.ts';
+import { allScenarios, briefScenarios, scenariosNamed } from './scenarios/all.ts';
 
 const exitCodes = { done: 0, failed: 1, badInput: 64, interrupted: 130 };
 
 const quickSettings: StageSettings = { quick: true, rounds: 1, durationMs: 1_500, warmUpMs: 500 };
-const goalSettings: StageSettings = { quick: false, rounds: 3, durationMs: 2_000, warmUpMs: 500 };
+const briefSettings: StageSettings = { quick: false, brief: true, rounds: 3, durationMs: 2_000, warmUpMs: 500 };
 const fullSettings: StageSettings = { quick: false, rounds: 5, durationMs: 6_000, warmUpMs: 2_000 };
 
 interface Flags {
   readonly quick?: boolean;
-  readonly goals?: boolean;
+  readonly brief?: boolean;
   readonly node?: string;
   readonly previous?: string;
   readonly only?: readonly string[];
@@ -32,7 +31,7 @@ interface Flags {
   readonly json?: string;
   readonly cpuProfile?: string;
   readonly list?: boolean;
-  readonly report?: readonly string[];
+  readonly report?: string;
 }
 
 function commandLine(): Command {
@@ -41,8 +40,8 @@ function commandLine(): Command {
       'Measures a cluster of this project and one of etcd, with real processes on a real disk, one after the other in turn.',
     )
     .option('--quick', 'about three minutes: fewer cases, one short round each')
-    .option('--goals', 'about 16 minutes: only the cases that the goals need, 3 rounds of 2 s')
-    .option('--node <BINARY>', 'also measure the scenarios with goals with this other version of Node.js')
+    .option('--brief', 'about ten minutes: the cases of docs/performance.md, 3 rounds of 2 s')
+    .option('--node <BINARY>', 'also measure throughput with this other version of Node.js')
     .option('--previous <PROGRAM>', 'bin/chora-manifest.js of another built version, for the scenario "versions"')
     .option('--only <NAMES>', 'only these scenarios, with commas between them', (text: string) => text.split(','))
     .option('--rounds <COUNT>', `repeat each measurement so often (default: ${fullSettings.rounds})`, count)
@@ -55,8 +54,8 @@ function commandLine(): Command {
       'let every member leave a CPU profile here, and show where the time went; costs some speed',
     )
     .option(
-      '--report <FILES...>',
-      'measure nothing: update docs/performance.md with results of --json; later files replace scenarios of earlier ones',
+      '--report <FILE>',
+      'measure nothing: replace all figures of docs/performance.md and the README with the results of --json',
     )
     .option('--list', 'name the scenarios and end')
     .exitOverride()
@@ -71,13 +70,13 @@ more. Compares with etcd when it is on the PATH (Debian: etcd-server).
 
 Examples:
   $ npm run bench -- --quick
-  $ npm run bench -- --goals --node /opt/node-24/bin/node --json results.json
+  $ npm run bench -- --brief --node /opt/node-24/bin/node --json results.json
   $ npm run bench -- --only heartbeat-rest,heartbeat-grpc --rounds 3 --seconds 5
   $ npm run bench -- --only versions --previous ../earlier/bin/chora-manifest.js
   $ npm run bench -- --only register-grpc --no-etcd --cpu-profile profiles
-  $ npm run bench -- --json results.json && npm run bench -- --report results.json
+  $ npm run bench -- --brief --json results.json && npm run bench -- --report results.json
 
-Exit codes: ${exitCodes.done} done, ${exitCodes.failed} a scenario failed, ${exitCodes.badInput} bad input, ${exitCodes.interrupted} interrupted. Goals that are not met are no failure.`,
+Exit codes: ${exitCodes.done} done, ${exitCodes.failed} a scenario failed, ${exitCodes.badInput} bad input, ${exitCodes.interrupted} interrupted.`,
     );
 }
 
@@ -94,10 +93,7 @@ function say(line: string): void {
 function show({ title, seconds, measured, error }: ScenarioResult): void {
   say(`\n${title} (${seconds.toFixed(0)} s)`);
   if (error !== undefined) say(`FAILED: ${error}`);
-  if (measured) {
-    say(plainTable(cellsOf(measured)));
-    if (measured.goals?.length) say(`\n${plainTable(goalCells(measured.goals, (text) => text.toUpperCase()))}`);
-  }
+  if (measured) say(plainTable(cellsOf(measured)));
   say('');
 }
 
@@ -119,9 +115,9 @@ function showProfiles(directory: string, before: readonly string[]): void {
   }
 }
 
-function report(resultsFiles: readonly string[]): number {
+function report(resultsFile: string): number {
   try {
-    for (const file of writeReport(resultsFiles)) say(file);
+    for (const file of writeReport(resultsFile)) say(file);
     return exitCodes.done;
   } catch (error) {
     process.stderr.write(`${(error as Error).message}\n`);
@@ -142,10 +138,9 @@ async function main(parameters: readonly string[]): Promise<number> {
     return exitCodes.done;
   }
   if (flags.report !== undefined) return report(flags.report);
-  const base = flags.quick ? quickSettings : flags.goals ? goalSettings : fullSettings;
+  const base = flags.quick ? quickSettings : flags.brief ? briefSettings : fullSettings;
   const settings = {
     ...base,
-    onlyGoals: flags.goals === true,
     previous: flags.previous,
     rounds: flags.rounds ?? base.rounds,
     durationMs: flags.seconds === undefined ? base.durationMs : flags.seconds * 1_000,
@@ -160,7 +155,7 @@ async function main(parameters: readonly string[]): Promise<number> {
     if (flags.json !== undefined) writeFileSync(flags.json, '');
     if (flags.cpuProfile !== undefined) mkdirSync(flags.cpuProfile, { recursive: true });
     const profilesBefore = flags.cpuProfile === undefined ? [] : profilesIn(flags.cpuProfile);
-    const usual = flags.goals ? goalScenarios : allScenarios.filter(({ quick }) => quick || !flags.quick);
+    const usual = flags.brief ? briefScenarios : allScenarios.filter(({ quick }) => quick || !flags.quick);
     const results = await runBench({
       scenarios: flags.only ? scenariosNamed(flags.only) : usual,
       nodes: [process.execPath, ...(flags.node === undefined ? [] : [flags.node])].map(nodeAt),

@@ -15,10 +15,6 @@ export interface Results {
 export interface ScenarioResult {
   readonly name: string;
   readonly title: string;
-  /** Of its run. The document has tables of several runs. */
-  readonly date: string;
-  /** With the version. */
-  readonly commit: string;
   readonly seconds: number;
   /** Absent where the scenario could not be finished. */
   readonly measured?: Measured;

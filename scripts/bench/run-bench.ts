@@ -51,8 +51,7 @@ export async function runBench(options: BenchOptions): Promise<Results> {
     for (const scenario of scenarios) {
       signal.throwIfAborted();
       options.say(`${scenario.name}: ${scenario.title}`);
-      const origin = { date: startedAt.toISOString().slice(0, 10), commit: found.manifest };
-      const result = { ...origin, ...(await runScenario(scenario, options, directory, generators)) };
+      const result = await runScenario(scenario, options, directory, generators);
       signal.throwIfAborted();
       results.push(result);
       options.finished(result, soFar());
@@ -69,7 +68,7 @@ async function runScenario(
   options: BenchOptions,
   directory: string,
   generators: Generators,
-): Promise<Omit<ScenarioResult, 'date' | 'commit'>> {
+): Promise<ScenarioResult> {
   const stage = new RunStage({ ...options, directory, generators });
   const startedMs = performance.now();
   const secondsSince = () => (performance.now() - startedMs) / 1_000;

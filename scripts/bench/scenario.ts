@@ -11,8 +11,6 @@ export interface Scenario {
   readonly title: string;
   /** Part of the quick mode. */
   readonly quick: boolean;
-  /** The goals or their picture need it. */
-  readonly hasGoals?: boolean;
   run(stage: Stage): Promise<Measured>;
 }
 
@@ -23,7 +21,7 @@ export interface Stage {
   readonly directory: string;
   /** Aborted when the benchmark is interrupted. */
   readonly signal: AbortSignal;
-  /** Scenarios with goals measure Manifest with each of them. */
+  /** Scenarios for throughput measure Manifest with each of them. */
   readonly nodes: readonly NodeBinary[];
   say(line: string): void;
   startManifest(options?: ManifestOptions): Promise<ManifestSystem>;
@@ -41,8 +39,8 @@ export interface Stage {
 
 export interface StageSettings {
   readonly quick: boolean;
-  /** Skip the cases that no goal needs. */
-  readonly onlyGoals?: boolean;
+  /** Only the cases of docs/performance.md. */
+  readonly brief?: boolean;
   /** How often each measurement is repeated, the systems in turn. */
   readonly rounds: number;
   readonly durationMs: number;
@@ -52,14 +50,12 @@ export interface StageSettings {
   readonly previous?: string | undefined;
 }
 
-/** What came out, ready to be shown: a table, the goals, and lines for plots. */
+/** What came out, ready to be shown: a table. */
 export interface Measured {
   /** How it was measured, in sentences. */
   readonly method: string;
   readonly columns: readonly Column[];
   readonly rows: readonly Row[];
-  readonly goals?: readonly Goal[];
-  readonly series?: readonly Series[];
 }
 
 export interface Column {
@@ -75,28 +71,4 @@ export interface Row {
   /** By column key; medians where there were several rounds. */
   readonly values: Readonly<Record<string, number | string | null>>;
   readonly rounds?: readonly Readonly<Record<string, number>>[];
-}
-
-export interface Goal {
-  readonly text: string;
-  /** As in the rows: each version of Node.js has its own result. */
-  readonly system: string;
-  /** As people read them, with units. */
-  readonly wanted: string;
-  readonly measured: string;
-  readonly met: boolean;
-  /** Of Manifest, etcd and a bare socket. For a goal about latency, a second divided by p50. */
-  readonly perSecond?: { readonly own: number; readonly etcd: number | null; readonly floor: number };
-  /** Each request waits for a sync of its own. */
-  readonly waitsForDisk?: boolean;
-}
-
-/** A plot: lines of points, each a name and its values over x. */
-export interface Series {
-  readonly name: string;
-  readonly title: string;
-  readonly xTitle: string;
-  readonly yTitle: string;
-  readonly xScale: 'linear' | 'logarithmic';
-  readonly lines: readonly { readonly name: string; readonly points: readonly (readonly [number, number])[] }[];
 }

@@ -33,7 +33,15 @@ export const allScenarios: readonly Scenario[] = [
   diskScenario,
 ];
 
-export const goalScenarios = allScenarios.filter(({ hasGoals }) => hasGoals);
+/** Those of `--brief`, which docs/performance.md shows. */
+export const briefScenarios: readonly Scenario[] = [
+  registerGrpcScenario,
+  heartbeatStreamsScenario,
+  getScenario,
+  mixedScenario,
+  leaderKilledScenario,
+  restartScenario,
+];
 
 /** @throws Error that names the scenarios there are */
 export function scenariosNamed(names: readonly string[]): readonly Scenario[] {

@@ -6,7 +6,6 @@ export const diskScenario: Scenario = {
   name: 'disk',
   title: 'Synced writes of this disk',
   quick: true,
-  hasGoals: true,
   async run(stage): Promise<Measured> {
     const { perSecond, latencyMs } = measureFdatasync(stage.directory, stage.settings.durationMs);
     const values = {

@@ -13,24 +13,17 @@ function gets(consistency: 'linearizable' | 'stale'): Scenario {
     name: isStale ? 'get-stale' : 'get',
     title: isStale ? 'Stale gets of one service' : 'Linearizable gets of one service',
     quick: true,
-    hasGoals: true,
     async run(stage): Promise<Measured> {
       const contenders = await contendersOf(stage, consistency);
-      const goal = { text: `${consistency} reads`, throughputAtLeast: 2 };
-      const caseOf = (inFlight: number, via: Via): Case => ({
-        inFlight,
-        via,
-        contenders,
-        // A follower has more to do for a linearizable read than the leader.
-        ...(inFlight > 1 && via === 'follower' && { goal }),
-      });
-      const vias: Via[] = isStale ? ['follower'] : ['leader', 'follower'];
+      const caseOf = (inFlight: number, via: Via): Case => ({ inFlight, via, contenders });
+      // A follower has more to do for a linearizable read than the leader.
+      const vias: Via[] = isStale || stage.settings.brief ? ['follower'] : ['leader', 'follower'];
       return {
-        method: `${instances} services with one instance each. etcd is asked for the key of one of them, ${isStale ? 'serializable' : 'linearizable'}. REST asks for all services in turn; the two gRPC loads for one and the same.`,
+        method: `${instances.toLocaleString('en-US')} services have one instance each. etcd reads the key of one of them (${isStale ? 'serializable' : 'linearizable'}). REST reads all services in turn, and both gRPC loads read the same one.`,
         columns: throughputColumns,
         ...(await compare(stage, [
-          ...(stage.settings.quick ? [] : vias.map((via) => caseOf(1, via))),
           ...vias.map((via) => caseOf(256, via)),
+          ...(stage.settings.quick ? [] : vias.map((via) => caseOf(1, via))),
         ])),
       };
     },

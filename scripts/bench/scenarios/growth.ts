@@ -1,6 +1,6 @@
 import { type Contender, compare, throughputColumns, type Via } from '../compare.ts';
 import { probed } from '../probe.ts';
-import type { Measured, Row, Scenario, Series, Stage } from '../scenario.ts';
+import type { Measured, Row, Scenario, Stage } from '../scenario.ts';
 import { seed } from '../seed.ts';
 import type { System } from '../systems/system.ts';
 import { getInstanceGrpc, heartbeatGrpc, putEtcd, rangeInstanceEtcd, registerGrpc } from '../workloads.ts';
@@ -37,24 +37,14 @@ export const growthScenario: Scenario = {
     return {
       method: `gRPC with the same generator for both systems, through all members; gets are linearizable. Where nothing else is said: ${usualInstances} instances, 3 members, ${usualInFlight} in flight. ${rounds} rounds. From ${large.from.toLocaleString('en-US')} instances on, members have an election timeout of ${large.electionTimeoutMs} ms, wait ${large.leaderWaitMs} ms for a leader, and may use ${large.heapMib} MiB; ${large.rounds} rounds.${tooMany.join('')}`,
       columns: throughputColumns,
-      rows: [...byInstances, ...byMembers, ...byLoad].map(({ row }) => row),
-      series: [
-        ...seriesOf('instances', 'instances', byInstances),
-        ...seriesOf('members', 'members', byMembers),
-        ...seriesOf('in-flight', 'requests in flight', byLoad),
-      ],
+      rows: [...byInstances, ...byMembers, ...byLoad],
     };
   },
 };
 
-interface Point {
-  readonly x: number;
-  readonly row: Row;
-}
-
 /** @param tooMany told about what could not be measured: a machine may be too small for the greatest fleets */
-async function overInstances(stage: Stage, counts: readonly number[], tooMany: string[]): Promise<Point[]> {
-  const points: Point[] = [];
+async function overInstances(stage: Stage, counts: readonly number[], tooMany: string[]): Promise<Row[]> {
+  const points: Row[] = [];
   for (const count of counts) {
     stage.say(`  ${count} instances`);
     try {
@@ -69,8 +59,8 @@ async function overInstances(stage: Stage, counts: readonly number[], tooMany: s
   return points;
 }
 
-async function overMembers(stage: Stage, counts: readonly number[]): Promise<Point[]> {
-  const points: Point[] = [];
+async function overMembers(stage: Stage, counts: readonly number[]): Promise<Row[]> {
+  const points: Row[] = [];
   for (const members of counts) {
     stage.say(`  ${members} members`);
     const how = { count: usualInstances, members, inFlights: [usualInFlight], x: members, unit: 'members' };
@@ -79,7 +69,7 @@ async function overMembers(stage: Stage, counts: readonly number[]): Promise<Poi
   return points;
 }
 
-function overLoads(stage: Stage, inFlights: readonly number[]): Promise<Point[]> {
+function overLoads(stage: Stage, inFlights: readonly number[]): Promise<Row[]> {
   return measure(stage, { count: usualInstances, members: 3, inFlights, x: null, unit: 'in flight' });
 }
 
@@ -92,7 +82,7 @@ interface How {
   readonly unit: string;
 }
 
-async function measure(stage: Stage, { count, members, inFlights, x, unit }: How): Promise<Point[]> {
+async function measure(stage: Stage, { count, members, inFlights, x, unit }: How): Promise<Row[]> {
   const env = { ...longLeases, ...(count < large.from ? {} : largeFleet) };
   const manifest = await stage.startManifest({ members, env });
   const etcd = await stage.startEtcd({ members });
@@ -110,7 +100,7 @@ async function measure(stage: Stage, { count, members, inFlights, x, unit }: How
         ])),
       );
     }
-    const points: Point[] = [];
+    const points: Row[] = [];
     for (const inFlight of inFlights) {
       const via: Via = inFlight === 1 ? 'leader' : 'all';
       const { rows } = await compare(
@@ -120,13 +110,10 @@ async function measure(stage: Stage, { count, members, inFlights, x, unit }: How
       );
       points.push(
         ...rows.map((row) => ({
-          x: x ?? inFlight,
+          ...row,
+          case: `${(x ?? inFlight).toLocaleString('en-US')} ${unit}`,
           // There is more than one operation of etcd here, so no one of them is what the others are compared with.
-          row: {
-            ...row,
-            case: `${(x ?? inFlight).toLocaleString('en-US')} ${unit}`,
-            values: { ...row.values, ratio: null },
-          },
+          values: { ...row.values, ratio: null },
         })),
       );
     }
@@ -149,33 +136,4 @@ async function contendersOf(
     contenders.push({ system, operation, request, numbers: () => ({ first: 0, count }), growsRevision });
   }
   return contenders;
-}
-
-function seriesOf(name: string, xTitle: string, points: readonly Point[]): Series[] {
-  const lines = (key: string) =>
-    [...new Set(points.map(({ row }) => `${row.system} ${row.operation}`))].map((line) => ({
-      name: line,
-      points: points
-        .filter(({ row }) => `${row.system} ${row.operation}` === line)
-        .map(({ x, row }): [number, number] => [x, Number(row.values[key])]),
-    }));
-  const xScale = name === 'members' ? 'linear' : 'logarithmic';
-  return [
-    {
-      name: `${name}-throughput`,
-      title: `Operations a second by ${xTitle}`,
-      xTitle,
-      yTitle: 'operations/s',
-      xScale,
-      lines: lines('operationsPerSecond'),
-    },
-    {
-      name: `${name}-cpu`,
-      title: `Servers’ CPU time an operation by ${xTitle}`,
-      xTitle,
-      yTitle: 'µs, all members',
-      xScale,
-      lines: lines('serverCpuMicros'),
-    },
-  ];
 }

@@ -3,7 +3,7 @@ import { expectHeardOf } from '../heard-of.ts';
 import { probed } from '../probe.ts';
 import type { Measured, Scenario, Stage } from '../scenario.ts';
 import { grantLeases } from '../seed.ts';
-import { batchSize, heartbeatStream, heartbeatsRest, keepAliveEtcd } from '../workloads.ts';
+import { batchSize, heartbeatRest, heartbeatStream, heartbeatsRest, keepAliveEtcd } from '../workloads.ts';
 import { startFleets } from './fleet.ts';
 
 /** More than are under way at once: no two heartbeats of one instance meet in a log entry and count as one. */
@@ -17,7 +17,7 @@ export const heartbeatStreamsScenario: Scenario = {
   async run(stage): Promise<Measured> {
     const contenders = await contendersOf(stage);
     return {
-      method: `${instances} instances; ${streams} streams, or connections by REST, each with one message under way. Every heartbeat is replicated and synced before it is acknowledged. etcd’s LeaseKeepAlive takes one lease a message and is neither. Times are those of a message.`,
+      method: `${instances.toLocaleString('en-US')} instances use ${streams} streams or REST connections, each with one message in flight. Manifest replicates and syncs every heartbeat. etcd does neither for a keep-alive, and has no batches: the ratio of a batch compares ${batchSize} heartbeats a message with one. Latencies are those of a message.`,
       columns: throughputColumns,
       ...(await compare(stage, [{ inFlight: streams, via: 'all', contenders }])),
     };
@@ -46,11 +46,19 @@ async function contendersOf(stage: Stage): Promise<Contender[]> {
       operation: `stream, ${batchSize} a message`,
       request: await probed(target, heartbeatStream('batch'), { less: 0, more: 0 }),
     },
-    { ...inBatches, operation: `REST, ${batchSize} a request`, request: heartbeatsRest },
+    ...(stage.settings.brief
+      ? []
+      : [{ ...inBatches, operation: `REST, ${batchSize} a request`, request: heartbeatsRest }]),
     {
       ...common,
       operation: 'stream, one a message',
       request: await probed(target, heartbeatStream('one'), { less: 0, more: 0 }),
+      numbers: () => ({ first: 0, count: instances }),
+    },
+    {
+      ...common,
+      operation: 'REST, one a request',
+      request: heartbeatRest,
       numbers: () => ({ first: 0, count: instances }),
     },
   ];

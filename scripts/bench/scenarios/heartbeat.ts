@@ -14,13 +14,9 @@ function heartbeats(face: 'REST' | 'gRPC'): Scenario {
     name: `heartbeat-${face.toLowerCase()}`,
     title: `Heartbeats, one a request, ${face}`,
     quick: true,
-    hasGoals: true,
     async run(stage): Promise<Measured> {
       const contenders = await contendersOf(stage, face);
-      const cases = [
-        ...(stage.settings.quick ? [] : [caseOf(1, 'leader'), caseOf(64, 'all')]),
-        { ...caseOf(256, 'all'), goal: { text: 'single heartbeats', throughputAtLeast: 2 } },
-      ];
+      const cases = [...(stage.settings.quick ? [] : [caseOf(1, 'leader'), caseOf(64, 'all')]), caseOf(256, 'all')];
       function caseOf(inFlight: number, via: Via): Case {
         return { inFlight, via, contenders };
       }
@@ -54,11 +50,10 @@ async function contendersOf(stage: Stage, face: 'REST' | 'gRPC'): Promise<Conten
   await stage.onlyRuns(etcd);
   const target = etcd.grpcTargets[0] ?? '';
   const put = await probed(target, putEtcd, { less: 2, more: 8 });
-  const compared = [...own, { system: etcd, operation: 'put', request: put, numbers, growsRevision: true }];
-  if (stage.settings.onlyGoals) return compared;
   const leases = await grantLeases(target, instances);
   return [
-    ...compared,
+    ...own,
+    { system: etcd, operation: 'put', request: put, numbers, growsRevision: true },
     {
       system: etcd,
       operation: 'LeaseKeepAlive, one a stream',

@@ -16,7 +16,7 @@ export const leaderKilledScenario: Scenario = {
   title: 'Leader killed under load: gap to the next acknowledged write',
   quick: true,
   async run(stage): Promise<Measured> {
-    const kills = stage.settings.quick ? 3 : 20;
+    const kills = stage.settings.quick ? 3 : stage.settings.brief ? 5 : 20;
     const manifest = await stage.startManifest({ env: longLeases });
     const etcd = await stage.startEtcd();
     const rows: Row[] = [];
@@ -25,11 +25,11 @@ export const leaderKilledScenario: Scenario = {
       rows.push(await killLeaders(stage, system, kills));
     }
     return {
-      method: `A write goes to each of three members every ${writeEveryMs} ms, answered or not. The leader's process gets SIGKILL; the gap lasts from there to the first acknowledgement of a write that was sent later. The member is started again, and after ${calmMs} ms of calm the next leader is killed.`,
+      method: `Each member receives a write every ${writeEveryMs} ms. The leader gets SIGKILL. The gap ends when a write that was sent after the kill is acknowledged. The member restarts, and ${calmMs} ms after it is ready, the next leader is killed.`,
       columns: [
         { key: 'medianMs', title: 'gap, median', unit: 'ms' },
         { key: 'worstMs', title: 'gap, worst', unit: 'ms' },
-        { key: 'slowestAnswerMs', title: 'slowest answer', unit: 'ms' },
+        { key: 'slowestAnswerMs', title: 'slowest response', unit: 'ms' },
         { key: 'failedWrites', title: 'failed writes a kill' },
         { key: 'kills', title: 'kills' },
       ],

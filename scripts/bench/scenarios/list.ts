@@ -1,6 +1,6 @@
 import { type Contender, compare, throughputColumns } from '../compare.ts';
 import { probed } from '../probe.ts';
-import type { Goal, Measured, Scenario, Stage } from '../scenario.ts';
+import type { Measured, Scenario, Stage } from '../scenario.ts';
 import { listGrpc, listRest, rangeOfEtcd, recordBytes } from '../workloads.ts';
 import { type Fleets, startFleets } from './fleet.ts';
 
@@ -12,23 +12,18 @@ export const listScenario: Scenario = {
   name: 'list-stale',
   title: 'Stale lists of 10, 100 and 1,000 instances',
   quick: false,
-  hasGoals: true,
   async run(stage): Promise<Measured> {
     const fleets = await startFleets(stage, instances);
     const rows: Measured['rows'][number][] = [];
-    const goals: Goal[] = [];
     for (const limit of [10, 100, 1_000]) {
       const contenders = await contendersOf(stage, fleets, limit);
-      const goal = { text: `lists of ${limit}`, throughputAtLeast: 1.5 };
-      const measured = await compare(stage, [{ inFlight, via: 'follower', contenders, goal }]);
+      const measured = await compare(stage, [{ inFlight, via: 'follower', contenders }]);
       rows.push(...measured.rows);
-      goals.push(...measured.goals);
     }
     return {
       method: `The first 10, 100 and 1,000 of ${instances} instances with records of ${recordBytes} bytes, from a follower's own state; etcd: a serializable range with that limit over as many keys and values.`,
       columns: throughputColumns,
       rows,
-      goals,
     };
   },
 };

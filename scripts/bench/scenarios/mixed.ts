@@ -2,7 +2,7 @@ import { labelOf } from '../compare.ts';
 import type { GrpcRequest, PacedPlan, PacedResult } from '../load/load.ts';
 import { probed } from '../probe.ts';
 import { cpuSecondsOf, residentBytesOf } from '../process-usage.ts';
-import type { Goal, Measured, Row, Scenario, Stage } from '../scenario.ts';
+import type { Measured, Row, Scenario, Stage } from '../scenario.ts';
 import { grantLeases, seed } from '../seed.ts';
 import { callEtcd, etcdClient } from '../systems/etcd-calls.ts';
 import { samplesOf, sumOf } from '../systems/exposition.ts';
@@ -38,25 +38,19 @@ export const mixedScenario: Scenario = {
   name: 'mixed',
   title: 'Mixed load of a fleet',
   quick: false,
-  hasGoals: true,
   async run(stage): Promise<Measured> {
     const count = stage.settings.quick ? instances.quick : instances.full;
-    const { onlyGoals } = stage.settings;
     const rows: Row[] = [];
-    const goals: Goal[] = [];
     for (const node of stage.nodes) {
       const manifest = await stage.startManifest({ env: { MANIFEST_REMOVE_AFTER: String(removeAfterSeconds) }, node });
       const kinds = await prepareManifest(stage, manifest, count);
       for (const heartbeats of kinds) {
-        const hasGoal = heartbeats.perMessage === 1;
-        if (onlyGoals && !hasGoal) continue;
         const found = await measure(stage, manifest, heartbeats, await restOfManifest(manifest), count, kinds[0]);
         rows.push(...found);
-        if (hasGoal && found[0]) goals.push(goalOf(found[0], count));
       }
       await stage.end(manifest);
     }
-    const etcd = onlyGoals ? null : await stage.startEtcd();
+    const etcd = stage.settings.brief ? null : await stage.startEtcd();
     if (etcd) {
       await stage.onlyRuns(etcd);
       stage.say('  etcd: writing keys and granting leases');
@@ -71,7 +65,7 @@ export const mixedScenario: Scenario = {
       await expectKeys(etcd.grpcTargets[0] ?? '', count);
     }
     return {
-      method: `${count} instances in ${workloads.servicesCount} services report every ${heartbeatEverySeconds} s over ${streams} streams; ${getsPerSecond} linearizable gets of one instance, ${registrationsPerSecond} re-registrations a second and ${streams} watches, one for each service; everything through all members over ${connections} connections of each kind, for ${measureMs.full / 1_000} s. Requests come at fixed times, and their latency counts from then on. etcd: keys without a lease and as many leases beside them. A batch has ${workloads.batchSize} heartbeats.`,
+      method: `${count} instances in ${workloads.servicesCount} services report every ${heartbeatEverySeconds} s over ${streams} streams; ${getsPerSecond} linearizable gets of one instance, ${registrationsPerSecond} re-registrations a second and ${streams} watches, one for each service; everything through all members over ${connections} connections of each kind, for ${measureMs.full / 1_000} s. Requests come at fixed times, and their latency counts from then on.${etcd ? ' etcd: keys without a lease and as many leases beside them.' : ''} A batch has ${workloads.batchSize} heartbeats.`,
       columns: [
         { key: 'perSecond', title: 'requests/s' },
         { key: 'p50Ms', title: 'p50', unit: 'ms' },
@@ -85,7 +79,6 @@ export const mixedScenario: Scenario = {
         { key: 'lateP99Ms', title: 'generator late, p99', unit: 'ms' },
       ],
       rows,
-      goals,
     };
   },
 };
@@ -213,18 +206,6 @@ function describe(
       },
     }),
   );
-}
-
-function goalOf({ system, values }: Row, count: number): Goal {
-  const p99Ms = Number(values.p99Ms);
-  const lost = Number(values.failures) + Number(values.falseUnhealthy);
-  return {
-    text: `${count.toLocaleString('en-US')} instances, a single heartbeat every ${heartbeatEverySeconds} s`,
-    system,
-    wanted: 'p99 below 10 ms',
-    measured: `${p99Ms.toFixed(1)} ms${lost === 0 ? '' : `, ${lost} failed or became unhealthy`}`,
-    met: p99Ms < 10 && lost === 0,
-  };
 }
 
 function each(values: readonly number[]): string {

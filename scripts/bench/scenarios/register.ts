@@ -21,10 +21,9 @@ function registrations(face: 'REST' | 'gRPC'): Scenario {
     name: `register-${face.toLowerCase()}`,
     title: `Registrations, ${face}`,
     quick: true,
-    hasGoals: true,
     async run(stage): Promise<Measured> {
-      const { quick, onlyGoals } = stage.settings;
-      const { manifests, etcd } = await startFleets(stage, quick || onlyGoals ? 0 : known);
+      const isShort = stage.settings.quick || stage.settings.brief;
+      const { manifests, etcd } = await startFleets(stage, isShort ? 0 : known);
       const [manifest] = manifests;
       const target = manifest.grpcTargets[0] ?? '';
       await stage.onlyRuns(manifest);
@@ -46,15 +45,15 @@ function registrations(face: 'REST' | 'gRPC'): Scenario {
       const fresh = contenders('new ids', freshNumbers);
       const again = contenders(`one of ${known} ids again`, () => () => ({ first: 0, count: known }));
       const caseOf = (inFlight: number, via: Via, who: Contender[]): Case => ({ inFlight, via, contenders: who });
-      const most = { ...caseOf(256, 'all', fresh), goal: { text: 'registrations', throughputAtLeast: 1 } };
-      const alone = { ...caseOf(1, 'leader', fresh), goal: { text: 'one registration at a time', p50AtMost: 1.2 } };
+      const most = caseOf(256, 'all', fresh);
+      const alone = caseOf(1, 'leader', fresh);
       return {
-        method: `Records of ${recordBytes} bytes as JSON; etcd puts the same JSON under a key. New ids: no id comes twice, and etcd's keys are new as well. Again: ${known} ids in turn, each a re-registration with a new lease, and etcd overwrites as many keys.`,
+        method: `A record has ${recordBytes} bytes as JSON, and etcd puts the same JSON under a key. New ids and keys are never used twice.${isShort ? '' : ` Again: ${known} ids in turn, each a re-registration with a new lease, and etcd overwrites as many keys.`}`,
         columns: throughputColumns,
         ...(await compare(
           stage,
           // The short warm-up of these modes is not enough for one request at a time, so that comes last.
-          quick || onlyGoals
+          isShort
             ? [most, alone]
             : [alone, caseOf(64, 'all', fresh), most, caseOf(256, 'all', again), caseOf(256, 'leader', fresh)],
         )),

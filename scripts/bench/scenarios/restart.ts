@@ -3,6 +3,7 @@ import { firstAnswer } from '../load/first-answer.ts';
 import type { GrpcRequest } from '../load/load.ts';
 import { median } from '../percentiles.ts';
 import { probed } from '../probe.ts';
+import { residentBytesOf } from '../process-usage.ts';
 import type { Measured, Row, Scenario, Stage } from '../scenario.ts';
 import { seed } from '../seed.ts';
 import type { System } from '../systems/system.ts';
@@ -28,14 +29,17 @@ export const restartScenario: Scenario = {
     for (const system of etcd ? [manifest, etcd] : [manifest]) {
       await stage.onlyRuns(system);
       await seed(stage, system, instances);
-      rows.push(await restarts(stage, system));
+      const residentMib = Math.max(...system.pids().map(residentBytesOf)) / 2 ** 20;
+      const row = await restarts(stage, system);
+      rows.push({ ...row, values: { ...row.values, residentMib } });
     }
     return {
-      method: `${instances} instances. All three members are killed (SIGKILL) and started together, ${stage.settings.rounds} times. Times run from the start of the processes; every member is asked every 10 ms for a linearizable read of a record.`,
+      method: `With ${instances.toLocaleString('en-US')} instances, all three members get SIGKILL and start together, ${stage.settings.rounds} times. The time ends with a linearizable read. Memory is the resident size of the largest member after all instances have registered.`,
       columns: [
-        { key: 'firstAnswerMs', title: 'first answer, median', unit: 'ms' },
+        { key: 'firstAnswerMs', title: 'first response, median', unit: 'ms' },
         { key: 'worstFirstAnswerMs', title: 'worst', unit: 'ms' },
         { key: 'allAnswerMs', title: 'all members, median', unit: 'ms' },
+        { key: 'residentMib', title: 'memory', unit: 'MiB' },
       ],
       rows,
     };

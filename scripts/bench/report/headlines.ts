@@ -1,0 +1,24 @@
+import type { Results } from '../results.ts';
+import { batchSize } from '../workloads.ts';
+
+const missing = '(not measured)';
+
+/** The figures of the README. */
+export function headlines({ scenarios, machine, versions }: Results): string {
+  /** From the first row of the system that has this operation. */
+  const figure = (scenario: string, system: string, operation: string, key: string, digits = 0): string => {
+    const rows = scenarios.find(({ name }) => name === scenario)?.measured?.rows;
+    const value = rows?.find((row) => row.system.startsWith(system) && row.operation === operation)?.values[key];
+    return typeof value === 'number' ? value.toLocaleString('en-US', { maximumFractionDigits: digits }) : missing;
+  };
+  const ratio = (scenario: string, operation: string, digits: number) =>
+    figure(scenario, 'manifest', operation, 'ratio', digits);
+  const registration = 'register new ids, gRPC';
+  return [
+    `- **Failover:** writes wait ${figure('leader-killed', 'manifest', 'register, gRPC', 'medianMs')} ms when the leader's process dies. With etcd, they wait ${figure('leader-killed', 'etcd', 'put', 'medianMs')} ms.`,
+    `- **Heartbeats** are replicated and synced, and etcd's keep-alives are not. Single ones reach ${ratio('heartbeat-streams', 'stream, one a message', 2)} times etcd's rate, and batches of ${batchSize} reach ${ratio('heartbeat-streams', `stream, ${batchSize} a message`, 1)} times.`,
+    `- **Registrations:** ${figure('register-grpc', 'manifest', registration, 'operationsPerSecond')} a second, which is ${ratio('register-grpc', registration, 2)} times the rate of etcd's puts.`,
+    '',
+    `Three members and the load shared one machine with ${machine.cores} cores. etcd: ${versions.etcd ?? 'not installed'}.`,
+  ].join('\n');
+}
