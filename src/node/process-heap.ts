@@ -1,16 +1,17 @@
+import { totalmem } from 'node:os';
 import { constants, type NodeGCPerformanceDetail, type PerformanceEntry, PerformanceObserver } from 'node:perf_hooks';
 import { getHeapSpaceStatistics, getHeapStatistics, setFlagsFromString } from 'node:v8';
 
 const mebibyte = 1024 * 1024;
 
-/** V8 reserves three semi-spaces for the youngest objects. Since version 13, which is in Node.js 24, they have 64 MB each. */
-const semiSpaceMiB =
-  optionValue(/--max[-_]semi[-_]space[-_]size[= ](\d+)/) ?? (Number.parseInt(process.versions.v8, 10) >= 13 ? 64 : 16);
-
 const reportedBytes = getHeapStatistics().heap_size_limit;
 
 /** For all objects that live longer. */
-const longLivedBytes = reportedBytes - 3 * semiSpaceMiB * mebibyte;
+const longLivedBytes = oldSpaceBytes(
+  reportedBytes,
+  Math.min(totalmem(), process.constrainedMemory() || Number.POSITIVE_INFINITY),
+  [process.env.NODE_OPTIONS, ...process.execArgv].join(' '),
+);
 
 /** The heap that this process may use, with as many of the youngest objects as are usual. */
 export const heapLimitBytes = Math.min(reportedBytes, longLivedBytes + 48 * mebibyte);
@@ -53,7 +54,23 @@ function usedByLongLived(): number {
     .reduce((bytes, { space_used_size }) => bytes + space_used_size, 0);
 }
 
-function optionValue(option: RegExp): number | null {
-  const value = option.exec([process.env.NODE_OPTIONS, ...process.execArgv].join(' '))?.[1];
-  return value === undefined ? null : Number(value);
+/**
+ * V8 reports only the sum of the old and the young generation. The size of the young one depends on the release and the memory.
+ * @param memoryBytes of the machine or container
+ * @param options of Node.js. The last value of an option counts
+ */
+export function oldSpaceBytes(limitBytes: number, memoryBytes: number, options: string): number {
+  const option = (name: string): number =>
+    Number([...options.replaceAll('_', '-').matchAll(RegExp(`--${name}[= ]"?([\\d.]+)`, 'g'))].at(-1)?.[1] ?? 0);
+  const [limitMiB, memoryMiB] = [limitBytes / mebibyte, memoryBytes / mebibyte];
+  // Three semi-spaces of up to 64 MiB. V8 rounds a given size up to a power of two.
+  const maxYoungMiB = 3 * Math.max(64, 2 * option('max-semi-space-size'));
+  const oldMiB = [
+    Math.floor((memoryMiB * option('max-old-space-size-percentage')) / 100),
+    option('max-old-space-size'),
+    // The default of V8.
+    Math.min(Math.max(Math.floor(memoryMiB / 2), 256), limitMiB > 4_096 ? 4_096 : 2_048),
+  ].find((size) => size > 0 && size < limitMiB && limitMiB - size < maxYoungMiB + 1);
+  // The limit was set in another way, such as --max-heap-size. V8 then gives the young generation less than a sixth.
+  return Math.floor((oldMiB ?? limitMiB - Math.min(maxYoungMiB, limitMiB / 6)) * mebibyte);
 }
