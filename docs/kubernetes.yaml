@@ -1,4 +1,4 @@
-# A cluster of three members. See "Install on Kubernetes" in docs/operations.md.
+# A cluster of three members. See docs/kubernetes.md.
 apiVersion: v1
 kind: Service
 metadata:
@@ -43,6 +43,9 @@ spec:
   replicas: 3
   # The first pod is not ready before the others run.
   podManagementPolicy: Parallel
+  # A rolling update ignores the disruption budget, and stops a pod also while another one is down.
+  # After a change of the template, evict the pods one by one. Kubernetes refuses an eviction that the budget forbids.
+  updateStrategy: { type: OnDelete }
   minReadySeconds: 10
   selector:
     matchLabels: { app.kubernetes.io/name: manifest }
@@ -52,6 +55,8 @@ spec:
     spec:
       # Above MANIFEST_SHUTDOWN_GRACE_MS.
       terminationGracePeriodSeconds: 15
+      # Otherwise the member has process id 1, and cannot kill itself when its disk hangs.
+      shareProcessNamespace: true
       automountServiceAccountToken: false
       enableServiceLinks: false
       affinity:
