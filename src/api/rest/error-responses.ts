@@ -6,12 +6,33 @@ import type { Logger } from 'pino';
 import { type ErrorCode, RegistryError } from '../../registry/errors.ts';
 import { asRegistryError, errorBody, retryAfterSeconds, statusOf } from '../error-table.ts';
 import { requestIdFrom } from '../request-id.ts';
+import { closedText, retryText } from './event-text.ts';
 import type { OpenResponses } from './open-responses.ts';
 import type { RestReply, RestRequest } from './route.ts';
 
 /** Sends the response for an error of Fastify, or of a route that it serves. */
 export function sendFastifyError(thrown: unknown, request: FastifyRequest, reply: FastifyReply): RestReply {
-  return sendError(translate(thrown, request), request, reply, request.log);
+  const error = translate(thrown, request);
+  if (!(error instanceof RegistryError && error.retryable && isEventSource(request))) {
+    return sendError(error, request, reply, request.log);
+  }
+  // After any other status, an EventSource never connects again (HTML Standard, 9.2.3).
+  return reply
+    .status(200)
+    .header('cache-control', 'no-store')
+    .header('x-request-id', request.id)
+    .type('text/event-stream; charset=utf-8')
+    .send(retryText() + closedText(errorBody(error, request.id)));
+}
+
+/**
+ * No header names it. It always sends these two, but so do earlier releases of our TypeScript client. They never send
+ * `Last-Event-ID`, which an EventSource lacks only before its first id.
+ */
+function isEventSource({ method, headers, routeOptions }: FastifyRequest): boolean {
+  if (method !== 'GET' || routeOptions.url !== '/v1/watch') return false;
+  if (headers.accept !== 'text/event-stream' || headers['cache-control'] !== 'no-cache') return false;
+  return headers['last-event-id'] !== undefined || headers['user-agent']?.startsWith('Mozilla/') === true;
 }
 
 export function sendError(

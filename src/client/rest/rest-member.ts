@@ -213,7 +213,8 @@ class RestMember implements Member {
   }
 }
 
-const eventStream = { accept: 'text/event-stream' } as const;
+/** Errors are JSON. Without the second type, a member takes a browser for an EventSource, and hides their status. */
+const eventStream = { accept: 'text/event-stream, application/json' } as const;
 
 export const restTransport: Transport = {
   connect(address) {

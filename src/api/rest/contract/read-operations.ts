@@ -93,7 +93,7 @@ export const watch = {
   prefixes: ['/v1'],
   summary: 'Watch for changes',
   description:
-    'Sends each change as a Server-Sent Event, in the order of the revisions. No change is lost or sent twice: to resume at any member, send the id of the last event. A comment every 15 s keeps the connection open.',
+    'Sends each change as a Server-Sent Event, in the order of the revisions. No change is lost or sent twice: to resume at any member, send the id of the last event. A comment every 15 s keeps the connection open. An EventSource gets a retryable error as status 200 with a closed event, so that it connects again.',
   query: [...instanceFilters, ...serviceFilters, 'from', 'initial', 'consistency'],
   headers: ['Last-Event-ID'],
   responses: {
