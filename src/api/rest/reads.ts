@@ -86,8 +86,10 @@ export function readRoutes({ registry, passTokenOn }: ApiOptions, closing: Closi
     row(getHistory, async (request, reply) => {
       const query = parseHistoryQuery(queryOf(request), ['consistency', ...holdParameters]);
       const result = await registry.history(query, heldCallOf(request, reply));
-      // Members remember different parts of the past.
-      const question = ['history', conditions(query), result.value.begins_after];
+      // Members remember different parts of the past, and copy or repair older parts without a new revision.
+      const { begins_after, next, searched_back_to, changes } = result.value;
+      const found = [begins_after, next, searched_back_to, changes.length, changes.at(-1)?.first_revision];
+      const question = ['history', conditions(query), found];
       return show(request, reply, result, question, result.value);
     }),
     row(search, async (request, reply) => {
