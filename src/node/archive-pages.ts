@@ -1,3 +1,5 @@
+import { open, readdir } from 'node:fs/promises';
+import { join } from 'node:path';
 import type { Level } from 'level';
 import { checksum } from '../codec/checksum.ts';
 import { encodeIndexRow } from '../registry/event-index.ts';
@@ -62,6 +64,21 @@ export async function deleteBefore(database: Database, revision: number): Promis
   for (const key of [keyOf, indexKeyOf]) {
     await database.clear({ gte: key(0), lt: key(revision) });
     await sized(database).compactRange(key(0), key(revision));
+  }
+}
+
+/** Makes all writes so far durable. A synced write does not: LevelDB closes a full log without syncing it. */
+export async function syncLogs(database: Database): Promise<void> {
+  const { location } = sized(database);
+  const logs = (await readdir(location)).filter((name) => name.endsWith('.log'));
+  for (const name of logs) {
+    try {
+      const file = await open(join(location, name), 'r+');
+      await file.datasync().finally(() => file.close());
+    } catch (error) {
+      // LevelDB deletes a log when a synced table has its content.
+      if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error;
+    }
   }
 }
 

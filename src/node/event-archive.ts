@@ -17,6 +17,7 @@ import {
   pagesOf,
   putsOf,
   sized,
+  syncLogs,
   unsealed,
 } from './archive-pages.ts';
 import { processBudget } from './memory-budget.ts';
@@ -236,8 +237,7 @@ export class EventArchive {
         this.#storedRevision += events.length;
         for (const event of events) this.#replacedBytes -= memoryReplacedBy(event);
       }
-      // A synced write makes those before it durable, too.
-      if (sync) await database.del('none', { sync: true } as object);
+      if (sync) await syncLogs(database);
       if (this.#rounds++ % deleteOldEvery === 0) await this.#deleteOld(database);
       // Each time: a busy registry can fill a small disk within a minute.
       await this.#limitSize(database, allowedBytes);
