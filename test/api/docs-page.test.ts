@@ -1,4 +1,5 @@
 import { afterEach, beforeEach, expect, test } from 'vitest';
+import { docsPage, withAddress } from '../../src/api/rest/docs-page.ts';
 import { curlOf, parameterOf } from '../../src/api/rest/request-example.ts';
 import { Documented } from './documented.ts';
 import { type RestFace, startInside } from './faces.ts';
@@ -79,4 +80,17 @@ test('writes its examples for a shell', () => {
     `curl -N -X PUT 'http://h:1/v1/a?b=it'\\''s' \\\n  -H 'Content-Type: application/json' \\\n  -d '{"text":"it'\\''s"}'`,
   );
   expect(curlOf({ method: 'GET', path: '/v1/a', streams: false }, 'http://h:1')).toBe('curl http://h:1/v1/a');
+});
+
+test('uses the address of the request in its examples', () => {
+  expect(textOf(page.text)).toContain(`curl '${face.url}/v1/services`);
+  expect(page.text).not.toContain('[member]');
+});
+
+test.each([
+  [{ host: '[::1]:33000' }, 'http://[::1]:33000'],
+  [{ host: 'localhost', 'x-forwarded-proto': 'https' }, 'https://localhost'],
+  [{ host: "a'<b>" }, 'http://localhost:8500'],
+])('shows the address for the headers %j as %s', (headers, url) => {
+  expect(textOf(withAddress(docsPage(documented.document), headers))).toContain(`curl '${url}/v1/services`);
 });

@@ -1,7 +1,7 @@
 import type { OpenApiDocument } from './contract/openapi.ts';
 import type { Operation } from './contract/operation.ts';
 import { getDescription, getDocs } from './contract/other-operations.ts';
-import { contentSecurityPolicy, docsPage, type Theme } from './docs-page.ts';
+import { contentSecurityPolicy, docsPage, type Theme, withAddress } from './docs-page.ts';
 import { contentTag, namesTag } from './entity-tag.ts';
 import type { RestReply, RestRequest, Route } from './route.ts';
 
@@ -22,7 +22,7 @@ export function descriptionRoutes(describe: () => OpenApiDocument): Route[] {
     },
   });
   const document = remembered(describe);
-  const page = (theme: Theme | null) => remembered(() => withTag(docsPage(document(), theme)));
+  const page = (theme: Theme | null) => remembered(() => docsPage(document(), theme));
   const pages = { light: page('light'), dark: page('dark') };
   const pageInThemeOfBrowser = page(null);
   return [
@@ -42,7 +42,7 @@ export function descriptionRoutes(describe: () => OpenApiDocument): Route[] {
       },
       ({ headers }) => {
         const theme = chosenTheme(headers.cookie);
-        return theme ? pages[theme]() : pageInThemeOfBrowser();
+        return withTag(withAddress(theme ? pages[theme]() : pageInThemeOfBrowser(), headers));
       },
     ),
   ];

@@ -1,3 +1,4 @@
+import type { IncomingHttpHeaders } from 'node:http';
 import type {
   OpenApiContent,
   OpenApiDocument,
@@ -14,8 +15,15 @@ export const contentSecurityPolicy =
 
 const pagesOfUi = { '': 'Overview', services: 'Services', graph: 'Graph', timeline: 'Timeline', cluster: 'Cluster' };
 
-/** A member on its default port. */
-const exampleUrl = 'http://localhost:8500';
+/** `withAddress` replaces it. The examples quote it, as an IPv6 address needs. */
+const exampleUrl = 'http://[member]';
+
+/** Puts the address that the browser used into the examples of a page. */
+export function withAddress(page: string, { host = '', 'x-forwarded-proto': protocol }: IncomingHttpHeaders): string {
+  // These characters are plain text in HTML and within quotes of a shell.
+  const address = /^[\w.:[\]-]{1,260}$/.test(host) ? host : 'localhost:8500';
+  return page.replaceAll(exampleUrl, `${protocol === 'https' ? 'https' : 'http'}://${address}`);
+}
 
 export type Theme = 'light' | 'dark';
 
@@ -55,7 +63,7 @@ ${Object.entries(pagesOfUi).map(([page, name]) => html`<a href="ui/#/${page}">${
 <h1>${title} REST API</h1>
 ${description.split('\n\n').map((text) => html`<p>${text}</p>\n`)}
 <p>${code('X-Request-Id')}: ${requestId?.description ?? ''}</p>
-<p>The examples use ${code(exampleUrl)}. Replace it with the address of your member. If the registry has a token, add
+<p>The examples use ${code(exampleUrl)}. If the registry has a token, add
 ${code("-H 'Authorization: Bearer TOKEN'")} to writes. To generate a client, use <a href="v1/openapi.json">the OpenAPI document</a>.</p>
 </div>
 <nav class="contents" aria-label="Operations">
