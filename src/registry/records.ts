@@ -132,7 +132,8 @@ export interface RegistrationResult {
 export interface InstanceUpdate extends HeartbeatTarget {
   readonly version?: string | undefined;
   readonly interfaces?: Readonly<Record<string, string | null>> | undefined;
-  readonly metadata?: Readonly<Record<string, unknown>> | undefined;
+  /** `null` removes all keys. */
+  readonly metadata?: Readonly<Record<string, unknown>> | null | undefined;
 }
 
 /** What an operator sets for an instance. What is absent stays as it is. */

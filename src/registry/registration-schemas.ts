@@ -169,8 +169,8 @@ export const updateBody = z.strictObject(
       .describe('Interfaces to add or change. null removes an interface.'),
     metadata: z
       .record(z.string(), z.unknown(), { error: 'must be a JSON object' })
-      .optional()
-      .describe('Keys to add or change. null removes a key.'),
+      .nullish()
+      .describe('Keys to add or change. null removes a key. null in place of the object removes all keys.'),
   },
   { error: objectError('must be a JSON object') },
 );

@@ -189,6 +189,12 @@ export function restConformance(where: string, start: Start, skipped: readonly s
         expect((await ask({ method: 'PATCH', path: instance, json: patch })).status).toBe(410);
       });
 
+      test('an update with metadata: null by removing all keys', async () => {
+        await register({ metadata: { tags: ['a'], note: 'old' } });
+        const updated = await ask({ method: 'PATCH', path: instance, json: { metadata: null } });
+        expect([updated.status, (updated.body as InstanceRecord).metadata]).toEqual([200, {}]);
+      });
+
       test('an update with a record that was read, also of a draining instance', async () => {
         await register();
         await ask({ method: 'PATCH', path: `${instance}/maintenance`, json: { draining: true } });

@@ -308,7 +308,13 @@ describe.each(protocols)('over %s', (protocol) => {
       expect(await client.list({ tags: [] })).toHaveLength(1);
     });
 
-    test.each(['version', 'interfaces', 'metadata'])('rejects an update with %s: null', async (field) => {
+    test('removes all metadata with metadata: null', async () => {
+      const client = clientOf([await member()]);
+      await client.register({ ...validRegistration, metadata: { tags: ['core'], note: 'old' } });
+      expect((await client.update({ ...target, metadata: null })).metadata).toEqual({});
+    });
+
+    test.each(['version', 'interfaces'])('rejects an update with %s: null', async (field) => {
       const client = clientOf([await member()]);
       await client.register(validRegistration);
       const failure = await failureOf(client.update({ ...target, [field]: null }));

@@ -2,7 +2,7 @@ import { RegistryError } from '../../registry/errors.ts';
 import { parseHistoryQuery, parseSearchQuery } from '../../registry/history-queries.ts';
 import { parseCatalogQuery, parseConsistency, parseInstanceFilter, parseListQuery } from '../../registry/queries.ts';
 import { parametersOf } from '../../registry/query-parameters.ts';
-import type { HeartbeatTarget, InstanceUpdate, MaintenanceUpdate, Registration } from '../../registry/records.ts';
+import type { HeartbeatTarget, MaintenanceUpdate, Registration } from '../../registry/records.ts';
 import type { ServedOptions } from '../../registry/service.ts';
 import { parseName } from '../../registry/validation.ts';
 import { parseHold } from '../../registry/watch-queries.ts';
@@ -30,6 +30,7 @@ import {
   toDependencyMessage,
   toQueryResponse,
 } from '../../wire/query-messages.ts';
+import { fromUpdateRequest, type UpdateRequest } from '../../wire/update-messages.ts';
 import { parseHeartbeatBatch } from '../heartbeat-batch.ts';
 import { countHeartbeats } from '../heartbeat-counting.ts';
 import { warningsFor } from '../registration-warnings.ts';
@@ -85,8 +86,8 @@ export function registryImplementation(context: CallContext): Implementation {
     Deregister: unary<HeartbeatTarget, object>(context, write('Deregister'), (target, options) =>
       registry.deregister(target, options),
     ),
-    Update: unary<InstanceUpdate, object>(context, write('Update'), async (update, options) => ({
-      instance: await registry.update(update, options),
+    Update: unary<UpdateRequest, object>(context, write('Update'), async (update, options) => ({
+      instance: await registry.update(fromUpdateRequest(update), options),
     })),
     SetMaintenance: unary<MaintenanceUpdate, object>(context, write('SetMaintenance'), (update, options) =>
       registry.setMaintenance(update, options),

@@ -6,6 +6,7 @@ import type {
   RegistrationBody,
   RegistrationResult,
 } from '../../registry/records.ts';
+import { toUpdateRequest, type UpdateRequest } from '../../wire/update-messages.ts';
 
 type Field = keyof RegistrationBody | Exclude<keyof InstanceRecord | keyof RegistrationResult, 'created'>;
 
@@ -71,7 +72,7 @@ function hasLoneSurrogate(value: unknown): boolean {
 const updateFields = ['name', 'id', 'lease_id', 'version', 'interfaces', 'metadata'] satisfies (keyof InstanceUpdate)[];
 
 /** As `checkRegistration`. */
-export function checkUpdate(update: unknown): InstanceUpdate {
+export function checkUpdate(update: unknown): UpdateRequest {
   for (const [key, value] of Object.entries(update as InstanceUpdate)) {
     const field = updateFields.find((known) => known === key);
     // A record that was read has a revision, and can be sent back.
@@ -80,9 +81,9 @@ export function checkUpdate(update: unknown): InstanceUpdate {
       ? 'Change the maintenance of the instance instead.'
       : 'Register the instance again.';
     if (!field) throw wrong(key, `${key} cannot be updated. ${advice}`);
-    checkType(field, value);
+    if (field !== 'metadata' || value !== null) checkType(field, value);
   }
-  return update as InstanceUpdate;
+  return toUpdateRequest(update as InstanceUpdate);
 }
 
 const typeOfMaintenance = { name: 'string', id: 'string', draining: 'boolean', weight: 'number' } as const;

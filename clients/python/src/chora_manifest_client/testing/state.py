@@ -215,7 +215,7 @@ class State:
         """Changes a listed instance, which keeps its lease. ``changes`` is a JSON merge patch (RFC 7396)."""
         key = (valid_name(name), valid_id(instance_id))
         for field_name, value in changes.items():
-            if value is None:
+            if value is None and field_name != "metadata":
                 raise invalid(field_name, "must not be null")
         with self.changed:
             self.expire()
