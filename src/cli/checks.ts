@@ -1,6 +1,6 @@
 import { names, removeCommand } from '../node/advice-text.ts';
 import { isStandbyOrReplica, roleOf } from '../registry/member-role.ts';
-import { noMajority } from '../registry/next-step.ts';
+import { memberCommand, noMajority, splitAdvice, useRecover } from '../registry/next-step.ts';
 import type { ClusterStatus, MemberStatus } from '../registry/service.ts';
 import { bestOf, differenceOf, renderTolerance, type View } from './member-views.ts';
 
@@ -31,13 +31,17 @@ export function findingsOf(given: readonly View[], discovered: ReadonlyMap<strin
   );
   const responding = unmatched.filter(({ status }) => status !== null);
   const others = unmatched.length - responding.length <= unlocated.length ? responding : unmatched;
+  const ofMembers = (isReachable: boolean) =>
+    cluster.members
+      .filter(({ reachable }) => reachable === isReachable)
+      .map((member) => [member.id, ofMember(member, viewOf(member.id), cluster, discovered.has(member.id))] as const);
   const verdicts: (readonly [check: string, Verdict | null])[] = [
+    // A lost member is often the cause of the other findings.
+    ...ofMembers(false),
     ['cluster', ofCluster(cluster)],
     ['redundancy', ofRedundancy(cluster)],
     ['versions', ofVersions(cluster)],
-    ...cluster.members.map((member) => {
-      return [member.id, ofMember(member, viewOf(member.id), cluster, discovered.has(member.id))] as const;
-    }),
+    ...ofMembers(true),
     ...others.map((view) => [view.address, ofDifference(view, cluster)] as const),
   ];
   return verdicts.flatMap(([check, verdict]) => (verdict ? { check, result: verdict[0], details: verdict[1] } : []));
@@ -51,7 +55,8 @@ export function clusterOf(given: readonly View[], discovered: ReadonlyMap<string
 }
 
 function ofCluster({ leader, advice, node }: ClusterStatus): Verdict {
-  if (advice !== null) return ['problem', advice];
+  const { problem } = splitAdvice(advice);
+  if (problem !== null) return ['problem', problem];
   return leader === null ? ['problem', `${node} has no leader.`] : ['ok', `leader ${leader}`];
 }
 
@@ -65,13 +70,13 @@ export function lacksMajority({ leader, members, advice }: ClusterStatus): boole
   );
 }
 
-export const lastResort = 'if they are lost for good, see "Back up and restore" in docs/operations.md';
+export const lastResort = `if they are lost for good, ${useRecover}`;
 
 function ofRedundancy(cluster: ClusterStatus): Verdict | null {
   const { members, failures_tolerated: tolerated } = cluster;
   const voters = members.filter(({ voter }) => voter).length;
-  const state = `${voters} ${voters === 1 ? 'voter' : 'voters'}, ${renderTolerance(tolerated)}`;
-  const add = 'see "Add a member" in docs/operations.md';
+  const state = `${voters} ${voters === 1 ? 'voter' : 'voters'}, ${renderTolerance(tolerated, voters)}`;
+  const add = `run ${memberCommand('invite')}`;
   if (lacksMajority(cluster)) {
     return ['problem', `Too few voters respond. Start the others. Only ${lastResort}.`];
   }
@@ -114,7 +119,7 @@ function ofMember(
     ];
   }
   if (!reachable) {
-    const ifLost = lacksMajority(cluster) ? '' : ' If it is lost, see "Replace a member" in docs/operations.md.';
+    const ifLost = lacksMajority(cluster) ? '' : ` If it is lost, run ${memberCommand(`replace ${id}`)}.`;
     const fix = isItself ? 'It runs, so check the network between them.' : `Start it, or read its log.${ifLost}`;
     if (isStandbyOrReplica(member)) {
       return [
@@ -129,6 +134,8 @@ function ofMember(
     }
     return ['problem', `${cluster.node} receives nothing from ${id}. ${fix}`];
   }
+  const { reminder } = splitAdvice(view?.status?.advice ?? null);
+  if (isItself && reminder !== null) return ['warning', reminder];
   if (isItself) return [cluster.leader === null ? 'warning' : 'ok', describe(member)];
   return [
     'warning',

@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { MemberOptions } from '../config/options.ts';
+import { removeCommand } from '../node/advice-text.ts';
 import type { Member } from '../node/member.ts';
 import { memberInstance } from '../node/members-service.ts';
 import { memberRoleOf } from '../node/membership-keeper.ts';
@@ -19,10 +20,12 @@ export async function showJoining(
   show: (line: string) => void,
 ): Promise<void> {
   let last = { step: '', atMs: 0 };
+  let hasHeardOld = false;
   let changedAtIndex = Number.POSITIVE_INFINITY;
   for (; ; await sleep(lookEveryMs, null, { ref: false })) {
     const { membership, appliedIndex, lastIndex } = member.status();
     const status = await member.cluster.status();
+    hasHeardOld ||= member.cluster.hears(replaces);
     const isUpToDate = status.members.some(({ id, lag }) => id === nodeId && lag === 0);
     const role = memberRoleOf(membership, nodeId);
     const hasJoined =
@@ -35,7 +38,7 @@ export async function showJoining(
       show(
         `${nodeId} has joined the cluster. ${role === 'voter' ? summaryOf(membership.voters.length) : `It is a ${role}.`}`,
       );
-      if (replaces) show(await endReplacement(member, replaces));
+      if (replaces) show(await endReplacement(member, replaces, hasHeardOld));
       return;
     }
     const [step, detail = ''] = stepOf(status);
@@ -66,11 +69,10 @@ function summaryOf(voters: number): string {
   return `There are ${voters} voters.${voters % 2 === 0 ? ' Add another one: use an odd number.' : ''}`;
 }
 
-async function endReplacement(member: Member, old: string): Promise<string> {
+async function endReplacement(member: Member, old: string, wasRunning: boolean): Promise<string> {
   // A leader of an earlier release only adds the new member.
-  if (isMember(member.status().membership, old))
-    return `${old} is still a member. Run: chora-manifest member remove ${old}`;
+  if (isMember(member.status().membership, old)) return `${old} is still a member. Run ${removeCommand(old)}.`;
   // Its instance would seem to have failed. It may have expired already.
   await member.registry.deregister(memberInstance(old), { isMember: true }).catch(() => {});
-  return renderRemoval(old);
+  return renderRemoval(old, wasRunning);
 }

@@ -2,7 +2,7 @@ import type { Member } from '../client/member.ts';
 import { restTransport } from '../client/rest/rest-member.ts';
 import { bearerToken } from '../client/token.ts';
 import type { RegistryError } from '../registry/errors.ts';
-import { wasRemoved } from '../registry/next-step.ts';
+import { splitAdvice, wasRemoved } from '../registry/next-step.ts';
 import type { ClusterStatus, StatusOptions } from '../registry/service.ts';
 import { type AddressFlags, membersIn, tokenOf } from './connection-options.ts';
 import { CommandError, exitCodes, orStart } from './exit-codes.ts';
@@ -92,24 +92,28 @@ function countUnheard({ members }: ClusterStatus): number {
 /** How the response of an address differs from the one that is shown; `null` if it does not. */
 export function differenceOf(view: View, shown: ClusterStatus): string | null {
   if (view.status === null) return view.error.message;
-  const { node, leader, term, advice, cluster_identity: identity } = view.status;
+  const { node, leader, term, cluster_identity: identity } = view.status;
+  const advice = splitAdvice(view.status.advice).problem;
   const member = `${node} (${view.address})`;
   if (identity !== null && shown.cluster_identity !== null && identity !== shown.cluster_identity) {
     return `${member} belongs to another cluster`;
   }
-  if (leader === shown.leader) return advice === null || advice === shown.advice ? null : `${member}: ${advice}`;
+  const isShown = advice === null || advice === splitAdvice(shown.advice).problem;
+  if (leader === shown.leader) return isShown ? null : `${member}: ${advice}`;
   if (leader !== null) return `${member} reports the leader ${leader} in term ${term}`;
   return `${member} has no leader${advice === null ? '' : `: ${advice.replace(/^no leader: /, '')}`}`;
 }
 
-export function renderTolerance(more: number): string {
-  if (more === 0) return 'no more failures tolerated';
+export function renderTolerance(more: number, voters: number): string {
+  if (more === 0) return voters < 3 ? 'no failure tolerated' : 'no more failures tolerated';
   return more === 1 ? 'one more failure tolerated' : `${more} more failures tolerated`;
 }
 
-export function renderRemoval(id: string): string {
+/** @param wasRunning whether it responded before it left */
+export function renderRemoval(id: string, wasRunning: boolean): string {
+  const step = wasRunning ? 'You can stop it now.' : 'It did not respond. Do not start it again.';
   return (
-    `${id} has left the cluster. You can stop it now.\n` +
+    `${id} has left the cluster. ${step}\n` +
     'If somebody else could have its machine or disk, see "Replace the secret" in docs/security.md.'
   );
 }

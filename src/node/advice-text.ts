@@ -1,13 +1,23 @@
 import type { NodeId } from '../raft/types.ts';
-import { names } from '../registry/next-step.ts';
+import { memberCommand, names } from '../registry/next-step.ts';
+import { shellWord } from '../registry/shell-word.ts';
 
 export { names };
-
-const memberCommand = (words: string) => `"chora-manifest member ${words} --cluster-secret-file FILE"`;
 
 export const removeCommand = (id: NodeId) => memberCommand(`remove ${id}`);
 
 export const transferCommand = memberCommand('transfer-leader NODE-ID');
+
+/** The whole option for these members; `null` if an address is unknown. */
+export function peersOption(ids: readonly NodeId[], addresses: ReadonlyMap<NodeId, string> | undefined): string | null {
+  if (!ids.every((id) => addresses?.get(id))) return null;
+  return `--peers ${shellWord(
+    ids
+      .toSorted()
+      .map((id) => `${id}=${addresses?.get(id)}`)
+      .join(','),
+  )}`;
+}
 
 export const drainedAdvice = (id: NodeId) =>
   `${id} is drained. After the maintenance, restart it, or run ${memberCommand(`drain ${id} --undo`)}.`;

@@ -88,7 +88,7 @@ export class ClusterAdvice {
     const { failure } = this.#host.storage();
     const problem = this.unhealthyReason(raft, failure);
     if (failure !== null) return problem;
-    const { advice } = this.#host.founding();
+    const { advice, reminder = null } = this.#host.founding();
     const slowness = this.#slownessAdvice(raft);
     // Without a leader, the missing members matter more. With one, a slow member can be the cause of the problem.
     const causeOf = (reason: string) =>
@@ -107,7 +107,9 @@ export class ClusterAdvice {
       this.#memoryAdvice(),
       this.#clockAdvice(),
     ];
-    return combined([outage, ...independent]);
+    // While a member is missing, nobody should think of restarting another one.
+    const isComplete = outage === null && raft.membership.voters.every((id) => this.#reports.hears(id));
+    return combined([outage, ...independent, isComplete ? reminder : null]);
   }
 
   #adviceOnMembers(raft: RaftStatus): string | null {

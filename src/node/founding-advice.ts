@@ -8,6 +8,7 @@ import {
   inviteAdvice,
   mistakenClusterAdvice,
   names,
+  peersOption,
   putBackOr,
   removeCommand,
   replaceAdvice,
@@ -43,6 +44,8 @@ export interface Situation {
   /** Of this member's data directory. */
   readonly generation?: number | undefined;
   readonly configured: readonly NodeId[];
+  /** Of the members, as far as this one knows them. */
+  readonly addresses?: ReadonlyMap<NodeId, string> | undefined;
   /** Wants to be added to a running cluster. */
   readonly joins: boolean;
   readonly rejoins?: boolean | undefined;
@@ -397,7 +400,7 @@ function isFounderOrJoined({ self, founders, membership }: Situation): boolean {
 
 /** --peers names other members than the cluster has. */
 function adviceOnPeers(
-  { self, configured, founders, membership, heard }: Situation,
+  { self, configured, addresses, founders, membership, heard }: Situation,
   members: readonly NodeId[],
 ): string | null {
   const joined = membership?.joined.map(({ id }) => id) ?? [];
@@ -420,14 +423,17 @@ function adviceOnPeers(
     const them = others.length === 1 ? 'it' : 'them';
     return `The data of this member belongs to a cluster of ${names(members)}. --peers also names ${names(others)}. To add ${them} to the cluster, start ${them} with --join true.`;
   }
-  if (configured.length === 1 && members.length > 1) {
-    return `--peers names only ${self.id}. Start it with the addresses of ${names(members)}. Otherwise, it begins a cluster of its own if it loses its data directory while the others are stopped.`;
+  const option = peersOption(members, addresses);
+  const all = `with the addresses of ${names(members)}${option === null ? '' : ` (${option})`}`;
+  // A cluster that grew from one member has all addresses in its log, and gets a reminder instead.
+  if (configured.length === 1 && members.length > 1 && founders.length > 1) {
+    return `--peers names only ${self.id}. Start it ${all}. Otherwise, it begins a cluster of its own if it loses its data directory while the others are stopped.`;
   }
   // The others have the address of a member that joined, and tell it theirs.
   const isToName = (id: NodeId) => !configured.includes(id) && !joined.includes(id) && !joined.includes(self.id);
   const unnamed = members.filter(isToName);
   if (unnamed.length > 0) {
-    return `--peers lacks ${names(unnamed)}, so this member cannot send to ${unnamed.length === 1 ? 'it' : 'them'}. Start this member with the addresses of ${names(members)}.`;
+    return `--peers lacks ${names(unnamed)}, so this member cannot send to ${unnamed.length === 1 ? 'it' : 'them'}. Start this member ${all}.`;
   }
   return null;
 }

@@ -93,6 +93,8 @@ export class FoundingDriver {
         self: { id: nodeId, incarnation: opened.identity.incarnation, restored: opened.snapshot?.meta.term === 0 },
         configured: initialVoters,
         address: peerAddress,
+        peers: settings.peers,
+        needsDataDir: settings.needsDataDir,
         // Otherwise, members with damaged data would found an empty cluster.
         joins: joins || opened.damage !== undefined,
         role: settings.role === 'voter' ? undefined : settings.role,
@@ -169,6 +171,11 @@ export class FoundingDriver {
       return `This member has damaged data, and rejoins when a majority of the members works without it. Until then, its files stay as they are. ${this.#damage}`;
     }
     return this.#founding.advice(nowMs, new Map(unconnected), silent, active, this.#generation);
+  }
+
+  /** What an operator has to do at the next start of this member; `null` if nothing. */
+  get reminder(): string | null {
+    return this.#founding.reminder(this.#host.nowMs());
   }
 
   /** Random, and equal on all members of the cluster; `null` until this member takes part in one. */

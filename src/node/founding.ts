@@ -1,7 +1,9 @@
 import { createHash } from 'node:crypto';
-import { generationOf, isMember, isValidMembership } from '../raft/membership.ts';
+import { generationOf, isMember, isValidMembership, memberIds } from '../raft/membership.ts';
 import type { Founder, JoinedMember, LearnerRole, Membership, NodeId } from '../raft/types.ts';
+import { peersReminder } from '../registry/next-step.ts';
 import type { Introduction } from '../transport/transport.ts';
+import { peersOption } from './advice-text.ts';
 import { Displacement } from './displacement.ts';
 import {
   adviceToMember,
@@ -20,6 +22,10 @@ export interface FoundingSettings {
   readonly configured: readonly NodeId[];
   /** Where the others reach this member. */
   readonly address: string;
+  /** The addresses in `--peers`. */
+  readonly peers?: ReadonlyMap<NodeId, string> | undefined;
+  /** This member cannot start without its data directory, because its options are in it. */
+  readonly needsDataDir?: boolean | undefined;
   /** A new data directory joins a running cluster, and does not found one. */
   readonly joins: boolean;
   /** The role with which it joins; absent for a voter. */
@@ -372,8 +378,23 @@ export class Founding {
     const heard = isWaiting ? this.#heard : this.#recent(nowMs);
     const known = { self, configured, joins, founders, membership, heard, unconnected, silent, active, displacedBy };
     const inMemory = this.#settings.isInMemory ? self.id : undefined;
-    if (this.#hasCluster(nowMs)) return adviceToMember({ ...known, inMemory, generation });
-    return adviceToNewMember({ ...known, inMemory, rejoins: this.#mayRejoin });
+    if (!this.#hasCluster(nowMs)) return adviceToNewMember({ ...known, inMemory, rejoins: this.#mayRejoin });
+    return adviceToMember({ ...known, inMemory, generation, addresses: this.#addresses(nowMs) });
+  }
+
+  /** With an empty data directory, only `--peers` tells the first member of a cluster that others joined it. */
+  reminder(nowMs: number): string | null {
+    const { self, configured, needsDataDir } = this.#settings;
+    const { founders, latest, isAlone } = this.#members;
+    if (needsDataDir || configured.length > 1 || founders.length > 1 || isAlone) return null;
+    const option = latest && isMember(latest, self.id) && peersOption(memberIds(latest), this.#addresses(nowMs));
+    return option ? peersReminder(self.id, option) : null;
+  }
+
+  #addresses(nowMs: number): ReadonlyMap<NodeId, string> {
+    const { self, address, peers = [] } = this.#settings;
+    const learned = this.unconfigured(nowMs).map((member) => [member.id, member.address] as const);
+    return new Map([...peers, ...learned, [self.id, address]]);
   }
 
   #recent(nowMs: number): ReadonlyMap<NodeId, HeardIntroduction> {

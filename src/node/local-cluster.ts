@@ -34,6 +34,8 @@ export interface LocalClusterHost {
   founding(): {
     readonly isServing: boolean;
     readonly advice: string | null;
+    /** For the next start of this member. */
+    readonly reminder?: string | null;
     readonly clusterIdentity: string | null;
     readonly founders: readonly Founder[];
     /** Whether the cluster began with a backup. */

@@ -2,6 +2,7 @@ import { isMember } from '../raft/membership.ts';
 import type { NodeId, RaftStatus } from '../raft/types.ts';
 import { canCommit, keepsUp } from '../registry/commit-ability.ts';
 import { RegistryError } from '../registry/errors.ts';
+import { useRecover } from '../registry/next-step.ts';
 import type { ClusterStatus, MemberStatus } from '../registry/service.ts';
 import type { OperatorRequest } from '../transport/transport.ts';
 import { names } from './advice-text.ts';
@@ -147,7 +148,7 @@ function lossOfQuorum(remove: NodeId, members: readonly MemberStatus[], counts: 
     }
     return (
       `Fewer than a majority of the members are running, so none can be removed. Start ${names(stopped.map(({ id }) => id))}. ` +
-      'If they are lost for good, see "Back up and restore" in docs/operations.md.'
+      `If they are lost for good, ${useRecover}.`
     );
   }
   const others = voters.filter(({ id }) => id !== remove);

@@ -25,6 +25,8 @@ export interface MemberSettings {
   readonly peerAddress: string;
   /** The addresses in `--peers`. */
   readonly peers?: ReadonlyMap<string, string> | undefined;
+  /** This member cannot start without its data directory, because its options are in it. */
+  readonly needsDataDir?: boolean | undefined;
 
   readonly tickMs: number;
   /** Election timeout, randomised to one to two times this. */

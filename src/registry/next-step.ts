@@ -10,8 +10,28 @@ const firstReportsSeconds = 3;
 
 /** Members write these phrases into their advice. The next step depends on them, also across releases. */
 export const noMajority = 'fewer than a majority of the members are running';
+export const useRecover = 'see "Back up and restore" in docs/operations.md, and use "chora-manifest recover"';
 export const wasRemoved = (id: string) => `${id} was removed from the cluster`;
 export const doNotRestart = (id: string) => `Do not restart ${id}`;
+
+export const memberCommand = (words: string) => `"chora-manifest member ${words} --cluster-secret-file FILE"`;
+
+/** Advice for the next start of a member. It is no problem of the running cluster, and comes after all others. */
+export const peersReminder = (id: string, option: string) =>
+  `No restart is needed, but add this to later starts of ${id}: ${option} (without it, ${id} begins an empty cluster if it loses its data directory).`;
+
+const reminderPattern = / ?(No restart is needed, but .*? loses its data directory\)\.)/;
+
+/** What is wrong now, and what only matters at the next start. */
+export function splitAdvice(advice: string | null): {
+  readonly problem: string | null;
+  readonly reminder: string | null;
+} {
+  return {
+    problem: advice?.replace(reminderPattern, '').trim() || null,
+    reminder: advice?.match(reminderPattern)?.[1] ?? null,
+  };
+}
 
 /** `a, b and c` */
 export function names(ids: readonly string[]): string {
@@ -21,17 +41,26 @@ export function names(ids: readonly string[]): string {
 }
 
 /** What to do about a cluster of which at least one member responds. */
-export function nextStep({ node, advice, leader, members, failures_tolerated: tolerated }: Known): string {
+export function nextStep(status: Known): string {
+  const { problem, reminder } = splitAdvice(status.advice);
+  const step = stepForProblem({ ...status, advice: problem });
+  return reminder === null ? step : `${step.replace(nothingToDo, '')} ${reminder}`.trim();
+}
+
+function stepForProblem({ node, advice, leader, members, failures_tolerated: tolerated }: Known): string {
   const steps: string[] = [];
   if (advice !== null) steps.push(asSentences(advice, node, members));
   // Without a leader, the advice is about them.
   if (advice !== null && leader === null) {
     if (advice.includes(noMajority)) {
-      steps.push('Only if these members are lost for good, see "Back up and restore" in docs/operations.md.');
+      steps.push(`Only if these members are lost for good, ${useRecover}.`);
     }
     return steps.join(' ');
   }
-  steps.push(...stepsForUnreachable({ node, advice, members }));
+  const forUnreachable = stepsForUnreachable({ node, advice, members });
+  // A lost member comes first, unless the advice can be its cause.
+  if (silentIn(advice, members).length > 0) steps.push(...forUnreachable);
+  else steps.unshift(...forUnreachable);
   if (steps.length > 0) return steps.join(' ');
   const learners = learnersOf(members);
   if (learners.length > 0) return `Wait: ${names(learners)} will vote after receiving all data.`;
@@ -44,7 +73,7 @@ export function nextStep({ node, advice, leader, members, failures_tolerated: to
   }
   if (tolerated > 0) return `${nothingToDo} If a member fails, the others continue.`;
   const state = voters === 2 ? 'The cluster stops if either voter fails.' : nothingToDo;
-  return `${state} To tolerate a failure, add members to this cluster until it has three voters.`;
+  return `${state} To tolerate a failure, add members to this cluster until it has three voters: run ${memberCommand('invite')}.`;
 }
 
 /** What to do about the members that do not respond, while the cluster works. */
@@ -58,11 +87,8 @@ export function stepsForUnreachable({
     return [`${node} has just started, and has not heard from all members yet. Ask again in a few seconds.`];
   const silent = members.filter(({ reachable }) => !reachable).map(({ id }) => id);
   const steps: string[] = [];
-  // Advice on --peers lists all members, and says nothing about them.
-  const withoutLists = advice?.replace(/with the addresses of .*?\.(?= |$)/g, '');
   // A restart is not enough for a member that has lost files or has a full disk.
-  const words = withoutLists?.split(/[.,:]?(?: |$)/) ?? [];
-  const named = silent.filter((id) => words.includes(id));
+  const named = silentIn(advice, members);
   // The replacement of a learner would be one more voter.
   const learners = learnersOf(members).filter((id) => silent.includes(id) && !named.includes(id));
   const others = silent.filter((id) => !named.includes(id) && !learners.includes(id));
@@ -73,13 +99,24 @@ export function stepsForUnreachable({
   }
   if (others.length > 0) {
     // Not "start": the process can exist and hang, and then a service manager starts nothing.
-    steps.push(
-      `Restart ${names(others)}, or restore the connection. ${others.length === 1 ? 'If its data is lost, replace it' : 'Replace those whose data is lost'}.`,
-    );
+    const replace =
+      others.length === 1
+        ? `If its data is lost, replace it: run ${memberCommand(`replace ${others[0]}`)}`
+        : `Replace those whose data is lost: run ${others.map((id) => memberCommand(`replace ${id}`)).join(' or ')}`;
+    steps.push(`Restart ${names(others)}, or restore the connection. ${replace}.`);
   }
   for (const id of learners)
-    steps.push(`Restart ${id}, or restore the connection. If you no longer need it, remove it.`);
+    steps.push(
+      `Restart ${id}, or restore the connection. If you no longer need it, remove it: run ${memberCommand(`remove ${id}`)}.`,
+    );
   return steps;
+}
+
+/** The members that do not respond, and that the advice names. */
+function silentIn(advice: string | null, members: Known['members']): readonly string[] {
+  // Advice on --peers lists all members, and says nothing about them.
+  const words = advice?.replace(/with the addresses of .*?\.(?= |$)/g, '').split(/[.,:]?(?: |$)/) ?? [];
+  return members.filter(({ id, reachable }) => !reachable && words.includes(id)).map(({ id }) => id);
 }
 
 function learnersOf(members: Known['members']): readonly string[] {

@@ -276,7 +276,7 @@ describe('status', () => {
       'node-2  follower     4     120     118      2    1h02m   0.1.0    http://node-2:8500',
       'node-3  unreachable  4     120     118      ?    ?       0.1.0    http://node-3:8500',
       '',
-      'Next step: Restart node-3, or restore the connection. If its data is lost, replace it.',
+      'Next step: Restart node-3, or restore the connection. If its data is lost, replace it: run "chora-manifest member replace node-3 --cluster-secret-file FILE".',
     ]);
   });
 
@@ -318,7 +318,7 @@ describe('status', () => {
       'shop     expired    2 of 3  ?       -',
       'and 9 more',
       '',
-      'Next step: Restart node-3, or restore the connection. If its data is lost, replace it.',
+      'Next step: Restart node-3, or restore the connection. If its data is lost, replace it: run "chora-manifest member replace node-3 --cluster-secret-file FILE".',
     ]);
     shown = { ...overview, instances_up: 3, problems: [], problems_total: 0 };
     expect((await linesOf()).at(-3)).toBe('3 of 3 instances up, no service needs attention');

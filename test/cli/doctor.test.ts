@@ -75,8 +75,8 @@ test('names a stopped member and the lost redundancy', async () => {
   responses = [{ failures_tolerated: 0 }, { failures_tolerated: 0 }];
   expect(await complaints()).toEqual([
     1,
-    expect.stringMatching(/^redundancy: problem: 3 voters, no more failures tolerated/),
     expect.stringMatching(/^node-3: problem: node-1 receives nothing from node-3\. Start it/),
+    expect.stringMatching(/^redundancy: problem: 3 voters, no more failures tolerated/),
   ]);
 });
 
@@ -102,8 +102,8 @@ test('only warns about a stopped replica', async () => {
   reported[2] = { reachable: false, voter: false, member_role: 'replica' };
   expect(await complaints()).toEqual([
     0,
-    expect.stringMatching(/^redundancy: warning: 2 voters/),
     expect.stringMatching(/^node-3: warning: node-1 receives nothing from the replica node-3/),
+    expect.stringMatching(/^redundancy: warning: 2 voters/),
   ]);
 });
 
@@ -178,9 +178,10 @@ test('status ends with the next step for a stopped member', async () => {
   const status = async () => (await run(['status', '--url', urls[0] ?? ''])).out;
   expect(await status()).not.toContain('Next step');
   reported[2] = { reachable: false };
-  expect(await status()).toMatch(/\n\nNext step: Restart node-3, .* replace it\.\n$/);
+  expect(await status()).toMatch(/\n\nNext step: Restart node-3, .* "chora-manifest member replace node-3 .*\n$/);
   responses[0] = { advice: 'node-1 cannot save backups.' };
-  expect(await status()).toMatch(/\n\nNext step: Restart node-3, .* replace it\.\n$/);
+  expect(await status()).toContain('\n\nnode-3 does not respond. node-1 cannot save backups.\n');
+  expect(await status()).toMatch(/\n\nNext step: Restart node-3, .* "chora-manifest member replace node-3 .*\n$/);
 });
 
 test('without a majority, doctor and status point to the recovery, because no member can be replaced', async () => {
@@ -189,7 +190,7 @@ test('without a majority, doctor and status point to the recovery, because no me
   responses[0] = { leader: null, failures_tolerated: 0, cluster_identity: 'cafe' };
   const { out } = await doctor();
   expect(out).toContain('lost for good, see "Back up and restore"');
-  expect(out).not.toMatch(/Replace a member|Do not stop another|node-1 +ok/);
+  expect(out).not.toMatch(/member replace|Do not stop another|node-1 +ok/);
   expect((await run(['status', '--url', urls[0] ?? ''])).err).toContain('lost for good, see "Back up and restore"');
 });
 
@@ -200,7 +201,7 @@ test('also points to the recovery if only the earlier voters of an interrupted c
   responses[0] = responses[1] = { leader: null, failures_tolerated: 0, advice };
   const { out } = await doctor();
   expect(out).toContain('lost for good, see "Back up and restore"');
-  expect(out).not.toContain('Replace a member');
+  expect(out).not.toContain('member replace');
 });
 
 test('also checks a member that the given one does not know', async () => {

@@ -43,7 +43,7 @@ test('operators change the members with the cluster secret', async () => {
   expect(await member(secret, 'remove', 'node-2')).toEqual({
     code: 0,
     out: expect.stringMatching(
-      /^node-2 has left the cluster\. You can stop it now\.\n.*"Replace the secret".*\n.*tolerate.*\n$/,
+      /^node-2 has left the cluster\. It did not respond\. Do not start it again\.\n.*"Replace the secret".*\n.*tolerate.*\n$/,
     ),
     err: '',
   });
@@ -108,7 +108,7 @@ test('a removal states how many failures the cluster tolerates afterwards', asyn
   const scripted = await ScriptedMember.start(() => ({ body: statusOf('n1', { members, failures_tolerated: 1 }) }));
   const { code, out } = await member(secret, 'remove', 'n3', '--url', scripted.url);
   await scripted.stop();
-  expect([code, out]).toEqual([0, expect.stringMatching(/\nWithout n3: 2 voters, no more failures tolerated\.\n$/)]);
+  expect([code, out]).toEqual([0, expect.stringMatching(/\nWithout n3: 2 voters, no failure tolerated\.\n$/)]);
   expect(scripted.requests.map(({ method }) => method)).toEqual(['GET', 'DELETE', 'GET']);
 });
 

@@ -37,7 +37,7 @@ function member({
     {
       self: { id: self.charAt(0), incarnation: self, ...(restored && { restored }) },
       configured,
-      address: '',
+      address: `${self[0]}:1`,
       joins,
       recentMs,
       listensUntilMs: listenMs,
@@ -612,14 +612,13 @@ describe('a founded member', () => {
     expect(founding.isJoining(b, restarted)).toBe(true);
   });
 
-  test('asks for --peers with all members when others joined a cluster of one', () => {
+  test('reminds of the whole --peers value when others joined a cluster of one', () => {
     const founding = member({ founders: disks('a1'), hasVoted: true, configured: ['a'] });
     const joined = [{ id: 'b', incarnation: 'b1', address: 'b:1' }];
     founding.applied(9, { ...initialMembership(['a', 'b']), joined });
-    // The missing majority is the problem, and the advice would hide it.
-    expect(founding.advice(0)).toBeNull();
-    expect(founding.advice(0, new Map(), [], ['b'])).toBe(
-      '--peers names only a. Start it with the addresses of a and b. Otherwise, it begins a cluster of its own if it loses its data directory while the others are stopped.',
+    expect(founding.advice(0, new Map(), [], ['b'])).toBeNull();
+    expect(founding.reminder(0)).toBe(
+      'No restart is needed, but add this to later starts of a: --peers a=a:1,b=b:1 (without it, a begins an empty cluster if it loses its data directory).',
     );
   });
 

@@ -41,7 +41,7 @@ test('two machines take the places of two others while the third is away, and no
   await votersAre(4, ['node-1', 'node-2', 'node-4', 'node-5']);
   await cluster.sameState();
 
-  expect((await run('doctor')).output).toMatch(/^node-1 +ok .*\nnode-2 +ok .*\nnode-3 +problem .* Start it/m);
+  expect((await run('doctor')).output).toMatch(/^node-3 +problem .* Start it.*\nnode-1 +ok .*\nnode-2 +ok /ms);
   expect((await run('member', 'remove', 'node-3', '--dry-run')).output).toContain('4 voters, one more failure');
 
   for (const i of [0, 1]) {

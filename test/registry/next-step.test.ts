@@ -49,7 +49,7 @@ it('names silent members also if there is other advice, except without a leader:
   const { members, ...status } = statusOf(3, 0);
   const one = members.map((member) => ({ ...member, reachable: member.id !== 'node-2' }));
   const advised = { ...status, members: one, advice: 'almost no disk space is left on node-3' };
-  expect(nextStep(advised)).toMatch(/^Almost no disk space is left on node-3\. Restart node-2, or/);
+  expect(nextStep(advised)).toMatch(/^Restart node-2, or .* Almost no disk space is left on node-3\.$/);
   expect(nextStep({ ...advised, leader: null, advice: 'no leader: start node-2' })).toBe('No leader: start node-2.');
 });
 
@@ -96,7 +96,9 @@ it('names the member that the advice is about: the page can read from another on
 it('says what to do if silent members are lost for good', () => {
   const { members, ...status } = statusOf(3, 0);
   const running = (count: number) => members.map((member, i) => ({ ...member, reachable: i < count }));
-  expect(nextStep({ ...status, members: running(2) })).toMatch(/If its data is lost, replace it\.$/);
+  expect(nextStep({ ...status, members: running(2) })).toMatch(
+    /If its data is lost, replace it: run "chora-manifest member replace node-3 /,
+  );
   const outage = { ...status, leader: null, advice: 'no leader: fewer than a majority of the members are running' };
   expect(nextStep({ ...outage, members: running(1) })).toMatch(/lost for good, see "Back up and restore"/);
 });
@@ -105,8 +107,8 @@ it('does not recommend to replace a silent learner: its replacement would be one
   const { members, ...status } = statusOf(4, 0);
   const two = members.map((member, i) => ({ ...member, reachable: i < 2, voter: i < 3 }));
   expect(nextStep({ ...status, members: two })).toBe(
-    'Restart node-3, or restore the connection. If its data is lost, replace it. ' +
-      'Restart node-4, or restore the connection. If you no longer need it, remove it.',
+    'Restart node-3, or restore the connection. If its data is lost, replace it: run "chora-manifest member replace node-3 --cluster-secret-file FILE". ' +
+      'Restart node-4, or restore the connection. If you no longer need it, remove it: run "chora-manifest member remove node-4 --cluster-secret-file FILE".',
   );
 });
 

@@ -117,7 +117,10 @@ ${secretHelp}`,
         { ...flags, url },
         { method: 'DELETE', path: `/v1/cluster/members/${encodeURIComponent(id)}` },
       );
-      io.write(`${renderRemoval(id)}\n${(await hasLostOtherVoter(id, views)) ? unknownEffect : effect}\n`);
+      const isLost = views.some(
+        ({ status }) => status?.leader && status.members.some((each) => each.id === id && !each.reachable),
+      );
+      io.write(`${renderRemoval(id, !isLost)}\n${(await hasLostOtherVoter(id, views)) ? unknownEffect : effect}\n`);
     });
 
   add(
@@ -282,7 +285,7 @@ async function effectOfRemoval(remove: string, views: readonly View[], flags: Op
   const counts = members.some((member) => member.id === remove && member.voter && keepsUp(member));
   const smallerMajority = Math.floor(voters.length / 2) - Math.floor(left / 2);
   const tolerated = Math.max(0, failures_tolerated - Number(counts) + smallerMajority);
-  const effect = `Without ${remove}: ${left} ${left === 1 ? 'voter' : 'voters'}, ${renderTolerance(tolerated)}.`;
+  const effect = `Without ${remove}: ${left} ${left === 1 ? 'voter' : 'voters'}, ${renderTolerance(tolerated, left)}.`;
   // Their operators were told that they can be stopped.
   const drained = members.flatMap(({ id, voter, drained }) => (voter && drained && id !== remove ? id : []));
   return [effect, neededAdvice(drained, tolerated) ?? []].flat().join(' ');

@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 import { roleOf } from '../../registry/member-role.ts';
-import { nextStep, nothingToDo, stepsForUnreachable } from '../../registry/next-step.ts';
+import { names, nextStep, nothingToDo, splitAdvice, stepsForUnreachable } from '../../registry/next-step.ts';
 import type { Overview, Problem } from '../../registry/overview.ts';
 import type { ClusterStatus, MemberStatus } from '../../registry/service.ts';
 import { lacksMajority, lastResort } from '../checks.ts';
@@ -52,12 +52,14 @@ export function renderStatus(status: ClusterStatus, overview: Overview | null, c
   const running = status.members.filter(({ reachable, role }) => reachable && role !== 'waiting').length;
   const total = status.members.length;
   const isWaiting = status.members.some(({ id, role }) => id === status.node && role === 'waiting');
+  const voters = status.members.filter(({ voter }) => voter).length;
   const leader =
     status.leader === null
       ? paint(isWaiting ? `${printable(status.node)} is waiting` : 'no leader', 'red', colour)
-      : `leader ${paint(printable(status.leader), 'green', colour)}, ${renderTolerance(status.failures_tolerated)}`;
+      : `leader ${paint(printable(status.leader), 'green', colour)}, ${renderTolerance(status.failures_tolerated, voters)}`;
   const heading = `${running} of ${total} ${total === 1 ? 'member' : 'members'}, ${leader}`;
-  const advice = status.advice ? `${paint(printable(status.advice), 'red', colour)}\n\n` : '';
+  const { problem } = splitAdvice(status.advice);
+  const advice = problem ? `${paint(printable(renderLost(status) + problem), 'red', colour)}\n\n` : '';
   const services = overview ? `\n${renderOverview(overview, colour)}${renderGap(overview)}` : '';
   const level = `feature level ${status.feature_level}`;
   return `${heading}\n${level}\n\n${advice}${renderTable(columns, status.members, colour)}\n${services}${renderNextStep(status)}`;
@@ -70,10 +72,17 @@ function whyOutside(status: ClusterStatus): string | null {
   return identity === null && !members.some(({ id }) => id === node) ? `${node} is waiting to join a cluster` : null;
 }
 
+/** Comes before the advice, which can be about something less urgent. Without a leader, the advice names the missing members. */
+function renderLost({ leader, members }: ClusterStatus): string {
+  const ids = members.filter(({ reachable }) => !reachable).map(({ id }) => id);
+  return leader === null || ids.length === 0 ? '' : `${names(ids)} ${ids.length === 1 ? 'does' : 'do'} not respond. `;
+}
+
 /** What the advice, which is shown above, does not say. */
 function renderNextStep(status: ClusterStatus): string {
   if (status.leader === null) return '';
-  const step = status.advice === null ? nextStep(status) : stepsForUnreachable(status).join(' ');
+  const { problem } = splitAdvice(status.advice);
+  const step = problem === null ? nextStep(status) : stepsForUnreachable(status).join(' ');
   return step === '' || step.startsWith(nothingToDo) ? '' : `\nNext step: ${printable(step)}\n`;
 }
 
@@ -157,7 +166,8 @@ async function showStatus(flags: ConnectionFlags, io: CommandIo): Promise<void> 
   io.write(data ?? renderStatus(status, overview, io.colour));
   for (const view of views) {
     const difference = differenceOf(view, status);
-    if (difference !== null) io.writeError(`warning: ${printable(difference)}\n`);
+    const warning = difference ?? (view.status && view !== shown ? splitAdvice(view.status.advice).reminder : null);
+    if (warning !== null) io.writeError(`warning: ${printable(warning)}\n`);
   }
   if (status.leader === null) throw noLeader(status, await otherViews(status, views, timeoutMs));
 }
