@@ -1,6 +1,7 @@
-import { isLoopback } from '../registry/loopback.ts';
+import { addressProblems } from '../registry/address-problems.ts';
 import { nearestName } from '../registry/nearest-name.ts';
-import type { RegistrationBody, RegistrationWarning } from '../registry/records.ts';
+import type { InstanceUpdate, RegistrationBody, RegistrationWarning } from '../registry/records.ts';
+import { objectOf } from '../registry/sparse-objects.ts';
 import { scrapeKeys } from './rest/prometheus-targets.ts';
 
 /** Interface types that clients look for by exactly these names. */
@@ -27,7 +28,7 @@ const mcpSchemes = ['http', 'https'];
  * @param client as `clientOf` returns it: on the machine of the member `localhost` is fine
  */
 export function warningsFor(
-  { interfaces, metadata = {} }: RegistrationBody,
+  { interfaces, metadata = {} }: Pick<RegistrationBody, 'interfaces' | 'metadata'>,
   client: string,
 ): readonly RegistrationWarning[] {
   const isRemote = !/^(127\.|0:0:0:0::)/.test(client);
@@ -43,25 +44,27 @@ export function warningsFor(
   ];
 }
 
+/** Likely mistakes in the interfaces that a valid update sets. */
+export function warningsForUpdate({ interfaces }: InstanceUpdate, client: string): readonly RegistrationWarning[] {
+  const changed = Object.entries(interfaces ?? {}).filter((entry): entry is [string, string] => entry[1] !== null);
+  return warningsFor({ interfaces: objectOf(changed) }, client);
+}
+
 function interfaceProblems(type: string, address: string, isRemote: boolean): string[] {
   const problems: string[] = [];
   const usual = interfaceTypes.find((each) => each.toLowerCase() === type.toLowerCase());
   if (usual !== undefined && usual !== type) {
     problems.push(`Interface types are case-sensitive, and clients look for "${usual}". Rename "${type}".`);
   }
-  // In gRPC, `dns:///host:port` is the same as `host:port`.
-  const [, scheme, host] =
-    /^(?:([a-z][a-z0-9+.-]*):\/\/(?:(?<=dns:\/\/)\/|[^/?#]*@)?)?(\[[^\]]*\]|[^:/?#]*)/i.exec(address) ?? [];
-  if (usual === 'MCP' && scheme !== undefined && !mcpSchemes.includes(scheme.toLowerCase())) {
+  const scheme = usual === 'MCP' ? /^([a-z][a-z0-9+.-]*):\/\//i.exec(address)?.[1] : undefined;
+  if (scheme !== undefined && !mcpSchemes.includes(scheme.toLowerCase())) {
     problems.push(`MCP clients cannot connect to ${scheme}://. Register an http:// or https:// URL.`);
   }
   // Other texts without a scheme can be commands.
   if (usual === 'MCP' && /^[\w.:[\]-]+:\d+(\/\S*)?$/.test(address)) {
     problems.push(`MCP clients cannot connect to ${address}. Register an http:// or https:// URL.`);
   }
-  if (isRemote && host !== undefined && (isLoopback(host) || host === '0.0.0.0' || host === '[::]')) {
-    problems.push(`Other machines cannot reach this service at ${host}. Register the address of your machine.`);
-  }
+  problems.push(...addressProblems(address, { isRemote, isEndpoint: usual === 'REST' || usual === 'gRPC' }));
   return problems;
 }
 

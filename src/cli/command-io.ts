@@ -1,4 +1,5 @@
 import type { EventEmitter } from 'node:events';
+import { printableLines } from '../registry/printable.ts';
 
 /** Input and output of a command. Tests pass their own. */
 export interface CommandIo {
@@ -7,7 +8,7 @@ export interface CommandIo {
   /** Errors and hints. */
   writeError(text: string): void;
   /** All of standard input. */
-  readInput(): string;
+  readInput(): Uint8Array;
   /** Whether results may have colours. */
   readonly colour: boolean;
   /** Whether the output is a terminal. Scripts get no hints. */
@@ -29,7 +30,7 @@ export function wantsColour(
 /** Prints warnings, such as those of the registry about a registration, without the details that Node adds. */
 export function printWarnings(source: EventEmitter, write: (text: string) => void): void {
   source.removeAllListeners('warning');
-  source.on('warning', ({ message }: Error) => write(`warning: ${message}\n`));
+  source.on('warning', ({ message }: Error) => write(printableLines(`warning: ${message}\n`)));
 }
 
 /** Prints a hint, but only to a terminal. */

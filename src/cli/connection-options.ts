@@ -2,6 +2,7 @@ import { type Command, Option } from 'commander';
 import { ManifestClient } from '../client/index.ts';
 import type { Member } from '../client/member.ts';
 import { restTransport } from '../client/rest/rest-member.ts';
+import { warnFirst } from '../client/warnings.ts';
 import { CommandError, exitCodes } from './exit-codes.ts';
 import { durationMsOf } from './flag-values.ts';
 import { type OutputFormat, outputOption } from './output.ts';
@@ -99,13 +100,13 @@ function withUrl<Result>(connecting: () => Result): Result {
 
 async function tokenIn(file: string): Promise<string> {
   const { looksLikeSecret, readTokenFile } = await import('../config/secret-files.ts');
+  const name = `--token-file (or MANIFEST_AUTH_TOKEN_FILE) ${looksLikeSecret(file) ? '(secret)' : `"${file}"`}`;
   try {
     // The file of a member has a second token while the first one is being replaced. Both are valid.
-    const [token = ''] = readTokenFile(file);
+    const [token = ''] = readTokenFile(file, (problem) => warnFirst(`${name}: ${problem}`, 'ManifestSettingsWarning'));
     return token;
   } catch (error) {
-    const name = looksLikeSecret(file) ? '(secret)' : `"${file}"`;
-    throw new CommandError(`--token-file (or MANIFEST_AUTH_TOKEN_FILE) ${name}: ${messageOf(error)}`, exitCodes.usage);
+    throw new CommandError(`${name}: ${messageOf(error)}`, exitCodes.usage);
   }
 }
 

@@ -1,6 +1,7 @@
-import { noMemberResponded } from '../client/call-errors.ts';
+import { isForeign, noMemberResponded } from '../client/call-errors.ts';
 import type { RegistryError } from '../registry/errors.ts';
 import { isLoopback } from '../registry/loopback.ts';
+import { printable } from '../registry/printable.ts';
 
 /** Scripts use these to see why a command failed. */
 export const exitCodes = {
@@ -50,6 +51,7 @@ const { failure, usage, notFound, unavailable, unauthorized } = exitCodes;
 
 const notRegistry = 'set --url to the REST address of a member, such as http://localhost:8500';
 const setToken = 'set the token with MANIFEST_AUTH_TOKEN or --token-file';
+const passProxy = 'give the token that the proxy expects with --token-file, or set --url to a member itself';
 
 type Outcome = readonly [exitCode: ExitCode, hint?: string];
 
@@ -84,9 +86,11 @@ export function commandErrorOf(error: RegistryError, url: string, isGiven: boole
   const [exitCode, usual = null] = outcomes(isGiven ? ` --url ${url}` : '')[code];
   // A member with --host does not listen at the default address, so "status" would fail in the same way.
   const isUnreached = !isGiven && message.startsWith(`${url} cannot be reached`);
-  const hint = isUnreached ? 'set --url to the REST address of a member that runs: its --host and --rest-port' : usual;
+  const known = exitCode === unauthorized && isForeign(error) ? passProxy : usual;
+  const hint = isUnreached ? 'set --url to the REST address of a member that runs: its --host and --rest-port' : known;
   return new CommandError(
-    `${message}${id} [${code}]`,
+    // The name of a field is the user's text, in which a line break must not begin another message.
+    `${error.field === undefined ? message : printable(message)}${id} [${code}]`,
     exitCode,
     // A member that has no leader runs: a second registry does not help.
     message.startsWith(noMemberResponded) ? hint + orStart(url) : hint,

@@ -28,7 +28,7 @@ printWarnings(process, (text) => messages.write(text));
 void runCommandLine(process.argv.slice(2), {
   write: (text) => process.stdout.write(text, checkWritten),
   writeError: (text) => messages.write(text),
-  readInput: () => readFileSync(standardInput, 'utf8'),
+  readInput: () => readFileSync(standardInput),
   colour: wantsColour(process.stdout, process.env),
   isTerminal: process.stdout.isTTY === true,
   watchReader: watchOutputReader,

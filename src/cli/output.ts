@@ -1,4 +1,7 @@
 import { Option } from 'commander';
+import { printable } from '../registry/printable.ts';
+
+export { printable };
 
 export type OutputFormat = 'table' | 'wide' | 'json' | 'yaml' | 'name' | 'tree' | 'dot' | 'mermaid' | 'lines';
 
@@ -45,11 +48,6 @@ export function paint(text: string, colour: Colour | null, enabled: boolean): st
   if (colour === null || !enabled) return text;
   const [on, off] = renditions[colour];
   return `\u001b[${on}m${text}\u001b[${off}m`;
-}
-
-/** Replaces control characters, also those for the text direction: no record may control the terminal. */
-export function printable(text: string): string {
-  return text.replace(/[\p{Cc}\p{Bidi_Control}]/gu, '\u{FFFD}');
 }
 
 /** As `JSON.stringify`, with all control characters escaped. */

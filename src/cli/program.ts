@@ -1,7 +1,9 @@
 import { Command, CommanderError } from 'commander';
 import { RegistryError } from '../registry/errors.ts';
+import { printableLines } from '../registry/printable.ts';
 import type { CommandIo } from './command-io.ts';
 import { CommandEnded, CommandError, commandErrorOf, exitCodes, exitCodesHelp } from './exit-codes.ts';
+import { warningsAbout } from './option-warnings.ts';
 import { version } from './version.ts';
 
 /** @param trailing the arguments after `--` */
@@ -34,7 +36,9 @@ const commands: ReadonlyMap<string, () => Promise<AddCommand>> = new Map([
 ] satisfies [string, () => Promise<AddCommand>][]);
 
 /** Runs one command and returns its exit code. Never throws. @param args without the name of the program */
-export async function runCommandLine(args: readonly string[], io: CommandIo): Promise<number> {
+export async function runCommandLine(args: readonly string[], streams: CommandIo): Promise<number> {
+  // Messages quote records, files and responses, none of which may control the terminal.
+  const io: CommandIo = { ...streams, writeError: (text) => streams.writeError(printableLines(text)) };
   let url = '';
   let isUrlGiven = false;
   try {
@@ -43,6 +47,7 @@ export async function runCommandLine(args: readonly string[], io: CommandIo): Pr
     program.hook('preAction', (_program, command) => {
       url = command.opts().url ?? '';
       isUrlGiven = command.getOptionValueSource('url') === 'cli';
+      for (const warning of warningsAbout(command)) io.writeError(`warning: ${warning}\n`);
     });
     await program.parseAsync([...known], { from: 'user' });
     return exitCodes.ok;

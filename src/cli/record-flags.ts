@@ -1,6 +1,9 @@
-import { readFileSync } from 'node:fs';
 import type { Command } from 'commander';
+import { warnFirst } from '../client/warnings.ts';
+import { readSavedFile } from '../config/saved-file.ts';
+import { parseJsonText } from '../registry/json-text.ts';
 import { mergePatch } from '../registry/merge-patch.ts';
+import { decodeSavedText } from '../registry/saved-text.ts';
 import type { CommandIo } from './command-io.ts';
 import { CommandError, exitCodes } from './exit-codes.ts';
 import { collect, once, pairOf, withoutCommas } from './flag-values.ts';
@@ -110,20 +113,20 @@ function recordIn(file: string, name: string | undefined, io: CommandIo): Record
     throw new CommandError('use either NAME or --file: the file contains the name', exitCodes.usage);
   let text: string;
   try {
-    text = file === '-' ? io.readInput() : readFileSync(file, 'utf8');
+    text = file === '-' ? decodeSavedText(io.readInput()) : readSavedFile(file);
   } catch (error) {
-    throw new CommandError(`--file ${file} cannot be read: ${messageOf(error)}`, exitCodes.usage);
+    throw new CommandError(`--file ${file} ${messageOf(error).replace(/^the file /, '')}`, exitCodes.usage);
   }
-  // PowerShell and some editors begin a file with a byte order mark.
-  return parseObject(text.replace(/^\uFEFF/, ''), `--file ${file}`);
+  if (text.trim() === '') throw new CommandError(`--file ${file} is empty; it must be a JSON object`, exitCodes.usage);
+  return parseObject(text, `--file ${file}`);
 }
 
 function parseObject(text: string, source: string): Record<string, unknown> {
   let value: unknown;
   try {
-    value = JSON.parse(text);
+    value = parseJsonText(text, (problem) => warnFirst(`${source}: ${problem}`, 'ManifestSettingsWarning'));
   } catch (error) {
-    throw new CommandError(`${source} is not valid JSON: ${messageOf(error)}`, exitCodes.usage);
+    throw new CommandError(`${source} is ${messageOf(error)}`, exitCodes.usage);
   }
   if (typeof value === 'object' && value !== null && !Array.isArray(value)) return { ...value };
   throw new CommandError(`${source} must be a JSON object`, exitCodes.usage);

@@ -1,5 +1,6 @@
 import type { EventEmitter } from 'node:events';
 import { isatty } from 'node:tty';
+import { printableLines } from '../registry/printable.ts';
 
 const names = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
 
@@ -59,7 +60,7 @@ export function parentEnded(): Promise<string> {
 /** Ends this process with SIGKILL. A normal exit waits for file operations, which a broken disk may never finish. */
 export function endAtOnce(reason: string): void {
   // Not through the logger, which may wait for the same disk.
-  process.stderr.write(`error: ${reason}\n`);
+  process.stderr.write(printableLines(`error: ${reason}\n`));
   process.kill(process.pid, 'SIGKILL');
 }
 

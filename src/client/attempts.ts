@@ -1,7 +1,7 @@
 import { RegistryError } from '../registry/errors.ts';
 import type { CallOptions } from '../registry/service.ts';
 import { atLeast, checkOptionNames } from './arguments.ts';
-import { asRegistryError, busyError, closedError, isWorthAnother, verdict } from './call-errors.ts';
+import { asRegistryError, busyError, closedError, isForeign, isWorthAnother, verdict } from './call-errors.ts';
 import { allowManyListeners, Ending, onAbort } from './ending.ts';
 import { type Environment, sleep, systemEnvironment } from './environment.ts';
 import type { Member, Transport } from './member.ts';
@@ -181,7 +181,7 @@ export class Attempts {
       const doneAlready = mayHaveHappened ? (rules.doneAlready?.(last) ?? null) : null;
       if (doneAlready !== null) return doneAlready;
       // A proxy may not know this member, or only this member has an old token.
-      const isMembersFault = last.code === 'not_found' || last.code === 'unauthorized';
+      const isMembersFault = isForeign(last) || last.code === 'unauthorized';
       if (!isWorthAnother(last) && !(isMembersFault && failures + 1 < this.members.count)) {
         this.members.worked(known);
         // These rejections say nothing about an earlier attempt.

@@ -5,6 +5,11 @@ export function isWorthAnother({ code }: RegistryError): boolean {
   return code === 'service_unavailable' || code === 'outcome_unknown';
 }
 
+/** Whether something else than a member rejected the request, such as a proxy. Another address may lead to a member. */
+export function isForeign({ code, details, retryable }: RegistryError): boolean {
+  return code === 'not_found' || (!retryable && details?.url !== undefined);
+}
+
 /** Whether a member serves no more watches. Each member has its own limit. */
 export function isFull({ code }: RegistryError): boolean {
   return code === 'rate_limit_exceeded';

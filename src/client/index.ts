@@ -2,6 +2,7 @@
 
 import { checkOptionNames } from './arguments.ts';
 import type { CallSettings } from './attempts.ts';
+import { tokenFromEnvironment } from './environment-token.ts';
 import { ManifestClient as Client, type MemberAddresses } from './manifest-client.ts';
 import { restTransport } from './rest/rest-member.ts';
 
@@ -14,7 +15,7 @@ export class ManifestClient extends Client {
    */
   constructor(members: MemberAddresses = fromEnvironment('MANIFEST_URL') ?? defaultUrl(), settings: CallSettings = {}) {
     checkOptionNames(settings);
-    const { authToken = fromEnvironment('MANIFEST_AUTH_TOKEN') } = settings;
+    const { authToken = tokenFromEnvironment() } = settings;
     super(restTransport, members, { ...settings, authToken });
   }
 }

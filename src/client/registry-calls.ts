@@ -37,6 +37,7 @@ import type { Environment } from './environment.ts';
 import { jsonCopy } from './json-copy.ts';
 import type { Member, Transport } from './member.ts';
 import type { KnownMember } from './members.ts';
+import { warnOnce } from './warnings.ts';
 import { type WatchCallOptions, Watches } from './watches.ts';
 
 /** A member ends a long poll a little late, so that many of them do not return at once. */
@@ -160,7 +161,13 @@ export class RegistryCalls implements RegistryService, ClusterService {
   async update(update: unknown, options: CallOptions = {}): Promise<InstanceRecord> {
     const changes = jsonCopy(update);
     checkInstance(changes);
-    return this.#write(options, write, (member, attempt) => member.update(changes, attempt));
+    const { warnings, ...record }: InstanceRecord & Pick<RegistrationResult, 'warnings'> = await this.#write(
+      options,
+      write,
+      (member, attempt) => member.update(changes, attempt),
+    );
+    warnOnce({ name: record.name, warnings });
+    return record;
   }
 
   async setMaintenance(update: unknown, options: CallOptions = {}): Promise<MaintenanceResult> {

@@ -3,7 +3,15 @@ import type { WatchEvent } from '../registry/records.ts';
 import type { WatchOptions, WatchQuery } from '../registry/service.ts';
 import { atLeast, selectsNothing } from './arguments.ts';
 import { type Attempts, read, sendable } from './attempts.ts';
-import { asRegistryError, closedError, isFull, isWorthAnother, isWrongQuery, verdict } from './call-errors.ts';
+import {
+  asRegistryError,
+  closedError,
+  isForeign,
+  isFull,
+  isWorthAnother,
+  isWrongQuery,
+  verdict,
+} from './call-errors.ts';
 import { onAbort } from './ending.ts';
 import { type Environment, sleep } from './environment.ts';
 import type { KnownMember, Members } from './members.ts';
@@ -96,10 +104,10 @@ export class Watches {
       } catch (thrown) {
         if (stop.aborted) return;
         last = asRegistryError(thrown);
-        if (last.code === 'not_found') foreign.add(known);
+        if (isForeign(last)) foreign.add(known);
         // A member behind a proxy that does not know it: another one may be reachable.
-        const isForeign = last.code === 'not_found' && foreign.size < this.#members.count;
-        const mayBegin = isWorthAnother(last) || isFull(last) || isForeign;
+        const hasOther = isForeign(last) && foreign.size < this.#members.count;
+        const mayBegin = isWorthAnother(last) || isFull(last) || hasOther;
         if (hasBegun ? isWrongQuery(last) : !mayBegin) throw last;
       }
       if (stop.aborted) return;

@@ -1,4 +1,5 @@
 import { processBudget } from '../node/memory-budget.ts';
+import { addressProblems } from '../registry/address-problems.ts';
 import { isLoopback } from '../registry/loopback.ts';
 import { isEveryInterface } from './addresses.ts';
 import type { MemberOptions } from './member-options.ts';
@@ -28,7 +29,14 @@ const oldestSupportedNode = 22;
 /** Settings that are valid but often a mistake. */
 export function warningsOf(options: MemberOptions, nodeVersion = process.versions.node): string[] {
   const { peers, joins, host, nodeId, peerHost, peerPort, authTokens, clusterSecrets, storage } = options;
-  const warnings: string[] = [];
+  const warnings = [...(options.inputWarnings ?? [])];
+  for (const [name, address] of Object.entries({
+    'rest-address': options.restAddress,
+    'grpc-address': options.grpcAddress,
+  })) {
+    for (const problem of addressProblems(address, { isRemote: false, isEndpoint: true }))
+      warnings.push(`${name}: ${problem}`);
+  }
   // A member that joins a cluster need not name all of them.
   if (peers.size % 2 === 0 && !joins) {
     warnings.push(`peers: ${peers.size} members tolerate no more failures than ${peers.size - 1}; use an odd number`);

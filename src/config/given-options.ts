@@ -1,13 +1,14 @@
-import { readFileSync } from 'node:fs';
 import { nearestName } from '../registry/nearest-name.ts';
+import { parseConfig } from './config-file.ts';
 import { configVariable, type OptionSpec, optionTable, variableOf, variablesOfOthers } from './option-table.ts';
+import { readSavedFile } from './saved-file.ts';
 import { looksLikeSecret } from './secret-files.ts';
 
 export interface OptionSources {
   /** By option name. */
   readonly flags: Readonly<Record<string, string | undefined>>;
   readonly environment: Readonly<Record<string, string | undefined>>;
-  /** Path of a JSON file; the variable `MANIFEST_CONFIG` names it otherwise. */
+  /** Path of a JSON or YAML file; the variable `MANIFEST_CONFIG` names it otherwise. */
   readonly configFile?: string | undefined;
 }
 
@@ -20,17 +21,26 @@ const specs: readonly OptionSpec[] = optionTable;
 const specByName = new Map(specs.map((spec) => [spec.name, spec]));
 const nameByVariable = new Map(specs.map((spec) => [variableOf(spec.name), spec.name]));
 
-/** Flags win over variables, variables over the file. Problems are added to `problems`. */
-export function gatherOptions(sources: OptionSources, problems: string[]): ReadonlyMap<string, GivenOption> {
+/** Flags win over variables, variables over the file. Problems and warnings are added to their lists. */
+export function gatherOptions(
+  sources: OptionSources,
+  problems: string[],
+  warnings: string[] = [],
+): ReadonlyMap<string, GivenOption> {
   const given = new Map<string, GivenOption>();
   const file = sources.configFile ?? (sources.environment[configVariable] || undefined);
   if (file !== undefined) {
     const asGiven = sources.configFile === undefined ? `${configVariable}="${file}"` : `--config "${file}"`;
-    for (const [name, option] of readConfigFile(file, asGiven, problems)) given.set(name, option);
+    for (const [name, option] of readConfigFile(file, asGiven, problems, warnings)) given.set(name, option);
   }
   for (const [name, option] of readVariables(sources.environment, problems)) given.set(name, option);
   for (const [name, text] of Object.entries(sources.flags)) {
     if (text !== undefined) given.set(name, { form: 'flag', text: text.trim() });
+  }
+  for (const [name, option] of given) {
+    // Node.js replaces the bytes of arguments and variables that are not UTF-8.
+    if (option.form === 'file' || !option.text.includes('\uFFFD')) continue;
+    problems.push(`${asWritten(name, option)}: is not valid UTF-8; save the script or file that sets it as UTF-8`);
   }
   // `--auth-token "$TOKEN"` with a variable that is not set must not let anybody write.
   for (const name of ['auth-token', 'auth-token-file']) {
@@ -58,33 +68,36 @@ export function asWritten(name: string, option: GivenOption | undefined): string
   }
 }
 
-function* readConfigFile(file: string, asGiven: string, problems: string[]): Generator<[string, GivenOption]> {
-  let content: unknown;
+function* readConfigFile(
+  file: string,
+  asGiven: string,
+  problems: string[],
+  warnings: string[],
+): Generator<[string, GivenOption]> {
+  let content: Record<string, unknown>;
   try {
-    content = JSON.parse(readFileSync(file, 'utf8'));
+    content = parseConfig(readSavedFile(file), file, (problem) => warnings.push(`${asGiven}: ${problem}`));
   } catch (error) {
-    const reason = error instanceof Error ? error.message : String(error);
-    problems.push(
-      error instanceof SyntaxError
-        ? // The reason would quote the file, which may hold secrets.
-          `${asGiven}: the file is not valid JSON; look for missing quotes and commas`
-        : `${asGiven}: the file cannot be read (${reason})`,
-    );
-    return;
-  }
-  if (typeof content !== 'object' || content === null || Array.isArray(content)) {
-    problems.push(`${asGiven}: the file must contain a JSON object, such as {"rest-port": 8500}`);
+    problems.push(`${asGiven}: ${(error as Error).message}`);
     return;
   }
   for (const [name, value] of Object.entries(content)) {
     if (!specByName.has(name)) {
       problems.push(`"${name}" in ${file}: unknown option${suggestion(name)}`);
     } else if (typeof value !== 'string' && typeof value !== 'number' && typeof value !== 'boolean') {
-      problems.push(`"${name}" in ${file}: must be a string, a number, true or false`);
+      problems.push(`"${name}" in ${file}: must be a string, a number, true or false${adviceFor(value)}`);
+    } else if (typeof value === 'number' && Math.abs(value) > Number.MAX_SAFE_INTEGER) {
+      problems.push(`"${name}" in ${file}: is too long for a number; put it in quotes`);
     } else {
       yield [name, { form: 'file', text: String(value).trim(), file }];
     }
   }
+}
+
+function adviceFor(value: unknown): string {
+  return value === null
+    ? '; it has no value, so remove it, or put the value in quotes'
+    : '; write several values as one string with commas';
 }
 
 /**

@@ -60,4 +60,6 @@ export interface MemberOptions {
   readonly requestTimeoutMs: number;
   readonly leaderWaitMs: number;
   readonly shutdownGraceMs: number;
+  /** Likely mistakes in how the options were written; see `warningsOf`. */
+  readonly inputWarnings?: readonly string[];
 }

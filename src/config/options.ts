@@ -1,4 +1,6 @@
 import { existsSync } from 'node:fs';
+import { warnFirst } from '../client/warnings.ts';
+import { literalProblem } from '../registry/literal-text.ts';
 import { isLoopback } from '../registry/loopback.ts';
 import { addressOf, isEveryInterface } from './addresses.ts';
 import { asWritten, type GivenOption, gatherOptions, type OptionSources } from './given-options.ts';
@@ -29,40 +31,53 @@ const specs: readonly OptionSpec[] = optionTable;
  */
 export function readOptions(sources: OptionSources): MemberOptions {
   const problems: string[] = [];
-  const given = gatherOptions(sources, problems);
-  const values = parseValues(given, problems);
+  const warnings: string[] = [];
+  const given = gatherOptions(sources, problems, warnings);
+  const values = parseValues(given, problems, warnings);
   problems.push(...brokenRules(values, given));
-  const tokens = readSecretFile('auth-token-file', readTokenFile, values, given, problems);
+  const tokens = readSecretFile('auth-token-file', readTokenFile, values, given, problems, warnings);
   const secrets = readSecretFile(
     'cluster-secret-file',
     readClusterSecretFile,
     withStoredSecret(values),
     given,
     problems,
+    warnings,
   );
   if (problems.length > 0) throw new OptionsError(problems);
   // Without problems every option has its value.
   const options = assemble(values as OptionValues, tokens, secrets);
   requireClusterSecret(options);
   requireSeparateToken(options);
-  return options;
+  return warnings.length > 0 ? { ...options, inputWarnings: warnings } : options;
 }
 
 /** For commands that start no member, and so need neither its secrets nor its peers. @throws OptionsError */
 export function readDataDir(sources: OptionSources): string {
   const problems: string[] = [];
-  const values = parseValues(gatherOptions(sources, problems), problems);
+  const warnings: string[] = [];
+  const values = parseValues(gatherOptions(sources, problems, warnings), problems, warnings);
   if (problems.length > 0) throw new OptionsError(problems);
+  for (const warning of warnings) warnFirst(warning, 'ManifestSettingsWarning');
   return (values as OptionValues)['data-dir'];
 }
 
-function parseValues(given: ReadonlyMap<string, GivenOption>, problems: string[]): Partial<OptionValues> {
+/** A valid value with quotes or `~` is used as it is: a cluster may already run with this secret or directory. */
+function parseValues(
+  given: ReadonlyMap<string, GivenOption>,
+  problems: string[],
+  warnings: string[],
+): Partial<OptionValues> {
   const values = new Map<string, unknown>();
   for (const spec of specs) {
     const option = given.get(spec.name);
     const parsed = spec.schema.safeParse(option?.text ?? spec.fallback);
+    const literal = option ? literalProblem(option.text) : null;
     if (parsed.success) values.set(spec.name, parsed.data);
-    else for (const { message } of parsed.error.issues) problems.push(`${asWritten(spec.name, option)}: ${message}`);
+    if (parsed.success && literal !== null) warnings.push(`${asWritten(spec.name, option)}: ${literal}`);
+    for (const { message } of parsed.error?.issues ?? []) {
+      problems.push(`${asWritten(spec.name, option)}: ${message}${literal === null ? '' : `; ${literal}`}`);
+    }
   }
   return Object.fromEntries(values);
 }
@@ -89,15 +104,16 @@ function withStoredSecret(values: Partial<OptionValues>): Partial<OptionValues> 
 /** What `read` finds in the file that an option names; `null` without such a file, or with a problem in it. */
 function readSecretFile<T>(
   name: 'auth-token-file' | 'cluster-secret-file',
-  read: (file: string) => T,
+  read: (file: string, warn: (problem: string) => void) => T,
   values: Partial<OptionValues>,
   given: ReadonlyMap<string, GivenOption>,
   problems: string[],
+  warnings: string[],
 ): T | null {
   const file = values[name];
   if (!file) return null;
   try {
-    return read(file);
+    return read(file, (problem) => warnings.push(`${asWritten(name, given.get(name))}: ${problem}`));
   } catch (error) {
     const reason = error instanceof Error ? error.message : String(error);
     problems.push(`${asWritten(name, given.get(name))}: ${reason}`);

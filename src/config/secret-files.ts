@@ -1,6 +1,10 @@
-import { readFileSync, statSync } from 'node:fs';
+import { statSync } from 'node:fs';
 import { join } from 'node:path';
+import { literalProblem, secretsIn } from '../registry/literal-text.ts';
 import { clusterSecret, token } from './option-schemas.ts';
+import { readSavedFile } from './saved-file.ts';
+
+type Warn = (problem: string) => void;
 
 /** While a token or secret is replaced, the old one and the new one are both valid. */
 const maxSecrets = 2;
@@ -23,44 +27,38 @@ export function looksLikeSecret(file: string): boolean {
 }
 
 /** One token in each line. @throws Error that says what is wrong with the file, without a token */
-export function readTokenFile(file: string): readonly string[] {
-  return readLines(file, 'token', token);
+export function readTokenFile(file: string, warn: Warn = () => {}): readonly string[] {
+  return readLines(file, 'token', token, warn);
 }
 
 /** One secret in each line. @throws Error that says what is wrong with the file, without a secret */
-export function readClusterSecretFile(file: string): readonly string[] {
+export function readClusterSecretFile(file: string, warn: Warn = () => {}): readonly string[] {
   const ifMissing =
     '; copy it from another member, or create the first one with: chora-manifest secret --file cluster-secret';
-  return readLines(file, 'secret', clusterSecret, ifMissing);
+  return readLines(file, 'secret', clusterSecret, warn, ifMissing);
 }
 
 function readLines(
   file: string,
   what: string,
   schema: typeof token | typeof clusterSecret,
+  warn: Warn,
   ifMissing = '',
 ): readonly string[] {
-  const lines = readText(file, what, ifMissing).split(/\s*\n\s*/);
+  if (looksLikeSecret(file)) throw new Error(`no such file; give the name of a file, not the ${what} itself`);
+  const text = readSavedFile(file, ifMissing);
+  const lines = secretsIn(text, warn);
+  // An empty file is a secret that was not delivered, and does not mean "none".
+  if (lines.length === 0) {
+    throw new Error(`the file ${text.trim() === '' ? 'is empty' : 'has only comments'}; write the ${what} into it`);
+  }
   if (lines.length > maxSecrets) {
     throw new Error(`the file has ${lines.length} ${what}s; at most ${maxSecrets} are allowed`);
   }
   for (const line of lines) {
     const { error } = schema.safeParse(line);
-    if (error) throw new Error(`a ${what} in it ${error.issues[0]?.message}`);
+    if (error)
+      throw new Error([`a ${what} in it ${error.issues[0]?.message}`, literalProblem(line) ?? []].flat().join('; '));
   }
   return lines;
-}
-
-function readText(file: string, what: string, ifMissing: string): string {
-  if (looksLikeSecret(file)) throw new Error(`no such file; give the name of a file, not the ${what} itself`);
-  let text: string;
-  try {
-    text = readFileSync(file, 'utf8').trim();
-  } catch (error) {
-    const { code, message } = error as NodeJS.ErrnoException;
-    throw new Error(`the file cannot be read (${message})${code === 'ENOENT' ? ifMissing : ''}`);
-  }
-  // An empty file is a secret that was not delivered, and does not mean "none".
-  if (text === '') throw new Error(`the file is empty; write the ${what} into it`);
-  return text;
 }

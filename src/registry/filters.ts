@@ -81,12 +81,12 @@ export function compile(filter: InstanceFilter): void {
 }
 
 /**
- * A whole version means itself, build included where it names one; everything else is a range.
+ * A whole version means itself, build included where it names one; everything else is a range, in which builds do not count.
  * @param filter that `asked` belongs to: its range may be compiled
  */
 export function isWithin(version: string, asked: string, filter?: InstanceFilter): boolean {
   if (version === asked) return true;
-  if (asked.includes('+')) return false;
+  if (asked.includes('+') && /^\d[\w.+-]*$/.test(asked) && semver.valid(asked) !== null) return false;
   if (lastRange.text !== asked) {
     lastRange = { text: asked, range: (filter && compiled.get(filter)) ?? rangeOf(asked), known: new Map() };
   }

@@ -45,9 +45,11 @@ function problemOfText(value: unknown): string | null {
 function problemOfNumber(path: readonly string[], value: number): string | null {
   // JSON has no infinite numbers: 1e999 would be kept as null.
   if (!Number.isFinite(value)) return 'must be a finite number';
-  // JavaScript and google.protobuf.Value have rounded it already. Other fields have limits of their own.
+  // JavaScript and google.protobuf.Value may have rounded it already. Other fields have limits of their own.
   const isRounded = Number.isInteger(value) && !Number.isSafeInteger(value);
-  return isRounded && path[0] === 'metadata' ? 'must be a string, because numbers above 2^53 lose digits' : null;
+  return isRounded && path[0] === 'metadata'
+    ? 'must be a string, because metadata allows only numbers between -2^53 and 2^53'
+    : null;
 }
 
 function checkKey(path: readonly string[], key: string): void {

@@ -1,3 +1,4 @@
+import semver from 'semver';
 import { z } from 'zod';
 import { parseCursor } from './cursor.ts';
 import { RegistryError } from './errors.ts';
@@ -40,10 +41,18 @@ export const revision = wholeFrom(0, Number.MAX_SAFE_INTEGER);
 
 export const truth = z.boolean({ error: 'must be "true" or "false"' });
 
+/** A query string turns `1.2.3+5` into `1.2.3 5`, which is a range without any version. */
+function hasLostPlus(text: string): boolean {
+  if (text.length > 100 || !/^[\^~=v]?\d+\.\d+\.\d+(-[\w.-]+)? \w[\w.-]*$/.test(text)) return false;
+  const range = rangeOf(text);
+  return range === null || semver.minVersion(range) === null;
+}
+
 const version = z
   .string()
   .min(1, 'must be a version or a range such as "^1.2"')
   .max(100, 'must have at most 100 characters')
+  .refine((text) => !hasLostPlus(text), 'has a space before its build metadata. In a URL, write "+" as %2B')
   .refine((text) => rangeOf(text) !== null, 'must be a version such as "1.2.3" or a range such as "^1.2" or ">=2 <4"');
 
 /** For the catalog: matching a range against all versions of all services would block the member. */

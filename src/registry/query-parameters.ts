@@ -51,7 +51,8 @@ export const filterParameters = {
   version: {
     field: 'version',
     option: { flag: 'version', value: 'RANGE' },
-    description: 'only this version or range of versions, such as ^1.2 or ">=2 <4"',
+    description:
+      'only this version or range of versions, such as ^1.2 or ">=2 <4". A range omits pre-releases such as 1.2.0-rc.1, unless it names one of the same version',
   },
   region: {
     field: 'metadata',

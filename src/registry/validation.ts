@@ -29,6 +29,7 @@ import {
   updateBody,
 } from './registration-schemas.ts';
 import { objectOf } from './sparse-objects.ts';
+import { suggestionFor } from './suggestions.ts';
 
 /** A whole record as JSON, in UTF-8. */
 export const maxRecordBytes = 10 * 1024;
@@ -305,7 +306,10 @@ export function parseWith<T>(schema: z.ZodType<T>, input: unknown, code: ErrorCo
       : missing
         ? `is required: it ${issue.message}`
         : issue.message;
-  throw new RegistryError(special ?? code, `${field || 'The body'} ${problem}.`, {
+  // In a query, `name` and `version` have other rules.
+  const meant = code === 'validation_error' ? suggestionFor(field, issue.input) : undefined;
+  const question = meant === undefined ? '' : ` Did you mean "${meant}"?`;
+  throw new RegistryError(special ?? code, `${field || 'The body'} ${problem}.${question}`, {
     field: field || undefined,
     value: unknownKey === undefined ? shortened(issue.input) : undefined,
   });

@@ -2,6 +2,7 @@ import { expect, test } from 'vitest';
 import { clientOf } from '../../src/api/client-address.ts';
 import { warningsFor } from '../../src/api/registration-warnings.ts';
 import type { Metadata } from '../../src/registry/records.ts';
+import { mistakenAddresses, usableAddresses } from './address-cases.ts';
 
 const remote = '10.0.0.7';
 
@@ -16,6 +17,11 @@ test.each([
   'http://127.0.0.1',
   'http://[::1]:9000',
   'http://[::]',
+  'http://[0:0:0:0:0:0:0:0]:9000',
+  'http://[0:0:0:0:0:0:0:1]:9000',
+  'http://[::ffff:127.0.0.1]:9000',
+  'dns:localhost.:9001',
+  'ipv4:127.0.0.1:9001',
   'localhost:9001',
   'dns:///localhost:9001',
   'http://user@localhost:9000',
@@ -24,6 +30,16 @@ test.each([
   expect(warned({ gRPC: address })).toEqual([expect.stringContaining('interfaces.gRPC: Other machines cannot reach')]);
   for (const local of ['127.0.0.1', '::1', '::ffff:127.0.0.1'])
     expect(warned({ gRPC: address }, {}, local)).toEqual([]);
+});
+
+test.each(mistakenAddresses)('the %s address %s causes a warning', (type, address, cause) => {
+  const warnings = warned({ [type]: address });
+  expect(warnings).toEqual([expect.stringMatching(`^interfaces.${type}: .*${cause}`)]);
+  expect(warnings.join()).not.toContain('hush');
+});
+
+test.each(usableAddresses)('the %s address %s causes no warning', (type, address) => {
+  expect(warned({ [type]: address })).toEqual([]);
 });
 
 test('an interface type in another case causes a warning', () => {

@@ -44,7 +44,7 @@ export async function run(args: readonly string[], surroundings: Surroundings = 
         written.err += text;
         surroundings.onError?.(written.err);
       },
-      readInput: () => input,
+      readInput: () => Buffer.from(input),
       colour,
       isTerminal,
       watchReader: () => {},

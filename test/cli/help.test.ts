@@ -8,7 +8,7 @@ import { run } from './command-line.ts';
 const io = {
   write: () => {},
   writeError: () => {},
-  readInput: () => '',
+  readInput: () => new Uint8Array(),
   colour: false,
   isTerminal: false,
   watchReader: () => {},

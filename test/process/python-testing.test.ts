@@ -3,6 +3,7 @@ import { request as httpRequest } from 'node:http';
 import { createInterface } from 'node:readline';
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import { startTestRegistry, type TestRegistry } from '../../src/testing/index.ts';
+import { mistakenAddresses, usableAddresses } from '../api/address-cases.ts';
 import { validRegistration } from '../api/bad-input-cases.ts';
 import { send } from '../api/http.ts';
 import { type RestApi, restConformance } from '../api/rest-conformance.ts';
@@ -87,6 +88,26 @@ describe.each(['a member', 'the test registry for Python'])('%s', (kind) => {
     // The same connection: nothing of the body is left in it.
     await once(response, 'end');
     expect((await send(url, { path: instance })).status).toBe(200);
+  });
+
+  test('warns about addresses that nobody can call, in registrations and updates', async () => {
+    for (const [type, address, cause] of [...usableAddresses, ...mistakenAddresses]) {
+      const interfaces = { [type]: address };
+      const expected = cause && [{ field: `interfaces.${type}`, message: expect.stringContaining(cause) }];
+      const registered = await send(url, { ...registration, json: { ...validRegistration, interfaces } });
+      const updated = await send(url, { method: 'PATCH', path: instance, json: { interfaces } });
+      for (const { status, body } of [registered, updated]) {
+        expect([status < 300, (body as { readonly warnings?: unknown }).warnings], address).toEqual([true, expected]);
+      }
+    }
+  });
+
+  test('ignores build metadata in a range, and rejects a plus that became a space', async () => {
+    await send(url, { ...registration, json: { ...validRegistration, version: '1.2.3+5' } });
+    const find = (version: string) => send(url, { path: `/v1/services/billing/instances?version=${version}` });
+    expect((await find('%5E1.2.3%2B4')).body).toMatchObject([{ version: '1.2.3+5' }]);
+    expect((await find('1.2.3%2B4')).body).toEqual([]);
+    expect((await find('1.2.3+5')).status).toBe(400);
   });
 
   test('counts only the instances of the environment in the catalog', async () => {

@@ -40,6 +40,14 @@ class Retries(unittest.TestCase):
         self.addCleanup(server.stop)
         return server
 
+    def test_reports_the_refusal_of_a_proxy_after_trying_the_other_members(self) -> None:
+        for status, code in [(401, "unauthorized"), (403, "forbidden"), (407, "unauthorized"), (413, "payload_too_large")]:
+            proxies = [self.server(Respond(status, raw=b"<html>")) for _ in range(2)]
+            with self.subTest(status), self.assertRaisesRegex(ManifestError, "A proxy refused the request") as caught:
+                self.calls(*(proxy.url for proxy in proxies)).call(READ)
+            self.assertEqual((caught.exception.error_code, caught.exception.retryable), (code, False))
+            self.assertIn(proxies[1].url, str(caught.exception))
+
     def calls(self, *urls: str, retries: int = 3, timeout: float = 30.0) -> RegistryCalls:
         """A client that begins with the first URL, and whose pauses take no time."""
         calls = RegistryCalls(parse_addresses(urls), None, timeout, retries, False, environment=self.time.environment)

@@ -1,9 +1,9 @@
-import type { RegistrationBody } from '../../registry/records.ts';
+import type { InstanceUpdate, RegistrationBody } from '../../registry/records.ts';
 import type { ApiLimits, ApiOptions } from '../api-options.ts';
 import { clientOf } from '../client-address.ts';
 import { parseHeartbeatBatch } from '../heartbeat-batch.ts';
 import { countHeartbeats } from '../heartbeat-counting.ts';
-import { warningsFor } from '../registration-warnings.ts';
+import { warningsFor, warningsForUpdate } from '../registration-warnings.ts';
 import {
   deregisterInstance,
   heartbeat,
@@ -43,7 +43,10 @@ export function writeRoutes(options: ApiOptions, limits: ApiLimits): Route[] {
       admission: 'other',
       async handle(request, reply) {
         const record = await registry.update(targetOf(request), callOf(request));
-        return reply.header('x-manifest-index', record.revision).send(record);
+        const warnings = warningsForUpdate((request.body ?? {}) as InstanceUpdate, clientOf(request.ip));
+        return reply
+          .header('x-manifest-index', record.revision)
+          .send(warnings.length > 0 ? { ...record, warnings } : record);
       },
     },
     {

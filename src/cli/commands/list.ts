@@ -57,11 +57,25 @@ async function list(names: readonly string[], flags: ListFlags, io: CommandIo): 
   const client = await clientFor(flags);
   const { records, total } = await read(client.calls, filter, offset, limit);
   io.write(await renderRecords(records, flags.output, io.colour));
-  if (records.length === 0) return hint(io, filter.status === 'down' ? downHint : 'No matching instances.\n');
+  if (records.length === 0 && filter.status === 'down') return hint(io, downHint);
+  if (records.length === 0) {
+    hint(io, 'No matching instances.\n');
+    return offset === 0 ? explainEmpty(client.calls, filter, io) : undefined;
+  }
   const more = total - offset - records.length;
   if (records.length === limit && more > 0) {
     hint(io, `${more} more. Next page: --offset ${offset + records.length}\n`);
   }
+}
+
+async function explainEmpty(calls: RegistryCalls, filter: InstanceFilter, io: CommandIo): Promise<void> {
+  if (filter.version === undefined && !(filter.services && io.isTerminal)) return;
+  // Loaded on demand, because most lists need no parser for versions.
+  const { exclusionsOf } = await import('../excluded-instances.ts');
+  const { lines, preReleaseHint } = await exclusionsOf(calls, filter);
+  for (const line of lines) hint(io, `  ${line}\n`);
+  // Few people expect this rule, so scripts report it, too.
+  if (preReleaseHint !== null) io.writeError(`hint: ${preReleaseHint}\n`);
 }
 
 /** All pages up to `limit`. The cursor keeps them consistent while instances come and go. */

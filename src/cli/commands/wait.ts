@@ -4,6 +4,7 @@ import { leastResponseMs } from '../../client/waiting.ts';
 import { instanceFilters } from '../../registry/query-parameters.ts';
 import type { CommandIo } from '../command-io.ts';
 import { type AddressFlags, addAddressOptions, lastingClientFor } from '../connection-options.ts';
+import { type Exclusions, exclusionsOf } from '../excluded-instances.ts';
 import { CommandError, exitCodes, exitCodesHelp } from '../exit-codes.ts';
 import { addFilterOptions, type FilterFlags, filterFrom } from '../filter-options.ts';
 import { durationMsOf, wholeNumberOf } from '../flag-values.ts';
@@ -72,7 +73,10 @@ async function wait(
       for (const name of missing) if (isUp(name)) io.writeError(`${name} is up\n`);
       missing = names.filter((name) => !isUp(name));
       if (missing.length === 0) return;
-      if (deadline().aborted) throw timedOut(timeout, missing, count, view);
+      if (!deadline().aborted) continue;
+      const excluded =
+        view.state === 'live' ? await exclusionsOf(client.calls, { ...filter, services: missing }) : null;
+      throw timedOut(timeout, missing, count, view, excluded);
     }
   } finally {
     client.close();
@@ -82,7 +86,13 @@ async function wait(
 /** Instances of a service that are not up, named if the time is over. */
 const maxNamed = 3;
 
-function timedOut(timeout: string, missing: readonly string[], count: number, view: ServiceView): CommandError {
+function timedOut(
+  timeout: string,
+  missing: readonly string[],
+  count: number,
+  view: ServiceView,
+  excluded: Exclusions | null,
+): CommandError {
   const describe = (name: string) => {
     const instances = view.get(name);
     if (instances.length === 0) return `  ${name}: no matching instance is registered`;
@@ -100,5 +110,6 @@ function timedOut(timeout: string, missing: readonly string[], count: number, vi
   }
   const isSilent = missing.some((name) => view.get(name).some(({ status }) => status !== 'up'));
   const hint = isSilent ? 'an instance is up while it sends heartbeats: see "register --keep-alive"' : null;
-  return new CommandError(`${summary}\n${missing.map(describe).join('\n')}`, exitCodes.timedOut, hint);
+  const lines = [summary, ...missing.map(describe), ...(excluded?.lines ?? []).map((line) => `  ${line}`)];
+  return new CommandError(lines.join('\n'), exitCodes.timedOut, excluded?.preReleaseHint ?? hint);
 }

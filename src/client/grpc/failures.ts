@@ -30,7 +30,12 @@ export function isSilence(failed: ServiceError): boolean {
 /** The registry's own error if there is one; otherwise what the transport reports, as `Member` describes. */
 export function failureOf(thrown: unknown, address: string): RegistryError {
   const failed = thrown as ServiceError;
-  return sentError(failed) ?? new RegistryError(codeOf(failed), `${address}: ${reasonOf(failed)}`);
+  const sent = sentError(failed);
+  if (sent) return sent;
+  const code = codeOf(failed);
+  const message = `${address}: ${reasonOf(failed)}`;
+  if (code !== 'unauthorized' && code !== 'forbidden') return new RegistryError(code, message);
+  return new RegistryError(code, `${message} A proxy refused the request.`, { details: { url: address } });
 }
 
 function reasonOf({ details, message }: ServiceError): string {

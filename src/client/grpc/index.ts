@@ -2,6 +2,7 @@
 
 import { checkOptionNames } from '../arguments.ts';
 import type { CallSettings } from '../attempts.ts';
+import { tokenFromEnvironment } from '../environment-token.ts';
 import { ManifestClient as Client, type MemberAddresses } from '../manifest-client.ts';
 import { warnFirst } from '../warnings.ts';
 import { grpcTransport } from './grpc-member.ts';
@@ -15,7 +16,7 @@ export class ManifestClient extends Client {
    */
   constructor(members: MemberAddresses = defaultAddresses(), settings: CallSettings = {}) {
     checkOptionNames(settings);
-    const { authToken = process.env.MANIFEST_AUTH_TOKEN } = settings;
+    const { authToken = tokenFromEnvironment() } = settings;
     super(grpcTransport, members, { ...settings, authToken });
   }
 }

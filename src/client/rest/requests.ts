@@ -148,16 +148,33 @@ export function read(
   if (isSuccess && isWhole && body !== undefined) return { status, headers, body };
   throw new RegistryError(
     codeOfForeign(status, retryAfterSeconds),
-    `${url} responded with status ${status}, but not as a registry does.`,
+    `${url} responded with status ${status}, but not as a registry does.${causeOfForeign(status)}`,
     { details: { url, status }, retryAfterSeconds },
   );
 }
+
+const needsLogin = { code: 'unauthorized', reason: 'it needs a login' } as const;
+
+/** The address is right, but a proxy does not forward the request. */
+const refusals = new Map<number, { readonly code: ErrorCode; readonly reason: string }>([
+  [401, needsLogin],
+  [403, { code: 'forbidden', reason: 'its rules do not allow it' }],
+  [407, needsLogin],
+  [413, { code: 'payload_too_large', reason: 'the body is larger than its limit' }],
+  [511, needsLogin],
+]);
 
 /** Proxies respond with 5xx themselves when a member is away. Envoy sends 503 also if the member has received the request. */
 function codeOfForeign(status: number, retryAfterSeconds: number | undefined): ErrorCode {
   if (status === 503 && retryAfterSeconds !== undefined) return 'service_unavailable';
   if (status === 429) return 'rate_limit_exceeded';
-  return status >= 500 ? 'outcome_unknown' : 'not_found';
+  return refusals.get(status)?.code ?? (status >= 500 || status === 408 ? 'outcome_unknown' : 'not_found');
+}
+
+function causeOfForeign(status: number): string {
+  if (status >= 300 && status < 400) return ' It redirects, as a proxy does to a login page or to https.';
+  const refusal = refusals.get(status);
+  return refusal ? ` A proxy refused the request: ${refusal.reason}.` : '';
 }
 
 /** What it means that no response came. */

@@ -1,3 +1,4 @@
+import { isForeign } from '../../client/call-errors.ts';
 import { sleep, systemEnvironment } from '../../client/environment.ts';
 import { RegistryCalls } from '../../client/registry-calls.ts';
 import { restTransport } from '../../client/rest/rest-member.ts';
@@ -404,7 +405,7 @@ export class Feed {
       return { update, revision: Math.max(revision, leastRevision) };
     } catch (error) {
       // A proxy can reject a request that the next moment works, or that works after a login.
-      if (!(error instanceof RegistryError) || error.retryable || error.code === 'not_found') throw error;
+      if (!(error instanceof RegistryError) || error.retryable || isForeign(error)) throw error;
       const update: ViewUpdate = { type: 'rejected', key, error: { code: error.code, message: error.message } };
       return { update, revision: leastRevision };
     }
@@ -436,7 +437,7 @@ function send(port: MessagePort, update: Update): void {
 
 /** Whether a proxy responded instead of a member, and not only because it does not find one. */
 function isFromLogin(error: unknown): boolean {
-  return error instanceof RegistryError && error.code === 'not_found' && error.details?.status !== 404;
+  return error instanceof RegistryError && isForeign(error) && error.details?.status !== 404;
 }
 
 function messageOf(error: unknown): string {

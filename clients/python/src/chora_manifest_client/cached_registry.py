@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, Dict, NamedTuple, Optional, Tuple, Type
 from . import arguments, fork_safety
 from .address import DEFAULT_URL
 from .client import ManifestClient
-from .errors import ManifestError, RateLimitError, ServiceNotFoundError, UnavailableError, ValidationError
+from .errors import ManifestError, RateLimitError, ServiceNotFoundError, UnavailableError, ValidationError, is_foreign
 from .filters import Filters, InstanceFilters, filter_query, matches_nothing
 from .member import Query
 from .records import ServiceRecord
@@ -262,4 +262,4 @@ def _instances_of(name: str, filters: Any) -> _Question:
 
 def _is_outage(error: ManifestError) -> bool:
     """Whether no member responded, or something else did, such as a proxy."""
-    return isinstance(error, (UnavailableError, RateLimitError)) or error.error_code in ("internal_error", "not_found")
+    return isinstance(error, (UnavailableError, RateLimitError)) or error.error_code == "internal_error" or is_foreign(error)

@@ -124,6 +124,15 @@ _CLASS_BY_CODE = {
     "outcome_unknown": OutcomeUnknownError,
 }
 
+#: The address is right, but a proxy does not forward the request. The code and the reason, by status.
+_REFUSALS = {
+    401: ("unauthorized", "it needs a login"),
+    403: ("forbidden", "its rules do not allow it"),
+    407: ("unauthorized", "it needs a login"),
+    413: ("payload_too_large", "the body is larger than its limit"),
+    511: ("unauthorized", "it needs a login"),
+}
+
 _OWN_FIELDS = frozenset(["error", "message", "field", "value", "details", "request_id", "retryable"])
 
 
@@ -154,22 +163,38 @@ def _code_of_foreign(status: int, retry_after_seconds: Optional[float]) -> str:
         return "service_unavailable"
     if status == 429:
         return "rate_limit_exceeded"
-    return "outcome_unknown" if status >= 500 else "not_found"
+    if status in _REFUSALS:
+        return _REFUSALS[status][0]
+    return "outcome_unknown" if status >= 500 or status == 408 else "not_found"
+
+
+def _cause_of_foreign(status: int) -> str:
+    if 300 <= status < 400:
+        return "It redirects, as a proxy does to a login page or to https. Check manifest_url."
+    if status in _REFUSALS:
+        return f"A proxy refused the request: {_REFUSALS[status][1]}."
+    return "Check manifest_url and any proxy."
+
+
+def is_foreign(error: ManifestError) -> bool:
+    """Whether something else than a member rejected the request, such as a proxy. Another address may lead to a member."""
+    return error.error_code == "not_found" or (not error.retryable and "url" in error.details)
 
 
 def error_in(status: int, body: Any, request_id: str, retry_after_seconds: Optional[float], url: str) -> ManifestError:
     """The error in a response of the registry, or one that says that something else responded."""
     if not _is_own(body):
-        message = f"{url} responded with status {status}, but not as a registry does. Check manifest_url and any proxy."
+        message = f"{url} responded with status {status}, but not as a registry does. {_cause_of_foreign(status)}"
         code = _code_of_foreign(status, retry_after_seconds)
         error = error_of(
             code,
             message,
-            retryable=code != "not_found",
+            retryable=code != "not_found" and status not in _REFUSALS,
             request_id=request_id,
             retry_after_seconds=retry_after_seconds,
         )
         error.http_status = status
+        error.details = {"url": url, "status": status}
         return error
     code = str(body["error"])
     details = body.get("details")

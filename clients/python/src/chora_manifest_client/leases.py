@@ -161,7 +161,10 @@ class Leases:
         with self.turn(name, instance_id):
             request = Request("PATCH", path, _fence(self._lease_id_for(key, lease_id)), body, returns=returns)
             cluster_changes = self.calls.members.cluster_changes
-            record = cast(ServiceRecord, self.calls.call(request).content)
+            content = self.calls.call(request).content
+            _log_warnings(name, content)
+            content.pop("warnings", None)
+            record = cast(ServiceRecord, content)
             with self._lock:
                 registration = self.registration_of(*key)
                 if registration is not None and registration.lease_id == record["lease_id"]:
@@ -279,7 +282,7 @@ def _log_warnings(name: str, content: Mapping[str, Any]) -> None:
         text = f"{warning['field']} of service {name!r}: {warning['message']}"
         if text not in _logged:
             _logged.add(text)
-            _logger.warning("%s", text)
+            _logger.warning("%s", "".join(each if each.isprintable() else "\ufffd" for each in text))
 
 
 def _remember(known: "OrderedDict[_Key, Any]", key: _Key, value: Any) -> None:

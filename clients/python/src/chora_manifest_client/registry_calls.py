@@ -17,10 +17,19 @@ from . import arguments
 from .address import Address
 from .connections import StaleConnectionError
 from .environment import Environment
-from .errors import ManifestError, OutcomeUnknownError, ServiceNotFoundError, UnauthorizedError, UnavailableError, error_of
+from .errors import (
+    ManifestError,
+    OutcomeUnknownError,
+    ServiceNotFoundError,
+    UnauthorizedError,
+    UnavailableError,
+    error_of,
+    is_foreign,
+)
 from .event_stream import EventStream
 from .member import Member, Request, Response, user_agent
 from .members import KnownMember, Members
+from .token_file import TokenFile
 from .token_function import TokenFunction
 
 _logger = logging.getLogger("chora_manifest_client")
@@ -66,7 +75,7 @@ class RegistryCalls:
     def __init__(
         self,
         addresses: Iterable[Address],
-        auth_token: AuthToken = None,
+        auth_token: Union[AuthToken, TokenFile] = None,
         timeout_seconds: float = 5.0,
         retries: int = 3,
         discover: bool = True,
@@ -154,7 +163,7 @@ class RegistryCalls:
             if may_have_happened and request.method == "DELETE" and isinstance(last, ServiceNotFoundError):
                 return Response({}, None)
             # A proxy may not know this member, or only this member has an old token.
-            is_members_fault = last.error_code in ("not_found", "unauthorized")
+            is_members_fault = is_foreign(last) or last.error_code == "unauthorized"
             if not isinstance(last, UnavailableError) and not (is_members_fault and len(asked) + 1 < self.members.count):
                 self.members.worked(known)
                 # These rejections say nothing about an earlier attempt.
@@ -227,6 +236,8 @@ class RegistryCalls:
             token = self._auth_token
             if isinstance(token, TokenFunction):
                 token = arguments.auth_token(token.token(limit_seconds))
+            elif isinstance(token, TokenFile):
+                token = arguments.auth_token(token.token())
         except Exception as problem:
             if method != "GET":
                 raise

@@ -35,6 +35,7 @@ from .registered import RegisteredInstance
 from .registry_calls import AuthToken, RegistryCalls
 from .rotation import Rotation
 from .service_view import MAX_SERVICES
+from .token_file import TokenFile, token_from_environment
 from .waiting import WaitProgress
 from .watch import Watch
 
@@ -71,7 +72,7 @@ class SyncManifestClient:
             manifest_url: the URL of one member, several separated by commas, or a list. Default: the variable
                 ``MANIFEST_URL``, then ``http://localhost:8500``.
             auth_token: bearer token for writes, or a function that returns it and is called for each request. Default: the
-                variable ``MANIFEST_AUTH_TOKEN``, then none.
+                variable ``MANIFEST_AUTH_TOKEN``, then the file that ``MANIFEST_AUTH_TOKEN_FILE`` names, then none.
             timeout: seconds for a whole call with all its attempts.
             retries: how often a call tries all members again before it fails.
             discover: find the other members through those that are given.
@@ -84,10 +85,10 @@ class SyncManifestClient:
         if manifest_url is None or manifest_url == "":
             manifest_url = os.environ.get("MANIFEST_URL") or DEFAULT_URL
         self._addresses = parse_addresses(manifest_url)
-        token = os.environ.get("MANIFEST_AUTH_TOKEN") if auth_token is None else auth_token
+        token = token_from_environment() if auth_token is None else auth_token
         self._calls = RegistryCalls(
             self._addresses,
-            token if callable(token) else arguments.auth_token(token),
+            token if callable(token) or isinstance(token, TokenFile) else arguments.auth_token(token),
             arguments.positive_seconds(timeout, "timeout"),
             arguments.whole_number(retries, "retries", 0),
             discover,

@@ -11,7 +11,7 @@ from typing import Callable, Deque, Iterator, Optional, Set, Type
 
 from . import fork_safety
 from .address import Address
-from .errors import ManifestError, ValidationError, error_of
+from .errors import ManifestError, ValidationError, error_of, is_foreign
 from .event_stream import EventStream
 from .filters import matches_nothing
 from .member import Query, Request
@@ -245,7 +245,7 @@ class Watch:
     def _is_final(self, error: ManifestError, known: KnownMember) -> bool:
         """Whether all members would respond in the same way. After a watch has worked, only its query can be wrong for good:
         a token can expire or be missing for a moment."""
-        if error.error_code == "not_found":
+        if is_foreign(error):
             self._foreign.add(known.address)
             if len(self._foreign) < self._calls.members.count:
                 return False

@@ -290,6 +290,7 @@ export const examples = {
   MaintenanceResult: maintenance,
   DeregistrationResult: deregistration,
   ShownInstance: instance,
+  UpdatedInstance: instance,
   ShownInstances: [instance],
   OneOrMoreInstances: selection,
   Catalog: catalog,

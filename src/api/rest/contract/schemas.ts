@@ -72,6 +72,10 @@ const record = {
     .describe('Share of the requests, relative to the other instances of the service. Absent if it is 100.'),
 };
 const instance = fieldsOf<InstanceRecord>()(record).describe('One instance.');
+const warnings = z
+  .array(z.object({ field: z.string(), message: z.string() }))
+  .optional()
+  .describe('Likely mistakes in the request, such as an address that other machines cannot reach.');
 const instanceSelection = instance
   .partial()
   .required({ name: true, id: true })
@@ -172,10 +176,7 @@ export const schemas = {
     heartbeat_interval: z.number().describe('Send a heartbeat every so many seconds.'),
     heartbeat_timeout: z.number().describe('Seconds without a heartbeat until the instance is unhealthy.'),
     revision,
-    warnings: z
-      .array(z.object({ field: z.string(), message: z.string() }))
-      .optional()
-      .describe('Likely mistakes in the registration, such as an address that other machines cannot reach.'),
+    warnings,
   }),
   InstanceUpdate: updateBody
     .partial()
@@ -209,6 +210,7 @@ export const schemas = {
   Instance: instance,
   InstanceSelection: instanceSelection,
   ShownInstance: shownInstance.describe('An Instance, or the selected fields of one.'),
+  UpdatedInstance: instance.extend({ warnings }).describe('An Instance after an update.'),
   ShownInstances: z.array(shownInstance),
   OneOrMoreInstances: z
     .union([shownInstance, z.array(shownInstance)])

@@ -66,7 +66,7 @@ export const updateInstance = {
   },
   writes: true,
   responses: {
-    200: { description: 'The updated instance.', content: json('ShownInstance') },
+    200: { description: 'The updated instance.', content: json('UpdatedInstance') },
   },
   errors: [
     'service_not_found',

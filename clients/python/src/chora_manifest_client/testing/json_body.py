@@ -18,6 +18,9 @@ def parse_json(body: bytes) -> Any:
         value = json.loads(body.decode("utf-8-sig"), parse_constant=_refuse_constant)
     except RecursionError:
         raise _too_deep() from None
+    except UnicodeDecodeError:
+        message = "The request body is not valid UTF-8. If it is from a file, save the file as UTF-8."
+        raise Rejection(400, "validation_error", message) from None
     except ValueError:
         raise Rejection(400, "validation_error", "The request body is not valid JSON.") from None
     _check(value, [])
@@ -38,7 +41,7 @@ def _check(value: Any, path: List[str]) -> None:
         raise invalid(field, "must be a finite number")
     # Members are JavaScript programs: they would round it.
     if path[:1] == ["metadata"] and isinstance(value, (int, float)) and abs(value) >= 2**53:
-        raise invalid(field, "must be a string, because numbers above 2^53 lose digits", str(value))
+        raise invalid(field, "must be a string, because metadata allows only numbers between -2^53 and 2^53", str(value))
     if isinstance(value, list):
         for number, item in enumerate(value):
             _check(item, [*path, str(number)])

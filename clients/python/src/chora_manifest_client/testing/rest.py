@@ -242,7 +242,10 @@ class RestApi:
             if name in target and "revision" not in target:
                 raise invalid(name, "cannot be updated")
         record = self.state.update(target["name"], target["id"], _only(target, fields), _lease_of(target))
-        return Reply(200, record, {"X-Manifest-Index": str(record["revision"])})
+        changed = {kind: address for kind, address in (target.get("interfaces") or {}).items() if address is not None}
+        warnings = warnings_for(changed, {})
+        body = {**record, "warnings": warnings} if warnings else record
+        return Reply(200, body, {"X-Manifest-Index": str(record["revision"])})
 
     def _maintain(self, call: Call, key: Record) -> Reply:
         _refuse_unknown(call.query, ())

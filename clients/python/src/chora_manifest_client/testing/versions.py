@@ -34,7 +34,13 @@ def is_version(text: str) -> bool:
 
 
 def is_range(text: str) -> bool:
-    return _alternatives(text) is not None
+    """Not ``1.2.3 5``, which has no version, and is what a query string makes of ``1.2.3+5``."""
+    alternatives = _alternatives(text)
+    if alternatives is not None and re.fullmatch(r"[\^~=v]?\d+\.\d+\.\d+(-[\w.-]+)? \w[\w.-]*", text):
+        bounds = alternatives[0][0]
+        lowest = max(key for operator, key in bounds if operator == ">=")
+        return all(_meets(lowest, bound) for bound in bounds)
+    return alternatives is not None
 
 
 def is_within(version: str, asked: str) -> bool:
@@ -42,7 +48,7 @@ def is_within(version: str, asked: str) -> bool:
     if version == asked:
         return True
     found, alternatives = _VERSION.fullmatch(version), _alternatives(asked)
-    if "+" in asked or found is None or alternatives is None:
+    if ("+" in asked and is_version(asked)) or found is None or alternatives is None:
         return False
     key = precedence(version)
     core = key[:3]

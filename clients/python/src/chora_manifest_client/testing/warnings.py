@@ -6,6 +6,7 @@ import os.path
 import re
 from typing import Any, List, Mapping, Optional
 
+from .addresses import address_problems
 from .state import Record
 
 _INTERFACE_TYPES = ("REST", "gRPC", "CLI", "MCP", "Native")
@@ -40,6 +41,8 @@ def warnings_for(interfaces: Mapping[str, str], metadata: Mapping[str, Any]) -> 
             warnings.append({"field": f"interfaces.{kind}", "message": message})
         if usual == "MCP" and re.fullmatch(r"[\w.:\[\]-]+:\d+(/\S*)?", address, re.ASCII):
             message = f"MCP clients cannot connect to {address}. Register an http:// or https:// URL."
+            warnings.append({"field": f"interfaces.{kind}", "message": message})
+        for message in address_problems(address, usual in ("REST", "gRPC")):
             warnings.append({"field": f"interfaces.{kind}", "message": message})
     for key in metadata:
         meant = _key_meant(key)

@@ -1,0 +1,103 @@
+"""The token that the environment provides, in a variable or in a file."""
+
+from __future__ import annotations
+
+import codecs
+import logging
+import os
+import re
+from typing import Optional, Set, Union
+
+_logger = logging.getLogger("chora_manifest_client")
+
+#: Signs that a text was written for a shell, a template or a reader.
+_SIGNS = (
+    (r"^[\"'“”„‘’]|[\"'“”‘’]$", "the quotes are part of the value; remove them"),
+    (r"^~[\w.-]*([/\\]|$)", '"~" is not replaced by the home directory; write the full path'),
+    (r"^#|\s#", 'a comment with "#" is part of the value; remove it'),
+    (
+        r"\$[{(]|(^|[/\\])\$[A-Za-z_]\w*([/\\]|$)|%[A-Za-z_]\w+%|\{\{.*\}\}|^<.*>$",
+        "a variable or placeholder in it is not replaced; write the value itself",
+    ),
+    (r"^(undefined|null|None|nil)$", "this is what a program prints for a missing value; write the value itself"),
+    (r"^(export\s+)?[A-Z_]*(TOKEN|SECRET)=.", '"NAME=" is part of the value; remove it'),
+)
+
+#: Random Base64 can begin with two slashes.
+_COMMENT = re.compile(r"#|;|//(?![\w+/=-]{20,}$)")
+
+_logged: Set[str] = set()
+
+
+def token_from_environment() -> Union[str, "TokenFile", None]:
+    """The token in ``MANIFEST_AUTH_TOKEN``, or else the file that ``MANIFEST_AUTH_TOKEN_FILE`` names."""
+    token, path = os.environ.get("MANIFEST_AUTH_TOKEN"), os.environ.get("MANIFEST_AUTH_TOKEN_FILE")
+    if not token:
+        return TokenFile(path) if path else None
+    _warn(_literal_problem(token.strip()), "MANIFEST_AUTH_TOKEN")
+    return token
+
+
+class TokenFile:
+    """Is read for each request, because the token can be replaced. While it cannot be read, the last token is used."""
+
+    def __init__(self, path: str) -> None:
+        self._path = path
+        self._latest = ""
+
+    def token(self) -> str:
+        """Empty if there was none so far."""
+        try:
+            with open(self._path, "rb") as file:
+                self._latest = _first_token(_decoded(file.read()))
+            return self._latest
+        except OSError as error:
+            # The name is not shown: it can be the token itself, by mistake.
+            advice = _literal_problem(self._path) or "check its name and permissions"
+            problem = f"the file cannot be read ({error.strerror}); {advice}"
+        except ValueError as error:
+            problem = str(error)
+        if not self._latest:
+            _warn(problem)
+        return self._latest
+
+
+def _decoded(content: bytes) -> str:
+    """UTF-8, or UTF-16 with a byte order mark as Windows PowerShell writes it."""
+    encoding = "UTF-16" if content.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)) else "UTF-8"
+    try:
+        text = content.decode(encoding)
+    except UnicodeDecodeError:
+        raise ValueError(f"the file is not valid {encoding}; save it as UTF-8") from None
+    if "\0" in text:
+        raise ValueError("the file has zero bytes, as in UTF-32 or in UTF-16 without a byte order mark; save it as UTF-8")
+    return text.lstrip("\ufeff")
+
+
+def _first_token(text: str) -> str:
+    """The file of a member has a second token while the first one is being replaced."""
+    lines = [line.strip() for line in text.splitlines()]
+    # Without another line, a single word is the token, whatever it begins with.
+    has_plain = any(line and not _COMMENT.match(line) for line in lines)
+    for number, line in enumerate(lines, 1):
+        is_comment = _COMMENT.match(line) is not None
+        if not line or (is_comment and re.search(r"\s", line)):
+            continue
+        if is_comment and has_plain:
+            _warn(f"line {number}: ignored as a comment; remove the line")
+            continue
+        problem = _literal_problem(line)
+        _warn(problem and f"line {number}: {problem}")
+        return line
+    raise ValueError("the file has no token; write the token into it")
+
+
+def _literal_problem(text: str) -> Optional[str]:
+    return next((problem for sign, problem in _SIGNS if re.search(sign, text)), None)
+
+
+def _warn(problem: Optional[str], variable: str = "MANIFEST_AUTH_TOKEN_FILE") -> None:
+    text = f"{variable}: {problem}"
+    if problem is not None and text not in _logged:
+        _logged.add(text)
+        _logger.warning("%s", text)

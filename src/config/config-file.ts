@@ -1,0 +1,51 @@
+import { isAlias, isMap, isScalar, parseDocument } from 'yaml';
+import { parseJsonText, repeatedKey } from '../registry/json-text.ts';
+import { placeIn } from '../registry/saved-text.ts';
+
+const notAnObject =
+  'the file must contain a JSON object, such as {"rest-port": 8500}, or YAML, such as rest-port: 8500';
+
+/**
+ * The values in a config file by their key. A pipe has no extension, so the text decides between JSON and YAML, too.
+ * @throws Error that says what is wrong with the file, and quotes no value
+ */
+export function parseConfig(text: string, file: string, warn: (problem: string) => void): Record<string, unknown> {
+  if (text.trim() === '') throw new Error('the file is empty; write options into it, or {} for none');
+  const isJson = /^\s*[{[/]/.test(text) && !/\.ya?ml$/i.test(file);
+  const content = isJson ? parseJson(text, warn) : parseYaml(text, warn);
+  if (typeof content !== 'object' || content === null || Array.isArray(content)) throw new Error(notAnObject);
+  return { ...content };
+}
+
+function parseJson(text: string, warn: (problem: string) => void): unknown {
+  try {
+    return parseJsonText(text, warn);
+  } catch (error) {
+    throw new Error(`the file is ${(error as Error).message}`);
+  }
+}
+
+/** Values stay as they are written: `007` and `1e3` are names or tokens, not the numbers 7 and 1000. */
+function parseYaml(text: string, warn: (problem: string) => void): unknown {
+  const document = parseDocument(text, { uniqueKeys: false, logLevel: 'error' });
+  // An unknown tag is only a warning, but `auth-token: !abc` would be empty. The messages of the library quote the text.
+  const [mistake] = [...document.errors, ...document.warnings];
+  if (mistake) {
+    const advice =
+      mistake.code === 'MULTIPLE_DOCS'
+        ? 'remove the second document'
+        : 'check the indentation, and put values with special characters in single quotes';
+    throw new Error(`the file is not valid YAML at ${placeIn(text, mistake.pos[0])}: ${advice}`);
+  }
+  if (document.contents === null) throw new Error('the file has only comments; write options into it, or {} for none');
+  if (!isMap(document.contents)) return null;
+  const values = new Map<string, unknown>();
+  for (const { key, value } of document.contents.items) {
+    if (!isScalar(key)) return null;
+    const name = String(key.value);
+    if (values.has(name)) warn(repeatedKey(name, text, key.range[0]));
+    const node = isAlias(value) ? value.resolve(document) : value;
+    values.set(name, isScalar(node) ? (node.value === null ? null : node.source) : (node ?? null));
+  }
+  return Object.fromEntries(values);
+}
