@@ -305,7 +305,7 @@ class Registry(unittest.TestCase):
         self.assertEqual(api.respond("POST", "/v1/services", json_type, body).status, 201)
         for method, path, text, field in (
             ("PUT", "/v1/services/a/a-1/heartbeat", b'{"lease_id": null}', "lease_id"),
-            ("PATCH", "/v1/services/a/a-1", b'{"metadata": null}', "metadata"),
+            ("PATCH", "/v1/services/a/a-1", b'{"interfaces": null}', "interfaces"),
             ("GET", "/v1/services?index=0&wait=10m", b"", "wait"),
             ("GET", "/v1/services?" + "&".join(f"service=s-{n}" for n in range(257)), b"", "service"),
         ):
