@@ -190,24 +190,25 @@ function refuseSecondReplacement(old: string, whenInvited: Membership, now: Memb
 }
 
 /** The options that members need to have alike, except for the secret ones, and those that must not end with the last founder. */
-function commonOptionsOf(options: MemberOptions): Admission['options'] {
-  const names = [
-    'cluster-id',
-    ...sharedOptions,
-    'replace-after',
-    'rejoin',
-    'history-days',
-    'history-max-bytes',
-    'backup-dir',
-    'backup-every',
-    'backup-keep',
-    'tick-ms',
-    'raft-heartbeat-ms',
-    'election-timeout-ms',
-  ];
+export const commonOptionNames: readonly string[] = [
+  'cluster-id',
+  ...sharedOptions,
+  'replace-after',
+  'rejoin',
+  'history-days',
+  'history-max-bytes',
+  'backup-dir',
+  'backup-every',
+  'backup-keep',
+  'tick-ms',
+  'raft-heartbeat-ms',
+  'election-timeout-ms',
+];
+
+export function commonOptionsOf(options: MemberOptions): Admission['options'] {
   const specs: readonly OptionSpec[] = optionTable;
   const common = specs.flatMap(({ name, key, secret }) =>
-    key && !secret && names.includes(name) && options[key] !== null && options[key] !== ''
+    key && !secret && commonOptionNames.includes(name) && options[key] !== null && options[key] !== ''
       ? [[name, options[key]]]
       : [],
   );
@@ -222,6 +223,11 @@ export function reachableAddress({ peers, nodeId, peerHost, restAddress }: Membe
   if (!isEveryInterface(peerHost)) return addressOf(peerHost, port);
   const { hostname } = new URL(restAddress);
   if (!isLoopback(hostname)) return `${hostname}:${port}`;
+  return addressOf(publicAddress() ?? host, port);
+}
+
+/** The first address of this machine that other machines may reach. */
+export function publicAddress(): string | undefined {
   const interfaces = Object.values(networkInterfaces()).flatMap((each) => each ?? []);
-  return addressOf(interfaces.find(({ internal, family }) => !internal && family === 'IPv4')?.address ?? host, port);
+  return interfaces.find(({ internal, family }) => !internal && family === 'IPv4')?.address;
 }

@@ -1,4 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
+import type { DestinationStream } from 'pino';
+import { LogOutput } from '../config/log-output.ts';
 import type { MemberOptions } from '../config/options.ts';
 import { removeCommand } from '../node/advice-text.ts';
 import type { Member } from '../node/member.ts';
@@ -7,11 +9,26 @@ import { memberRoleOf } from '../node/membership-keeper.ts';
 import { isJoint, isMember } from '../raft/membership.ts';
 import type { ClusterStatus } from '../registry/service.ts';
 import { renderRemoval } from './member-views.ts';
+import { printable } from './output.ts';
 
 const lookEveryMs = 250;
 
 /** A step that takes longer is shown again, with the advice of the member. */
 const repeatMs = 5_000;
+
+const errorLevel = 50;
+
+/** The log of a member whose progress a terminal shows. Until it has joined, only errors appear, as sentences. */
+export function logAfterJoining(isJoining: () => boolean, show: (line: string) => void): DestinationStream {
+  const output = new LogOutput(process.stdout.fd);
+  return {
+    write(line) {
+      if (!isJoining()) return output.write(line);
+      const { level, msg, err } = JSON.parse(line) as { level: number; msg: string; err?: { message?: string } };
+      if (level >= errorLevel) show(printable(`error: ${msg}${err?.message ? `: ${err.message}` : ''}`));
+    },
+  };
+}
 
 /** Reports each step of a new member until it has joined. It does not keep the process running. */
 export async function showJoining(

@@ -1,10 +1,12 @@
 import type { OperatorService } from '../api/api-options.ts';
+import type { MemberOptions } from '../config/options.ts';
 import type { Member } from '../node/member.ts';
 import { RegistryError } from '../registry/errors.ts';
 import type { Inviter } from './inviter.ts';
+import { explainNoMajority } from './no-majority.ts';
 
 export interface OperationsHost {
-  readonly nodeId: string;
+  readonly options: MemberOptions;
   readonly listensOnOneAddress: boolean;
   readonly member: Member;
   readonly inviter: Inviter;
@@ -15,16 +17,21 @@ export interface OperationsHost {
 
 /** What operators can ask of one member. */
 export function operationsOf(host: OperationsHost): OperatorService {
-  const { nodeId, listensOnOneAddress, member, inviter, clusterSecrets, setListed } = host;
+  const { options, listensOnOneAddress, member, inviter, clusterSecrets, setListed } = host;
+  const { nodeId } = options;
+  const withMajority = <T>(what: string, work: Promise<T>) =>
+    work.catch(async (error: unknown) => {
+      throw explainNoMajority(error, what, await member.cluster.status(), options);
+    });
   return {
     listensOnOneAddress,
     get clusterSecrets() {
       return clusterSecrets();
     },
-    backUp: () => member.backUp(),
-    removeMember: (remove) => member.carryOut({ remove }),
-    moveLeadership: (lead) => member.carryOut({ lead }),
-    invite: (request) => inviter.invite(request),
+    backUp: () => withMajority('A backup', member.backUp()),
+    removeMember: (remove) => withMajority('A removal', member.carryOut({ remove })),
+    moveLeadership: (lead) => withMajority('A change of the leader', member.carryOut({ lead })),
+    invite: (request) => withMajority(request.replaces ? 'A replacement' : 'An invitation', inviter.invite(request)),
     async drainMember(id, isDrained) {
       if (id !== nodeId) {
         throw new RegistryError('not_found', `This member is ${nodeId}. Send the request to ${id} itself.`);

@@ -26,8 +26,10 @@ export interface OperatorFlags {
 }
 
 /** Options of commands that only operators may use, who know the cluster secret. */
-export function addOperatorOptions(command: Command): Command {
-  return addSecretOptions(command.addOption(urlOption())).hook('preAction', useAddressOfConfig);
+export function addOperatorOptions(command: Command, needsAddress = () => true): Command {
+  return addSecretOptions(command.addOption(urlOption())).hook('preAction', async (hooked) => {
+    if (needsAddress()) await useAddressOfConfig(hooked);
+  });
 }
 
 export function addSecretOptions(command: Command): Command {

@@ -56,7 +56,7 @@ function options(ports: readonly ListeningPort[]): string {
 }
 
 /** @returns the code of the error; `null` if the port is available */
-function tryToListen(port: number, host: string): Promise<string | null> {
+export function tryToListen(port: number, host: string): Promise<string | null> {
   return new Promise((resolve) => {
     const server = createServer();
     server.once('error', (error: NodeJS.ErrnoException) => resolve(error.code ?? error.message));

@@ -23,7 +23,7 @@ import { DiskFiles } from '../storage/files.ts';
 import { freeBytesIn } from '../storage/free-space.ts';
 import { memoryStorage } from '../storage/memory-files.ts';
 import { GrpcTransport } from '../transport/grpc-transport.ts';
-import { Inviter, reachableAddress } from './inviter.ts';
+import { commonOptionsOf, Inviter, reachableAddress } from './inviter.ts';
 import { operationsOf } from './member-operations.ts';
 import { version } from './version.ts';
 
@@ -45,7 +45,11 @@ export interface RunningMember {
 }
 
 /** Puts one member together and starts it: store, transport, member, APIs. @throws if any of them cannot start */
-export async function serveMember(options: MemberOptions, logger: Logger): Promise<RunningMember> {
+export async function serveMember(
+  options: MemberOptions,
+  logger: Logger,
+  needsDataDir = false,
+): Promise<RunningMember> {
   const metrics = new PrometheusMetrics();
   const historyDeleted = (reason: string) =>
     logger.warn(
@@ -61,7 +65,7 @@ export async function serveMember(options: MemberOptions, logger: Logger): Promi
     peers: options.peers,
     secrets: options.clusterSecrets,
   });
-  const settings = { ...settingsOf(options) };
+  const settings = { ...settingsOf(options), needsDataDir };
   let backups: BackupSchedule | null = null;
   const member = await Member.start(settings, {
     clock: systemClock,
@@ -123,7 +127,7 @@ export async function serveMember(options: MemberOptions, logger: Logger): Promi
     allowedHosts: hostNamesOf(options),
     memberAddresses: () => addresses.list(),
     operations: operationsOf({
-      nodeId,
+      options,
       listensOnOneAddress: !isEveryInterface(options.host),
       member,
       inviter,
@@ -187,6 +191,7 @@ export function settingsOf(options: MemberOptions): MemberSettings {
     heapLimitBytes,
     snapshotEveryBytes: Math.min(options.snapshotEveryBytes, processBudget.log),
     version,
+    forRestore: { host: options.host, options: commonOptionsOf(options), hasToken: options.authTokens !== null },
     optionDigests: digestsOf({
       'auth-token': options.authTokens?.toSorted(),
       'heartbeat-interval': options.heartbeatIntervalSeconds,

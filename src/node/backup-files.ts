@@ -19,7 +19,7 @@ import {
   snapshotPath,
 } from '../storage/snapshot-file.ts';
 import { StorageDamagedError } from '../storage/storage.ts';
-import { encodeBackup } from './backup.ts';
+import { type BackupOrigin, encodeBackup } from './backup.ts';
 import { identityOf } from './founding.ts';
 import { readSnapshot } from './snapshot-keeper.ts';
 import { systemClock } from './system-environment.ts';
@@ -29,8 +29,20 @@ export class BackupError extends Error {
   override readonly name = 'BackupError';
 }
 
+/** The directory into which a backup is to be restored has data of a member. */
+export class UsedDirectoryError extends BackupError {
+  /** `null` if the data is too damaged to tell. */
+  readonly owner: string | null;
+
+  constructor(finding: string, owner: string | null) {
+    super(`${finding} Move it away, or choose an empty directory with --data-dir.`);
+    this.owner = owner;
+  }
+}
+
 export interface Backup extends Description {
   readonly header: SnapshotHeader;
+  readonly origin?: BackupOrigin;
 }
 
 /** An open backup. */
@@ -145,15 +157,14 @@ export function restoreBackup(path: string, directory: string, wallMs: number): 
 
 /** @throws BackupError if a member has used the directory */
 async function openUnused(files: Files): Promise<DurableStorage> {
-  const refusal = (finding: string) =>
-    new BackupError(`${finding} Move it away, or choose an empty directory with --data-dir.`);
   const storage = new DurableStorage(files);
   const opened = await storage.open().catch((error: unknown) => {
-    throw error instanceof DamagedDirectoryError ? refusal(error.finding) : error;
+    throw error instanceof DamagedDirectoryError ? new UsedDirectoryError(error.finding, null) : error;
   });
   if (!opened) return storage;
   await storage.close();
-  throw refusal(`${files.place} has the data of ${opened.identity.nodeId}.`);
+  const { nodeId } = opened.identity;
+  throw new UsedDirectoryError(`${files.place} has the data of ${nodeId}.`, nodeId);
 }
 
 export async function restoreInto(files: Files, file: BackupFile, wallMs: number): Promise<Backup> {
@@ -201,9 +212,9 @@ export async function backUpDirectory(directory: string): Promise<AsyncIterable<
     if (!opened || !membership || state.appliedIndex === 0) {
       throw new BackupError(`There is no data of a cluster in ${directory}.`);
     }
-    const { clusterId } = opened.identity;
+    const { clusterId, nodeId } = opened.identity;
     const clusterIdentity = identityOf(clusterId, opened.founders);
-    return await encodeBackup(state, systemClock, membership, { clusterId, clusterIdentity });
+    return await encodeBackup(state, systemClock, membership, { clusterId, clusterIdentity, savedBy: nodeId });
   } catch (error) {
     if (!(error instanceof DamagedDirectoryError)) throw error;
     throw new BackupError(

@@ -144,8 +144,10 @@ export class Member {
   /** A backup of the state with all writes that were acknowledged before, as the bytes of a file. */
   async backUp(): Promise<AsyncIterable<Uint8Array>> {
     await this.#parts.local.level();
-    const origin = { clusterId: this.#settings.clusterId, clusterIdentity: this.#parts.founding.clusterIdentity };
-    return encodeBackup(await this.#wholeState(), this.#environment.clock, this.#parts.standing.membership, origin);
+    const { clusterId, nodeId, peers, forRestore } = this.#settings;
+    const origin = { clusterId, clusterIdentity: this.#parts.founding.clusterIdentity, savedBy: nodeId, ...forRestore };
+    const state = await this.#wholeState();
+    return encodeBackup(state, this.#environment.clock, this.#parts.standing.membership, origin, peers);
   }
 
   /** Removes a member from the cluster, or lets another one lead. @throws RegistryError if that is impossible or takes too long */

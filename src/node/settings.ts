@@ -1,6 +1,7 @@
 import type { NodeId } from '../raft/types.ts';
 import type { TtlPolicy } from '../registry/lease-times.ts';
 import type { MemberRole } from '../registry/member-role.ts';
+import type { BackupOrigin } from './backup.ts';
 import type { WatchLimits } from './watch-hub.ts';
 
 /** All that one member needs to know before it starts. Validated by whoever makes it (`src/config/`). */
@@ -66,6 +67,8 @@ export interface MemberSettings {
   readonly featureLevel?: number | undefined;
   /** Made by `digestsOf`; none if absent. */
   readonly optionDigests?: readonly number[] | undefined;
+  /** Written into each backup. */
+  readonly forRestore?: Pick<BackupOrigin, 'host' | 'options' | 'hasToken'> | undefined;
   /** Shown to other members and to clients; empty when not served. */
   readonly restAddress: string;
   readonly grpcAddress: string;

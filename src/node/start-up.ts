@@ -51,7 +51,7 @@ export async function openOrInitialise(
     throw new Error(
       'This data directory begins with a backup, which only a new cluster can have. To join a running cluster, start this member ' +
         'with an empty --data-dir: it receives all data from the others. To begin a new cluster, start it without --join. ' +
-        'If it joined with an invitation, correct "peers" in its options.json, and remove "join", "replaces" and "role".',
+        'If it joined with an invitation, restore the backup again with its old options.json as --config, and run the printed commands.',
     );
   }
   if (identity.clusterId !== clusterId || identity.nodeId !== nodeId) {

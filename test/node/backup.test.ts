@@ -104,11 +104,11 @@ test('the command names the directory, which is not the one of the member if --d
   expect([code, err]).toEqual([0, expect.stringContaining(`The backup is in ${data}. Now start the member`)]);
 });
 
-test('the command says that members with an invitation need their options back', async () => {
+test('the command prints how to start the member and to add the others', async () => {
   await cluster.start();
   await save(await cluster.member('a').backUp());
   const { err } = await run(['recover', '--from', file, '--data-dir', join(directory, 'data')]);
-  expect(err).toMatch(/invitation.*options\.json.*"Back up and restore"/);
+  expect(err).toMatch(/serve --config \S+options\.json\n.*member invite --config \S+options\.json\n/s);
 });
 
 test('a backup replaces one of the same cluster, and keeps one of another cluster', async () => {

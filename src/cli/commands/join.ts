@@ -3,18 +3,22 @@ import { existsSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import type { Command } from 'commander';
 import { addressOf, isEveryInterface } from '../../config/addresses.ts';
+import { warningsOf } from '../../config/describe-options.ts';
 import { gatherOptions } from '../../config/given-options.ts';
 import { isHostAndPort } from '../../config/option-schemas.ts';
 import { type OptionSpec, optionTable, variableOf } from '../../config/option-table.ts';
 import type { MemberOptions } from '../../config/options.ts';
 import { renderPeers } from '../../config/peers.ts';
 import { secretFileIn } from '../../config/secret-files.ts';
+import { shellWord } from '../../registry/shell-word.ts';
 import { makeDirectory, privateUmask } from '../../storage/make-directory.ts';
+import { memberPath } from '../../storage/member-file.ts';
 import { isInvitation, redeem } from '../../transport/invitations.ts';
 import type { CommandIo } from '../command-io.ts';
 import { CommandError, exitCodes } from '../exit-codes.ts';
 import type { Admission, JoinRequest } from '../inviter.ts';
-import { showJoining } from '../join-progress.ts';
+import { logAfterJoining, showJoining } from '../join-progress.ts';
+import { movingAway, optionsFileIn } from '../old-data.ts';
 import { checkPorts } from '../ports.ts';
 import { writeSecretFile } from '../secret-file.ts';
 import { flagOf, givenFlags, memberOptionsFrom, type ServeFlags, serve } from './serve.ts';
@@ -93,7 +97,7 @@ async function joinAndServe(address: string, invitation: string, flags: JoinFlag
   const options = memberOptionsFrom({ ...flags, rejoin: 'false' });
   // The member reads the token from the file that it stores, and must not have both.
   delete process.env[variableOf('auth-token')];
-  const config = resolve(options.dataDir, 'options.json');
+  const config = optionsFileIn(options.dataDir);
   const usedFile = join(options.dataDir, 'invitation.sha256');
   const used = createHash('sha256').update(invitation).digest('hex');
   // Exists until the operator has seen the end of the progress, which can take several starts.
@@ -113,16 +117,25 @@ async function joinAndServe(address: string, invitation: string, flags: JoinFlag
       throw error instanceof CommandError ? error : new CommandError((error as Error).message);
     }
     show(
-      `The invitation was accepted. To restart this member, repeat this command, or run: chora-manifest serve --config ${config}`,
+      `The invitation was accepted. To restart this member, repeat this command, or run: chora-manifest serve --config ${shellWord(config)}`,
     );
   }
-  await serve({ ...flags, config }, ({ member }, stored) => {
-    if (!existsSync(joiningFile)) return;
+  let isJoining = existsSync(joiningFile);
+  const quietLog = (stored: MemberOptions) => {
+    for (const warning of warningsOf(stored)) show(`warning: ${warning}`);
+    return logAfterJoining(() => isJoining, show);
+  };
+  const report: Parameters<typeof serve>[1] = ({ member }, stored) => {
+    if (!isJoining) return;
     // The member continues to join without this report.
     showJoining(member, stored, show)
       .then(() => rmSync(joiningFile, { force: true }))
-      .catch((error: Error) => show(`Cannot show the progress (${error.message}). See "chora-manifest status".`));
-  });
+      .catch((error: Error) => show(`Cannot show the progress (${error.message}). See "chora-manifest status".`))
+      .finally(() => {
+        isJoining = false;
+      });
+  };
+  await serve({ ...flags, config }, report, isJoining && io.isTerminal ? quietLog : undefined);
 }
 
 /** After the data directory was moved or copied, its options still name the old one, and the token in it. */
@@ -157,12 +170,18 @@ function storeNewAddress(flags: JoinFlags, config: string): void {
 /** Finds mistakes before the invitation is used up. @throws CommandError, Error */
 async function prepare({ dataDir, host, peerHost, restPort, grpcPort, peerPort }: MemberOptions): Promise<void> {
   if (existsSync(dataDir) && readdirSync(dataDir).some((name) => name !== 'lost+found')) {
-    const config = resolve(dataDir, 'options.json');
-    const restart = existsSync(config) ? `. To start its member, run: chora-manifest serve --config ${config}` : '';
+    const config = optionsFileIn(dataDir);
+    const restart = existsSync(config)
+      ? `. To start its member, run: chora-manifest serve --config ${shellWord(config)}`
+      : '';
+    // Other directories can have files that belong to something else.
+    const move = existsSync(join(dataDir, memberPath))
+      ? `\nIf its member has left the cluster, or the cluster was restored, stop that member. Then run this, and repeat "join":\n  ${movingAway(dataDir).command}`
+      : '';
     throw new CommandError(
       `the data directory ${dataDir} is not empty`,
       exitCodes.failure,
-      `a new member needs an empty --data-dir. If this is the data of a member that has left its cluster, delete it${restart}`,
+      `a new member needs an empty --data-dir${restart}${move}`,
     );
   }
   process.umask(privateUmask);

@@ -11,10 +11,11 @@ import { isLoopback } from '../../registry/loopback.ts';
 import { type MemberRole, memberRoles } from '../../registry/member-role.ts';
 import { forbidsRestart, names, wasRemoved } from '../../registry/next-step.ts';
 import type { ClusterStatus } from '../../registry/service.ts';
+import { shellWord } from '../../registry/shell-word.ts';
 import { parseAddress } from '../../transport/address.ts';
 import type { CommandIo } from '../command-io.ts';
-import { planCluster } from '../dev-plan.ts';
 import { CommandError, exitCodes, exitCodesHelp } from '../exit-codes.ts';
+import { optionsOnSameMachine } from '../local-ports.ts';
 import {
   bestOf,
   isFromRemovedMember,
@@ -169,11 +170,11 @@ async function invite(replaces: string | undefined, flags: InviteFlags, io: Comm
   const response = await callAsOperator(flags, { method: 'POST', path: '/v1/cluster/invitations', body }, replaces);
   const { token, address, node, expires_at, secret_file } = (await json(response)) as Invitation;
   const isLocal = isLoopback(parseAddress(address).host);
+  const cluster = isLocal ? (await viewsOf(flags, longestWaitMs)).find(({ status }) => status?.leader) : undefined;
+  const options = isLocal ? ` ${await optionsOnSameMachine(node, cluster?.status ?? null)}` : '';
   const where = isLocal ? 'in another terminal on the machine of the cluster' : 'on the new machine';
   io.writeError(`To add ${node}${replaces ? ` in place of ${replaces}` : ''}, run this ${where}:\n\n`);
-  // Shells expand the brackets of an IPv6 address.
-  const target = address.startsWith('[') ? `'${address}'` : address;
-  io.write(`chora-manifest join ${target} ${token}${isLocal ? optionsOnSameMachine(node) : ''}\n`);
+  io.write(`chora-manifest join ${shellWord(address)} ${token}${options}\n`);
   io.writeError(
     `\nIt works once, until ${expires_at}, while the member at ${address} keeps running.\nKeep it secret: whoever runs it gets the cluster secret.\n`,
   );
@@ -181,17 +182,9 @@ async function invite(replaces: string | undefined, flags: InviteFlags, io: Comm
     io.writeError('Other machines can join only if the members listen beyond loopback: see --host and --peer-host.\n');
   if (secret_file) {
     io.writeError(
-      `The cluster has a secret now. Keep a copy, and add this to later commands: --cluster-secret-file ${secret_file}\n`,
+      `The cluster has a secret now. Keep a copy, and add this to later commands: --cluster-secret-file ${shellWord(secret_file)}\n`,
     );
   }
-}
-
-/** The ports that `chora-manifest dev` would give this member. */
-function optionsOnSameMachine(node: string): string {
-  const planned = planCluster(Number(node.replace('node-', '')), 8_500, '.manifest').at(-1);
-  if (!planned) return '';
-  const { dataDirectory, restPort, grpcPort, peerPort } = planned;
-  return ` --data-dir ${dataDirectory} --rest-port ${restPort} --grpc-port ${grpcPort} --peer-port ${peerPort}`;
 }
 
 /** A removed member no longer learns who runs and who votes. @throws CommandError */

@@ -1,7 +1,7 @@
 import { existsSync, realpathSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { type Command, Option } from 'commander';
-import type { Logger } from 'pino';
+import type { DestinationStream, Logger } from 'pino';
 import { describeOptions, warningsOf } from '../../config/describe-options.ts';
 import { gatherOptions, type OptionSources } from '../../config/given-options.ts';
 import { createLogger } from '../../config/logger.ts';
@@ -71,11 +71,12 @@ export function flagOf({ name, placeholder, description, fallback }: OptionSpec)
 export async function serve(
   flags: ServeFlags,
   started?: (member: RunningMember, options: MemberOptions) => void,
+  logDestination?: (options: MemberOptions) => DestinationStream,
 ): Promise<void> {
   refuseOptionsOfMovedDirectory(flags);
   const options = memberOptionsFrom(flags);
   process.umask(privateUmask);
-  const logger = createLogger(options.logLevel, { node: options.nodeId });
+  const logger = createLogger(options.logLevel, { node: options.nodeId }, logDestination?.(options));
   const signals = watchStopSignals();
   // Log rotation sends it. Node would start its debugger, through which every local user could read the secrets.
   process.on('SIGUSR1', () => {});
@@ -84,7 +85,7 @@ export async function serve(
 
   void signals.again.then((signal) => endAtOnce(`ended at once after a second signal (${signal})`));
   const stopped = Promise.race(flags.exitWithParent ? [signals.first, parentEnded()] : [signals.first]);
-  const starting = start(options, logger).then((member) => {
+  const starting = start(options, logger, isInDataDir(flags, options)).then((member) => {
     logger.info({ rest: options.restAddress, grpc: options.grpcAddress }, 'serving');
     const { dataDir, storage } = options;
     if (storage === 'disk' && isOpenToOthers(dataDir)) {
@@ -112,13 +113,23 @@ export async function serve(
   logger.info('stopped');
 }
 
+/** The directory of the file with the options; `null` without one. */
+function configDirectoryOf(flags: ServeFlags): string | null {
+  const file = flags.config ?? process.env[configVariable];
+  // A pipe can be read only once, and a here-document has no path.
+  if (!file || !existsSync(file) || !statSync(file).isFile() || statSync(file).nlink === 0) return null;
+  return dirname(realpathSync(file));
+}
+
+function isInDataDir(flags: ServeFlags, { dataDir }: MemberOptions): boolean {
+  return existsSync(dataDir) && configDirectoryOf(flags) === realpathSync(dataDir);
+}
+
 /** `join` stores the options in the data directory. With those of a copy, the member would use the original. @throws CommandError */
 function refuseOptionsOfMovedDirectory(flags: ServeFlags): void {
   const file = flags.config ?? process.env[configVariable];
-  // A pipe can be read only once, and a here-document has no path.
-  if (!file || !existsSync(file) || !statSync(file).isFile() || statSync(file).nlink === 0) return;
-  const directory = dirname(realpathSync(file));
-  if (!existsSync(join(directory, 'invitation.sha256'))) return;
+  const directory = configDirectoryOf(flags);
+  if (directory === null || !existsSync(join(directory, 'invitation.sha256'))) return;
   const sources = { flags: givenFlags(flags), environment: process.env, configFile: file };
   const given = gatherOptions(sources, []).get('data-dir');
   if (given?.form !== 'file' || (existsSync(given.text) && realpathSync(given.text) === directory)) return;
@@ -170,7 +181,7 @@ export function checkEnvironment(environment: Readonly<Record<string, string | u
   memberOptionsFrom({}, environment);
 }
 
-async function start(options: MemberOptions, logger: Logger): Promise<RunningMember> {
+async function start(options: MemberOptions, logger: Logger, needsDataDir: boolean): Promise<RunningMember> {
   const ports = [
     { port: options.restPort, option: '--rest-port' },
     { port: options.grpcPort, option: '--grpc-port' },
@@ -183,7 +194,7 @@ async function start(options: MemberOptions, logger: Logger): Promise<RunningMem
   // Loaded after the options and ports are checked, so that mistakes are reported sooner.
   const { serveMember } = await import('../serve-member.ts');
   try {
-    return await serveMember(options, logger);
+    return await serveMember(options, logger, needsDataDir);
   } catch (error) {
     logger.debug({ err: error }, 'could not start');
     throw explainStartFailure(error, ports, options.host);

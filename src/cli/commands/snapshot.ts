@@ -1,7 +1,8 @@
-import { lstatSync, mkdtempSync, renameSync, rmSync, statSync } from 'node:fs';
+import { existsSync, lstatSync, mkdtempSync, realpathSync, renameSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { dirname, join, resolve } from 'node:path';
+import { dirname, join, relative, resolve, sep } from 'node:path';
 import { Argument, type Command } from 'commander';
+import { optionTable } from '../../config/option-table.ts';
 import {
   type Backup,
   backUpDirectory,
@@ -9,31 +10,38 @@ import {
   readBackup,
   restoreBackup,
   saveBackup,
+  UsedDirectoryError,
 } from '../../node/backup-files.ts';
 import { RegistryError } from '../../registry/errors.ts';
+import { shellWord } from '../../registry/shell-word.ts';
 import { formatTimestamp } from '../../registry/views.ts';
 import { reasonsOf } from '../../storage/failures.ts';
 import { makeDirectory, privateUmask } from '../../storage/make-directory.ts';
 import { StorageFailedError, StorageLockedError } from '../../storage/storage.ts';
 import type { CommandIo } from '../command-io.ts';
 import { CommandError, exitCodes, exitCodesHelp } from '../exit-codes.ts';
+import { flagsForMoved, movingAway, renderFlags } from '../old-data.ts';
 import { addOperatorOptions, callAsOperator, type OperatorFlags } from '../operator-call.ts';
 import { type Column, type OutputFormat, outputOption, renderData, renderTable } from '../output.ts';
+import { RestoredMember } from '../restored-member.ts';
 import { watchStopSignals } from '../stop-signals.ts';
-import { dataDirFrom } from './serve.ts';
+import { dataDirFrom, flagOf, givenFlags, type ServeFlags } from './serve.ts';
 
 const actions = ['save', 'inspect', 'restore'] as const;
 
 type Action = (typeof actions)[number];
 
-const nextStepsWith = (dataDirectory: string) =>
-  `The backup is in ${resolve(dataDirectory)}. Now start the member with this data directory, and all others with empty ones. ` +
-  'The new cluster begins when all of them run. Do not start other members with the data of the old cluster: if a majority of them runs, the old cluster continues.\n' +
-  'A member that joined with an invitation has its options.json and secrets in its old data directory. Copy them back first: see "Back up and restore" in docs/operations.md.\n';
+/** Options of `serve` that a restore stores for the member. */
+const memberFlags = ['node-id', 'host', 'rest-port', 'grpc-port', 'peer-port', 'auth-token-file'];
 
-interface SnapshotFlags extends OperatorFlags {
-  readonly dataDir?: string;
-  readonly output: OutputFormat;
+type SnapshotFlags = OperatorFlags & ServeFlags & { readonly output: OutputFormat };
+
+function addMemberFlags(command: Command, prefix: string): Command {
+  for (const spec of optionTable.filter(({ name }) => memberFlags.includes(name))) {
+    const fallback = spec.name === 'auth-token-file' ? '' : 'as in the old cluster';
+    command.addOption(flagOf({ ...spec, description: prefix + spec.description, fallback }));
+  }
+  return command;
 }
 
 export function addSnapshotCommand(program: Command, io: CommandIo): void {
@@ -56,8 +64,10 @@ export function addSnapshotCommand(program: Command, io: CommandIo): void {
           'inspect  verifies FILE and shows what it contains\n' +
           'restore  puts FILE into an empty data directory, from which a new cluster begins',
       ),
-  )
-    .option('--data-dir <DIR>', 'restore: the empty data directory')
+    // A member that has no data yet has no address either, and its secrets can have moved.
+    () => command.args[0] !== 'restore',
+  ).option('--data-dir <DIR>', 'restore: the empty data directory');
+  addMemberFlags(command, 'restore: ')
     .addOption(outputOption(['table', 'json', 'yaml']))
     .addHelpText(
       'after',
@@ -66,8 +76,8 @@ Examples:
   Back up the registry from any machine that has the cluster secret:
   $ chora-manifest snapshot save backup.snapshot --cluster-secret-file cluster-secret
 
-  Begin a new cluster with a backup. Run this for one member, and start the others with empty data directories:
-  $ chora-manifest snapshot restore backup.snapshot --data-dir /var/lib/manifest
+  Begin a new cluster with a backup. This prints the commands that start a member and add the others:
+  $ chora-manifest snapshot restore backup.snapshot --data-dir /var/lib/manifest --cluster-secret-file cluster-secret
 
 The secret and the data directory can also come from the variables of the member, or from its --config file.
 With "chora-manifest dev", save needs no options in its folder. A dev cluster cannot be restored.
@@ -87,7 +97,7 @@ ${exitCodesHelp}`,
 
 /** For an operator who looks for it in an emergency. It is `snapshot restore` with a data directory. */
 export function addRecoverCommand(program: Command, io: CommandIo): void {
-  program
+  const command = program
     .command('recover')
     .summary('begin a new cluster with the data of a remaining member')
     .description(
@@ -97,6 +107,8 @@ export function addRecoverCommand(program: Command, io: CommandIo): void {
     .requiredOption('--from <DIR>', 'the data directory of the remaining member, or a backup')
     .option('--data-dir <DIR>', 'the empty data directory of a member of the new cluster')
     .option('--config <FILE>', 'options of that member, as in "chora-manifest serve --config"')
+    .option('--cluster-secret-file <FILE>', 'the secret of the old cluster, if it is not in --from or --config');
+  addMemberFlags(command, '')
     .addOption(outputOption(['table', 'json', 'yaml']))
     .addHelpText(
       'after',
@@ -117,13 +129,21 @@ ${exitCodesHelp}`,
 
 async function runAndReport(action: Action, file: string, flags: SnapshotFlags, io: CommandIo): Promise<void> {
   try {
-    const summary = summaryOf(await run(action, file, flags, io));
+    const member =
+      action === 'restore' ? new RestoredMember(dataDirFrom(flags), flags, isDirectory(file) ? file : null) : null;
+    const backup = await run(action, file, flags, io);
+    const nextSteps = await member?.store(backup);
+    const summary = summaryOf(backup);
     io.write((await renderData(summary, flags.output)) ?? `${renderTable(columns, [summary], io.colour)}\n`);
     // Also for scripts: without --data-dir, this is the only sign that the members will not find the backup.
-    if (action === 'restore') io.writeError(nextStepsWith(dataDirFrom({ ...flags })));
+    if (nextSteps) io.writeError(nextSteps);
   } catch (error) {
     if (error instanceof StorageLockedError) {
       throw new CommandError('A member still runs with this data directory. Stop it first.');
+    }
+    if (error instanceof UsedDirectoryError) {
+      const command = commandAfterMove(file, flags, error.owner);
+      throw new CommandError(error.message, exitCodes.failure, `stop its member, and run this:\n  ${command}`);
     }
     // Its message advises starting the member.
     if (error instanceof StorageFailedError && action === 'restore') {
@@ -136,6 +156,25 @@ async function runAndReport(action: Action, file: string, flags: SnapshotFlags, 
     if (error instanceof RegistryError || error instanceof CommandError) throw error;
     throw new CommandError(error instanceof Error ? error.message : String(error));
   }
+}
+
+/** Moves the old data away, and restores with the name, the options and the secrets of its member. */
+function commandAfterMove(source: string, flags: SnapshotFlags, owner: string | null): string {
+  const dataDir = resolve(dataDirFrom(flags));
+  const { command, target } = movingAway(dataDir);
+  const moved = (path: string) => {
+    const real = existsSync(path) ? realpathSync(path) : resolve(path);
+    const inside = relative(realpathSync(dataDir), real);
+    return inside.split(sep)[0] === '..' ? path : join(target, inside);
+  };
+  const given = Object.entries({ ...givenFlags(flags), ...(flags.config && { config: flags.config }) });
+  const all = {
+    ...(owner !== null && { 'node-id': owner }),
+    ...flagsForMoved(dataDir, target),
+    ...Object.fromEntries(given.map(([name, value]) => [name, /-file$|^config$/.test(name) ? moved(value) : value])),
+    'data-dir': dataDir,
+  };
+  return `${command} && chora-manifest snapshot restore ${shellWord(moved(source))} ${renderFlags(all)}`;
 }
 
 async function run(action: Action, file: string, flags: SnapshotFlags, io: CommandIo): Promise<Backup> {
@@ -154,7 +193,7 @@ async function run(action: Action, file: string, flags: SnapshotFlags, io: Comma
       return isDirectory(file) ? inspectDirectory(file) : readBackup(file);
     case 'restore':
       process.umask(privateUmask);
-      return restore(file, dataDirFrom({ ...flags }));
+      return restore(file, dataDirFrom(flags));
   }
 }
 
