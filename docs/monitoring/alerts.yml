@@ -9,7 +9,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} does not respond"
-          description: The cluster works only while a majority of its members runs. Start this one before another one fails. See docs/operations.md.
+          description: The cluster works only while a majority of its members runs. Start this one before another one fails. See docs/troubleshooting.md.
 
       # With too few members, those that run have no leader. Without any, nobody reports that.
       - alert: ManifestDown
@@ -18,14 +18,14 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: No member of the registry responds
-          description: Reads and writes fail. Start the members. If they do not start, their logs say why. See docs/operations.md.
+          description: Reads and writes fail. Start the members. If they do not start, their logs say why. See docs/troubleshooting.md.
 
       - alert: ManifestMemberRestarts
         expr: changes(process_start_time_seconds{job="manifest"}[1h]) > 3
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} started {{ $value }} times within an hour"
-          description: The end of its log before each start says why it stopped. Often it has too little memory. See docs/operations.md.
+          description: The end of its log before each start says why it stopped. Often it has too little memory. See docs/troubleshooting.md.
 
       - alert: ManifestNoLeader
         expr: manifest_raft_has_leader == 0

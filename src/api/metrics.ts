@@ -5,10 +5,18 @@ import { RegistryError } from '../registry/errors.ts';
 import type { ClusterService } from '../registry/service.ts';
 import type { ApiMetrics } from './api-metrics.ts';
 import { encodingTurns } from './encoding-turns.ts';
+import { memberGauges } from './member-gauges.ts';
 import { SuccessWindow } from './success-window.ts';
 
 /** Values that are read when somebody asks, by metric name without the prefix. */
 export type GaugeReader = () => Readonly<Record<string, number>>;
+
+export interface MetricDescription {
+  readonly name: string;
+  readonly type: string;
+  readonly labelNames: readonly string[];
+  readonly help: string;
+}
 
 /** A scrape waits for about ten seconds, and must get the other metrics in time if no member responds. */
 const healthTimeoutMs = 2_000;
@@ -155,11 +163,16 @@ export class PrometheusMetrics implements MemberMetrics, ApiMetrics {
     for (const name of Object.keys(read())) {
       const gauge: Gauge = new Gauge({
         name: `manifest_${name}`,
-        help: `Of this member: ${name.replaceAll('_', ' ')}`,
+        help: memberGauges[name] ?? `Of this member: ${name.replaceAll('_', ' ')}`,
         registers: [this.#registry],
         collect: () => gauge.set(read()[name] ?? Number.NaN),
       });
     }
+  }
+
+  /** For the table of docs/monitoring.md. The types of prom-client omit `labelNames`. */
+  describe(): readonly MetricDescription[] {
+    return this.#registry.getMetricsAsArray() as unknown as MetricDescription[];
   }
 
   get contentType(): string {

@@ -2,7 +2,7 @@ import type { Command } from './machine.ts';
 
 /**
  * Feature levels: what the log and snapshots can contain. The state has the level, and the leader raises it when all members
- * support the next one. So members of different releases can run together (docs/architecture.md, "How members are upgraded").
+ * support the next one. So members of different releases can run together (docs/architecture.md#feature-levels).
  *
  * A change of a command, a limit or a snapshot needs a new level, and has no effect below it.
  */

@@ -6,8 +6,8 @@ import { type FileCoverage, listedBranches, uncoveredBranches, without } from '.
 const project = join(import.meta.dirname, '../..');
 const read = (path: string) => readFileSync(join(project, path), 'utf8');
 
-describe('the branches that docs/correctness.md says no test takes', () => {
-  const listed = listedBranches(read('docs/correctness.md'));
+describe('the branches that test/branches/README.md says no test takes', () => {
+  const listed = listedBranches(read('test/branches/README.md'));
 
   test('are there', () => {
     for (const { file, line } of listed) {
@@ -50,7 +50,7 @@ describe('a branch that was not taken', () => {
     const page = [
       '## Other',
       '- `src/raft/a.ts`: `const other = 1`: not in the list',
-      '### Branches that no test takes',
+      '## Branches that no test takes',
       'Words.',
       '- `src/raft/a.ts`: `if (a > 1) b();`: because',
       '- `src/raft/a.ts`: `` throw `a`; ``: because',
@@ -65,7 +65,7 @@ describe('a branch that was not taken', () => {
   });
 
   test('is not explained by a line without a reason, nor by a page without the list', () => {
-    expect(() => listedBranches('### Branches that no test takes\n- `src/a.ts`: `b`\n')).toThrow('FILE');
+    expect(() => listedBranches('## Branches that no test takes\n- `src/a.ts`: `b`\n')).toThrow('FILE');
     expect(() => listedBranches('# Nothing')).toThrow('Branches that no test takes');
   });
 });

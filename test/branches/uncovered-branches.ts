@@ -40,7 +40,7 @@ export function uncoveredBranches(
   return found;
 }
 
-const heading = '### Branches that no test takes';
+const heading = '## Branches that no test takes';
 
 /** A file and a line in code quotes, of which the line may be quoted twice, and why it is so. */
 const item = /^- `([^`]+)`: (?:`` (.+) ``|`([^`]+)`): (.+)/;

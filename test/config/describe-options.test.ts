@@ -1,9 +1,7 @@
-import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { describeOptions, warningsOf } from '../../src/config/describe-options.ts';
 import { type OptionSpec, optionTable, variableOf } from '../../src/config/option-table.ts';
 import { readOptions } from '../../src/config/options.ts';
-import { renderOptionsMarkdown } from '../../src/config/render-options.ts';
 
 const specs: readonly OptionSpec[] = optionTable;
 const secret = 'a-cluster-secret-of-43-characters-0123456789';
@@ -86,13 +84,5 @@ describe('the table of options', () => {
     for (const { name, schema, fallback } of specs) {
       expect(schema.safeParse(fallback).success, name).toBe(true);
     }
-  });
-
-  it('stands in docs/configuration.md as it is in the program', () => {
-    const page = readFileSync(new URL('../../docs/configuration.md', import.meta.url), 'utf8');
-    const tables = page.slice(page.indexOf('### '), page.indexOf('\n## Rules for combinations')).trim();
-    expect(tables, 'put the output of renderOptionsMarkdown() into docs/configuration.md').toBe(
-      renderOptionsMarkdown(),
-    );
   });
 });

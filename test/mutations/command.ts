@@ -21,7 +21,7 @@ has to catch it, a few tests or the simulator. A bug that survives is a hole in 
 Examples
   npm run mutations -- --only 13                       what holds against commit beyond verified prefix
   npm run mutations -- --only "commits more" --jobs 2
-  npm run mutations -- -o markdown > table.md          the table of docs/correctness.md
+  npm run mutations -- -o markdown > table.md          all results as a table
 
 Each bug is a text to replace in one file, in test/mutations/lists/. When that file is rewritten, its bugs have to be written
 anew: the text has to be there exactly once, and test/mutations/lists.test.ts says where it is not.

@@ -18,7 +18,7 @@ const run = promisify(execFile);
 
 /** The programs of the document, by their file names. */
 function programs(): ReadonlyMap<string, string> {
-  const text = readFileSync(join(projectDirectory, 'docs/clients.md'), 'utf8');
+  const text = readFileSync(join(projectDirectory, 'docs/typescript.md'), 'utf8');
   const blocks = [...text.matchAll(/^```ts\n\/\/ (\S+)\n(.*?)^```$/gms)].map(
     ([, file = '', code = '']) => [file, code] as const,
   );
@@ -123,7 +123,7 @@ test('settings.ts and testing.ts', async () => {
 });
 
 test('the table of calls has the methods of the client', () => {
-  const text = readFileSync(join(projectDirectory, 'docs/clients.md'), 'utf8');
+  const text = readFileSync(join(projectDirectory, 'docs/typescript.md'), 'utf8');
   const table = text.slice(text.indexOf('| call |'), text.indexOf('- Filters are'));
   const named = [...table.matchAll(/`(\w+)(?:\(.*?\))?`(?=[,| ])/g)].map(([, name = '']) => name);
   const methods = Object.getOwnPropertyNames(Object.getPrototypeOf(ManifestClient.prototype));

@@ -11,19 +11,18 @@ import { projectDirectory } from './python.ts';
 import { call, registration } from './rest.ts';
 import { waitFor } from './wait-for.ts';
 
-const documentation = readFileSync(join(projectDirectory, 'docs/operations.md'), 'utf8');
+const documentation = readFileSync(join(projectDirectory, 'docs/members.md'), 'utf8');
 
-/** From "Add a member" on. installation.test.ts and backup.test.ts run the commands before it, and those to rejoin. */
+/** installation.test.ts runs those of the last section. */
 const commands = [
   ...documentation
-    .slice(documentation.indexOf('\n## Add a member'))
-    .replace(/\n### Rejoin automatically\n.*?(?=\n## )/s, '')
-    .matchAll(/```sh\n(.*?)```|```console\n\$ (.*?)\n|`(chora-manifest member transfer-leader .*?)`/gs),
-].map(([, block, session, inline]) => `${block ?? session ?? inline}`.trim());
+    .slice(0, documentation.indexOf('\n## Rejoin automatically'))
+    .matchAll(/```sh\n(.*?)```|```console\n\$ (.*?)\n/gs),
+].map(([, block, session]) => `${block ?? session}`.trim());
 
 // Only Linux has more than one loopback address by default.
 test.runIf(process.platform === 'linux')('the commands that change members work as printed', async () => {
-  const [invite, accept, install, add, replace, remove, addStandby, transfer, drain, replaceLost, ...more] = commands;
+  const [replace, invite, accept, install, add, remove, transfer, drain, addStandby, ...more] = commands;
   expect(more).toEqual([]);
   const root = mkdtempSync(join(tmpdir(), 'manifest-commands-'));
   const children: ChildProcess[] = [];
@@ -78,7 +77,7 @@ test.runIf(process.platform === 'linux')('the commands that change members work 
   await servesWithToken(6);
   await until('five voters', async () => (await call(url(1), 'GET', '/v1/cluster')).body.failures_tolerated === 2);
 
-  for (const command of [replace, replaceLost]) expect(await run(command)).toMatch(/^chora-manifest join /);
+  expect(await run(replace)).toMatch(/^chora-manifest join /);
   expect(await run(transfer)).toBe('node-3 leads the cluster.\n');
   expect(await run(drain)).toContain('node-2 is drained.');
   expect(await run(remove)).toContain('node-2 has left the cluster.');

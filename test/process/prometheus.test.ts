@@ -26,8 +26,8 @@ interface Target {
 
 /** The configuration in the documentation, for another address and less patient. */
 function documentedConfiguration(discoveryUrl: string): string {
-  const text = readFileSync(join(projectDirectory, 'docs/rest.md'), 'utf8');
-  const [, yaml = ''] = /```yaml\n(scrape_configs:\n[^`]*)```/.exec(text) ?? [];
+  const text = readFileSync(join(projectDirectory, 'docs/monitoring.md'), 'utf8');
+  const [, yaml = ''] = /```yaml\n(scrape_configs:\n {2}- job_name: services[^`]*)```/.exec(text) ?? [];
   const changed = yaml
     .replace(/url: .*/, `url: '${discoveryUrl}'`)
     .replace(/refresh_interval: .*/, 'refresh_interval: 1s')

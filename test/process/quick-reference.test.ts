@@ -1,9 +1,20 @@
+import { once } from 'node:events';
+import { existsSync } from 'node:fs';
+import { resolve } from 'node:path';
 import { createInterface } from 'node:readline';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { type Cluster, startCluster } from './cluster.ts';
-import { runPython, startPython } from './python.ts';
+import { projectDirectory, runPython, startPython } from './python.ts';
+import { call } from './rest.ts';
+import { waitFor } from './wait-for.ts';
 
 const file = 'test/process/quick-reference/run.py';
+
+/** The document is not part of the project. A path that is given must exist. */
+const given = process.env.QUICK_REFERENCE;
+const env = { QUICK_REFERENCE: resolve(projectDirectory, given || '../shared/seed/registry-quick-reference.md') };
+const hasDocument = Boolean(given) || existsSync(env.QUICK_REFERENCE);
+const needs = hasDocument ? '' : ' (needs the path of the document in QUICK_REFERENCE)';
 
 /** As the runner lists them. Each takes its text from the document and runs it unchanged. */
 const programs = [
@@ -39,7 +50,8 @@ beforeAll(async () => {
   // The document's own port, a second member to look at what programs did, and short leases for the services that turn
   // unhealthy on purpose.
   cluster = await startCluster({ nodes: 2, basePort: 8500, env: { MANIFEST_TTL_MIN: '0.5' } });
-  runner = startPython([file, 'each', ...cluster.urls]);
+  if (!hasDocument) return;
+  runner = startPython([file, 'each', ...cluster.urls], env);
   runner.stderr.pipe(process.stderr);
   // If the runner has ended, its output says why.
   runner.stdin.on('error', () => {});
@@ -62,11 +74,35 @@ async function outputOf(program: string): Promise<string[]> {
   return output;
 }
 
-test('every Python program of the quick reference is run here', async () => {
-  expect((await runPython([file, 'list'])).trimEnd().split('\n')).toEqual(programs);
+test.each(['SIGINT', 'SIGTERM'] as const)(
+  'a service with the calls of the complete example ends at %s',
+  async (signal) => {
+    const [first = '', second = ''] = cluster?.urls ?? [];
+    const listed = async (name: string) => (await call(second, 'GET', `/v1/services?service=${name}`)).body;
+    await waitFor(async () => (await listed('manifest'))[0], { timeoutMs: 60_000, what: 'the members' });
+    const service = startPython(['test/process/plain-service.py', first], { PYTHONPATH: 'clients/python/src' });
+    service.stderr.pipe(process.stderr);
+    const ended = once(service, 'exit');
+    onTestFinished(() => void service.kill('SIGKILL'));
+    const { value: line } = await createInterface(service.stdout)[Symbol.asyncIterator]().next();
+    expect(line).toMatch(/^plain-service-[0-9a-f]{8} http:\/\/\S+:85[01]0$/);
+
+    const [record] = await listed('plain-service');
+    expect(record).toMatchObject({ id: line.split(' ')[0], status: 'up', metadata: { dependencies: ['manifest'] } });
+    const isRenewed = async () =>
+      (await listed('plain-service'))[0].last_heartbeat > record.last_heartbeat || undefined;
+    await waitFor(isRenewed, { timeoutMs: 60_000, what: 'a heartbeat' });
+    service.kill(signal);
+    expect(await ended).toEqual([0, null]);
+    expect(await listed('plain-service')).toEqual([]);
+  },
+);
+
+test.runIf(hasDocument)(`every Python program of the quick reference is run here${needs}`, async () => {
+  expect((await runPython([file, 'list'], env)).trimEnd().split('\n')).toEqual(programs);
 });
 
-test.each(programs)('the quick reference runs as printed: %s', async (program) => {
+test.runIf(hasDocument).each(programs)(`the quick reference runs as printed: %s${needs}`, async (program) => {
   const output = await outputOf(program);
   expect(output.at(-1), output.join('\n')).toBe('ended with status 0');
 });

@@ -7,14 +7,14 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { Cluster, fastProgram } from './cluster.ts';
 import { waitFor } from './wait-for.ts';
 
-/** Runs the code of README.md as printed, except for ports and for the length of commands that never end. */
+/** Runs the code of README.md and the first examples of the manual as printed, except for ports and for the length of commands that never end. */
 
 const project = fileURLToPath(new URL('../..', import.meta.url));
-const text = readFileSync(join(project, 'README.md'), 'utf8');
-const blocks = [...text.matchAll(/```(sh|python|ts)\n(.*?)```/gs)].map(([, language, code = '']) => ({
-  language,
-  code,
-}));
+const read = (path: string) => readFileSync(join(project, path), 'utf8');
+const blocksOf = (text: string) =>
+  [...text.matchAll(/```(?:sh|python|js|ts)\n(.*?)```/gs)].map(([, code = '']) => code);
+const text = ['README.md', 'docs/rest.md', 'docs/cli.md', 'docs/grpc.md'].map(read).join('\n');
+const blocks = blocksOf(text);
 
 let cluster: Cluster;
 let folder: string;
@@ -55,13 +55,13 @@ async function run(command: string): Promise<string> {
 }
 
 function blockWith(part: string): string {
-  const found = blocks.filter(({ code }) => code.includes(part));
+  const found = blocks.filter((code) => code.includes(part));
   expect(found, `blocks with "${part}"`).toHaveLength(1);
-  return local(found[0]?.code ?? '');
+  return local(found[0] ?? '');
 }
 
 test('a program is registered while it runs, and other members return it', async () => {
-  const service = spawn('bash', ['-c', `exec ${blockWith('--keep-alive')}`], {
+  const service = spawn('bash', ['-c', `exec ${blockWith('--keep-alive -- python3')}`], {
     cwd: project,
     env: { ...process.env, MANIFEST_URL: `http://localhost:${cluster.members[0]?.rest}` },
     detached: true,
@@ -70,8 +70,8 @@ test('a program is registered while it runs, and other members return it', async
   cleanups.push(() => service.pid && process.kill(-service.pid));
   const table = await waitFor(() => run(blockWith('get billing')), { timeoutMs: 60_000, what: 'the service' });
   expect(table).toMatch(new RegExp(`^NAME.*\nbilling .* up .* 2\\.1\\.0 .*REST=http://localhost:${servicePort}`));
-  const codes = await run(blockWith('http_code').replace('while sleep 0.5', 'for once in 1'));
-  expect(codes.match(/\b200 /g)).toHaveLength(3);
+  const statuses = cluster.urls.map(async (url) => (await fetch(`${url}/v1/services/billing`)).status);
+  expect(await Promise.all(statuses)).toEqual([200, 200, 200]);
 });
 
 test('the programs in Python and TypeScript find it', async () => {
@@ -89,20 +89,24 @@ test('every curl command works', async () => {
     `set -e\n${blockWith('"name": "pdf"').replace(/curl -N ('[^']*')/, 'curl -sN --max-time 3 $1 || true')}`,
   );
   expect(said).toContain('"id":"pdf-1"');
+  expect(await run(blockWith('"owner": null'))).toContain('"version":"1.0.1"');
+  expect(await run(blockWith('"draining": true'))).toContain('"draining":true');
 });
 
 test('every command line works', async () => {
-  // Five times npx takes longer than a lease on a busy machine. The first test uses npx.
   const code = blockWith('graph billing --dependents')
-    .replace(/(npx chora-manifest.* watch --initial)/, 'timeout 5 $1 || true')
-    .replaceAll('npx chora-manifest', `node '${fastProgram()}'`);
+    .replace(/(chora-manifest watch --initial)/, 'timeout 5 $1 || true')
+    .replaceAll('chora-manifest', `node '${fastProgram()}'`);
   const said = await run(`set -e\n${code}`);
   expect(said).toMatch(/billing[\s\S]*web/);
   expect(said).toContain('current');
 });
 
 test('with the variables that name all members, the programs start while the first member is down', async () => {
-  const advice = text.split('\n').find((line) => line.includes('[name all members]')) ?? '';
+  const advice = text
+    .split('\n')
+    .filter((line) => line.includes('[name all members]'))
+    .join();
   const variables = Object.entries({
     MANIFEST_URL: cluster.members.map(({ rest }) => `http://localhost:${rest}`),
     MANIFEST_ENDPOINTS: cluster.members.map(({ grpc }) => `localhost:${grpc}`),
@@ -116,6 +120,6 @@ test('with the variables that name all members, the programs start while the fir
   }
 });
 
-test('no other block is there', () => {
-  expect(blocks).toHaveLength(8);
+test('the README has no other block, except those that start the cluster and the tests', () => {
+  expect(blocksOf(read('README.md'))).toHaveLength(5);
 });

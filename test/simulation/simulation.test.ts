@@ -14,7 +14,7 @@ const fixedSeeds = [
   ...Array.from({ length: 3 }, (_, offset) => restoringFrom + 2 * offset),
 ];
 
-/** Worlds in which the simulator itself once took what was right for wrong: see docs/correctness.md. */
+/** Worlds in which the simulator itself once took what was right for wrong. */
 const onceFalseAlarms = [59_989, 74_003, 100_154];
 
 /** Seeds that nobody has tried: the clock picks them, and each is printed when it fails. */

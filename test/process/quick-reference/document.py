@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+import os
 import re
 from dataclasses import dataclass
 from pathlib import Path
 from typing import List
 
-PATH = Path(__file__).resolve().parents[3] / "docs" / "registry-quick-reference.md"
+PATH = Path(os.environ["QUICK_REFERENCE"])
 
 _HEADING = re.compile(r"^#{1,6} (.+?)\s*$")
 _FENCE = re.compile(r"^```(\w*)\s*$")

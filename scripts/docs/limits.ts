@@ -1,0 +1,34 @@
+import { completeLimits } from '../../src/api/api-options.ts';
+import { maxMissing } from '../../src/registry/dependencies.ts';
+import { maxWeight } from '../../src/registry/maintenance.ts';
+import { defaultRegistryLimits } from '../../src/registry/memories.ts';
+import { maxLimit, maxServices } from '../../src/registry/queries.ts';
+import { maxDescriptionCharacters } from '../../src/registry/registration-schemas.ts';
+import { maxRecordBytes } from '../../src/registry/validation.ts';
+import { maxWaitMs } from '../../src/registry/watch-queries.ts';
+import { markdownTable } from './markdown.ts';
+
+const count = (value: number): string => value.toLocaleString('en-US');
+const size = (bytes: number): string => (bytes < 2 ** 20 ? `${bytes / 2 ** 10} KiB` : `${bytes / 2 ** 20} MiB`);
+const time = (ms: number): string => (ms <= 60_000 ? `${ms / 1_000} s` : `${ms / 60_000} min`);
+
+/** The limits that are the same on every machine. */
+export function limitsTable(): string {
+  const api = completeLimits();
+  const { requestMemoryMs, requestMemoryMax, tombstoneMs, tombstoneMax } = defaultRegistryLimits;
+  return markdownTable([
+    ['what', 'limit'],
+    ['a registration as JSON', size(maxRecordBytes)],
+    ['description', `${maxDescriptionCharacters} characters`],
+    ['weight', `1 to ${count(maxWeight)}`],
+    ['request body', size(api.bodyBytes)],
+    ['a batch of heartbeats', `${count(api.heartbeatsPerRequest)} entries, ${size(api.heartbeatsBodyBytes)}`],
+    ['time to send a request', time(api.receiveTimeoutMs)],
+    ['a filter', `${maxServices} services`],
+    ['a page of instances', count(maxLimit)],
+    ['a long poll', time(maxWaitMs)],
+    ['missing services in the dependency graph', count(maxMissing)],
+    ['an idempotency key is remembered for', `${time(requestMemoryMs)}, or ${count(requestMemoryMax)} writes`],
+    ['a removed instance is remembered for', `${time(tombstoneMs)}, or ${count(tombstoneMax)} removals`],
+  ]);
+}

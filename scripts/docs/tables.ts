@@ -1,0 +1,101 @@
+import { EventEmitter } from 'node:events';
+import { readFileSync } from 'node:fs';
+import { status as grpcStatus } from '@grpc/grpc-js';
+import type { Command } from 'commander';
+import { parse } from 'yaml';
+import { errorTable } from '../../src/api/error-table.ts';
+import { memberGauges } from '../../src/api/member-gauges.ts';
+import { PrometheusMetrics } from '../../src/api/metrics.ts';
+import { groups, type Operation } from '../../src/api/rest/contract/operation.ts';
+import * as otherOperations from '../../src/api/rest/contract/other-operations.ts';
+import * as readOperations from '../../src/api/rest/contract/read-operations.ts';
+import * as writeOperations from '../../src/api/rest/contract/write-operations.ts';
+import { createProgram } from '../../src/cli/program.ts';
+import { renderOptionsMarkdown } from '../../src/config/render-options.ts';
+import { RegistryError } from '../../src/registry/errors.ts';
+import { featureLevels, firstLevel } from '../../src/registry/levels.ts';
+import { limitsTable } from './limits.ts';
+import { markdownTable } from './markdown.ts';
+
+/** The reference tables of the manual, by the names of their blocks. */
+export async function referenceTables(): Promise<Readonly<Record<string, string>>> {
+  return {
+    options: renderOptionsMarkdown(),
+    commands: await commands(),
+    routes: routes(),
+    errors: errors(),
+    metrics: metrics(),
+    alerts: alerts(),
+    limits: limitsTable(),
+    levels: markdownTable([['level', 'adds'], ...featureLevels.map((text, i) => [String(firstLevel + i), text])]),
+  };
+}
+
+const code = (text: string): string => `\`${text}\``;
+
+async function commands(): Promise<string> {
+  const ignore = (): void => {};
+  const output = { write: ignore, writeError: ignore, watchReader: ignore, colour: false, isTerminal: false };
+  const program = await createProgram({ ...output, readInput: () => new Uint8Array(), signals: new EventEmitter() });
+  const rowsOf = (command: Command, parents: readonly string[]): string[][] => {
+    const words = [...parents, command.name()];
+    if (command.commands.length > 0) return command.commands.flatMap((each) => rowsOf(each, words));
+    const parameters = command.registeredArguments.map((each) => {
+      const name = each.name() + (each.variadic ? '…' : '');
+      return each.required ? name : `[${name}]`;
+    });
+    return [[code([...words, ...parameters].join(' ')), command.summary() || command.description()]];
+  };
+  return markdownTable([['command', 'purpose'], ...program.commands.flatMap((each) => rowsOf(each, []))]);
+}
+
+function routes(): string {
+  const operations: Operation[] = Object.values({ ...writeOperations, ...readOperations, ...otherOperations });
+  const rows = Object.keys(groups)
+    .flatMap((group) => operations.filter((operation) => operation.group === group))
+    .sort((a, b) => Number(a.admin ?? false) - Number(b.admin ?? false))
+    .map(({ method, prefixes, path, summary, writes, admin }) => [
+      code(`${method} ${prefixes[0]}${path}`),
+      summary,
+      admin ? 'admin' : writes ? 'write' : '',
+    ]);
+  return markdownTable([['request', 'purpose', 'token'], ...rows]);
+}
+
+function errors(): string {
+  const rows = Object.entries(errorTable)
+    .sort(([, a], [, b]) => a.http - b.http)
+    .map(([error, { http, grpc }]) => [code(error), String(http), code(grpcStatus[grpc])]);
+  return markdownTable([['`error`', 'HTTP', 'gRPC'], ...rows]);
+}
+
+function metrics(): string {
+  const all = new PrometheusMetrics();
+  all.watchServices({ health: () => Promise.reject(new RegistryError('service_unavailable', 'No member runs.')) });
+  all.watchMember(() => Object.fromEntries(Object.keys(memberGauges).map((name) => [name, 0])));
+  const rows = all
+    .describe()
+    .map(({ name, type, labelNames, help }) => [code(name), type, labelNames.map(code).join(', '), help]);
+  return markdownTable([['metric', 'type', 'labels', 'meaning'], ...rows]);
+}
+
+interface AlertRule {
+  readonly alert: string;
+  readonly for?: string;
+  readonly labels: { readonly severity: string };
+  readonly annotations: { readonly summary: string };
+}
+
+function alerts(): string {
+  const file = new URL('../../docs/monitoring/alerts.yml', import.meta.url);
+  const parsed = parse(readFileSync(file, 'utf8')) as { readonly groups: { readonly rules: AlertRule[] }[] };
+  const rows = parsed.groups
+    .flatMap(({ rules }) => rules)
+    .map((rule) => [
+      code(rule.alert),
+      rule.labels.severity,
+      rule.for ?? '',
+      rule.annotations.summary.replaceAll('{{ $labels.instance }}', 'MEMBER').replaceAll(/\{\{.*?\}\}B?/g, 'N'),
+    ]);
+  return markdownTable([['alert', 'severity', 'after', 'summary'], ...rows]);
+}

@@ -1,0 +1,8 @@
+import { writeFileSync } from 'node:fs';
+import { generatedPages } from './pages.ts';
+
+for (const { path, stored, generated } of await generatedPages()) {
+  if (stored === generated) continue;
+  writeFileSync(path, generated);
+  process.stdout.write(`${path}\n`);
+}

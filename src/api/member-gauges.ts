@@ -1,0 +1,21 @@
+/** What the gauges of a member mean, by name without the prefix. For `# HELP` and the table of docs/monitoring.md. */
+export const memberGauges: Readonly<Record<string, string>> = {
+  needs_attention: '1 while "chora-manifest status" has advice',
+  raft_has_leader: '1 if this member knows a leader',
+  raft_is_leader: '1 if this member is the leader',
+  raft_term: 'Current term',
+  raft_last_index: 'Last log entry that this member has',
+  raft_commit_index: 'Last log entry that this member knows to be committed',
+  raft_applied_index: 'Last log entry that this member has applied',
+  raft_snapshot_index: 'Last log entry in the snapshot',
+  feature_level: 'Feature level of the cluster',
+  watchers: 'Open watches and long polls',
+  clock_offset_seconds: 'How far the clock of this member is ahead of the others',
+  registered_instances: 'Instances that count for the quota',
+  max_instances: 'Quota for instances',
+  registered_bytes: 'Estimated memory of the instances',
+  max_state_bytes: 'Quota for the memory of the instances',
+  disk_free_bytes: 'Free space for the data directory; 0 if fewer than 100 inodes are free',
+  backup_age_seconds: 'Age of the newest scheduled backup; +Inf before the first one, NaN without --backup-dir',
+  backup_interval_seconds: 'Value of --backup-every; NaN without --backup-dir',
+};
