@@ -1,5 +1,5 @@
 import { statSync } from 'node:fs';
-import { mkdir, stat } from 'node:fs/promises';
+import { mkdir, open, stat } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
 
 /** For processes that write data: other users of the machine can read neither new directories nor new files. */
@@ -66,6 +66,18 @@ async function make(path: string): Promise<void> {
     // Another process was faster.
     if (!(await isDirectory(path))) throw error;
   }
+  await syncParent(path);
+}
+
+/** Otherwise a power failure can remove the new directory, with all that was synced in it. */
+async function syncParent(path: string): Promise<void> {
+  // Windows has no call for it.
+  if (process.platform === 'win32') return;
+  const parent = await open(dirname(path), 'r').catch((error: NodeJS.ErrnoException) => {
+    // A user can be allowed to write to a folder, but not to read it.
+    if (error.code !== 'EACCES') throw error;
+  });
+  await parent?.sync().finally(() => parent.close());
 }
 
 async function isDirectory(path: string): Promise<boolean> {
