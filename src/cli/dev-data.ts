@@ -66,7 +66,9 @@ function removeData(directory: string): void {
 function checkEarlierData(directory: string, note: string, memberCount: number): void {
   const before = numberIn(note, 'members');
   if (before === null) return;
-  if (numberIn(note, 'format') !== format) {
+  // Members migrate format 5. Its note has only their number.
+  const isMigrated = numberIn(note, 'process') === null;
+  if (!isMigrated && numberIn(note, 'format') !== format) {
     const message = `another version of this program wrote the data in ${directory}, and this version cannot read it`;
     throw new CommandError(
       message,

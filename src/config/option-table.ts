@@ -1,4 +1,4 @@
-import type { z } from 'zod';
+import { z } from 'zod';
 import { memberRoles } from '../registry/member-role.ts';
 import type { MemberOptions } from './member-options.ts';
 import * as schema from './option-schemas.ts';
@@ -124,7 +124,8 @@ export const optionTable = [
     name: 'storage',
     key: 'storage',
     section: 'The member',
-    schema: schema.oneOf(['disk', 'memory']),
+    // `level` is the earlier name of `disk`.
+    schema: z.preprocess((kind) => (kind === 'level' ? 'disk' : kind), schema.oneOf(['disk', 'memory'])),
     fallback: 'disk',
     placeholder: 'KIND',
     description:

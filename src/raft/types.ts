@@ -41,6 +41,8 @@ export interface Founder {
   readonly incarnation: string;
   /** Its directory began with a backup, which the others receive from it. At most one founder has one. */
   readonly restored?: boolean | undefined;
+  /** In place of a backup, it has the data of an earlier release, up to this index. Of several, the greatest one counts. */
+  readonly migratedIndex?: number | undefined;
 }
 
 /**

@@ -6,6 +6,8 @@ export interface StorageIdentity {
   readonly nodeId: NodeId;
   /** Made at random with the directory: tells a member from one that came back under its name with an empty disk. */
   readonly incarnation: string;
+  /** As `Founder.migratedIndex`. */
+  readonly migratedIndex?: number | undefined;
 }
 
 /** A snapshot that is complete, verified and durable. */

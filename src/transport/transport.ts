@@ -149,6 +149,8 @@ export interface Introduction {
   readonly founded: boolean;
   /** The sender's data directory began with a backup. */
   readonly restored?: boolean | undefined;
+  /** As `Founder.migratedIndex`. */
+  readonly migratedIndex?: number | undefined;
   /** The sender asks to be added to the cluster, or to be reached at another address than before. */
   readonly joins: boolean;
   /** With `joins`: the role that the sender asks for; absent for a voter. */

@@ -55,6 +55,13 @@ describe('the data of a cluster on this machine', () => {
     await prepareData(directory, plan, true);
   });
 
+  it('is kept if it has format 5, which the members migrate', async () => {
+    const plan = await runBefore(3);
+    writeFileSync(join(directory, 'cluster.json'), '{"members":3}\n');
+    await prepareData(directory, plan, false);
+    for (const { dataDirectory } of plan) expect(existsSync(join(dataDirectory, 'CURRENT'))).toBe(true);
+  });
+
   it('may move to other ports', async () => {
     await runBefore(3);
     await prepareData(directory, planCluster(3, 9500, directory), false);
