@@ -1,41 +1,52 @@
 /** Builds the package when npm installs it from a git URL or a folder. For these, npm runs `prepare` and not `prepack`. */
 
 import { execSync } from 'node:child_process';
-import { existsSync, mkdirSync, readFileSync, realpathSync, unlinkSync, writeFileSync } from 'node:fs';
+import * as fs from 'node:fs';
 import { join, sep } from 'node:path';
 
-const project = realpathSync('.');
-const {
-  npm_config_local_prefix: caller,
-  npm_config_global_prefix: globalPrefix,
-  npm_config_cache: cache,
-} = process.env;
-const realPathOf = (path) => (path && existsSync(path) ? realpathSync(path) : null);
+const { env } = process;
+const realPathOf = (path) => (path && fs.existsSync(path) ? fs.realpathSync(path) : null);
+const project = realPathOf('.');
+const { name, dependencies } = JSON.parse(fs.readFileSync('package.json', 'utf8'));
 
-/** Ignores the options of the calling npm that would install somewhere else, or not at all. */
-function install(command, directory) {
-  const options = '--global=false --location=project --dry-run=false --ignore-scripts --no-audit --no-fund';
-  execSync(`npm ${command} ${options} --prefix .`, { cwd: directory, stdio: 'inherit' });
+/** Overrides the options of the calling npm that would work somewhere else. */
+function npm(command, directory = project) {
+  const options = '--global=false --location=project --prefix . --dry-run=false --no-audit --no-fund';
+  execSync(`npm ${command} ${options}`, { cwd: directory, stdio: 'inherit' });
 }
 
-/**
- * `npm install --global GIT-URL` passes `--global` on to the npm that should install the build tools. That one replaces the
- * target folder, with the dependencies in it, by a link to the temporary clone. This puts the folder back.
+/*
+ * `npm install --global GIT-URL` passes `--global` on to a second npm, which should install the build tools in a temporary clone.
+ * Instead, that one replaces the target folder by a link to the clone, while the first one unpacks the dependencies into it.
  */
-function repairGlobalFolder() {
-  if (!globalPrefix || !project.startsWith(`${realPathOf(cache)}${sep}`)) return;
-  const { name, dependencies } = JSON.parse(readFileSync('package.json', 'utf8'));
-  const target = join(globalPrefix, process.platform === 'win32' ? '' : 'lib', 'node_modules', name);
-  if (realPathOf(target) !== project) return;
-  unlinkSync(target);
-  mkdirSync(target);
-  writeFileSync(join(target, 'package.json'), JSON.stringify({ dependencies }));
-  install('install --no-package-lock', target);
+const isGlobal = env.npm_config_global === 'true' || env.npm_config_location === 'global';
+const isGlobalFromGit = isGlobal && project.startsWith(`${realPathOf(env.npm_config_cache)}${sep}`);
+const globalPackages = join(
+  env.npm_config_global_prefix ?? '',
+  process.platform === 'win32' ? '' : 'lib',
+  'node_modules',
+);
+const target = join(globalPackages, name);
+
+function removeLink() {
+  fs.unlinkSync(target);
+  const setAside = fs.readdirSync(globalPackages).find((each) => new RegExp(`^\\.${name}-\\w{8}$`).test(each));
+  if (setAside) fs.renameSync(join(globalPackages, setAside), target);
+  else fs.mkdirSync(target);
 }
 
+/** Files that were unpacked while the link existed are missing. Nothing is deleted, because the first npm may still write. */
+function completeDependencies() {
+  const folder = fs.mkdtempSync(join(project, 'dependencies-'));
+  fs.writeFileSync(join(folder, 'package.json'), JSON.stringify({ dependencies }));
+  npm('install --ignore-scripts --no-package-lock --no-bin-links', folder);
+  fs.cpSync(join(folder, 'node_modules'), join(target, 'node_modules'), { recursive: true });
+}
+
+if (isGlobalFromGit && realPathOf(target) === project) removeLink();
 // Commands in the project itself, such as `npm ci --omit=dev`, do not build: `npm start`, `npm test` and `npm pack` do.
-if (realPathOf(caller) !== project) {
-  if (!existsSync('node_modules/typescript')) install('ci --include=dev', project);
-  execSync('npm run --silent --global=false --location=project --prefix . build', { stdio: 'inherit' });
-  repairGlobalFolder();
+if (realPathOf(env.npm_config_local_prefix) !== project) {
+  if (!fs.existsSync('node_modules/typescript')) npm('ci --include=dev --ignore-scripts');
+  npm('run --silent build');
+  if (isGlobalFromGit) completeDependencies();
 }
