@@ -6,6 +6,7 @@ import { createRestGateway } from '../api/rest/gateway.ts';
 import { oneAddressOf } from '../api/rest/one-address.ts';
 import { addressOf, hostNamesOf, isEveryInterface } from '../config/addresses.ts';
 import type { MemberOptions } from '../config/options.ts';
+import { migrate } from '../migration/migrate.ts';
 import { BackupSchedule } from '../node/backup-schedule.ts';
 import { EventArchive } from '../node/event-archive.ts';
 import { Member } from '../node/member.ts';
@@ -66,6 +67,7 @@ export async function serveMember(
     secrets: options.clusterSecrets,
   });
   const settings = { ...settingsOf(options), needsDataDir };
+  if (files) await migrate(options.dataDir, settings, logger);
   let backups: BackupSchedule | null = null;
   const member = await Member.start(settings, {
     clock: systemClock,

@@ -252,7 +252,8 @@ function unfinishedRestore(situation: Situation): string | null {
 
 function severalBackups(situation: Situation): string | null {
   const restored = restoring(situation);
-  if (restored.length < 2) return null;
+  const isMigrated = (id: NodeId) => (situation.heard.get(id) ?? situation.self).migratedIndex;
+  if (restored.length < 2 || restored.every(isMigrated)) return null;
   return `${names(restored)} each begin with a backup, and a cluster can begin with only one. Keep the one with the newest data. Stop the others, empty their data directories, and start them.`;
 }
 

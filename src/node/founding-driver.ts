@@ -90,7 +90,12 @@ export class FoundingDriver {
     this.#damage = opened.damage;
     this.#founding = new Founding(
       {
-        self: { id: nodeId, incarnation: opened.identity.incarnation, restored: opened.snapshot?.meta.term === 0 },
+        self: {
+          id: nodeId,
+          incarnation: opened.identity.incarnation,
+          restored: opened.snapshot?.meta.term === 0,
+          migratedIndex: opened.identity.migratedIndex,
+        },
         configured: initialVoters,
         address: peerAddress,
         peers: settings.peers,
@@ -123,6 +128,11 @@ export class FoundingDriver {
   /** Whether the cluster began with a backup. */
   get isRestored(): boolean {
     return this.#founding.isRestored;
+  }
+
+  /** See `Founding.firstIndex`. */
+  get firstIndex(): number {
+    return this.#founding.firstIndex;
   }
 
   get founders(): readonly Founder[] {

@@ -200,6 +200,12 @@ export class Founding {
     return this.#members.founders.some(({ restored }) => restored);
   }
 
+  /** A leader needs a log up to this index: the backup, or the newest of the migrated data. */
+  get firstIndex(): number {
+    const indexes = this.founders.map(({ restored, migratedIndex }) => migratedIndex ?? (restored ? 1 : 0));
+    return Math.max(0, ...indexes);
+  }
+
   introduction(nowMs: number): Introduction {
     const { own, founders } = this.#members;
     const lostDirectory = this.#lostDirectory(nowMs);
@@ -210,6 +216,7 @@ export class Founding {
       // Also with a rival: it would serve again otherwise.
       founded: this.#hasCluster(nowMs),
       restored: this.#settings.self.restored,
+      migratedIndex: this.#settings.self.migratedIndex,
       joins: this.wantsToJoin || lostDirectory !== undefined,
       role: founders.length === 0 ? this.#settings.role : undefined,
       lostDirectory,
@@ -328,9 +335,10 @@ export class Founding {
       if (id === self.id) continue;
       const peer = heard.get(id);
       if (!peer || peer.founded || peer.joins || !haveSameMembers(peer.configured, configured)) return null;
-      founders.push({ id, incarnation: peer.incarnation, restored: peer.restored });
+      founders.push({ id, incarnation: peer.incarnation, restored: peer.restored, migratedIndex: peer.migratedIndex });
     }
-    if (founders.filter(({ restored }) => restored).length > 1) return null;
+    const withData = founders.filter(({ restored }) => restored);
+    if (withData.length > 1 && !withData.every(({ migratedIndex }) => migratedIndex)) return null;
     founders.sort((one, other) => (one.id < other.id ? -1 : 1));
     const isAgreed = configured.every((id) => {
       const theirs = heard.get(id)?.founders ?? [];

@@ -63,7 +63,7 @@ export class PeerInbox {
       case 'pre-vote-request':
       case 'vote-request':
         // Otherwise members that have not received the backup could begin without it.
-        if (message.lastLogIndex > 0 || !founding.isRestored) raft.step(message);
+        if (message.lastLogIndex >= founding.firstIndex) raft.step(message);
         break;
       default:
         raft.step(message);

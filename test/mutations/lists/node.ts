@@ -6,7 +6,7 @@ export const memberMutations: readonly Mutation[] = [
     problem: null,
     title: 'Members that have not received the backup of a restored cluster elect each other',
     file: 'src/node/peer-inbox.ts',
-    search: 'if (message.lastLogIndex > 0 || !founding.isRestored) ',
+    search: 'if (message.lastLogIndex >= founding.firstIndex) ',
     replacement: '',
     caughtBy: [
       { test: 'test/node/backup.test.ts', named: 'do not begin without it' },
