@@ -167,3 +167,23 @@ tests:
             value: 1
           - labels: '{alertname="ManifestBackupMissing", instance="never"}'
             value: 1
+
+  - interval: 1m
+    input_series:
+      - series: 'manifest_lease_clock_slow_since_seconds{job="manifest", instance="a"}'
+        values: "0 0 90x3 0x5"
+      - series: 'manifest_lease_clock_slow_since_seconds{job="manifest", instance="b"}'
+        values: "0 0 90x3 0x5"
+      - series: 'manifest_expiry_held_since_seconds{job="manifest", instance="a"}'
+        values: "0 0 0 150x2 0x5"
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 5m
+        exp_samples:
+          - labels: '{alertname="ManifestLeaseClockSlow"}'
+            value: 1
+          - labels: '{alertname="ManifestExpiryHeld"}'
+            value: 1
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 7m
+        exp_samples: []

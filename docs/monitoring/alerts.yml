@@ -55,6 +55,23 @@ groups:
           summary: "{{ $labels.instance }} saw {{ $value | humanize }} instances removed in 5 minutes, more than a third of all"
           description: Their heartbeats stopped. If the services run, look for a firewall or a load balancer between them and the registry.
 
+      # Each member shows what the leader reports.
+      - alert: ManifestLeaseClockSlow
+        expr: max by (job, cluster) (manifest_lease_clock_slow_since_seconds) > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "The lease clock is slow since {{ $value | humanizeTimestamp }}"
+          description: A member is overloaded, so failed instances are detected late. "chora-manifest status" names it. See docs/overload.md.
+
+      - alert: ManifestExpiryHeld
+        expr: max by (job, cluster) (manifest_expiry_held_since_seconds) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "No instance expires since {{ $value | humanizeTimestamp }}"
+          description: An overloaded member loses heartbeats, so failed instances stay listed. Reduce the load. See docs/overload.md.
+
       - alert: ManifestSlowDisk
         expr: histogram_quantile(0.9, rate(manifest_storage_write_duration_seconds_bucket[5m])) > 0.25
         for: 10m

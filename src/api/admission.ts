@@ -17,7 +17,7 @@ const abandonedBytes = 30 * 1024;
 /** `watch`: watches and long polls. They have a limit of their own. */
 export type RequestKind = 'heartbeat' | 'watch' | 'other';
 
-/** Counts the requests in progress and their memory, and refuses those beyond the limits at once. */
+/** Counts the requests in progress and their memory, and refuses those beyond the limits at once, except for heartbeats. */
 export class AdmissionGate {
   readonly #places: SharedLimit;
   readonly #limits: Readonly<Record<Exclude<RequestKind, 'watch'>, number>>;
@@ -43,9 +43,10 @@ export class AdmissionGate {
   enter(kind: RequestKind | null, client: string, headBytes = 0): Account {
     const memory = this.#memory[kind ?? 'monitoring'];
     const takesPlace = kind === 'heartbeat' || kind === 'other';
-    if (takesPlace) this.#checkPlace(kind, client);
-    else if (memory.heldBy(client) > 0 && !memory.hasRoom(client, 0)) throw tooMuchMemory();
-    const account = new Account(client, memory, takesPlace ? this.#places : null);
+    const refusal = takesPlace ? this.#refusalOfPlace(kind, client) : null;
+    if (!takesPlace && memory.heldBy(client) > 0 && !memory.hasRoom(client, 0)) throw tooMuchMemory();
+    const account = new Account(client, memory, takesPlace && !refusal ? this.#places : null, kind === 'heartbeat');
+    if (refusal) account.refuse(refusal);
     // Heartbeats and monitoring are never refused for their length, or for a full heap.
     if (kind === 'heartbeat' || kind === null) return account;
     try {
@@ -58,14 +59,14 @@ export class AdmissionGate {
     return account;
   }
 
-  #checkPlace(kind: Exclude<RequestKind, 'watch'>, client: string): void {
+  #refusalOfPlace(kind: Exclude<RequestKind, 'watch'>, client: string): RegistryError | null {
     const limit = this.#limits[kind];
-    if (this.#places.hasRoom(client, 1, limit)) return;
+    if (this.#places.hasRoom(client, 1, limit)) return null;
     const reason =
       this.#places.taken >= limit
         ? 'This member is overloaded.'
         : `This member is busy, and ${client} already has ${this.#places.heldBy(client)} requests in progress.`;
-    throw new RegistryError('service_unavailable', `${reason} Retry in a moment, or use another member.`, {
+    return new RegistryError('service_unavailable', `${reason} Retry in a moment, or use another member.`, {
       retryAfterSeconds: 1,
     });
   }
@@ -76,10 +77,14 @@ export class Account {
   readonly #client: string;
   readonly #memory: SharedLimit;
   readonly hasPlace: boolean;
+  readonly #isHeartbeat: boolean;
+  /** For `ServedOptions.overLimit`. */
+  overLimit: Error | undefined;
   /** Each gives something back. `null` when the account is closed. */
   #taken: (() => void)[] | null;
 
-  constructor(client: string, memory: SharedLimit, places: SharedLimit | null) {
+  constructor(client: string, memory: SharedLimit, places: SharedLimit | null, isHeartbeat: boolean) {
+    this.#isHeartbeat = isHeartbeat;
     this.#client = client;
     this.#memory = memory;
     this.hasPlace = places !== null;
@@ -90,8 +95,14 @@ export class Account {
   keep(bytes: number): void {
     const counted = bytes - usualBytes;
     if (counted <= 0) return;
-    if (this.#memory.taken > 0 && !this.#memory.hasRoom(this.#client, counted)) throw tooMuchMemory();
-    this.#taken?.push(this.#memory.take(this.#client, counted));
+    if (this.#memory.taken > 0 && !this.#memory.hasRoom(this.#client, counted)) this.refuse(tooMuchMemory());
+    else this.#taken?.push(this.#memory.take(this.#client, counted));
+  }
+
+  /** @throws `error`, except for heartbeats: the registry decides on them, because it knows their leases */
+  refuse(error: Error): void {
+    if (!this.#isHeartbeat) throw error;
+    this.overLimit ??= error;
   }
 
   /** The client is gone, and the work continues. Without a place, nothing else would limit such requests. */

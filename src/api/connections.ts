@@ -1,5 +1,7 @@
 import type { Server, Socket } from 'node:net';
 import type { Logger } from 'pino';
+import { processBacklog } from '../node/backlog.ts';
+import { AcceptQueue } from './accept-queue.ts';
 import { clientOf } from './client-address.ts';
 import { heapGuard, type OpenConnection } from './heap-guard.ts';
 import { receiveTurns } from './receive-turns.ts';
@@ -32,6 +34,7 @@ export class Connections {
   readonly #logger: Logger;
   readonly #bySocket = new Map<Socket, Connection>();
   readonly #byClient = new Map<string, ClientConnections>();
+  readonly #queue = new AcceptQueue();
   #closed = 0;
   #loggedMs = Number.NEGATIVE_INFINITY;
 
@@ -47,9 +50,11 @@ export class Connections {
   }
 
   #accept(socket: Socket): void {
+    this.#queue.accepted();
     // It was reset already, but its request can still be read. Neither the history nor a quota would know its client.
     // Unix sockets never have an address, and no port either.
     if (socket.remoteAddress === undefined && socket.localPort !== undefined) {
+      processBacklog.dropped();
       socket.destroy();
       return;
     }
@@ -59,6 +64,7 @@ export class Connections {
     const connection: Connection = { socket, client, ofClient, requests: 0, hasHeartbeats: false };
     if (this.#bySocket.size >= this.#limit) {
       const closed = this.#replaceableFor(ofClient) ?? connection;
+      if (closed === connection || closed.hasHeartbeats) processBacklog.dropped();
       this.#log(closed.client);
       this.#forget(closed);
       closed.socket.destroy();

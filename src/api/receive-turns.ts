@@ -1,4 +1,5 @@
 import { afterConnections } from '../node/arriving-connections.ts';
+import { processBacklog } from '../node/backlog.ts';
 import { FairQueue } from '../node/fair-queue.ts';
 import { systemClock } from '../node/system-environment.ts';
 
@@ -34,10 +35,14 @@ export class ReceiveTurns {
     else this.wait(client, work);
   }
 
-  /** To be called when there is no time left in this turn. Clients take turns. */
-  wait(client: string, proceed: () => void): void {
+  /** To be called when there is no time left in this turn. Clients take turns. @param bytes that wait */
+  wait(client: string, proceed: () => void, bytes = 0): void {
     this.#waitingCount++;
-    this.#waiting.push(client, proceed);
+    const leave = processBacklog.enter(client, bytes);
+    this.#waiting.push(client, () => {
+      leave();
+      proceed();
+    });
   }
 
   #nextTurn(): void {

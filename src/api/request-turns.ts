@@ -1,3 +1,4 @@
+import { processBacklog } from '../node/backlog.ts';
 import type { Clock } from '../node/environment.ts';
 import { FairQueue } from '../node/fair-queue.ts';
 import { systemClock } from '../node/system-environment.ts';
@@ -81,7 +82,9 @@ const turnsOf: Readonly<Record<RequestKind | 'heartbeats' | 'monitoring', Reques
  */
 export function turnToBegin(kind: RequestKind | null, client: string, bodyBytes = 0): Promise<void> {
   const isBatch = kind === 'heartbeat' && bodyBytes > mostBytesOfHeartbeat;
-  return turnsOf[isBatch ? 'heartbeats' : (kind ?? 'monitoring')]?.next(client) ?? resolved;
+  const turn = turnsOf[isBatch ? 'heartbeats' : (kind ?? 'monitoring')]?.next(client) ?? resolved;
+  if (isBatch) void turn.then(processBacklog.enter(client, bodyBytes));
+  return turn;
 }
 
 const searches = new RequestTurns(systemClock);

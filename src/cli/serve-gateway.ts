@@ -7,7 +7,7 @@ import { grpcTransport } from '../client/grpc/grpc-member.ts';
 import { RegistryCalls } from '../client/registry-calls.ts';
 import { PauseDetector } from '../node/pause-detector.ts';
 import { systemClock } from '../node/system-environment.ts';
-import type { CallOptions, ServedOptions } from '../registry/service.ts';
+import type { ServedOptions } from '../registry/service.ts';
 import {
   parseHeartbeatTarget,
   parseHeartbeatTargets,
@@ -59,11 +59,14 @@ export class GatewayCalls extends RegistryCalls {
     return super.deregister(parseHeartbeatTarget(input), options);
   }
 
-  override heartbeat(input: unknown, options: CallOptions = {}) {
+  override async heartbeat(input: unknown, options: ServedOptions = {}) {
+    // A gateway does not know the leases, so nothing else would limit its memory.
+    if (options.overLimit) throw options.overLimit;
     return super.heartbeat(parseHeartbeatTarget(input), options);
   }
 
-  override async heartbeats(inputs: readonly unknown[], options: CallOptions = {}) {
+  override async heartbeats(inputs: readonly unknown[], options: ServedOptions = {}) {
+    if (options.overLimit) throw options.overLimit;
     const { targets, malformed } = parseHeartbeatTargets(inputs);
     const { renewed, failed } = await super.heartbeats(targets, options);
     return { renewed, failed: [...malformed, ...failed] };

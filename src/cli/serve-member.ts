@@ -7,6 +7,7 @@ import { oneAddressOf } from '../api/rest/one-address.ts';
 import { addressOf, hostNamesOf, isEveryInterface } from '../config/addresses.ts';
 import type { MemberOptions } from '../config/options.ts';
 import { migrate } from '../migration/migrate.ts';
+import { processBacklog } from '../node/backlog.ts';
 import { BackupSchedule } from '../node/backup-schedule.ts';
 import { EventArchive } from '../node/event-archive.ts';
 import { Member } from '../node/member.ts';
@@ -70,6 +71,7 @@ export async function serveMember(
   if (files) await migrate(options.dataDir, settings, logger);
   let backups: BackupSchedule | null = null;
   const member = await Member.start(settings, {
+    backlog: processBacklog,
     clock: systemClock,
     random: systemRandom,
     storage,
@@ -212,6 +214,7 @@ export function settingsOf(options: MemberOptions): MemberSettings {
 
 function gaugesOf(member: Member): Record<string, number> {
   const raft = member.status();
+  const { speed, slowSinceMs, heldSinceMs } = member.cluster.leaseClock;
   return {
     raft_term: raft.term,
     raft_commit_index: raft.commitIndex,
@@ -222,6 +225,9 @@ function gaugesOf(member: Member): Record<string, number> {
     raft_has_leader: raft.leaderId === null ? 0 : 1,
     feature_level: member.featureLevel,
     needs_attention: member.needsAttention ? 1 : 0,
+    lease_clock_speed: speed,
+    lease_clock_slow_since_seconds: slowSinceMs / 1_000,
+    expiry_held_since_seconds: heldSinceMs / 1_000,
     watchers: member.watchers,
     clock_offset_seconds: member.cluster.clockOffsetMs / 1_000,
     registered_instances: member.quotas.used.instances,

@@ -138,9 +138,8 @@ function fromWire(type: PeerMessage['type'], fields: Fields, from: string, to: s
     case 'member-report':
       if (!roles.has(fields.role))
         throw new Error(`A member reports the role '${String(fields.role)}', which is none.`);
-      for (const field of ['wallMs', 'leadsSinceMs', 'snapshotWallMs']) {
-        if (!(Math.abs(fields[field] as number) < latestMs)) throw new Error(`A member reports no time as ${field}.`);
-      }
+      checkTimes(fields, ['wallMs', 'leadsSinceMs', 'snapshotWallMs']);
+      if (fields.leaseClock) checkTimes(fields.leaseClock as Fields, ['slowSinceMs', 'heldSinceMs']);
       if ((fields.load as number[]).length > mostFigures)
         throw new Error(`A member reports more than ${mostFigures} figures.`);
       return message({ leaderId: fields.leaderId || null });
@@ -161,6 +160,12 @@ function fromWire(type: PeerMessage['type'], fields: Fields, from: string, to: s
       return message({});
     default:
       return message({ from, to });
+  }
+}
+
+function checkTimes(fields: Fields, names: readonly string[]): void {
+  for (const field of names) {
+    if (!(Math.abs(fields[field] as number) < latestMs)) throw new Error(`A member reports no time as ${field}.`);
   }
 }
 

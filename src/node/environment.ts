@@ -1,6 +1,7 @@
 import type { Logger } from 'pino';
 import type { Storage } from '../storage/storage.ts';
 import type { Transport } from '../transport/transport.ts';
+import type { Backlog } from './backlog.ts';
 import type { EventArchive } from './event-archive.ts';
 import type { MemberMetrics } from './member-metrics.ts';
 
@@ -29,6 +30,8 @@ export interface MemberEnvironment {
   readonly transport: Transport;
   readonly logger: Logger;
   readonly metrics: MemberMetrics;
+  /** Shared with the APIs, which queue heartbeats before the member sees them. If absent, the member has its own. */
+  readonly backlog?: Backlog | undefined;
   /** Events beyond those in memory; none if absent. */
   readonly archive?: EventArchive | undefined;
   /** Memory that this process uses; `null` if unknown. */

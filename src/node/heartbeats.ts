@@ -4,6 +4,7 @@ import type { HeartbeatFailure, HeartbeatResult, HeartbeatsResult, HeartbeatTarg
 import type { RegistryState } from '../registry/registry-state.ts';
 import { parseHeartbeatTarget, parseHeartbeatTargets } from '../registry/validation.ts';
 import { formatTimestamp } from '../registry/views.ts';
+import type { Backlog } from './backlog.ts';
 import { checkWriter, mayWrite, type WriteOptions } from './members-service.ts';
 import { processBudget } from './memory-budget.ts';
 import type { Readiness } from './readiness.ts';
@@ -26,13 +27,17 @@ export class Heartbeats {
   readonly #log: ReplicatedLog;
   readonly #readiness: Readiness;
   readonly #turns: Turns;
+  readonly #backlog: Backlog;
   readonly #inBatches: SharedLimit;
+  /** Leases whose renewal is in progress beyond the limits. Each has at most one. */
+  readonly #overLimit = new Set<number>();
 
   constructor(
     state: () => RegistryState,
     log: ReplicatedLog,
     readiness: Readiness,
     turns: Turns,
+    backlog: Backlog,
     mostInBatches = processBudget.heartbeats,
   ) {
     this.#inBatches = new SharedLimit(mostInBatches);
@@ -40,10 +45,16 @@ export class Heartbeats {
     this.#log = log;
     this.#readiness = readiness;
     this.#turns = turns;
+    this.#backlog = backlog;
   }
 
   async renew(input: unknown, options: WriteOptions = {}): Promise<HeartbeatResult> {
-    const renewed = await this.#renewOne(parseHeartbeatTarget(input), options);
+    const target = parseHeartbeatTarget(input);
+    const { overLimit } = options;
+    const [renewed] = overLimit
+      ? await this.#renewOverLimit([target], overLimit, options)
+      : [await this.#renewOne(target, options)];
+    if (!renewed) throw overLimit;
     return {
       status: renewed.status,
       last_heartbeat: formatTimestamp(renewed.lastHeartbeatMs),
@@ -52,15 +63,16 @@ export class Heartbeats {
     };
   }
 
-  /** @throws RegistryError `service_unavailable` if too many are in progress: a batch of 40 KB can take 6 MB */
+  /** Those in progress are limited: a batch of 40 KB can take 6 MB. */
   async renewAll(inputs: readonly unknown[], options: WriteOptions = {}): Promise<HeartbeatsResult> {
     const { client = '' } = options;
-    if (this.#inBatches.taken > 0 && !this.#inBatches.hasRoom(client, inputs.length)) {
-      throw new RegistryError(
-        'service_unavailable',
-        'Too many heartbeats are in progress. Retry in a moment, or use another member.',
-        { retryAfterSeconds: 1 },
-      );
+    const isFull = this.#inBatches.taken > 0 && !this.#inBatches.hasRoom(client, inputs.length);
+    const overLimit = options.overLimit ?? (isFull ? tooManyHeartbeats() : null);
+    if (overLimit) {
+      const { targets } = parseHeartbeatTargets(inputs);
+      const renewed = await this.#renewOverLimit(targets, overLimit, options, inputs.length);
+      if (renewed.includes(null)) throw overLimit;
+      return { renewed: renewed.length, failed: [] };
     }
     const leave = this.#inBatches.take(client, inputs.length);
     try {
@@ -68,6 +80,34 @@ export class Heartbeats {
     } finally {
       leave();
     }
+  }
+
+  /**
+   * Renews the known leases whatever the load. Heartbeats of one lease merge, so the number of instances bounds their memory.
+   * @param length of the request, including malformed heartbeats
+   * @throws `refusal` at once if the request has anything else; its known leases are still renewed
+   */
+  #renewOverLimit(
+    targets: readonly HeartbeatTarget[],
+    refusal: Error,
+    options: WriteOptions,
+    length = targets.length,
+  ): Promise<readonly (RenewedLease | null)[]> {
+    const leaseIds: number[] = [];
+    for (const target of targets) {
+      const leaseId = mayWrite(target.name, options) ? this.#leaseOf(target) : null;
+      if (leaseId === null || this.#overLimit.has(leaseId)) continue;
+      this.#overLimit.add(leaseId);
+      leaseIds.push(leaseId);
+    }
+    if (leaseIds.length === 0) throw refusal;
+    const end = () => {
+      for (const leaseId of leaseIds) this.#overLimit.delete(leaseId);
+    };
+    const renewed = this.#renewInLog(leaseIds, { client: options.client });
+    renewed.then(end, end);
+    if (leaseIds.length < length) throw refusal;
+    return renewed;
   }
 
   /** Renews all leases that this member knows together, and looks up the others one by one. */
@@ -146,8 +186,10 @@ export class Heartbeats {
    * their next one. An instance that ended meanwhile stays listed for one more lease (docs/consistency.md).
    */
   #renewInLog(leaseIds: readonly number[], options: WriteOptions): Promise<readonly (RenewedLease | null)[]> {
-    if (this.#readiness.isServing) return this.#log.renew(leaseIds, options.client ?? '');
-    return this.#readiness.untilServing(options).then(() => this.#renewInLog(leaseIds, options));
+    const { client = '' } = options;
+    for (const leaseId of leaseIds) this.#backlog.renewed(leaseId, client);
+    if (this.#readiness.isServing) return this.#log.renew(leaseIds, client);
+    return this.#readiness.untilServing(options).then(() => this.#log.renew(leaseIds, client));
   }
 
   /** The lease that a heartbeat for `target` renews; `null` if this member knows none. */
@@ -184,6 +226,14 @@ export class Heartbeats {
       `No instance '${id}' of service '${name}' is registered. Register it first.`,
     );
   }
+}
+
+function tooManyHeartbeats(): RegistryError {
+  return new RegistryError(
+    'service_unavailable',
+    'Too many heartbeats are in progress. Retry in a moment, or use another member.',
+    { retryAfterSeconds: 1 },
+  );
 }
 
 function failureOf({ name, id }: HeartbeatTarget, { code, message }: RegistryError): HeartbeatFailure {

@@ -3,7 +3,10 @@ import { maxCommandBytes } from '../registry/commands.ts';
 import { type Deadline, deadline } from '../registry/leases.ts';
 import type { Command, ExpiryItem, Instance } from '../registry/machine.ts';
 import type { RegistryState } from '../registry/registry-state.ts';
+import type { LeaseClockReport } from '../transport/transport.ts';
 import { DeadlineWheel } from './deadline-wheel.ts';
+import { LeasePace } from './lease-pace.ts';
+import type { ServedTime } from './served-time.ts';
 import { clockEntryMs, maxTickCreditMs } from './settings.ts';
 
 /** Expiries in one entry, and proposed in one tick: a wave of them must not block the event loop or the log. */
@@ -31,6 +34,8 @@ interface Leadership {
   inherited: Iterator<Instance> | null;
   nowMs: number;
   stampedMs: number;
+  ticks: number;
+  readonly pace: LeasePace;
 }
 
 /**
@@ -40,11 +45,14 @@ interface Leadership {
  * the log, so no two machines' clocks are ever compared, and it advances by a tick only when in that tick this leader
  * could have taken a heartbeat: its term is open, a quorum answered lately, entries come out of the log, there is room
  * for more, and the process was not stopped. Other time is not counted (leases across leader change). An outage counts
- * until it is noticed, for `maxContactAgeTicks`.
+ * until it is noticed, for `maxContactAgeTicks`. Heartbeats also wait before the log, at any member, so the clock advances
+ * only by the time that all members have earned (`Backlog`).
  */
 export class LeaseKeeper {
   readonly #propose: (command: Command) => void;
   readonly #maxContactAgeTicks: number;
+  readonly #served: ServedTime;
+  readonly #wallMs: () => number;
   #leadership: Leadership | null = null;
   #overdue: number[] = [];
   #appliedIndex = 0;
@@ -57,7 +65,14 @@ export class LeaseKeeper {
    * @param maxContactAgeTicks a quorum must have answered, and an entry that waits must have been applied, within this
    *   many ticks for a tick to count as served
    */
-  constructor(propose: (command: Command) => void, maxContactAgeTicks: number) {
+  constructor(
+    propose: (command: Command) => void,
+    maxContactAgeTicks: number,
+    served: ServedTime,
+    wallMs: () => number,
+  ) {
+    this.#served = served;
+    this.#wallMs = wallMs;
     this.#propose = propose;
     this.#maxContactAgeTicks = maxContactAgeTicks;
   }
@@ -77,6 +92,11 @@ export class LeaseKeeper {
   /** No more time counts while this member leads. */
   stop(): void {
     this.#isStopped = true;
+  }
+
+  /** `null` if this member does not lead. */
+  get report(): LeaseClockReport | null {
+    return this.#leadership?.pace.report ?? null;
   }
 
   /** Looks that are scheduled: about as many as there are leases. */
@@ -99,10 +119,14 @@ export class LeaseKeeper {
 
     const contactAgeTicks = raft.quorumContactAgeTicks ?? Number.POSITIVE_INFINITY;
     // Without room for the largest heartbeat command, heartbeats may be refused.
-    if (contactAgeTicks > this.#maxContactAgeTicks || !moves || raft.roomBytes < maxCommandBytes) return;
-    leadership.nowMs += Math.min(Math.max(0, elapsedMs), maxTickCreditMs);
+    const cannotServe = contactAgeTicks > this.#maxContactAgeTicks || !moves || raft.roomBytes < maxCommandBytes;
+    const servedMs = this.#served.take(cannotServe ? 0 : Math.min(Math.max(0, elapsedMs), maxTickCreditMs));
+    leadership.pace.ticked(elapsedMs, servedMs, this.#served.slowest, this.#wallMs());
+    if (cannotServe) return;
+    leadership.nowMs += servedMs;
     for (const leaseId of leadership.wheel.takeDue(leadership.nowMs)) this.#overdue.push(leaseId);
-    this.#expireOverdue(leadership, state);
+    // A new leader first hears whether members have lost heartbeats.
+    if (++leadership.ticks > this.#maxContactAgeTicks) this.#expireOverdue(leadership, state);
     if (leadership.nowMs - leadership.stampedMs >= clockEntryMs && needsClock(state)) {
       this.#propose({ type: 'advance-clock' });
     }
@@ -122,7 +146,8 @@ export class LeaseKeeper {
   #begin(term: number, state: RegistryState): Leadership {
     const nowMs = state.leaseMs;
     const inherited = state.instances()[Symbol.iterator]();
-    const leadership: Leadership = { term, wheel: new DeadlineWheel(nowMs), inherited, nowMs, stampedMs: nowMs };
+    const wheel = new DeadlineWheel(nowMs);
+    const leadership: Leadership = { term, wheel, inherited, nowMs, stampedMs: nowMs, ticks: 0, pace: new LeasePace() };
     this.#leadership = leadership;
     this.#overdue = [];
     return leadership;
@@ -130,6 +155,7 @@ export class LeaseKeeper {
 
   #expireOverdue(leadership: Leadership, state: RegistryState): void {
     const items: ExpiryItem[] = [];
+    const { cleanMs } = this.#served;
     let looks = 0;
     for (const leaseId of this.#overdue) {
       if (looks === maxLooksPerTick || items.length === maxExpiriesPerTick) break;
@@ -138,7 +164,9 @@ export class LeaseKeeper {
       if (!next) continue;
       const { to, atLeaseMs, heartbeatIndex } = next;
       if (atLeaseMs <= leadership.nowMs) {
-        items.push({ leaseId, heartbeatIndex, to });
+        // A lost heartbeat may have been one of this instance, so it gets a whole period without a loss.
+        if (cleanMs >= next.leastMs) items.push({ leaseId, heartbeatIndex, to });
+        else leadership.pace.held(secondLookMs, this.#wallMs());
         leadership.wheel.add(leaseId, leadership.nowMs + secondLookMs);
       } else schedule(leadership, leaseId, next);
     }

@@ -15,11 +15,12 @@ import type {
 } from '../registry/service.ts';
 import { hashInSlices } from '../registry/snapshot.ts';
 import { formatTimestamp } from '../registry/views.ts';
-import type { ConnectionProblem, MemberReport } from '../transport/transport.ts';
+import type { ConnectionProblem, LeaseClockReport, MemberReport } from '../transport/transport.ts';
 import { blockedWritesAdvice, combined, drainedAdvice, neededAdvice } from './advice-text.ts';
 import { ClusterAdvice } from './cluster-advice.ts';
 import { CopyDetector } from './copy-detector.ts';
 import { FigureKeeper, type LoadValues } from './figure-keeper.ts';
+import { leaseClockAdvice, normalLeaseClock } from './lease-pace.ts';
 import { type HeardReport, MemberReports } from './member-reports.ts';
 import { adviceOnReplacement, isNewLearner, isRejoining, memberRoleOf, successorOf } from './membership-keeper.ts';
 import { isUpToDate } from './replicated-log.ts';
@@ -68,6 +69,8 @@ export interface LocalClusterHost {
   snapshot(): { readonly index: number; readonly sizeBytes: number; readonly wallMs: number } | null;
   /** When this member became the leader, by its wall clock; `null` if it does not lead. */
   leadsSinceMs(): number | null;
+  /** `null` if this member does not lead. */
+  leaseClock(): LeaseClockReport | null;
   /** Advice on clients without a valid token or above a quota; `null` without any. */
   rejectedClients(): string | null;
   /** Lets everything else of this turn happen. */
@@ -159,6 +162,11 @@ export class LocalCluster implements ClusterService {
     return this.#reports.clockOffsetMs;
   }
 
+  /** As the leader reported it last. */
+  get leaseClock(): LeaseClockReport {
+    return this.#reports.of(this.#host.raft().leaderId ?? '')?.report.leaseClock ?? normalLeaseClock;
+  }
+
   /** Of all members that run. */
   get smallestHeapBytes(): number {
     return Math.min(this.#settings.heapLimitBytes, this.#reports.smallestHeapBytes);
@@ -166,7 +174,7 @@ export class LocalCluster implements ClusterService {
 
   /** What is wrong and what to do about it, for the status, the health and the log; `null` if nothing is. */
   get advice(): string | null {
-    return this.#advice.current;
+    return combined([this.#advice.current, leaseClockAdvice(this.leaseClock)]);
   }
 
   get #diskAlmostFull(): boolean {
@@ -209,6 +217,7 @@ export class LocalCluster implements ClusterService {
       clientAdvice: this.#host.rejectedClients() ?? '',
       replaces: this.#settings.replaces ?? '',
       drained: this.drained,
+      leaseClock: this.#host.leaseClock(),
     };
   }
 

@@ -24,6 +24,7 @@ import type {
 import type { InstanceKey, RegistryService, ServedOptions } from '../registry/service.ts';
 import { parseHeartbeatTarget, parseMaintenance, parseRegistration, parseUpdate } from '../registry/validation.ts';
 import { formatTimestamp } from '../registry/views.ts';
+import type { Backlog } from './backlog.ts';
 import { ClientShares, type EndRegistration } from './client-shares.ts';
 import type { Clock, Random } from './environment.ts';
 import { Heartbeats } from './heartbeats.ts';
@@ -50,6 +51,7 @@ export interface LocalRegistryHost extends ReadsHost {
   rejectOldWrite(arrivedMs: number | undefined): void;
   /** @throws RegistryError for a command that a member may not know yet */
   checkLevel(command: RequestedCommand): void;
+  readonly backlog: Backlog;
 }
 
 export interface LocalRegistrySettings extends ReadinessSettings {
@@ -90,7 +92,7 @@ export class LocalRegistry extends LocalReads implements RegistryService {
     this.#clock = clock;
     this.#random = random;
     this.#quotas = quotas;
-    this.#heartbeats = new Heartbeats(() => host.state(), log, readiness, turns);
+    this.#heartbeats = new Heartbeats(() => host.state(), log, readiness, turns, host.backlog);
     this.#updates = new Updates(
       {
         state: () => host.state(),
@@ -151,12 +153,15 @@ export class LocalRegistry extends LocalReads implements RegistryService {
       return;
     }
     const ended = type === 'updated' ? previous : type === 'deregistered' || type === 'expired' ? instance : null;
-    if (ended) this.#shares.ended(ended);
+    if (!ended) return;
+    this.#shares.ended(ended);
+    this.#host.backlog.ended(ended.leaseId);
   }
 
   /** The state was replaced by a snapshot. */
   restored(): void {
     this.#shares.clear();
+    this.#host.backlog.forgetLeases();
   }
 
   /**

@@ -238,6 +238,8 @@ export class Member {
         'this process was paused; the time is not counted for any lease',
       );
     }
+    this.#parts.backlog.tick(elapsedMs);
+    this.#parts.served.heard(this.#settings.nodeId, this.#parts.backlog);
     this.#coreMs += this.#settings.tickMs;
     this.#reportMissedTicks();
     this.#parts.founding.tick();
@@ -345,12 +347,18 @@ export class Member {
   #exited(peer: NodeId): void {
     this.#parts.raft.reportExited(peer);
     this.#parts.localCluster.exited(peer);
+    this.#parts.served.forget(peer);
     // The writes that it had not proposed are lost.
     this.#parts.replica.calls.unreachable(peer);
   }
 
   #send(to: NodeId, message: PeerMessage | RaftMessage): void {
-    if (!this.#failure) this.#environment.transport.send(to, message);
+    if (this.#failure) return;
+    if (message.type === 'heartbeat-response' && this.#parts.replica.calls.isKeepingUp) {
+      const { servedMs, cleanMs } = this.#parts.backlog;
+      Object.assign(message, { served: { servedMs, cleanMs } });
+    }
+    this.#environment.transport.send(to, message);
   }
 
   /** @throws RegistryError when this member stops or fails within an entry */

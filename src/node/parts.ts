@@ -7,6 +7,7 @@ import type { Sliced } from '../registry/slices.ts';
 import type { OpenedStorage } from '../storage/storage.ts';
 import type { OperatorRequest, PeerMessage } from '../transport/transport.ts';
 import { AdviceLog } from './advice-log.ts';
+import { Backlog } from './backlog.ts';
 import { slowDiskMs } from './cluster-advice.ts';
 import type { MemberEnvironment } from './environment.ts';
 import { FoundingDriver } from './founding-driver.ts';
@@ -25,6 +26,7 @@ import { raftConfig } from './raft-config.ts';
 import { RejectedHeartbeats } from './rejected-heartbeats.ts';
 import { Replica } from './replica.ts';
 import type { AppliedWrite, StateMachine } from './replicated-log.ts';
+import { ServedTime } from './served-time.ts';
 import type { MemberSettings } from './settings.ts';
 import { SnapshotKeeper } from './snapshot-keeper.ts';
 import { Turns } from './turns.ts';
@@ -53,6 +55,8 @@ export class Parts implements StateMachine {
   readonly raft: Raft;
   readonly replica: Replica;
   readonly proposals: Proposals;
+  readonly backlog: Backlog;
+  readonly served: ServedTime;
   readonly leases: LeaseKeeper;
   readonly snapshots: SnapshotKeeper;
   readonly founding: FoundingDriver;
@@ -181,6 +185,8 @@ export class Parts implements StateMachine {
       environment.archive,
     );
     this.historyCopier = environment.archive && new HistoryCopier(environment.archive, host);
+    this.backlog = environment.backlog ?? new Backlog();
+    this.served = new ServedTime(nowMs, settings);
     this.leases = new LeaseKeeper(
       (command) => {
         this.proposals.proposeOwn(command);
@@ -188,6 +194,8 @@ export class Parts implements StateMachine {
       },
       // Three heartbeats: one may be lost, and one be under way, while the quorum is well.
       3 * config.heartbeatTicks,
+      this.served,
+      () => clock.wallMs(),
     );
     this.snapshots = new SnapshotKeeper({
       settings,
@@ -210,6 +218,7 @@ export class Parts implements StateMachine {
       proposals: this.proposals,
       snapshots: this.snapshots,
       load: this.load,
+      backlog: this.backlog,
       isFounded: () => this.founding.isFounded,
       hasLeft: () => this.founding.hasLeft(settings.nodeId),
       send: (to, message) => host.send(to, message),
@@ -224,6 +233,7 @@ export class Parts implements StateMachine {
         founding: () => this.founding,
         rejectOldWrite: (arrivedMs) => this.pauses.rejectOldWrite(arrivedMs),
         checkLevel: (command) => this.levels.check(command),
+        backlog: this.backlog,
       },
       settings,
       this.replica,
@@ -260,6 +270,7 @@ export class Parts implements StateMachine {
         watchersOf: (service, options) => this.watches.watchersOf(service, options),
         snapshot: () => this.snapshots.current,
         leadsSinceMs: () => this.leadsSinceMs,
+        leaseClock: () => this.leases.report,
         rejectedClients: () => this.rejectedHeartbeats.advice ?? this.quotas.advice,
         pause: () => new Promise<void>((resolve) => clock.after(0, resolve)),
       },

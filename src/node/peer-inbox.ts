@@ -65,6 +65,11 @@ export class PeerInbox {
         // Otherwise members that have not received the backup could begin without it.
         if (message.lastLogIndex >= founding.firstIndex) raft.step(message);
         break;
+      case 'heartbeat-response':
+        if (message.served) this.#parts.served.heard(from, message.served);
+        else this.#parts.served.forget(from);
+        raft.step(message);
+        break;
       default:
         raft.step(message);
     }

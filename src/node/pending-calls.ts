@@ -3,6 +3,7 @@ import { type ClientCommand, encodeCommand, maxLeasesPerCommand } from '../regis
 import { isErrorCode, RegistryError } from '../registry/errors.ts';
 import type { Command, CommandResult, RenewedLease } from '../registry/machine.ts';
 import type { ForwardCommands, ForwardedError, ForwardRejected } from '../transport/transport.ts';
+import type { Backlog } from './backlog.ts';
 import type { Clock, Random } from './environment.ts';
 import { FairQueue } from './fair-queue.ts';
 import { maxEntriesMissed, overloaded, shareOf } from './proposals.ts';
@@ -18,6 +19,12 @@ const maxHeartbeatRows = 2;
 
 /** Of one client, before the next client's turn. A client can be a gateway with thousands of instances. */
 const leasesPerTurn = 256;
+
+/** As a client sends it. */
+const bytesPerHeartbeat = 64;
+
+/** Without being up to date. */
+const failedAfterMs = 15_000;
 
 export interface CallLimits {
   readonly maxPendingWrites: number;
@@ -49,6 +56,8 @@ interface Reader extends Caller<void> {
 
 interface Renewer extends Caller<readonly (RenewedLease | null)[]> {
   readonly leaseIds: readonly number[];
+  /** Gives its ticket back. */
+  leave(): void;
 }
 
 /** A command on its way into the log. Its id is the request id. */
@@ -93,6 +102,7 @@ export class PendingCalls {
   readonly #position: Position;
   readonly #limits: CallLimits;
   readonly #clock: Clock;
+  readonly #backlog: Backlog;
   /** In the order of arrival. */
   readonly #rows = new Map<string | number, WriteRow | ReadRow>();
   /** Rows to be sent in this turn. */
@@ -114,7 +124,8 @@ export class PendingCalls {
   #levelAtMs: number | null = null;
   #closed: RegistryError | null = null;
 
-  constructor(position: Position, limits: CallLimits, clock: Clock, random: Random) {
+  constructor(position: Position, limits: CallLimits, clock: Clock, random: Random, backlog: Backlog) {
+    this.#backlog = backlog;
     this.#position = position;
     this.#limits = limits;
     this.#clock = clock;
@@ -125,6 +136,11 @@ export class PendingCalls {
 
   get levelAtMs(): number | null {
     return this.#levelAtMs;
+  }
+
+  /** Whether this member is at most overloaded. Otherwise it has failed, and its heartbeats do not delay the lease clock. */
+  get isKeepingUp(): boolean {
+    return this.#levelAtMs !== null && this.#clock.monotonicMs() - this.#levelAtMs <= failedAfterMs;
   }
 
   /** Whether the next turn has something to do. */
@@ -140,7 +156,8 @@ export class PendingCalls {
 
   renew(leaseIds: readonly number[], client: string): Promise<readonly (RenewedLease | null)[]> {
     if (this.#closed) return Promise.reject(this.#closed);
-    return new Promise((resolve, fail) => this.#renewers.push(client, { leaseIds, resolve, fail }));
+    const leave = this.#backlog.enter(client, leaseIds.length * bytesPerHeartbeat);
+    return new Promise((resolve, fail) => this.#renewers.push(client, { leaseIds, leave, resolve, fail }));
   }
 
   read(timeoutMs: number, leaderWaitMs: number): Promise<void> {
@@ -204,13 +221,18 @@ export class PendingCalls {
   #addHeartbeats(): void {
     const renewers = takeRenewers(this.#renewers);
     const leaseIds = [...new Set(renewers.flatMap((renewer) => renewer.leaseIds))].sort((a, b) => a - b);
+    const leave = this.#backlog.enter(null);
     this.#add({ type: 'heartbeats', leaseIds }, this.#limits.requestTimeoutMs, {
       resolve(result) {
+        leave();
         const leases = result.type === 'heartbeats' ? result.leases : [];
         const renewed = new Map(leaseIds.map((leaseId, position) => [leaseId, leases[position]]));
         for (const each of renewers) each.resolve(each.leaseIds.map((leaseId) => renewed.get(leaseId) ?? null));
       },
-      fail(error) {
+      fail: (error) => {
+        leave();
+        // Without a leader, or at a member that has failed, the cause is not the load.
+        if (this.#position.leaderId !== null && this.isKeepingUp) this.#backlog.lost();
         for (const each of renewers) each.fail(error);
       },
     });
@@ -367,7 +389,7 @@ export class PendingCalls {
   /** Ends everything, now and from now on. */
   close(error: RegistryError): void {
     this.#closed = error;
-    for (let next = this.#renewers.shift(); next; next = this.#renewers.shift()) next.fail(error);
+    while (!this.#renewers.isEmpty) for (const each of takeRenewers(this.#renewers)) each.fail(error);
     for (const reader of this.#takeReaders()) reader.fail(error);
     for (const row of this.#rows.values()) this.#fail(row, error);
   }
@@ -414,6 +436,7 @@ function takeRenewers(waiting: FairQueue<Renewer>): Renewer[] {
     leases += next.leaseIds.length;
     if (renewers.length > 0 && leases > maxLeasesPerCommand) break;
     renewers.push(next);
+    next.leave();
     leasesInTurn += next.leaseIds.length;
     const keepsTurn = leasesInTurn < leasesPerTurn;
     waiting.shift(keepsTurn);

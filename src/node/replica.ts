@@ -5,6 +5,7 @@ import type { RegistryError } from '../registry/errors.ts';
 import type { CommandResult, RenewedLease } from '../registry/machine.ts';
 import type { Sliced } from '../registry/slices.ts';
 import type { PeerMessage } from '../transport/transport.ts';
+import type { Backlog } from './backlog.ts';
 import type { MemberEnvironment } from './environment.ts';
 import type { LoadMeter } from './load-meter.ts';
 import { type CallLimits, PendingCalls, type Position } from './pending-calls.ts';
@@ -26,6 +27,7 @@ export interface ReplicaOptions {
   readonly proposals: Pick<Proposals, 'receive' | 'flush'>;
   readonly snapshots: Pick<SnapshotKeeper, 'wanted' | 'takeIfDue'>;
   readonly load: Pick<LoadMeter, 'synced' | 'written'>;
+  readonly backlog: Backlog;
   /** Before, there are no turns. */
   isFounded(): boolean;
   hasLeft(): boolean;
@@ -59,7 +61,8 @@ export class Replica implements ReplicatedLog, Position {
     this.#options = options;
     this.#raft = options.raft;
     this.#machine = options.machine;
-    this.calls = new PendingCalls(this, options.limits, options.environment.clock, options.environment.random);
+    const { clock, random } = options.environment;
+    this.calls = new PendingCalls(this, options.limits, clock, random, options.backlog);
   }
 
   write(command: ClientCommand, timeoutMs: number, requestId?: string): Promise<CommandResult> {

@@ -170,6 +170,8 @@ export interface HeartbeatRequest extends Addressed, Acknowledged {
 export interface HeartbeatResponse extends Addressed {
   readonly type: 'heartbeat-response';
   readonly readRound: number;
+  /** For the lease clock. The core neither sets nor reads it. */
+  readonly served?: { readonly servedMs: number; readonly cleanMs: number } | null;
 }
 
 /** The leader asks its successor to campaign at once (dissertation, section 3.10). */

@@ -51,6 +51,8 @@ export interface ServedOptions extends ReadOptions {
   readonly client?: string | undefined;
   /** When the request was read from its socket, on the monotonic clock of the process. */
   readonly arrivedMs?: number | undefined;
+  /** Of heartbeats that exceed a limit of the API. Known leases are renewed anyway; this is the error for all else. */
+  readonly overLimit?: Error | undefined;
   /** Whether the client has gone away. Long work for it ends then. */
   readonly isGone?: (() => boolean) | undefined;
   /**

@@ -125,6 +125,18 @@ export interface MemberReport {
   /** The member that leaves the cluster when the sender gets its vote; empty for none. */
   readonly replaces: string;
   readonly drained: boolean;
+  /** Only from a leader. */
+  readonly leaseClock?: LeaseClockReport | null;
+}
+
+export interface LeaseClockReport {
+  /** In the last second. 1: as fast as real time. */
+  readonly speed: number;
+  /** By the sender's clock; 0 if the lease clock is not slow, or expiry is not held. */
+  readonly slowSinceMs: number;
+  readonly heldSinceMs: number;
+  /** The member that has delayed the lease clock most; empty for none. */
+  readonly slowest: string;
 }
 
 /** A leader's answer to the report of a member that applied other entries than the leader. That member must stop. */

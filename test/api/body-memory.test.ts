@@ -6,8 +6,10 @@ import { AdmissionGate, type RequestKind } from '../../src/api/admission.ts';
 import { memoryOfBody } from '../../src/api/body-memory.ts';
 import { withPrefix } from '../../src/api/grpc/protocol/message-reader.ts';
 import { HeldMemory } from '../../src/api/held-memory.ts';
+import type { ServedOptions } from '../../src/registry/service.ts';
 import { messageOf } from '../../src/wire/protocol.ts';
 import { startGrpc, startInside } from './faces.ts';
+import type { FakeRegistry } from './fake-registry.ts';
 import { requestBeside } from './grpc-calls.ts';
 
 const emptyObjects = (count: number) => Array.from({ length: count }, () => ({}));
@@ -25,11 +27,19 @@ const batch = withPrefix(
   }),
 );
 
+/** As a registry that knows none of the leases, it refuses heartbeats beyond the limits. */
+const renewWhen = (fake: FakeRegistry, ready: Promise<void>) =>
+  vi.spyOn(fake, 'heartbeats').mockImplementation(async (_, { overLimit }: ServedOptions = {}) => {
+    if (overLimit) throw overLimit;
+    await ready;
+    return { renewed: 0, failed: [] };
+  });
+
 /** Its client lets no response through. */
 async function deafSession() {
   const heldMemory = new HeldMemory(1e9);
   const face = await startGrpc({ heldMemory });
-  vi.spyOn(face.fake, 'heartbeats').mockResolvedValue({ renewed: 5_000, failed: [] });
+  renewWhen(face.fake, Promise.resolve());
   const session = http2.connect(`http://${face.address}`, { settings: { initialWindowSize: 0 } }).on('error', () => {});
   onTestFinished(() => {
     session.destroy();
@@ -69,7 +79,7 @@ test('REST rejects long bodies while too many are in progress, and accepts them 
   const finished = new Promise<void>((resolve) => {
     finish = resolve;
   });
-  vi.spyOn(face.fake, 'heartbeats').mockImplementation(() => finished.then(() => ({ renewed: 0, failed: [] })));
+  renewWhen(face.fake, finished);
   const long = [emptyObjects(32_000)];
   const responses = Array.from({ length: 10 }, () => post(face.url, long));
   expect((await Promise.race(responses)).status).toBe(503);

@@ -492,7 +492,8 @@ export class FakeRegistry implements RegistryService, ClusterService {
     };
   }
 
-  async #enter(options: CallOptions): Promise<void> {
+  async #enter(options: ServedOptions): Promise<void> {
+    if (options.overLimit) throw options.overLimit;
     this.seen.push(options);
     this.#waiting++;
     await this.#gate;

@@ -4,7 +4,7 @@ import { buffer } from 'node:stream/consumers';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { type ClientDuplexStream, status as grpcStatus } from '@grpc/grpc-js';
-import { beforeEach, describe, expect, onTestFinished, test } from 'vitest';
+import { beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { MessageReader, withPrefix } from '../../src/api/grpc/protocol/message-reader.ts';
 import { waitFor } from '../process/wait-for.ts';
 import { PausableProxy } from '../transport/tcp.ts';
@@ -62,11 +62,27 @@ describe('a stream of heartbeats', () => {
     const stream = session.request({ ':method': 'POST', ':path': path, 'content-type': 'application/grpc' });
     const letGo = face.fake.hold();
     stream.end(Buffer.concat(messages));
-    await face.fake.held(8);
+    await face.fake.held(1);
     letGo();
     const responses = new MessageReader(() => {});
     responses.add(await buffer(stream));
     for (const id of ids) expect(responseDeserialize(responses.next() as Buffer)).toMatchObject({ failed: [{ id }] });
+  });
+
+  test('renews the leases of waiting messages with one call, and counts each once', async () => {
+    await register();
+    const { path, requestSerialize, responseDeserialize } = definitionOf(`${registry}/HeartbeatStream`);
+    const lengths = [1, 20, 2];
+    const messages = lengths.map((length) => withPrefix(requestSerialize({ instances: Array(length).fill(target) })));
+    const session = http2.connect(`http://${face.address}`);
+    onTestFinished(() => session.destroy());
+    const served = vi.spyOn(face.metrics, 'heartbeatsServed');
+    const stream = session.request({ ':method': 'POST', ':path': path, 'content-type': 'application/grpc' });
+    const responses = new MessageReader(() => {});
+    responses.add(await buffer(stream.end(Buffer.concat(messages))));
+    for (const renewed of lengths) expect(responseDeserialize(responses.next() as Buffer)).toMatchObject({ renewed });
+    expect(face.fake.heartbeatBatches).toBe(1);
+    expect(served.mock.calls).toEqual([[23, 0]]);
   });
 
   test('renews the others of a batch with a malformed heartbeat', async () => {

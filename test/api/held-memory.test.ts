@@ -234,7 +234,7 @@ describe('a gRPC message that is not complete', () => {
       () => client.close(),
     );
     const session = await deafSession(face.address, '127.0.0.2');
-    const calls = Array.from({ length: 6 }, () => requestBeside(session, heartbeats, {}));
+    const calls = Array.from({ length: 6 }, () => requestBeside(session, 'manifest.v1.Registry/HeartbeatStream', {}));
     expect(await Promise.race(calls.map(statusOf))).toBe(String(status.UNAVAILABLE));
     expect(await client.call(heartbeats, { instances: [] })).toHaveProperty('response');
     for (const call of calls) call.close();

@@ -31,29 +31,29 @@ test.each([
   expect(fields).toContainEqual(expect.objectContaining({ name, jsonName }));
 });
 
-test.each(['grpc.reflection.v1.ServerReflection/ServerReflectionInfo', 'manifest.v1.Registry/HeartbeatStream'])(
-  'messages that arrive together are processed in many turns of the event loop: %s',
-  async (path) => {
-    const face = await startGrpc();
-    const session = http2.connect(`http://${face.address}`);
-    const sent = vi.spyOn(ServerCall.prototype, 'sendMessage');
-    onTestFinished(() => {
-      sent.mockRestore();
-      session.destroy();
-      return face.close();
-    });
-    let before = 0;
-    let mostInTurn = 0;
-    const turn = () => {
-      mostInTurn = Math.max(mostInTurn, sent.mock.calls.length - before);
-      before = sent.mock.calls.length;
-    };
-    const end = slowTurns(turn);
-    const emptyMessages = Buffer.alloc(5 * 100);
-    await once(requestBeside(session, path, {}).end(emptyMessages).resume(), 'close');
-    end();
-    turn();
-    expect(sent).toHaveBeenCalledTimes(100);
-    expect(mostInTurn).toBeLessThan(10);
-  },
-);
+test.each([
+  ['grpc.reflection.v1.ServerReflection/ServerReflectionInfo', 100, 9],
+  ['manifest.v1.Registry/HeartbeatStream', 3_000, 256],
+])('messages that arrive together are processed in many turns of the event loop: %s', async (path, count, most) => {
+  const face = await startGrpc();
+  const session = http2.connect(`http://${face.address}`);
+  const sent = vi.spyOn(ServerCall.prototype, 'sendMessage');
+  onTestFinished(() => {
+    sent.mockRestore();
+    session.destroy();
+    return face.close();
+  });
+  let before = 0;
+  let mostInTurn = 0;
+  const turn = () => {
+    mostInTurn = Math.max(mostInTurn, sent.mock.calls.length - before);
+    before = sent.mock.calls.length;
+  };
+  const end = slowTurns(turn);
+  const emptyMessages = Buffer.alloc(5 * count);
+  await once(requestBeside(session, path, {}).end(emptyMessages).resume(), 'close');
+  end();
+  turn();
+  expect(sent).toHaveBeenCalledTimes(count);
+  expect(mostInTurn).toBeLessThanOrEqual(most);
+});

@@ -1,3 +1,4 @@
+import { Backlog } from '../../src/node/backlog.ts';
 import { PendingCalls } from '../../src/node/pending-calls.ts';
 import { systemClock } from '../../src/node/system-environment.ts';
 import type { ForwardCommands } from '../../src/transport/transport.ts';
@@ -33,11 +34,13 @@ export class CallsWorld {
   readonly sent: { to: string | null; message: ForwardCommands }[] = [];
   /** Contexts of read indexes. */
   readonly asked: number[] = [];
+  readonly backlog = new Backlog();
   readonly calls = new PendingCalls(
     this,
     { maxPendingWrites: 10, maxPendingBytes: 200_000, requestTimeoutMs: 5_000, leaderWaitMs: 1_500 },
     { ...systemClock, monotonicMs: () => this.nowMs },
     { integer: () => 3, hex: () => 'boot' },
+    this.backlog,
   );
 
   get sentIds(): string[][] {

@@ -1,4 +1,5 @@
 import { LeaseKeeper } from '../../src/node/lease-keeper.ts';
+import { ServedTime } from '../../src/node/served-time.ts';
 import type { RaftStatus } from '../../src/raft/types.ts';
 import { encodeCommand } from '../../src/registry/commands.ts';
 import type { Command, Stamp } from '../../src/registry/machine.ts';
@@ -47,6 +48,7 @@ export class LeaseWorld {
   /** False: the leader's proposals are refused. */
   takesProposals = true;
   wallMs = 1_700_000_000_000;
+  readonly served = new ServedTime(() => this.wallMs, { raftHeartbeatMs: 100, electionTimeoutMs: 500 });
   #log: Uint8Array[] = [];
 
   constructor() {
@@ -55,11 +57,12 @@ export class LeaseWorld {
   }
 
   #newKeeper(): LeaseKeeper {
-    return new LeaseKeeper((command) => {
+    const propose = (command: Command) => {
       if (!this.takesProposals) return;
       this.proposed.push(command);
       this.append(command);
-    }, maxContactAgeTicks);
+    };
+    return new LeaseKeeper(propose, maxContactAgeTicks, this.served, () => this.wallMs);
   }
 
   /** Another member is elected: it has the log and nothing else of its predecessor. Its first tick begins its term. */

@@ -133,6 +133,7 @@ beforeEach(() => {
       watchersOf: async () => [{ client: '10.0.0.9', sinceMs: 1_700_000_000_000 }],
       snapshot: () => snapshot,
       leadsSinceMs: () => leadsSinceMs,
+      leaseClock: () => null,
       rejectedClients: () => rejectedHeartbeats.advice,
       pause: async () => {
         pauses++;
@@ -713,6 +714,7 @@ test('what a member tells the others is where it stands and where it is reached'
   unconnected = 'c';
   expect(cluster.ownReport()).toEqual({
     type: 'member-report',
+    leaseClock: null,
     role: 'follower',
     leaderId: 'a',
     term: 3,

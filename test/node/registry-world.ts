@@ -1,3 +1,4 @@
+import { Backlog } from '../../src/node/backlog.ts';
 import { LocalRegistry } from '../../src/node/local-registry.ts';
 import { PendingCalls } from '../../src/node/pending-calls.ts';
 import { Quotas } from '../../src/node/quotas.ts';
@@ -35,6 +36,8 @@ export class RegistryWorld implements ReplicatedLog {
   readonly #calls: PendingCalls;
   #turnScheduled = false;
 
+  readonly backlog = new Backlog();
+
   constructor({ validateDependencies = false } = {}) {
     const nowMs = () => this.nowMs;
     const clock = { ...systemClock, monotonicMs: nowMs };
@@ -45,6 +48,7 @@ export class RegistryWorld implements ReplicatedLog {
       { ...timeouts, maxPendingWrites: 1_000, maxPendingBytes: 2 ** 20 },
       clock,
       random,
+      this.backlog,
     );
     this.registry = new LocalRegistry(
       {
@@ -54,6 +58,7 @@ export class RegistryWorld implements ReplicatedLog {
         founding: () => this.founding,
         rejectOldWrite: () => this.rejectOldWrite(),
         checkLevel: () => this.checkLevel(),
+        backlog: this.backlog,
       },
       { nodeId: 'a', ttlPolicy: defaultTtlPolicy, validateDependencies, ...timeouts },
       this,

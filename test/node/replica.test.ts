@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { Backlog } from '../../src/node/backlog.ts';
 import { silentMetrics } from '../../src/node/member-metrics.ts';
 import { Replica } from '../../src/node/replica.ts';
 import { systemClock, systemRandom } from '../../src/node/system-environment.ts';
@@ -31,6 +32,7 @@ function memberBehind() {
     limits: { maxPendingWrites: 10, maxPendingBytes: 10_000, requestTimeoutMs: 5_000, leaderWaitMs: 1_500 },
     environment: { clock, random: systemRandom, storage: memoryStorage(), metrics: silentMetrics },
     raft,
+    backlog: new Backlog(),
     machine: {
       get appliedIndex() {
         return raft.status().appliedIndex;

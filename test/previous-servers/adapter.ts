@@ -162,10 +162,9 @@ function streamMethods(call: Call) {
   return {
     next: () =>
       requests.next().then(
-        ({ value }) => value ?? null,
-        () => null,
+        ({ value }) => (value ? [value] : []),
+        () => [],
       ),
-    nextShort: () => [],
     send: (message: unknown) =>
       new Promise<void>((resolve) => {
         call.once('cancelled', resolve).write(message, () => {

@@ -1,4 +1,5 @@
 import { pino } from 'pino';
+import { Backlog } from '../../src/node/backlog.ts';
 import { type BackupFile, readBackupFile, restoreInto } from '../../src/node/backup-files.ts';
 import { Member } from '../../src/node/member.ts';
 import { silentMetrics } from '../../src/node/member-metrics.ts';
@@ -32,6 +33,8 @@ export interface Host {
   hasOldCopy: boolean;
   process: SimulatedProcess | null;
   member: Member | null;
+  /** Of its current process. */
+  backlog: Backlog;
 }
 
 /** A registration that was acknowledged by a member of this cluster. */
@@ -122,6 +125,7 @@ export class Hosts {
       hasOldCopy: false,
       process: null,
       member: null,
+      backlog: new Backlog(),
     };
     this.#hosts.push(host);
     return host;
@@ -131,6 +135,7 @@ export class Hosts {
     if (host.process?.isAlive) return;
     const { id } = host;
     const process = this.#begin(host);
+    host.backlog = new Backlog();
     const initialVoters = configured.includes(id) ? configured : [...configured, id].sort();
     this.#world.trace(`${id} starts with --peers ${initialVoters.join()}`);
     process.run(() => {
@@ -149,6 +154,7 @@ export class Hosts {
           featureLevel: host.featureLevel,
         },
         {
+          backlog: host.backlog,
           clock: process.clock,
           // Two members that start at the same time must not draw the same identity for their data directories.
           random: this.#random.fork(`life ${this.#lives++} of ${id}`),

@@ -14,6 +14,7 @@ import { Ledger } from './ledger.ts';
 import { LevelsRun } from './levels-run.ts';
 import { MembershipRun } from './membership-run.ts';
 import { OldCopyRun } from './old-copy-run.ts';
+import { OverloadRun } from './overload-run.ts';
 import { SimulatedRandom } from './random.ts';
 import { RestoringRun } from './restoring-run.ts';
 import { type FaultKind, hasSteadyLeaders, type Overrides, type Scenario, scenarioOf } from './scenario.ts';
@@ -47,6 +48,7 @@ const operatorRuns = {
   'hanging-disk': HangingDiskRun,
   'slow-link': SlowLinkRun,
   healing: HealingRun,
+  overload: OverloadRun,
 } as const;
 
 /** Below these a run has shown nothing, and fails. */

@@ -124,6 +124,7 @@ export const worldKinds = [
   'healing',
   'faults',
   'catch-up',
+  'overload',
 ] as const;
 
 export type WorldKind = (typeof worldKinds)[number];

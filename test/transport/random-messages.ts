@@ -138,7 +138,16 @@ const generators: Generators = {
     acknowledgedTerm: random.count(),
     acknowledgedIndex: random.count(),
   }),
-  'heartbeat-response': (random) => ({ from, to, term: random.count(), readRound: random.count() }),
+  'heartbeat-response': (random) => ({
+    from,
+    to,
+    term: random.count(),
+    readRound: random.count(),
+    served: random.oneOf([
+      null,
+      { servedMs: random.integer(100_000) / 8, cleanMs: random.oneOf([0.5, Number.POSITIVE_INFINITY]) },
+    ]),
+  }),
   'timeout-now': (random) => ({ from, to, term: random.count() }),
   'read-index-request': (random) => ({ from, to, term: random.count(), context: random.count() }),
   'read-index-response': (random) => ({
@@ -208,6 +217,15 @@ const generators: Generators = {
     clientAdvice: random.text(),
     replaces: random.text(),
     drained: random.boolean(),
+    leaseClock: random.oneOf([
+      null,
+      {
+        speed: random.integer(9) / 8,
+        slowSinceMs: random.integer(100_000),
+        heldSinceMs: random.integer(100_000),
+        slowest: random.text(),
+      },
+    ]),
   }),
   'history-request': (random) => ({ revision: random.count() }),
   'history-page': (random) => ({ data: random.bytes() }),

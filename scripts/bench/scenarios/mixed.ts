@@ -9,6 +9,7 @@ import { samplesOf, sumOf } from '../systems/exposition.ts';
 import type { ManifestSystem } from '../systems/manifest-system.ts';
 import type { System } from '../systems/system.ts';
 import * as workloads from '../workloads.ts';
+import { restart } from './restart.ts';
 
 const instances = { full: 100_000, quick: 10_000 };
 const heartbeatEverySeconds = 10;
@@ -18,7 +19,7 @@ const registrationsPerSecond = 20;
 const streams = 1_000;
 const connections = 102;
 const warmUpMs = 5_000;
-const measureMs = { full: 30_000, quick: 10_000 };
+const measureMs = { full: 50_000, quick: 10_000 };
 /** Long enough for nobody to be removed while everything is set up. */
 const removeAfterSeconds = 3_600;
 
@@ -34,6 +35,14 @@ interface Rest {
   readonly watches: NonNullable<PacedPlan['watches']>;
 }
 
+interface Totals {
+  readonly seconds: number;
+  readonly cpu: readonly number[];
+  readonly memory: readonly number[];
+  readonly expired: number;
+  readonly notUp: number;
+}
+
 export const mixedScenario: Scenario = {
   name: 'mixed',
   title: 'Mixed load of a fleet',
@@ -45,8 +54,10 @@ export const mixedScenario: Scenario = {
       const manifest = await stage.startManifest({ env: { MANIFEST_REMOVE_AFTER: String(removeAfterSeconds) }, node });
       const kinds = await prepareManifest(stage, manifest, count);
       for (const heartbeats of kinds) {
-        const found = await measure(stage, manifest, heartbeats, await restOfManifest(manifest), count, kinds[0]);
-        rows.push(...found);
+        const rest = await restOfManifest(manifest);
+        // A cold start: all instances are unknown, and the first heartbeat of each changes its status.
+        await restart(manifest, rest.get);
+        rows.push(...(await measure(stage, manifest, heartbeats, rest, count)));
       }
       await stage.end(manifest);
     }
@@ -65,7 +76,7 @@ export const mixedScenario: Scenario = {
       await expectKeys(etcd.grpcTargets[0] ?? '', count);
     }
     return {
-      method: `${count} instances in ${workloads.servicesCount} services report every ${heartbeatEverySeconds} s over ${streams} streams; ${getsPerSecond} linearizable gets of one instance, ${registrationsPerSecond} re-registrations a second and ${streams} watches, one for each service; everything through all members over ${connections} connections of each kind, for ${measureMs.full / 1_000} s. Requests come at fixed times, and their latency counts from then on.${etcd ? ' etcd: keys without a lease and as many leases beside them.' : ''} A batch has ${workloads.batchSize} heartbeats.`,
+      method: `All members are killed and start again. Then ${count} instances in ${workloads.servicesCount} services report every ${heartbeatEverySeconds} s over ${streams} streams; ${getsPerSecond} linearizable gets of one instance, ${registrationsPerSecond} re-registrations a second and ${streams} watches, one for each service; everything through all members over ${connections} connections of each kind, for ${measureMs.full / 1_000} s. Requests come at fixed times, and their latency counts from then on.${etcd ? ' etcd: keys without a lease and as many leases beside them.' : ''} A batch has ${workloads.batchSize} heartbeats.`,
       columns: [
         { key: 'perSecond', title: 'requests/s' },
         { key: 'p50Ms', title: 'p50', unit: 'ms' },
@@ -73,6 +84,7 @@ export const mixedScenario: Scenario = {
         { key: 'p999Ms', title: 'p99.9', unit: 'ms' },
         { key: 'failures', title: 'failures' },
         { key: 'falseUnhealthy', title: 'false unhealthy' },
+        { key: 'notUp', title: 'not up at the end' },
         { key: 'watchesLost', title: 'watches lost' },
         { key: 'cpu', title: 'CPU of each member', unit: '% of a core' },
         { key: 'memory', title: 'memory of each member', unit: 'MiB' },
@@ -121,14 +133,12 @@ async function restOfEtcd({ grpcTargets }: System): Promise<Rest> {
   };
 }
 
-/** @param reports batches with which the fleet reports before the load begins */
 async function measure(
   stage: Stage,
   system: System,
   heartbeats: Heartbeats,
   { get, register, watches }: Rest,
   count: number,
-  reports?: Heartbeats,
 ): Promise<Row[]> {
   const { grpcTargets: targets } = system;
   const messages = count / heartbeats.perMessage;
@@ -156,7 +166,6 @@ async function measure(
       },
     ],
   };
-  if (reports) await reportTwice(stage, targets, reports, count);
   const expiredBefore = await expiries(system);
   let cpuBefore: readonly number[] = [];
   let startedMs = 0;
@@ -168,24 +177,27 @@ async function measure(
   const cpu = system.pids().map((pid, i) => ((cpuSecondsOf([pid]) - (cpuBefore[i] ?? 0)) / seconds) * 100);
   const memory = system.pids().map((pid) => residentBytesOf(pid) / 2 ** 20);
   const expired = (await expiries(system)) - expiredBefore;
-  return describe(system, heartbeats, result, { seconds: durationMs / 1_000, cpu, memory, expired });
+  return describe(system, heartbeats, result, {
+    seconds: durationMs / 1_000,
+    cpu,
+    memory,
+    expired,
+    notUp: await notUp(system),
+  });
 }
 
-/**
- * Instances become unhealthy while everything is set up. The first round makes them healthy again, and takes long. The second
- * one is short, so that no lease runs out before the load reaches it.
- */
-async function reportTwice(stage: Stage, targets: readonly string[], batch: Heartbeats, count: number): Promise<void> {
-  const requests = count / batch.perMessage;
-  const plan = { targets, request: batch.request, inFlight: 64, durationMs: 120_000, requests };
-  for (let round = 0; round < 2; round++) await stage.load({ ...plan, numbers: { first: 0, count: requests } });
+/** Instances that are not up, when the load has ended. */
+async function notUp(system: System): Promise<number> {
+  if (!('metrics' in system)) return 0;
+  const samples = samplesOf(await (system as ManifestSystem).metrics(0), 'manifest_services_total');
+  return sumOf(samples.filter(({ labels }) => labels.status !== 'up'));
 }
 
 function describe(
   system: System,
   { operation }: Heartbeats,
   result: PacedResult,
-  { seconds, cpu, memory, expired }: { seconds: number; cpu: number[]; memory: number[]; expired: number },
+  { seconds, cpu, memory, expired, notUp }: Totals,
 ): Row[] {
   return result.flows.map(
     (flow, i): Row => ({
@@ -199,6 +211,7 @@ function describe(
         p999Ms: flow.latencyMs.p999,
         failures: flow.failures,
         falseUnhealthy: i === 0 && system.name === 'manifest' ? expired : null,
+        notUp: i === 0 && system.name === 'manifest' ? notUp : null,
         watchesLost: i === 0 ? result.watchesLost : null,
         cpu: i === 0 ? each(cpu) : null,
         memory: i === 0 ? each(memory) : null,

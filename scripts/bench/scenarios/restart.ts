@@ -71,7 +71,7 @@ export async function restarts(stage: Stage, system: System): Promise<Row> {
   };
 }
 
-async function restart(system: System, request: GrpcRequest) {
+export async function restart(system: System, request: GrpcRequest) {
   const members = system.grpcTargets.map((_, i) => i);
   await Promise.all(members.map((i) => system.killMember(i)));
   const startedMs = performance.now();

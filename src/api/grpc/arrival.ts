@@ -86,8 +86,25 @@ class Arrival implements CallObserver {
         const check = adminGuard(clusterSecrets, this.#context.guard);
         check(this.#call.header('authorization'), socket.remoteAddress, ownAddress);
       }
-      this.#leave = enter(this.#context, name, Math.ceil(headBytes(this.#call.head) / bytesPerPlace), isHeartbeat);
+      this.#takePlaces(name, isHeartbeat);
     });
+  }
+
+  #takePlaces(client: string, isHeartbeat: boolean): void {
+    const { calls } = this.#context;
+    const places = Math.ceil(headBytes(this.#call.head) / bytesPerPlace);
+    if (calls.hasRoom(client, places, isHeartbeat ? calls.total : placesBesideHeartbeats(calls.total))) {
+      this.#leave = calls.take(client, places);
+      return;
+    }
+    const refusal = new RegistryError(
+      'service_unavailable',
+      `This member has few places left for calls, and ${client} has ${calls.heldBy(client)} of them. Use another member, or retry later.`,
+      { retryAfterSeconds: 1 },
+    );
+    // A stream could stay open without a place for any time.
+    if (!isHeartbeat || this.#rules.name === 'HeartbeatStream') throw refusal;
+    this.#call.overLimit = refusal;
   }
 
   checkLength(length: number): void {
@@ -116,14 +133,4 @@ class Arrival implements CallObserver {
     this.#leave();
     this.#connectionUsed();
   }
-}
-
-function enter({ calls }: CallContext, client: string, places: number, isHeartbeat: boolean): () => void {
-  const total = isHeartbeat ? calls.total : placesBesideHeartbeats(calls.total);
-  if (calls.hasRoom(client, places, total)) return calls.take(client, places);
-  throw new RegistryError(
-    'service_unavailable',
-    `This member has few places left for calls, and ${client} has ${calls.heldBy(client)} of them. Use another member, or retry later.`,
-    { retryAfterSeconds: 1 },
-  );
 }

@@ -1,4 +1,5 @@
 import { setImmediate } from 'node:timers';
+import { processBacklog } from '../../node/backlog.ts';
 import { FairQueue } from '../../node/fair-queue.ts';
 
 /** Thousands of calls can arrive in one packet. Consensus must not wait until all of them have begun. */
@@ -31,7 +32,14 @@ export class CallTurns {
       return;
     }
     this.#waitingCount++;
-    this.#waiting.push(client(), start);
+    const name = client();
+    const leave = processBacklog.enter(name);
+    this.#waiting.push(name, () => {
+      leave();
+      const hasBegun = start();
+      if (!hasBegun) processBacklog.dropped();
+      return hasBegun;
+    });
   }
 
   #nextTurn(): void {

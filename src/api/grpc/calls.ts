@@ -171,6 +171,8 @@ export function unary<Request, Response>(
       const admission = typeof rules.admission === 'function' ? rules.admission(request) : rules.admission;
       account = context.gate.enter(admission, call.client.name, call.requestBytes);
       if (rules.isWrite) account.keep(memoryOfBody(request));
+      const overLimit = call.overLimit ?? account.overLimit;
+      if (overLimit) return respond(request, { ...options, overLimit }, endOfCall);
       if (!account.hasPlace) call.once('cancelled', () => account?.abandon());
       if (rules.isTrivial?.(request)) return respond(request, options, endOfCall);
       return turnToBegin(admission, call.client.name).then(() => {

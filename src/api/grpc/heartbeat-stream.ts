@@ -1,14 +1,15 @@
 import { setImmediate } from 'node:timers';
 import { status as grpcStatus } from '@grpc/grpc-js';
+import { processBacklog } from '../../node/backlog.ts';
 import type { HeartbeatsResult, HeartbeatTarget } from '../../registry/records.ts';
+import type { ServedOptions } from '../../registry/service.ts';
 import { type ErrorDetail, toErrorDetail } from '../../wire/error-detail.ts';
-import type { Account } from '../admission.ts';
 import { memoryOfBody } from '../body-memory.ts';
 import { asRegistryError } from '../error-table.ts';
 import { parseHeartbeatBatch } from '../heartbeat-batch.ts';
 import type { HeartbeatService } from '../heartbeat-counting.ts';
 import { stopping } from '../stopping.ts';
-import { type CallContext, callOptionsOf, decoded, failure, type Undecodable } from './calls.ts';
+import { type CallContext, callOptionsOf, decoded, failure, Undecodable } from './calls.ts';
 import type { StreamingCall } from './protocol/streaming-call.ts';
 
 const name = 'HeartbeatStream';
@@ -17,8 +18,8 @@ const name = 'HeartbeatStream';
  * Short messages that wait in a stream are served together. Each would otherwise take a commit of its own, and a stream that
  * gets messages faster than entries are committed would fall behind until its instances expire.
  */
-const mostWaiting = 7;
-const shortBytes = 256;
+const mostWaiting = 255;
+const mostWaitingBytes = 16 * 1024;
 
 export interface HeartbeatsRequest {
   readonly instances: readonly HeartbeatTarget[];
@@ -42,6 +43,8 @@ export function heartbeatStream(context: CallContext, leases: HeartbeatService):
       if (isOver) return;
       isOver = true;
       context.closing.forget(endIfIdle);
+      // Messages may have waited in it.
+      if (stream.cancelled) processBacklog.dropped();
       if (stream.cancelled) context.metrics?.grpcServed(name, statusOfGone(stream));
       else if (thrown === null) {
         context.metrics?.grpcServed(name, grpcStatus.OK);
@@ -60,10 +63,9 @@ export function heartbeatStream(context: CallContext, leases: HeartbeatService):
      * @returns whether there may be another batch
      */
     const respondToNext = async (): Promise<boolean> => {
-      const request = await stream.next();
-      if (request === null || isOver) return false;
+      const requests = await stream.next(mostWaiting, mostWaitingBytes);
+      if (requests.length === 0 || isOver) return false;
       isIdle = false;
-      const requests = [request, ...stream.nextShort(mostWaiting, shortBytes)];
       const requestBytes = memoryOfBody(requests);
       for (const response of await responsesTo(context, leases, stream, requests, requestBytes)) {
         if (stream.cancelled) return false;
@@ -111,8 +113,11 @@ async function responsesTo(
   requests: readonly (HeartbeatsRequest | Undecodable)[],
   requestBytes: number,
 ): Promise<HeartbeatStreamResponse[]> {
+  const account = context.gate.enter('heartbeat', stream.client.name);
+  account.keep(requestBytes);
   // A stream has no use for its own deadline here: each batch has the registry's usual time.
-  const options = callOptionsOf(stream, Number.POSITIVE_INFINITY, context.passTokenOn);
+  const usual = callOptionsOf(stream, Number.POSITIVE_INFINITY, context.passTokenOn);
+  const options = account.overLimit ? { ...usual, overLimit: account.overLimit } : usual;
   const failed = (thrown: unknown): HeartbeatStreamResponse => {
     const error = asRegistryError(thrown);
     const { requestId = '' } = options;
@@ -129,14 +134,33 @@ async function responsesTo(
       return failed(thrown);
     }
   };
-  let account: Account | undefined;
   try {
-    account = context.gate.enter('heartbeat', stream.client.name);
-    account.keep(requestBytes);
-    return await Promise.all(requests.map(responseTo));
+    return (await renewTogether(context, requests, options)) ?? (await Promise.all(requests.map(responseTo)));
   } catch (thrown) {
     return Array(requests.length).fill(failed(thrown));
   } finally {
-    account?.close();
+    account.close();
   }
+}
+
+/**
+ * Renews the leases of several messages with one call, so that a backlog makes heartbeats cheaper.
+ * @returns `null` if a message needs a response of its own. It does no harm to renew a lease twice
+ */
+async function renewTogether(
+  { registry, limits, metrics }: CallContext,
+  requests: readonly (HeartbeatsRequest | Undecodable)[],
+  options: ServedOptions,
+): Promise<HeartbeatStreamResponse[] | null> {
+  if (requests.length === 1) return null;
+  const batches = requests.map((request) => (request instanceof Undecodable ? [] : request.instances));
+  const all = batches.flat();
+  if (batches.some(({ length }) => length === 0) || all.length > limits.heartbeatsPerRequest) return null;
+  const { renewed } = await registry.heartbeats(all, options).catch((error: unknown) => {
+    metrics?.heartbeatsServed(0, all.length);
+    throw error;
+  });
+  if (renewed < all.length) return null;
+  metrics?.heartbeatsServed(renewed, 0);
+  return batches.map(({ length }) => ({ renewed: length, failed: [] }));
 }

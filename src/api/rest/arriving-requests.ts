@@ -1,5 +1,6 @@
 import type { IncomingMessage, RequestListener, Server } from 'node:http';
 import type { Socket } from 'node:net';
+import { processBacklog } from '../../node/backlog.ts';
 import { clientOf } from '../client-address.ts';
 import { ChangingMemory, type HeldMemory } from '../held-memory.ts';
 import { receiveTurns } from '../receive-turns.ts';
@@ -22,7 +23,8 @@ export function beginInTurns(server: Server): void {
     const { socket } = request;
     arrivals.set(request, arrivalOf(request));
     receiveTurns.wait(clientOf(socket.remoteAddress ?? ''), () => {
-      if (!socket.destroyed) handle(request, response);
+      if (socket.destroyed) processBacklog.dropped();
+      else handle(request, response);
     });
   });
 }
@@ -55,13 +57,15 @@ export function parseInTurns(server: Server, memory: HeldMemory): void {
       if (isWaiting) return true;
       isWaiting = true;
       if (!packets.has(socket)) packets.set(socket, performance.now());
-      receiveTurns.wait(client, () => {
+      const proceed = () => {
         isWaiting = false;
+        if (socket.destroyed) processBacklog.dropped();
         // Node has paused it because the client does not read its responses, and resumes it later.
         if (socket._paused || socket.destroyed) return;
         isTurn = true;
         socket.resume();
-      });
+      };
+      receiveTurns.wait(client, proceed, bytes.length);
       return true;
     };
     socket.once('close', () => waiting.set(0));

@@ -1,5 +1,6 @@
 import type { Socket } from 'node:net';
 import { Readable } from 'node:stream';
+import { processBacklog } from '../../node/backlog.ts';
 import { RegistryError } from '../../registry/errors.ts';
 import type { Account, AdmissionGate, RequestKind } from '../admission.ts';
 import type { ApiOptions } from '../api-options.ts';
@@ -50,6 +51,7 @@ export class Exchange {
     const waiting = this.#memory.hold(body.length, () => socket);
     await turnToBegin(this.kind, clientOf(socket.remoteAddress ?? ''), body.length);
     waiting.release();
+    if (socket.destroyed && this.kind === 'heartbeat') processBacklog.dropped();
     if (socket.destroyed) throw new RegistryError('service_unavailable', 'The connection is closed.');
     const parsed = parseJsonBody(body);
     this.account?.keep(memoryOfBody(parsed));

@@ -116,6 +116,7 @@ export function callOptions(request: RestRequest, passTokenOn: boolean): ServedO
     client: clientOf(request.ip),
     idempotencyKey: idempotencyKeyOf(request),
     arrivedMs: request.exchange.arrivedMs,
+    overLimit: request.exchange.account?.overLimit,
     authToken: passTokenOn ? tokenForMember(request) : undefined,
   };
 }

@@ -4,6 +4,7 @@ import { limitMutations } from './limits.ts';
 import { membershipMutations } from './membership.ts';
 import { memberMutations } from './node.ts';
 import { operationMutations } from './operation.ts';
+import { overloadMutations } from './overload.ts';
 import { pythonClientMutations } from './python-client.ts';
 import { raftMutations } from './raft.ts';
 import { registryMutations } from './registry.ts';
@@ -17,6 +18,7 @@ const layers = [
   healingMutations,
   membershipMutations,
   limitMutations,
+  overloadMutations,
   registryMutations,
   storageMutations,
   typescriptClientMutations,

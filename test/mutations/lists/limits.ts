@@ -105,8 +105,8 @@ export const limitMutations: readonly Mutation[] = [
     problem: null,
     title: 'One client can take all places for open gRPC calls',
     file: 'src/api/grpc/arrival.ts',
-    search: 'if (calls.hasRoom(client, places, total)) return calls.take(client, places);',
-    replacement: 'if (calls.taken < calls.total) return calls.take(client, places);',
+    search: 'calls.hasRoom(client, places, isHeartbeat ? calls.total : placesBesideHeartbeats(calls.total))',
+    replacement: 'calls.taken < calls.total',
     caughtBy: [{ test: 'test/api/held-memory.test.ts', named: 'leaves room for calls of other clients' }],
   },
   {
@@ -362,8 +362,8 @@ export const limitMutations: readonly Mutation[] = [
     problem: null,
     title: 'A heartbeat that waits while its member stops is never answered',
     file: 'src/node/pending-calls.ts',
-    search: 'next = this.#renewers.shift()) next.fail(error);',
-    replacement: 'next = this.#renewers.shift());',
+    search: 'takeRenewers(this.#renewers)) each.fail(error);',
+    replacement: 'takeRenewers(this.#renewers)) void each;',
     caughtBy: [{ test: 'test/node/pending-heartbeats.test.ts', named: 'closing ends the heartbeats' }],
   },
   {

@@ -3,6 +3,7 @@ import { setImmediate } from 'node:timers';
 import { type ConnectionListener, type ConnectionOptions, ServerConnection } from '../../../http2/connection.ts';
 import type { RequestHead } from '../../../http2/request-head.ts';
 import type { Stream, StreamListener } from '../../../http2/stream.ts';
+import { processBacklog } from '../../../node/backlog.ts';
 import { clientOf } from '../../client-address.ts';
 import { ChangingMemory, type HeldMemory } from '../../held-memory.ts';
 import { receiveTurns } from '../../receive-turns.ts';
@@ -80,10 +81,12 @@ export class ClientConnection implements CallClient, ConnectionListener {
     if (this.socket.destroyed) return;
     this.socket.pause();
     this.#waiting.set(bytes.length);
-    receiveTurns.wait(this.name, () => {
+    const proceed = () => {
       this.#waiting.set(0);
+      if (this.socket.destroyed) processBacklog.dropped();
       this.#receiveAll(bytes);
-    });
+    };
+    receiveTurns.wait(this.name, proceed, bytes.length);
   }
 
   /** @returns how many bytes were processed */

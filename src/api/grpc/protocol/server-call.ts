@@ -58,6 +58,9 @@ const mostCopiedBytes = 4_000;
 /** Of a call that waits for its turn to begin. Under load most calls do, and their number is limited. */
 const mostUncountedBytes = 1024;
 
+/** Of an open call, without its headers and messages. */
+const bytesPerCall = 3 * 1024;
+
 /** Timers of similar length share a list in Node, which makes them cheap. */
 const timerStepMs = 16;
 const longestTimerMs = 2 ** 31 - 1;
@@ -80,6 +83,8 @@ export class ServerCall<Request = unknown> extends EventEmitter implements Strea
   request!: Request;
   /** Length of the last message that was sent. */
   responseBytes = 0;
+  /** Set by the observer for a call that begins without a place. */
+  overLimit: Error | undefined;
   #metadata: Metadata | null = null;
   #requestBytes = 0;
   /** Estimated memory of the only message, while it waits for the end of the request. */
@@ -221,12 +226,14 @@ export class ServerCall<Request = unknown> extends EventEmitter implements Strea
     this.client.countLater(this as ServerCall);
   }
 
-  /** Takes the next messages of a stream that have arrived, up to the first one that is longer than `mostBytes`. */
+  /** Takes the next messages of a stream that have arrived, as far as they have at most `mostBytes` together. */
   takeShortMessages(most: number, mostBytes: number): Request[] {
     const requests: Request[] = [];
     this.#orStatus(() => {
-      while (requests.length < most && this.#reader.hasShortMessage(mostBytes)) {
-        requests.push(this.#deserialize(this.#reader.next() as Buffer));
+      for (let leftBytes = mostBytes; requests.length < most && this.#reader.hasShortMessage(leftBytes); ) {
+        const message = this.#reader.next() as Buffer;
+        leftBytes -= message.length;
+        requests.push(this.#deserialize(message));
       }
     });
     return requests;
@@ -262,7 +269,8 @@ export class ServerCall<Request = unknown> extends EventEmitter implements Strea
     if (this.cancelled) return;
     const requestBytes = isArriving ? Math.max(this.#requestBytes, this.#decodedBytes) : 0;
     // A rejected call has no place among the open calls, which allows for the headers of the others.
-    const fieldBytes = isArriving || (this.isBlocked && !this.#hasBegun) ? headBytes(this.head) : 0;
+    const isKept = isArriving || (this.isBlocked && (!this.#hasBegun || this.overLimit));
+    const fieldBytes = isKept ? headBytes(this.head) + (this.overLimit ? bytesPerCall : 0) : 0;
     const statusBytes = this.isBlocked ? bytesOf(this.#trailers) : 0;
     const waitingBytes = this.#reader.waitingBytes + (this.#streaming?.waitingBytes ?? 0);
     this.#observer.hold(waitingBytes + requestBytes + fieldBytes + statusBytes);

@@ -99,19 +99,17 @@ export class StreamingCall<Request, Response> extends Duplex {
 
   /**
    * Reads the next message without Node's stream, which costs more than a heartbeat. Not to be combined with `read`.
-   * @returns `null` when there are no more, or the call is over
+   * Up to `mostMore` that wait behind it come with it, as far as they have at most `mostBytes` together.
+   * @returns none when there are no more, or the call is over
    */
-  next(): Promise<Request | null> {
-    return new Promise((take) => {
-      this.#take = take as (message: unknown) => void;
+  next(mostMore: number, mostBytes: number): Promise<Request[]> {
+    return new Promise((resolve) => {
+      // At once, so that decoding counts in the time of this turn.
+      this.#take = (first) =>
+        resolve(first === null ? [] : [first as Request, ...this.#call.takeShortMessages(mostMore, mostBytes)]);
       if (this.cancelled) this.#handOver(null);
       else this._read();
     });
-  }
-
-  /** After `next`: the short messages that wait behind its message. */
-  nextShort(most: number, mostBytes: number): Request[] {
-    return this.#call.takeShortMessages(most, mostBytes);
   }
 
   #handOver(message: Request | null): boolean {
