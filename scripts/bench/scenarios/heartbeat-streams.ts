@@ -9,6 +9,8 @@ import { startFleets } from './fleet.ts';
 /** More than are under way at once: no two heartbeats of one instance meet in a log entry and count as one. */
 const instances = 10_000;
 const streams = 64;
+/** wrk does not send its first request, so a measurement has to reach each instance twice. */
+const restInstances = 1_000;
 
 export const heartbeatStreamsScenario: Scenario = {
   name: 'heartbeat-streams',
@@ -17,7 +19,7 @@ export const heartbeatStreamsScenario: Scenario = {
   async run(stage): Promise<Measured> {
     const contenders = await contendersOf(stage);
     return {
-      method: `${instances.toLocaleString('en-US')} instances use ${streams} streams or REST connections, each with one message in flight. Manifest replicates and syncs every heartbeat. etcd does neither for a keep-alive, and has no batches: the ratio of a batch compares ${batchSize} heartbeats a message with one. Latencies are those of a message.`,
+      method: `${instances.toLocaleString('en-US')} instances use ${streams} streams or REST connections, each with one message in flight. Single REST heartbeats go to ${restInstances.toLocaleString('en-US')} of them. Manifest replicates and syncs every heartbeat. etcd does neither for a keep-alive, and has no batches: the ratio of a batch compares ${batchSize} heartbeats a message with one. Latencies are those of a message.`,
       columns: throughputColumns,
       ...(await compare(stage, [{ inFlight: streams, via: 'all', contenders }])),
     };
@@ -59,7 +61,8 @@ async function contendersOf(stage: Stage): Promise<Contender[]> {
       ...common,
       operation: 'REST, one a request',
       request: heartbeatRest,
-      numbers: () => ({ first: 0, count: instances }),
+      numbers: () => ({ first: 0, count: restInstances }),
+      check: (startedAt, operations) => expectHeardOf(manifest, restInstances, startedAt, operations),
     },
   ];
   if (!etcd) return own;
