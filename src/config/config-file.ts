@@ -11,7 +11,7 @@ const notAnObject =
  */
 export function parseConfig(text: string, file: string, warn: (problem: string) => void): Record<string, unknown> {
   if (text.trim() === '') throw new Error('the file is empty; write options into it, or {} for none');
-  const isJson = /^\s*[{[/]/.test(text) && !/\.ya?ml$/i.test(file);
+  const isJson = /^\s*[{[/]/.test(text) ? !/\.ya?ml$/i.test(file) : /\.json$/i.test(file) && !/^[\w-]+:\s/m.test(text);
   const content = isJson ? parseJson(text, warn) : parseYaml(text, warn);
   if (typeof content !== 'object' || content === null || Array.isArray(content)) throw new Error(notAnObject);
   return { ...content };

@@ -9,7 +9,7 @@ export interface AddressUse {
 
 /** Most addresses: a private IPv4 address or a simple name, and a port. They need no further work. */
 const ordinary =
-  /^(?:https?:\/\/)?(?:(?:10|172|192)(?:\.(?:1?[1-9]?\d|10\d|2[0-4]\d|25[0-4])){3}|(?!localhost|undefined|null|none|nil|nan|dns:|ipv[46]:)[a-z][a-z\d-]*):[1-9]\d{1,3}\/?$/;
+  /^(?:https?:\/\/)?(?:(?:10|172|192)(?:\.(?:1?[1-9]?\d|10\d|2[0-4]\d|25[0-4])){3}|(?!localhost|undefined|null|none|nil|nan|dns:|ipv[46]:)[a-z][a-z\d-]*):(?:[1-9]\d{1,3}|[1-5]\d{4})\/?$/;
 
 /** Why callers probably cannot use an address that is valid, or should not see it. No message contains a password. */
 export function addressProblems(address: string, { isRemote, isEndpoint }: AddressUse): string[] {

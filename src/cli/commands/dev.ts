@@ -20,7 +20,7 @@ import { type Colour, paint, renderTable } from '../output.ts';
 import { checkPorts } from '../ports.ts';
 import { watchStopSignals } from '../stop-signals.ts';
 import { version } from '../version.ts';
-import { checkEnvironment } from './serve.ts';
+import { memberOptionsFrom } from './serve.ts';
 
 interface DevFlags {
   readonly nodes: string;
@@ -72,7 +72,9 @@ The gRPC port of each member is its REST port + 2. Only this machine can connect
 async function dev(flags: DevFlags, io: CommandIo): Promise<void> {
   const memberCount = parseMemberCount(flags.nodes);
   const plan = planCluster(memberCount, parseBasePort(flags.basePort, memberCount), flags.data);
-  checkEnvironment(environmentOfMembers(process.env));
+  // The members write their warnings only to their log files.
+  const { inputWarnings = [] } = memberOptionsFrom({}, environmentOfMembers(process.env));
+  for (const warning of inputWarnings) io.writeError(`warning: ${warning}\n`);
   const ports = plan.flatMap(({ restPort, grpcPort, peerPort }) => [restPort, grpcPort, peerPort]);
   const options = ports.map((port) => ({ port, option: '--base-port' }));
   await checkPorts(options, '127.0.0.1');

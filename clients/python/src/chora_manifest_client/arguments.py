@@ -7,6 +7,7 @@ import re
 from typing import Any, Iterable, Mapping, Optional, Union
 
 from .errors import ValidationError
+from .suggestions import question_for
 
 _NAME = re.compile(r"[a-z0-9-]{1,64}")
 _INSTANCE_ID = re.compile(r"[a-zA-Z0-9-]{1,128}")
@@ -24,7 +25,8 @@ def service_name(value: Any, field: str = "name") -> str:
         return plain(value)
     raise ValidationError(
         "validation_error",
-        f"{field} must be 1 to 64 lowercase letters, digits and hyphens, such as 'my-service'; got {_shown(value)}.",
+        f"{field} must be 1 to 64 lowercase letters, digits and hyphens, such as 'my-service'; got {_shown(value)}."
+        + question_for(field, value),
         field=field,
         value=value,
     )
