@@ -1,4 +1,4 @@
-import { printable } from '../registry/printable.ts';
+import { printable, printableLines } from '../registry/printable.ts';
 import type { RegistrationResult } from '../registry/records.ts';
 
 /** A process registers few services, so this stays small. */
@@ -7,7 +7,7 @@ const reported = new Set<string>();
 /** Logs the registry's warnings about a registration, each once in the life of the process. */
 export function warnOnce({ name, warnings = [] }: Pick<RegistrationResult, 'name' | 'warnings'>): void {
   for (const { field, message } of warnings) {
-    warnFirst(`${field} of service "${name}": ${message}`, 'ManifestRegistrationWarning');
+    warnFirst(printable(`${field} of service "${name}": ${message}`), 'ManifestRegistrationWarning');
   }
 }
 
@@ -21,6 +21,6 @@ export function warnFirst(text: string, type: string): void {
 /** Writes to standard error, or to the console of a browser. */
 export function warn(text: string, type: string): void {
   // Bundlers for browsers add a `process` without this function.
-  if (typeof globalThis.process?.emitWarning === 'function') process.emitWarning(printable(text), type);
-  else console.warn(printable(text));
+  if (typeof globalThis.process?.emitWarning === 'function') process.emitWarning(printableLines(text), type);
+  else console.warn(printableLines(text));
 }

@@ -97,10 +97,24 @@ test.each([
   expect((await run(['list', '--url', `${url},${registry.url}`])).code).toBe(0);
 });
 
-test.each([
+const clients = [
   ['REST', () => new RestClient(registry.url)],
   ['gRPC', () => new GrpcClient(registry.grpcAddress)],
-])('the %s client reads MANIFEST_AUTH_TOKEN_FILE for each request', async (_, connect) => {
+] as const;
+
+test.each(clients)('the %s client reports the warnings of an update', async (name, connect) => {
+  vi.stubEnv('MANIFEST_AUTH_TOKEN', token);
+  const client = connect();
+  onTestFinished(() => client.close());
+  await client.register(web);
+  const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
+  const interfaces = { CLI: null, [`${name}\u001b`]: 'http://10.0.0.7:0' };
+  expect(await client.update({ name: 'web', id: 'a', interfaces })).not.toHaveProperty('warnings');
+  const text = expect.stringContaining(`interfaces.${name}\uFFFD of service "web": Nobody can connect to this port.`);
+  expect(warn).toHaveBeenCalledExactlyOnceWith(text, 'ManifestRegistrationWarning');
+});
+
+test.each(clients)('the %s client reads MANIFEST_AUTH_TOKEN_FILE for each request', async (_, connect) => {
   vi.stubEnv('MANIFEST_AUTH_TOKEN_FILE', file);
   const client = connect();
   onTestFinished(() => client.close());
@@ -109,10 +123,7 @@ test.each([
   writeFileSync(file, Buffer.from(`\uFEFF# from the vault\r\n${token}\r\nnext\r\n`, 'utf16le'));
   expect((await client.register(web)).id).toBe('a');
   rmSync(file);
-  const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
-  const REST = `http://${_.toLowerCase()}:9000`;
-  expect((await client.update({ name: 'web', id: 'a', interfaces: { REST } })).interfaces.REST).toBe(REST);
-  expect(warn).not.toHaveBeenCalled();
+  expect((await client.register(web)).id).toBe('a');
 });
 
 test('a token in quotes causes a warning', async () => {

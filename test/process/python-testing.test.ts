@@ -102,6 +102,15 @@ describe.each(['a member', 'the test registry for Python'])('%s', (kind) => {
     }
   });
 
+  test.each([
+    [{ version: 'v1.2' }, '1.2.0'],
+    [{ name: 'My_Service' }, 'my-service'],
+    [{ interfaces: { gRPC: 'fd00::7:9001' } }, '[fd00::7]:9001'],
+  ])('suggests a valid value for %j', async (change, meant) => {
+    const { body } = await send(url, { ...registration, json: { ...validRegistration, ...change } });
+    expect(body).toMatchObject({ message: expect.stringContaining(`Did you mean "${meant}"?`) });
+  });
+
   test('ignores build metadata in a range, and rejects a plus that became a space', async () => {
     await send(url, { ...registration, json: { ...validRegistration, version: '1.2.3+5' } });
     const find = (version: string) => send(url, { path: `/v1/services/billing/instances?version=${version}` });

@@ -33,7 +33,7 @@ import {
 import { fromUpdateRequest, type UpdateRequest } from '../../wire/update-messages.ts';
 import { parseHeartbeatBatch } from '../heartbeat-batch.ts';
 import { countHeartbeats } from '../heartbeat-counting.ts';
-import { warningsFor } from '../registration-warnings.ts';
+import { warningsFor, warningsForUpdate } from '../registration-warnings.ts';
 import { type CallContext, type CallRules, type UnaryCall, unary } from './calls.ts';
 import { encodedInSlices } from './encoded.ts';
 import { type HeartbeatsRequest, heartbeatStream } from './heartbeat-stream.ts';
@@ -86,9 +86,11 @@ export function registryImplementation(context: CallContext): Implementation {
     Deregister: unary<HeartbeatTarget, object>(context, write('Deregister'), (target, options) =>
       registry.deregister(target, options),
     ),
-    Update: unary<UpdateRequest, object>(context, write('Update'), async (update, options) => ({
-      instance: await registry.update(fromUpdateRequest(update), options),
-    })),
+    Update: unary<UpdateRequest, object>(context, write('Update'), async (request, options, call) => {
+      const update = fromUpdateRequest(request);
+      const client = call.client();
+      return { instance: await registry.update(update, options), warnings: warningsForUpdate(update, client) };
+    }),
     SetMaintenance: unary<MaintenanceUpdate, object>(context, write('SetMaintenance'), (update, options) =>
       registry.setMaintenance(update, options),
     ),

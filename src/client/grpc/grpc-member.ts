@@ -111,7 +111,10 @@ const method = {
   heartbeat: methodOf<unknown, HeartbeatResult>(registryServiceName, 'Heartbeat'),
   heartbeats: methodOf<{ instances: readonly unknown[] }, HeartbeatsResult>(registryServiceName, 'Heartbeats'),
   deregister: methodOf<unknown, DeregistrationResult>(registryServiceName, 'Deregister'),
-  update: methodOf<InstanceUpdate, { readonly instance: InstanceRecord }>(registryServiceName, 'Update'),
+  update: methodOf<InstanceUpdate, { readonly instance: InstanceRecord } & Pick<RegistrationResult, 'warnings'>>(
+    registryServiceName,
+    'Update',
+  ),
   setMaintenance: methodOf<MaintenanceUpdate, MaintenanceResult>(registryServiceName, 'SetMaintenance'),
   catalog: methodOf<ListServicesRequest, GetCatalogResponse>(registryServiceName, 'GetCatalog'),
   getService: methodOf<GetServiceRequest, GetServiceResponse>(registryServiceName, 'GetService'),
@@ -158,7 +161,8 @@ class GrpcMember implements Member {
   }
 
   async update(update: unknown, options: CallOptions = {}): Promise<InstanceRecord> {
-    return (await this.#call(method.update, checkUpdate(update), options)).instance;
+    const { instance, warnings = [] } = await this.#call(method.update, checkUpdate(update), options);
+    return { ...instance, ...(warnings.length > 0 && { warnings }) };
   }
 
   async setMaintenance(update: unknown, options: CallOptions = {}): Promise<MaintenanceResult> {

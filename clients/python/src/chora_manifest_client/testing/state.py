@@ -14,6 +14,7 @@ from urllib.parse import unquote, urlsplit
 
 from .. import clock
 from ..filters import text_of
+from ..suggestions import question_for
 from .versions import is_version, is_within
 
 Record = Dict[str, Any]
@@ -51,7 +52,9 @@ class Rejection(Exception):
 
 def invalid(field_name: str, problem: str, value: Any = None, code: str = "validation_error") -> Rejection:
     more = {} if value is None else {"value": value}
-    return Rejection(422 if code == "invalid_version" else 400, code, f"{field_name} {problem}.", field=field_name, **more)
+    question = "" if code == "invalid_parameter" else question_for(field_name, value)
+    message = f"{field_name} {problem}.{question}"
+    return Rejection(422 if code == "invalid_version" else 400, code, message, field=field_name, **more)
 
 
 def valid_name(value: Any, field_name: str = "name", code: str = "validation_error") -> str:
