@@ -1,6 +1,6 @@
 import { names, removeCommand } from '../node/advice-text.ts';
 import { isStandbyOrReplica, roleOf } from '../registry/member-role.ts';
-import { memberCommand, noMajority, splitAdvice, useRecover } from '../registry/next-step.ts';
+import { inviteCommand, memberCommand, noMajority, splitAdvice, useRecover } from '../registry/next-step.ts';
 import type { ClusterStatus, MemberStatus } from '../registry/service.ts';
 import { bestOf, differenceOf, renderTolerance, type View } from './member-views.ts';
 
@@ -76,7 +76,7 @@ function ofRedundancy(cluster: ClusterStatus): Verdict | null {
   const { members, failures_tolerated: tolerated } = cluster;
   const voters = members.filter(({ voter }) => voter).length;
   const state = `${voters} ${voters === 1 ? 'voter' : 'voters'}, ${renderTolerance(tolerated, voters)}`;
-  const add = `run ${memberCommand('invite')}`;
+  const add = `run ${inviteCommand(members.length)}`;
   if (lacksMajority(cluster)) {
     return ['problem', `Too few voters respond. Start the others. Only ${lastResort}.`];
   }

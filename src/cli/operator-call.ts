@@ -2,6 +2,7 @@ import { existsSync } from 'node:fs';
 import { Readable } from 'node:stream';
 import type { Command } from 'commander';
 import { adminTokenOf } from '../api/auth.ts';
+import { isForeign } from '../client/call-errors.ts';
 import { Ending } from '../client/ending.ts';
 import { failureOf, type RestRequest, read, send, textOf } from '../client/rest/requests.ts';
 import { secretFileIn } from '../config/secret-files.ts';
@@ -76,7 +77,8 @@ async function callFirst(
     } catch (error) {
       const found = error instanceof RegistryError ? error : failureOf(url, error, responseMs);
       // The usual hints would name the token for writes, and another address.
-      if (found.code === 'unauthorized') throw new CommandError(found.message, exitCodes.unauthorized, hintFor(found));
+      if (found.code === 'unauthorized' && !isForeign(found))
+        throw new CommandError(found.message, exitCodes.unauthorized, hintFor(found));
       // After an unconfirmed removal, the next member may no longer know the name.
       const isWrongName = found.code === 'not_found' && !found.details?.url && failure?.code !== 'outcome_unknown';
       if (isWrongName) throw new CommandError(found.message, exitCodes.notFound);

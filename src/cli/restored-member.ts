@@ -122,26 +122,28 @@ export class RestoredMember {
         peer: meta.membership.joined.find((each) => each.id === id)?.address,
       }));
     const chosen = this.#given.get('node-id')?.text;
+    const isOldName = all.some(({ id }) => id === chosen);
     const candidates = all
-      .filter(({ id }) => chosen === undefined || id === chosen)
+      .filter(({ id }) => !isOldName || id === chosen)
       .sort((one, other) => Number(other.id === origin?.savedBy) - Number(one.id === origin?.savedBy));
     const isHere = await Promise.all(candidates.map((each) => isOwnAddress(hostOf(each.peer ?? each.rest))));
     const place = candidates[isHere.indexOf(true)] ?? candidates[0];
     if (!place) return {};
+    const id = chosen ?? place.id;
     const oldHost = hostOf(place.peer ?? place.rest) ?? 'localhost';
     const host = isHere.includes(true) || isLoopback(oldHost) ? oldHost : (publicAddress() ?? 'localhost');
     const portFor = (name: string, old: number | undefined, fallback: number) =>
       Number(this.#given.get(name)?.text ?? old ?? fallback);
-    const restPort = portFor('rest-port', portOf(place.rest), 8_500);
+    const restPort = portFor('rest-port', portOf(place.rest), (portOf(place.peer) ?? 8_503) - 3);
     const grpcPort = portFor('grpc-port', portOf(place.grpc), restPort + 2);
     const peerPort = portFor('peer-port', portOf(place.peer), restPort + 3);
-    const stored = { 'node-id': place.id, 'rest-port': restPort, 'grpc-port': grpcPort, 'peer-port': peerPort };
+    const stored = { 'node-id': id, 'rest-port': restPort, 'grpc-port': grpcPort, 'peer-port': peerPort };
     if (this.#given.has('host') || this.#given.has('peer-host') || ['127.0.0.1', 'localhost'].includes(host))
       return stored;
     const clientHost = origin?.host ?? hostOf(place.rest) ?? host;
     // A cluster that keeps its client ports on loopback must not get a member that opens them.
     if (isLoopback(clientHost) && !isLoopback(host)) {
-      return { ...stored, 'peer-host': host, peers: `${place.id}=${addressOf(host, peerPort)}` };
+      return { ...stored, 'peer-host': host, peers: `${id}=${addressOf(host, peerPort)}` };
     }
     if (!isEveryInterface(clientHost)) return { ...stored, host };
     return {
@@ -149,7 +151,7 @@ export class RestoredMember {
       host: clientHost,
       'rest-address': `http://${addressOf(host, restPort)}`,
       'grpc-address': addressOf(host, grpcPort),
-      peers: `${place.id}=${addressOf(host, peerPort)}`,
+      peers: `${id}=${addressOf(host, peerPort)}`,
     };
   }
 
@@ -169,7 +171,7 @@ export class RestoredMember {
         `warning: the old cluster had a token, and the member does not start without it. Repeat this command with --auth-token-file, or copy the token to ${tokenFile}.`,
     ];
     return [
-      `The backup is in ${this.#dataDir}. Now start the member ${stored['node-id'] ?? 'node-1'}, which begins the new cluster:\n`,
+      `The backup is in ${this.#dataDir}. Now start the member ${stored['node-id'] ?? 'node-1'}, which begins the new cluster and serves clients on port ${stored['rest-port'] ?? 8_500}:\n`,
       `  chora-manifest serve --config ${config}\n`,
       'Then run this once for each further member, and run the command that it prints on the machine of that member:\n',
       `  chora-manifest member invite --config ${config}\n`,

@@ -16,6 +16,10 @@ export const doNotRestart = (id: string) => `Do not restart ${id}`;
 
 export const memberCommand = (words: string) => `"chora-manifest member ${words} --cluster-secret-file FILE"`;
 
+/** A member that is alone has no cluster secret before its first invitation. */
+export const inviteCommand = (members: number) =>
+  members === 1 ? '"chora-manifest member invite"' : memberCommand('invite');
+
 /** Advice for the next start of a member. It is no problem of the running cluster, and comes after all others. */
 export const peersReminder = (id: string, option: string) =>
   `No restart is needed, but add this to later starts of ${id}: ${option} (without it, ${id} begins an empty cluster if it loses its data directory).`;
@@ -73,7 +77,7 @@ function stepForProblem({ node, advice, leader, members, failures_tolerated: tol
   }
   if (tolerated > 0) return `${nothingToDo} If a member fails, the others continue.`;
   const state = voters === 2 ? 'The cluster stops if either voter fails.' : nothingToDo;
-  return `${state} To tolerate a failure, add members to this cluster until it has three voters: run ${memberCommand('invite')}.`;
+  return `${state} To tolerate a failure, add members to this cluster until it has three voters: run ${inviteCommand(members.length)}.`;
 }
 
 /** What to do about the members that do not respond, while the cluster works. */

@@ -251,3 +251,11 @@ test('does not advise starting a member that runs a cluster of its own', async (
   responses[2] = { cluster_identity: 'beef' };
   expect(await complaints()).toEqual([1, expect.stringMatching(/^node-3: problem: .* belongs to another cluster\./)]);
 });
+
+test('a reminder for the next start is a warning, and hides no problem of its member', async () => {
+  const reminder = peersReminder('node-2', '--peers node-1=10.0.0.1:8503,node-2=10.0.0.2:8503');
+  responses[1] = { advice: reminder };
+  expect(await complaints()).toEqual([0, `node-2: warning: ${reminder}`]);
+  responses[1] = { advice: `The disk of node-2 is slow. ${reminder}` };
+  expect(await complaints()).toEqual([1, expect.stringMatching(/^node-2: problem: .*: The disk of node-2 is slow\.$/)]);
+});

@@ -3,12 +3,14 @@ import { existsSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import type { Command } from 'commander';
 import { addressOf, isEveryInterface } from '../../config/addresses.ts';
+import { parseConfig } from '../../config/config-file.ts';
 import { warningsOf } from '../../config/describe-options.ts';
 import { gatherOptions } from '../../config/given-options.ts';
 import { isHostAndPort } from '../../config/option-schemas.ts';
 import { type OptionSpec, optionTable, variableOf } from '../../config/option-table.ts';
 import type { MemberOptions } from '../../config/options.ts';
 import { renderPeers } from '../../config/peers.ts';
+import { readSavedFile } from '../../config/saved-file.ts';
 import { secretFileIn } from '../../config/secret-files.ts';
 import { shellWord } from '../../registry/shell-word.ts';
 import { makeDirectory, privateUmask } from '../../storage/make-directory.ts';
@@ -138,11 +140,14 @@ async function joinAndServe(address: string, invitation: string, flags: JoinFlag
   await serve({ ...flags, config }, report, isJoining && io.isTerminal ? quietLog : undefined);
 }
 
+/** An operator can have edited the file. Its problems were reported when it was read as options. */
+const storedIn = (config: string) => parseConfig(readSavedFile(config), config, () => {}) as Record<string, unknown>;
+
 /** After the data directory was moved or copied, its options still name the old one, and the token in it. */
 function storeNewDirectory(dataDir: string, config: string): void {
   const before = gatherOptions({ flags: {}, environment: {}, configFile: config }, []).get('data-dir')?.text;
   if (before === undefined || before === dataDir) return;
-  const stored = JSON.parse(readFileSync(config, 'utf8'));
+  const stored = storedIn(config);
   if (stored['auth-token-file'] === join(before, 'auth-token')) stored['auth-token-file'] = join(dataDir, 'auth-token');
   writeSecretFile(config, [JSON.stringify({ ...stored, 'data-dir': dataDir }, null, 2)]);
 }
@@ -158,7 +163,7 @@ function storeNewAddress(flags: JoinFlags, config: string): void {
   if (address === stored) return;
   const listening = Object.entries(givenFlags(flags)).filter(([name]) => listenFlags.includes(name));
   const changed = {
-    ...JSON.parse(readFileSync(config, 'utf8')),
+    ...storedIn(config),
     ...Object.fromEntries(listening),
     peers: renderPeers(new Map([...peers, [nodeId, address]])),
   };

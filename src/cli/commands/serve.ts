@@ -30,7 +30,7 @@ export function addServeCommand(program: Command): void {
     .description(
       'Runs one member of a cluster until SIGTERM or Ctrl+C. Its log is written to standard output as JSON lines.',
     )
-    .option('--config <FILE>', `JSON file with options [${configVariable}]`)
+    .option('--config <FILE>', `JSON or YAML file with options [${configVariable}]`)
     .addOption(new Option(exitWithParentFlag).hideHelp());
   for (const spec of specs) command.addOption(flagOf(spec));
   command
