@@ -176,6 +176,11 @@ function readWith<T>(
   }
 }
 
+/** Checks the variables before `dev` starts members with them. @throws CommandError */
+export function checkEnvironment(environment: Readonly<Record<string, string | undefined>>): void {
+  memberOptionsFrom({}, environment);
+}
+
 async function start(options: MemberOptions, logger: Logger, needsDataDir: boolean): Promise<RunningMember> {
   const ports = [
     { port: options.restPort, option: '--rest-port' },
