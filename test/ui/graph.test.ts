@@ -46,7 +46,7 @@ describeInBrowser('the graph', () => {
     await using page = await openUi(registry.url, { path: '/graph' });
     await page
       .getByRole('heading', {
-        name: '6 services start in 4 steps. mail is missing. planner and reviewer depend on each other.',
+        name: '7 services start in 4 steps. mail is missing. planner and reviewer depend on each other.',
       })
       .waitFor();
     await expect.poll(() => page.locator('.sheet [data-name]').count(), patience).toBe(7);
@@ -254,7 +254,7 @@ describeInBrowser('the graph', () => {
     await register(other.url, { database: [], payments: ['database'], orders: ['payments', 'gone'], shop: ['orders'] });
     await client.deregister({ name: 'orders', id: 'orders-1' });
     await using page = await openUi(other.url, { path: '/graph' });
-    await page.getByRole('heading', { name: '3 services start in 4 steps. orders is missing.' }).waitFor();
+    await page.getByRole('heading', { name: '4 services start in 4 steps. orders is missing.' }).waitFor();
     expect(await page.locator('dt:text-is("Step 3") + dd .name').textContent()).toBe('orders');
   });
 

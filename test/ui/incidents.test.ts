@@ -31,7 +31,7 @@ describeInBrowser('an incident on all pages', () => {
     await using registry = await startWith([...billing, ...silent]);
     await registry.advance(120_000);
     await using page = await openUi(registry.url, { path: '/graph' });
-    await page.getByRole('heading', { name: 'database has no instance up.' }).waitFor();
+    await page.getByRole('heading', { name: 'database is down.' }).waitFor();
     await page.locator('.sheet path.affected[d^=M]').waitFor({ state: 'attached' });
   });
 

@@ -40,7 +40,7 @@ describeInBrowser('the overview', () => {
         services_missing: 1,
         problems_total: 2,
       });
-    await page.getByRole('heading', { name: '4 instances of 3 services; 2 need attention.' }).waitFor();
+    await page.getByRole('heading', { name: '4 instances of 3 services; 2 services need attention.' }).waitFor();
     const problems = page.locator('.problems li');
     expect(await problems.allInnerTexts()).toEqual([
       expect.stringMatching(/^billing 1 of 3 unhealthy\s+At risk: reports\. billing-3 is removed in 2 h\./),
@@ -124,7 +124,7 @@ describeInBrowser('the overview', () => {
       await client.register({ name: `service-${i}`, version: `1.${i}.0`, interfaces, ttl: patient, metadata });
     }
     await using page = await openUi(registry.url);
-    await page.getByRole('heading', { name: '30 need attention' }).waitFor();
+    await page.getByRole('heading', { name: '30 services need attention' }).waitFor();
     // The changes are another request.
     await page.locator('.change').first().waitFor();
     const pressed: string[] = [];
@@ -138,7 +138,7 @@ describeInBrowser('the overview', () => {
       'Skip to content',
       'node-1',
       '30 instances',
-      '30 need attention',
+      '30 services need attention',
       'Skip problems',
       '18 more',
       'Timeline',
@@ -166,7 +166,7 @@ describeInBrowser('the overview', () => {
     await page.getByRole('heading', { name: 'web 1.0.0, 1 instance removed without a heartbeat, 1 up' }).waitFor();
     // The removed one is still missing when another one fails.
     await registry.advance(2_940_000);
-    await page.getByText('its only instance is unhealthy, 1 instance removed without a heartbeat').waitFor();
+    await page.getByText('down: its only instance is unhealthy, 1 instance removed without a heartbeat').waitFor();
   });
 
   it('still marks services of a large registry after their failed instances are removed', async () => {
@@ -244,9 +244,9 @@ describeInBrowser('the overview', () => {
     await client.register({ name: 'web', id: 'web-1', version: '1.0.0', interfaces, ttl });
     await registry.advance(60_000);
     await using page = await openUi(registry.url);
-    await page.getByRole('heading', { name: '0 instances of 1 service; 1 needs attention.' }).waitFor();
+    await page.getByRole('heading', { name: '0 instances of 1 service; 1 service needs attention.' }).waitFor();
     expect(await page.locator('.strip a').getAttribute('title')).toBe('web: removed');
-    await page.getByRole('link', { name: '1 needs attention' }).click();
+    await page.getByRole('link', { name: '1 service needs attention' }).click();
     const row = page.locator('table.services tbody tr');
     await row.getByText('removed').waitFor();
     expect(await row.count()).toBe(1);
@@ -297,7 +297,7 @@ describeInBrowser('the overview', () => {
       for (const instance of instancesOf('billing', 1)) await registry.register(instance);
     }
     await using page = await openUi(registry.url);
-    await page.getByRole('heading', { name: '3 instances of 2 services; 1 needs attention.' }).waitFor();
+    await page.getByRole('heading', { name: '3 instances of 2 services; 1 service needs attention.' }).waitFor();
     const problem = page.locator('.problems li', { hasText: 'billing 1 instance keeps failing, 2 up' });
     await problem.getByText('At risk: web.').waitFor();
 
@@ -354,7 +354,7 @@ describeInBrowser('the overview', () => {
     expect(await names()).toEqual(['mail', 'billing']);
     // A problem that has ended keeps its place.
     await registry.heartbeat({ name: 'mail', id: 'mail-1' });
-    await page.getByRole('heading', { name: '1 needs attention' }).waitFor();
+    await page.getByRole('heading', { name: '1 service needs attention' }).waitFor();
     expect(await names()).toEqual(['mail', 'billing']);
     expect(await page.getByText('At risk').isVisible()).toBe(false);
     await page.getByRole('heading', { level: 1 }).hover();
@@ -369,7 +369,7 @@ describeInBrowser('the overview', () => {
       page.evaluate('document.activeElement.getAttribute("aria-label") ?? document.activeElement.textContent');
     await page.getByRole('link', { name: 'Changes of mail' }).focus();
     await registry.heartbeat({ name: 'mail', id: 'mail-1' });
-    await page.getByRole('heading', { name: '2 need attention' }).waitFor();
+    await page.getByRole('heading', { name: '2 services need attention' }).waitFor();
     // The row stays as long as somebody may use it.
     await expect.poll(focused).toBe('Changes of mail');
     const movePointerPast = async () => {
@@ -418,7 +418,7 @@ describeInBrowser('the overview', () => {
     ]);
     await registry.advance(30_000);
     await using page = await openUi(registry.url);
-    await page.getByRole('heading', { name: '2 need attention' }).waitFor();
+    await page.getByRole('heading', { name: '2 services need attention' }).waitFor();
     const labels = await page.locator('.strip span.warn:not([hidden])').evaluateAll((all) =>
       all.map((label) => {
         const { left, right } = label.getBoundingClientRect();
@@ -448,7 +448,7 @@ describeInBrowser('the overview', () => {
     await registry.deregister({ name: 'database', id: 'database-1' });
     await registry.advance(30_000);
     await using page = await openUi(registry.url);
-    await page.getByRole('heading', { name: '5 need attention' }).waitFor();
+    await page.getByRole('heading', { name: '5 services need attention' }).waitFor();
     await page.locator('.strip span').getByText('database', { exact: true }).waitFor();
   });
 
@@ -491,7 +491,7 @@ describeInBrowser('the overview', () => {
       });
     }
     await using page = await openUi(registry.url, { size: 'phone', theme: 'dark' });
-    await page.getByText('1 needs attention').waitFor();
+    await page.getByText('1 service needs attention').waitFor();
     expect(await page.evaluate('document.documentElement.scrollWidth')).toBe(390);
     await expectAccessible(page);
   });

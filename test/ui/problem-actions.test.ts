@@ -27,18 +27,18 @@ describeInBrowser('the action of a problem', () => {
       ...instancesOf('ledger', 2, { metadata: { environment: 'staging' } }),
     ]);
     await using page = await openUi(registry.url);
-    expect(await open(page, 'Start it', 'ledger')).toContain('wait ledger --environment production');
+    expect(await open(page, 'How to start', 'ledger')).toContain('wait ledger --environment production');
     expect((await page.locator('.problems li').allInnerTexts()).join()).toMatch(
-      /^ledger no instance up in production\s+None registered in production, 2 of 2 up in staging\.\s+Breaks billing in production\. The list covers all environments\./,
+      /^ledger down in production\s+None registered in production, 2 of 2 up in staging\.\s+Breaks billing in production\. The list covers all environments\./,
     );
     expect(await page.locator('.strip .bad').textContent()).toBe('ledger');
     await page.goto(`${registry.url}/ui/#/services/billing`);
     await page.getByRole('heading', { name: 'broken without ledger in production' }).waitFor();
     await page.goto(`${registry.url}/ui/#/services/ledger`);
-    await page.getByRole('heading', { name: 'no instance up in production' }).waitFor();
+    await page.getByRole('heading', { name: 'down in production' }).waitFor();
     await page.goto(`${registry.url}/ui/#/graph`);
     await page.locator('.startup').getByRole('link', { name: '2 of 2 up, none in production' }).waitFor();
-    expect(await page.locator('h1').textContent()).toContain('ledger has no instance up in production.');
+    expect(await page.locator('h1').textContent()).toContain('ledger is down in production.');
     await page.goto(`${registry.url}/ui/#/services`);
     const outage = page.getByRole('row', { name: 'ledger' }).getByText('none in production');
     await outage.waitFor();
@@ -67,10 +67,10 @@ describeInBrowser('the action of a problem', () => {
     await registry.advance(60_000);
     await using page = await openUi(registry.url);
     expect((await run(await open(page, 'Find out why', 'billing'))).stdout).toContain('unhealthy');
-    expect(await open(page, 'Restart it', 'mail')).toContain('chora-manifest wait mail');
-    expect(await open(page, 'Replace it', 'web')).toContain('chora-manifest watch web');
+    expect(await open(page, 'How to restart', 'mail')).toContain('chora-manifest wait mail');
+    expect(await open(page, 'How to replace', 'web')).toContain('chora-manifest watch web');
     await page.getByText('If they are in another region').waitFor();
-    const waiting = await open(page, 'Start it', 'pdf');
+    const waiting = await open(page, 'How to start', 'pdf');
     await expectAccessible(page);
     for (const instance of instancesOf('pdf', 1)) await registry.register(instance);
     await run(waiting);
@@ -85,12 +85,12 @@ describeInBrowser('the action of a problem', () => {
       await registry.deregister({ name: 'job', id });
     }
     await using page = await openUi(registry.url);
-    const drain = await open(page, 'Drain it', 'web');
+    const drain = await open(page, 'How to drain', 'web');
     await page.getByText('set MANIFEST_AUTH_TOKEN').waitFor();
     await run(drain);
     const drained = (await registry.getInstances('web')).filter(({ draining }) => draining);
     expect(drained.map(({ id }) => id)).toEqual(['web-1']);
-    await open(page, 'Drain them', 'job');
+    await open(page, 'How to drain', 'job');
     await page.getByText('chora-manifest history job').waitFor();
   });
 
@@ -105,8 +105,8 @@ describeInBrowser('the action of a problem', () => {
       for (const each of [...pay.slice(0, 1), ...instancesOf('web', 1)]) await registry.register(each);
     }
     await using page = await openUi(registry.url);
-    expect(await open(page, 'Drain it', 'pay')).toContain('chora-manifest history pay');
-    expect(await open(page, 'Drain it', 'web')).toContain('chora-manifest history web');
+    expect(await open(page, 'How to drain', 'pay')).toContain('chora-manifest history pay');
+    expect(await open(page, 'How to drain', 'web')).toContain('chora-manifest history web');
     expect(await page.getByText('Draining does not help').count()).toBe(2);
   });
 
@@ -116,7 +116,7 @@ describeInBrowser('the action of a problem', () => {
     await using registry = await startWith([...failing, ...staging.map((each) => ({ ...each, id: 'staging' }))]);
     for (let i = 0; i < 3; i++) await Promise.all(failing.map((each) => registry.register(each)));
     await using page = await openUi(registry.url);
-    expect(await open(page, 'Drain them', 'pay')).toContain('chora-manifest history pay');
+    expect(await open(page, 'How to drain', 'pay')).toContain('chora-manifest history pay');
   });
 
   it('has commands that work for an id that looks like an option', async () => {
@@ -124,7 +124,7 @@ describeInBrowser('the action of a problem', () => {
     await using registry = await startWith([...failing, ...instancesOf('web', 1)]);
     for (let i = 0; i < 3; i++) for (const each of failing) await registry.register(each);
     await using page = await openUi(registry.url);
-    await run(await open(page, 'Drain it', 'web'));
+    await run(await open(page, 'How to drain', 'web'));
     expect(await registry.getInstances('web')).toContainEqual(expect.objectContaining({ id: '-Vx9', draining: true }));
   });
 
@@ -136,6 +136,6 @@ describeInBrowser('the action of a problem', () => {
     ]);
     for (let i = 0; i < 3; i++) for (const each of failing) await registry.register(each);
     await using page = await openUi(registry.url);
-    expect(await open(page, 'Drain it', 'web')).toContain('chora-manifest history web');
+    expect(await open(page, 'How to drain', 'web')).toContain('chora-manifest history web');
   });
 });

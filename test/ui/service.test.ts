@@ -118,7 +118,10 @@ describeInBrowser('the page of a service', () => {
         const ids = await page.locator('tbody button').allTextContents();
         expect(ids).toEqual(['billing-late', 'billing-1', 'billing-2']);
         // By the clock of the registry, which is ahead.
-        await page.getByText(/^removed in [45]\d min$/).waitFor();
+        await page
+          .getByText(/^removed in [45]\d min$/)
+          .filter({ visible: true })
+          .waitFor();
         await page
           .locator('td:last-child', { hasText: /^1\d min ago$/ })
           .first()

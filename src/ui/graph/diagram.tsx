@@ -108,7 +108,7 @@ export function Diagram({ drawn, services, selected, outage, query, onPoint }: D
   );
 }
 
-const looks = ['', 'needed', 'missing', 'cycle', 'affected'] as const;
+const looks = ['', 'needed', 'missing', 'cycle', 'affected', 'down'] as const;
 
 /** Later ones are drawn above earlier ones. */
 function linesByLook(
@@ -120,7 +120,7 @@ function linesByLook(
     if (outage === null) {
       const [first, second] = [services.get(from), services.get(to)];
       if (first?.icon === 'missing') return 'missing';
-      if (first?.isDown) return 'affected';
+      if (first?.isDown) return 'down';
       // Services of one step depend on each other.
       return first?.step === second?.step ? 'cycle' : '';
     }

@@ -64,7 +64,7 @@ export function servicesOf(
       const icon = iconOfService(service, problem);
       const all = instances + (problem?.instances_expired ?? 0);
       const where = problem && isDownInProduction(problem) ? ', none in production' : '';
-      const upText = `${up} of ${all} up${where}${problem?.kind === 'flapping' ? ', keeps failing' : ''}`;
+      const upText = `${icon === 'down' ? 'down, ' : ''}${up} of ${all} up${where}${problem?.kind === 'flapping' ? ', keeps failing' : ''}`;
       const state = icon === 'unknown' ? `${instances - up} of ${instances} unknown` : upText;
       const isDown = service.status === 'unhealthy';
       return [name, { icon, state: icon === 'missing' ? icon : state, isDown, step: steps.get(name) ?? 1 }];

@@ -13,8 +13,8 @@ import { useView } from '../live/use-view.ts';
 import { Loading } from '../parts/loading.tsx';
 import { LostSince } from '../parts/lost-bar.tsx';
 import { useNaturalOrder } from '../parts/natural-order.ts';
+import { Outages } from '../parts/outages.tsx';
 import { usePointer } from '../parts/pointer.ts';
-import { isDownInProduction } from '../parts/service-icon.ts';
 import { classOfName } from '../parts/short-name.tsx';
 import { count, counted } from '../parts/time.tsx';
 import { useWholeList } from '../parts/whole-list.ts';
@@ -144,14 +144,12 @@ function isRelated(name: string, { name: selected, affected, needed }: Outage): 
 
 function Headline({ graph: { services, startup_order, cycles }, problems }: Pick<GraphProps, 'graph' | 'problems'>) {
   const missing = missingOf({ services });
-  const down = services.filter(({ status }) => status === 'unhealthy').map(({ name }) => name);
-  const downInProduction = problems.filter(isDownInProduction).map(({ service }) => service);
-  const registered = services.length - missing.length;
   const [cycle = []] = cycles;
   return (
     <h1>
       <LostSince />
-      {counted(registered, 'service')} {registered === 1 ? 'starts' : 'start'} in{' '}
+      <Outages problems={problems} linkOf={linkToSelect} />
+      {counted(services.length, 'service')} {services.length === 1 ? 'starts' : 'start'} in{' '}
       {counted(startup_order.length, 'step')}.
       {missing.length > 0 && (
         <span class="bad">
@@ -160,8 +158,6 @@ function Headline({ graph: { services, startup_order, cycles }, problems }: Pick
           {missing.length === 1 ? ' is' : ' are'} missing.
         </span>
       )}
-      <Down names={down} />
-      <Down names={downInProduction} where=" in production" />
       {cycles.length > 0 && (
         <span class="warn">
           {' '}
@@ -169,17 +165,6 @@ function Headline({ graph: { services, startup_order, cycles }, problems }: Pick
         </span>
       )}
     </h1>
-  );
-}
-
-function Down({ names, where }: { readonly names: readonly string[]; readonly where?: string }) {
-  if (names.length === 0) return null;
-  return (
-    <span class="warn">
-      {' '}
-      <Failed names={names} />
-      {names.length === 1 ? ' has' : ' have'} no instance up{where}.
-    </span>
   );
 }
 
@@ -405,7 +390,9 @@ interface StepProps extends Pick<StepsProps, 'services' | 'outage' | 'query'> {
 }
 
 function Step({ title, names: unordered, services, outage, query }: StepProps) {
-  const names = useNaturalOrder(unordered, (name) => name);
+  const byName = useNaturalOrder(unordered, (name) => name);
+  const isDown = (name: string) => services.get(name)?.icon === 'down';
+  const names = [...byName.filter(isDown), ...byName.filter((name) => !isDown(name))];
   const list = useRef<HTMLDivElement>(null);
   const isHidden = (name: string, i: number) =>
     i >= shownInStep && services.get(name)?.icon === 'up' && name !== outage?.name;

@@ -17,19 +17,22 @@ interface Action {
 /** What somebody can do about a problem. @param failing ids of the affected instances that can be drained */
 export function actionFor(problem: Problem, failing = problem.affected): Action {
   const { service, kind, instances, instances_up: up, affected_total: total } = problem;
-  const them = total === 1 ? 'it' : 'them';
   if (instances === 0 || kind === 'down') {
     // Otherwise an instance in another environment would end the wait.
     const only = isDownInProduction(problem) || problem.environments.length > 1 ? problem.environments[0] : undefined;
     const verb = (only ?? problem).instances === 0 ? 'Start' : 'Restart';
     const advice = `${verb} ${service}${only ? ` in ${only.environment}` : ''}. This command waits until an instance is up.`;
     const filter = only ? [`--environment ${only.environment}`] : [];
-    return { title: `${verb} it`, advice, commands: [command('wait', [service], ...filter, '--timeout 10m')] };
+    return {
+      title: `How to ${verb.toLowerCase()}`,
+      advice,
+      commands: [command('wait', [service], ...filter, '--timeout 10m')],
+    };
   }
   if (kind === 'expired') {
     const advice =
       'Start new instances. If they are in another region or environment, this problem stays listed for an hour. This command shows when they register.';
-    return { title: `Replace ${them}`, advice, commands: [command('watch', [service])] };
+    return { title: 'How to replace', advice, commands: [command('watch', [service])] };
   }
   // Draining helps only if clients have another instance to call. They skip an unhealthy one anyway, and its removal ends the drain.
   if (kind === 'unhealthy' || up === 0 || failing.length === 0 || total >= instances) {
@@ -42,7 +45,7 @@ export function actionFor(problem: Problem, failing = problem.affected): Action 
   }
   const advice =
     'Clients skip a drained instance while another one is up. This ends with the option --undo, or when the instance is deregistered or removed. If writes require a token, set MANIFEST_AUTH_TOKEN first.';
-  return { title: `Drain ${them}`, advice, commands: failing.map((id) => command('drain', [service, id])) };
+  return { title: 'How to drain', advice, commands: failing.map((id) => command('drain', [service, id])) };
 }
 
 /**
@@ -83,7 +86,7 @@ export function ActionCommands({ problem }: { readonly problem: Problem }) {
     <div class="problem-action">
       <p class="soft">
         {advice}
-        {title.startsWith('Drain') && total > affected.length && ' The page of the service lists the other instances.'}
+        {title === 'How to drain' && total > affected.length && ' The page of the service lists the other instances.'}
       </p>
       <pre>{program}</pre>
       <CopyButton text={program} what={`the commands for ${service}`} />

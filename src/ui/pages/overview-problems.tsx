@@ -22,7 +22,7 @@ const historyMs = 30 * 60_000;
 
 const problemIcons: Readonly<Record<ProblemKind, IconName>> = {
   missing: 'missing',
-  down: 'unhealthy',
+  down: 'down',
   unhealthy: 'unhealthy',
   expired: 'degraded',
   flapping: 'unhealthy',
@@ -200,7 +200,7 @@ function ProblemText({ problem }: { readonly problem: Problem }) {
           <a href={linkTo('services', service)}>
             <b>{service}</b>
           </a>{' '}
-          {summaryOf(problem)}
+          <span class={kind === 'down' ? 'bad' : ''}>{summaryOf(problem)}</span>
         </p>
         <Environments problem={problem} />
         <p class="soft links">
@@ -249,7 +249,7 @@ export function summaryOf({
   if (kind === 'missing') {
     return `no instances registered${expired > 0 ? `, ${count(expired)} removed without a heartbeat` : ''}`;
   }
-  if (isDownInProduction({ kind, instances_up: up })) return 'no instance up in production';
+  if (isDownInProduction({ kind, instances_up: up })) return 'down in production';
   const removed = `${counted(expired, 'instance')} removed without a heartbeat`;
   if (kind === 'expired') return `${removed}, ${count(up)} up`;
   if (kind === 'flapping') {
@@ -262,8 +262,8 @@ export function summaryOf({
     kind !== 'down'
       ? `${count(problem.affected_total)} of ${count(instances)} ${kind}`
       : instances === 1
-        ? 'its only instance is unhealthy'
-        : `none of ${count(instances)} up`;
+        ? 'down: its only instance is unhealthy'
+        : `down: none of ${count(instances)} up`;
   return expired > 0 ? `${registered}, ${removed}` : registered;
 }
 
@@ -330,7 +330,7 @@ function Outlook({ problem }: { readonly problem: Problem }) {
 
 /** How many instances were up in the last 30 minutes. Only what happened since the problem began has its colour. */
 function UpHistory({ problem }: { readonly problem: Problem }) {
-  const { up_history: history, kind, since } = problem;
+  const { up_history: history, since } = problem;
   const { instances } = (isDownInProduction(problem) && problem.environments[0]) || problem;
   const width = 112;
   const height = 16;
@@ -345,7 +345,12 @@ function UpHistory({ problem }: { readonly problem: Problem }) {
   const earlier = changes.filter(({ at }) => at < beganAt);
   const beginX = x(beganAt);
   return (
-    <svg class={`history ${kind === 'missing' ? 'bad' : 'warn'}`} width={width} height={height + 2} aria-hidden="true">
+    <svg
+      class={`history ${breaksDependents(problem) ? 'bad' : 'warn'}`}
+      width={width}
+      height={height + 2}
+      aria-hidden="true"
+    >
       <path class="earlier" d={`M${Math.min(x(first.at), beginX)} ${y(first.up)}${lineOf(earlier)}H${beginX}`} />
       <path d={`M${beginX} ${y((earlier.at(-1) ?? first).up)}${lineOf(changes.slice(earlier.length))}H${width}`} />
     </svg>

@@ -27,6 +27,7 @@ type Counts = Readonly<Record<(typeof statuses)[number], number>>;
 interface Shown extends Counts {
   readonly name: string;
   readonly title: string;
+  readonly isDown: boolean;
 }
 
 interface StripProps {
@@ -57,18 +58,18 @@ export function Strip({ overview, services }: StripProps) {
 }
 
 /** A service that has not changed is not drawn again: there can be hundreds. */
-function ServiceStrokes({ name, title, up, unknown, unhealthy, missing }: Shown) {
+function ServiceStrokes({ name, title, isDown, up, unknown, unhealthy, missing }: Shown) {
   return useMemo(() => {
-    const colour = missing > 0 ? 'bad' : unhealthy > 0 ? 'warn' : '';
+    const colour = isDown || missing > 0 ? 'bad' : unhealthy > 0 ? 'warn' : '';
     return (
       <a tabIndex={-1} href={linkTo('services', name)} title={title}>
         {partsOf({ up, unknown, unhealthy, missing }).map((part, i) => (
-          <Strokes key={i} {...part} height={20} isGrouped={false} />
+          <Strokes key={i} {...part} isDown={isDown} height={20} isGrouped={false} />
         ))}
         <span class={colour}>{name}</span>
       </a>
     );
-  }, [name, title, up, unknown, unhealthy, missing]);
+  }, [name, title, isDown, up, unknown, unhealthy, missing]);
 }
 
 /** A service with hundreds of instances needs more than one line, at least on a phone. */
@@ -85,17 +86,19 @@ function servicesOf(services: readonly ServiceSummary[], overview: Overview): Sh
   const isEachInstance = overview.instances <= maxInstancesInStrip;
   const removedFrom = new Map(overview.problems.map(({ service, instances_expired }) => [service, instances_expired]));
   const down = new Set(overview.problems.filter(isDownInProduction).map(({ service }) => service));
+  const outages = new Set(overview.problems.filter(({ kind }) => kind === 'down').map(({ service }) => service));
   const shown = services.map(({ name, instances_up: up, instances_unhealthy, instances_unknown, instances }) => {
     const missing = removedFrom.get(name) ?? 0;
     const title = `${name}: ${up} of ${instances + missing} up${down.has(name) ? noneInProduction : ''}`;
+    const isDown = outages.has(name);
     if (isEachInstance) {
       // Production can need a service that has no instance there.
       const gaps = Math.min(maxGaps, missing || Number(down.has(name) && instances_unhealthy === 0));
-      return { name, title, up, unhealthy: instances_unhealthy, unknown: instances_unknown, missing: gaps };
+      return { name, title, isDown, up, unhealthy: instances_unhealthy, unknown: instances_unknown, missing: gaps };
     }
     // A service whose failed instances are removed still has too few.
-    const state = instances_unhealthy > 0 || removedFrom.has(name) ? 'unhealthy' : up > 0 ? 'up' : 'unknown';
-    return { name, title, up: 0, unhealthy: 0, unknown: 0, missing: 0, [state]: 1 };
+    const state = isDown || instances_unhealthy > 0 || removedFrom.has(name) ? 'unhealthy' : up > 0 ? 'up' : 'unknown';
+    return { name, title, isDown, up: 0, unhealthy: 0, unknown: 0, missing: 0, [state]: 1 };
   });
   const missing = problemsOf(overview.problems.filter(({ instances }) => instances === 0)).map((gone) => {
     const removed = isEachInstance ? removedFrom.get(gone.name) : 0;
@@ -112,7 +115,15 @@ function problemsOf(problems: readonly Problem[]): Shown[] {
       const state =
         kind === 'missing' ? 'missing' : isGone ? 'removed' : `${instances_up} of ${instances + expired} up`;
       const title = `${name}: ${state}${isDownInProduction({ kind, instances_up }) ? noneInProduction : ''}`;
-      return { name, title, up: 0, unhealthy: isGone ? 0 : 1, unknown: 0, missing: isGone ? 2 : 0 };
+      return {
+        name,
+        title,
+        isDown: kind === 'down',
+        up: 0,
+        unhealthy: isGone ? 0 : 1,
+        unknown: 0,
+        missing: isGone ? 2 : 0,
+      };
     });
 }
 

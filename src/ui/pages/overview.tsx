@@ -13,6 +13,7 @@ import { Loading } from '../parts/loading.tsx';
 import { LostSince } from '../parts/lost-bar.tsx';
 import { lastContactOf, MemberName } from '../parts/member-name.tsx';
 import { NoLeader } from '../parts/no-leader.tsx';
+import { Outages } from '../parts/outages.tsx';
 import { classOfName, NamesOf } from '../parts/short-name.tsx';
 import { count, counted } from '../parts/time.tsx';
 import { WritesFail } from '../parts/writes-fail.tsx';
@@ -79,7 +80,7 @@ function Headline({ status, overview }: { readonly status: ClusterStatus; readon
       <h1 style={{ minHeight: `${heightPx.current}px` }}>
         <LostSince />
         {counted(instances, 'instance')} of {countedServices(overview)}
-        {problems > 0 && `; ${count(problems)} needed attention`}.
+        {problems > 0 && `; ${counted(problems, 'service')} needed attention`}.
       </h1>
     );
   }
@@ -87,6 +88,8 @@ function Headline({ status, overview }: { readonly status: ClusterStatus; readon
   const isComplete = writeBlockers(status).length === 0 && replacedClusters.value === 0;
   return (
     <h1 ref={headline}>
+      {/* Without a leader, the state of the services is old. */}
+      {hasLeader.value && <Outages problems={overview.problems} />}
       <ClusterState status={status} /> <LostSince />
       {unknown > 0 ? (
         <>
@@ -104,8 +107,7 @@ function Headline({ status, overview }: { readonly status: ClusterStatus; readon
         <>
           ;{' '}
           <a class="warn short" href={linkTo('services', null, { status: 'attention' })}>
-            {unknown > 0 ? counted(problems, 'service') : count(problems)}{' '}
-            {!hasLeader.value ? 'needed' : problems === 1 ? 'needs' : 'need'} attention
+            {counted(problems, 'service')} {!hasLeader.value ? 'needed' : problems === 1 ? 'needs' : 'need'} attention
           </a>
         </>
       )}

@@ -153,6 +153,10 @@ function Row({ service, instance, nextRemovalAt, isFailing, hasEnvironment, hasW
   const { id, status, draining, version, interfaces, metadata, registered_at } = instance;
   const address = addressOf(interfaces) ?? Object.values(interfaces)[0];
   const toggle = () => replaceRoute(linkTo('services', service, { instance: isOpen ? undefined : id }));
+  // Only the registry knows how long leases stood still, and it says so only for the worst problems.
+  const removal = status === 'unhealthy' && hasLeader.value && nextRemovalAt !== null && (
+    <Removal instance={instance} nextRemovalAt={nextRemovalAt} />
+  );
   return (
     <tr class={isRemoved ? 'removed' : ''}>
       <td>
@@ -177,15 +181,10 @@ function Row({ service, instance, nextRemovalAt, isFailing, hasEnvironment, hasW
       <td class="number wide soft registered">
         <Since time={registered_at} suffix=" ago" />
       </td>
-      <td class="wide remaining">
-        <Lease instance={instance} nextRemovalAt={nextRemovalAt} />
-      </td>
+      <td class="wide remaining">{removal || <Lease instance={instance} nextRemovalAt={nextRemovalAt} />}</td>
       <td class="number">
-        {isFailing && status === 'up' ? (
-          <span class="warn">keeps failing</span>
-        ) : (
-          <Heartbeat instance={instance} nextRemovalAt={nextRemovalAt} />
-        )}
+        {isFailing && status === 'up' ? <span class="warn">keeps failing</span> : <Heartbeat instance={instance} />}
+        {removal && <div class="without-lease">{removal}</div>}
       </td>
     </tr>
   );
@@ -203,19 +202,19 @@ function used({ instance, nextRemovalAt }: LeaseProps): number {
   return usedSeconds(instance, atMs + clockOffsetMs.value, nextRemovalAt);
 }
 
-function Heartbeat({ instance, nextRemovalAt }: LeaseProps) {
-  const { status, last_heartbeat, ttl } = instance;
+function Heartbeat({ instance: { status, last_heartbeat } }: Pick<LeaseProps, 'instance'>) {
   // Without a connection, the headline says how old the page is.
   const atMs = isLost.value ? shownAtMs.value : nowMs.value;
   const age = Math.max(0, (atMs + clockOffsetMs.value - Date.parse(last_heartbeat)) / 1_000);
-  // Only the registry knows how long leases stood still, and it says so only for the worst problems.
-  const isRemovedNext = status === 'unhealthy' && hasLeader.value && nextRemovalAt !== null;
-  const leftSeconds = ttl.remove_after - used({ instance, nextRemovalAt });
   return (
-    <time dateTime={last_heartbeat} title={exactTime(last_heartbeat)}>
-      {isRemovedNext ? <span class="warn">removed {inSeconds(leftSeconds)}</span> : `${duration(age)} ago`}
+    <time class={status === 'unhealthy' ? 'warn' : ''} dateTime={last_heartbeat} title={exactTime(last_heartbeat)}>
+      {`${duration(age)} ago`}
     </time>
   );
+}
+
+function Removal(props: LeaseProps) {
+  return <span class="warn">removed {inSeconds(props.instance.ttl.remove_after - used(props))}</span>;
 }
 
 /** The time since the last heartbeat, from 0 to the removal of the instance. */

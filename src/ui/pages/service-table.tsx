@@ -55,14 +55,14 @@ const columns: Readonly<Record<string, Column>> = {
     class: 'number',
     // As the cells show it: shares, which are below 1, and then numbers.
     key: ({ instances, instances_up: up }, removed) => (up === instances + removed ? up : up / (instances + removed)),
-    show: ({ instances, instances_up, instances_unhealthy, instances_unknown }, { removed }) =>
+    show: ({ instances, instances_up, instances_unhealthy, instances_unknown }, { removed, icon }) =>
       instances_up === instances + removed ? (
         count(instances)
       ) : instances_unknown === instances + removed ? (
         // After a restart of the cluster, clients still call them. "0 of 3" would look like an outage.
         <span class="soft">unknown</span>
       ) : (
-        <span class={instances_unhealthy + removed > 0 ? 'warn' : 'soft'}>
+        <span class={icon === 'down' ? 'bad' : instances_unhealthy + removed > 0 ? 'warn' : 'soft'}>
           {count(instances_up)} of {count(instances + removed)}
         </span>
       ),
@@ -71,7 +71,7 @@ const columns: Readonly<Record<string, Column>> = {
     title: 'Instances',
     key: ({ instances }) => instances,
     isDescendingFirst: true,
-    show: (service, { maxStrokes, removed, hidesOutage }) => {
+    show: (service, { maxStrokes, removed, hidesOutage, icon }) => {
       if (hidesOutage) return <span class="bad">none in production</span>;
       const { instances, instances_up, instances_unhealthy, instances_unknown, instances_draining } = service;
       const unhealthy = Math.min(maxStrokes, instances_unhealthy);
@@ -80,7 +80,7 @@ const columns: Readonly<Record<string, Column>> = {
       const up = Math.min(maxStrokes - unhealthy - missing - unknown, instances_up);
       return (
         <span class="drawn">
-          <Strokes up={up} unhealthy={unhealthy} unknown={unknown} missing={missing} />
+          <Strokes up={up} unhealthy={unhealthy} unknown={unknown} missing={missing} isDown={icon === 'down'} />
           {instances + removed > maxStrokes && '…'}
           {instances_draining > 0 && (
             <span class="soft">
@@ -187,13 +187,21 @@ function nameOf(row: Row): string {
   return 'service' in row ? row.service : row.name;
 }
 
+/** Services that are down or have no instances come first, the worst first. */
+function withOutagesFirst(rows: readonly Row[], problems: TableProps['problems']): readonly Row[] {
+  const outages = [...problems.values()].filter(({ kind, instances }) => kind === 'down' || instances === 0);
+  const ranks = new Map(outages.map(({ service }, rank) => [service, rank]));
+  const rankOf = (row: Row) => ranks.get(nameOf(row)) ?? ranks.size;
+  return rows.toSorted((one, other) => rankOf(one) - rankOf(other));
+}
+
 interface TableProps {
   readonly services: readonly ServiceSummary[];
   /** The filters and the sorting. With others, the rows move also while the pointer is on one. */
   readonly shown: string;
-  /** Services without instances. They come first. */
+  /** Services without instances. They come before the sorted ones. */
   readonly gone: readonly Problem[];
-  /** By service. */
+  /** By service, the worst first. */
   readonly problems: ReadonlyMap<string, Problem>;
   readonly query: Route['query'];
 }
@@ -208,7 +216,8 @@ export function ServiceTable({ services, shown, gone, problems, query }: TablePr
   const byName = useNaturalOrder(services, ({ name }) => name);
   const sorted = useMemo<readonly Row[]>(() => {
     const registered = byName.map((service) => withLostDependents(service, problems.get(service.name)));
-    return [...gone, ...inOrder(registered, problems, query.sort)];
+    const all = [...gone, ...inOrder(registered, problems, query.sort)];
+    return orderOf(query.sort).name === 'name' ? withOutagesFirst(all, problems) : all;
   }, [gone, byName, problems, query.sort]);
   const [rows, events, removed] = useHeldOrder(sorted, nameOf, shown);
   const names = useMemo(() => rows.map(nameOf), [rows]);
@@ -300,7 +309,10 @@ interface ServiceCellsProps {
 /** A service that has not changed is not drawn again. */
 function ServiceCells({ service, maxStrokes, problem, environment }: ServiceCellsProps) {
   const removed = problem?.instances_expired ?? 0;
-  const icon = iconOfService(service, problem);
+  // Its instances in another environment are not part of an outage in production.
+  const isSpared =
+    problem !== undefined && isDownInProduction(problem) && (environment ?? 'production') !== 'production';
+  const icon = iconOfService(service, isSpared ? undefined : problem);
   const strokes = strokesOf(service, removed, maxStrokes);
   // The sum of all environments looks like the loss of one replica, or like no problem.
   const hidesOutage = !environment && problem !== undefined && isDownInProduction(problem);

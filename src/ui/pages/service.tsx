@@ -149,8 +149,8 @@ function Headline({ summary, instances, problem, problems, graph }: HeadlineProp
         {versions.length > 2 ? `${versions.slice(0, 2).join(', ')} and others` : versions.join(' and ')},{' '}
       </span>
       {/* The instances that are left can all be up, although others have failed. */}
-      {problem && (problem.instances_expired > 0 || problem.kind === 'flapping' || isDownInProduction(problem)) ? (
-        <span class="warn">{summaryOf(problem)}</span>
+      {problem && (problem.instances_expired > 0 || problem.kind === 'flapping' || problem.kind === 'down') ? (
+        <span class={problem.kind === 'down' ? 'bad' : 'warn'}>{summaryOf(problem)}</span>
       ) : (
         <Up summary={summary} />
       )}
@@ -319,7 +319,10 @@ function Related({ title, services, children }: RelatedProps) {
         {services.slice(0, services.length - hidden).map((service) => (
           <li key={service.name}>
             <Icon name={iconOfService(service, problemOf(service.name))} />
-            <a class={service.status === 'missing' ? 'bad' : ''} href={linkTo('services', service.name)}>
+            <a
+              class={service.status === 'missing' || service.status === 'unhealthy' ? 'bad' : ''}
+              href={linkTo('services', service.name)}
+            >
               {service.name}
             </a>
           </li>

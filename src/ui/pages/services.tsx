@@ -10,6 +10,7 @@ import { countedServices, numberOfServices } from '../parts/counted-services.ts'
 import { Loading } from '../parts/loading.tsx';
 import { LostSince } from '../parts/lost-bar.tsx';
 import { compareNaturally } from '../parts/natural-order.ts';
+import { Outages } from '../parts/outages.tsx';
 import { count, counted } from '../parts/time.tsx';
 import { Choice, environments, NameFilter, TextFilter, Tools } from '../parts/tools.tsx';
 import { linkTo, type Route, replaceRoute, unknownParameters } from '../route.ts';
@@ -199,6 +200,7 @@ function Headline({ overview }: { readonly overview: Overview }) {
   return (
     <h1>
       <LostSince />
+      <Outages problems={overview.problems} />
       <span class={isFine ? 'soft' : ''}>
         {countedServices(overview)}, {counted(instances, 'instance')};{' '}
       </span>

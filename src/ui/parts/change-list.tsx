@@ -5,7 +5,7 @@ import type { ShownView } from '../live/use-view.ts';
 import { ChangeRow, type ChangeRowProps } from './change-row.tsx';
 import { usePointer } from './pointer.ts';
 import { Skippable } from './skippable.tsx';
-import { isLongAgo } from './time.tsx';
+import { isLongAgo, timeZone } from './time.tsx';
 
 /** To click "Paused", the pointer leaves the list, which resumes it. The click does not pause it again. */
 const resumedMs = 1_000;
@@ -59,6 +59,7 @@ export function ChangeList({ view, limit, isLive = true, selected, children, foo
     <section>
       <div class="heading">
         <h2>Changes</h2>
+        <span class="soft">Times in {timeZone()}</span>
         {children}
         {isLive && (
           <button type="button" class="action" onClick={toggle}>

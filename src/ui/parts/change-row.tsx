@@ -55,7 +55,8 @@ export function ChangeRow({ change, service, isNew = false, isSelected = false, 
         aria-current={isSelected || undefined}
         title={`Revision ${revision}`}
       >
-        <span class="spoken">Revision </span>…{String(revision).slice(-shortDigits)}
+        <span class="spoken">Revision </span>
+        <span aria-hidden="true">rev </span>…{String(revision).slice(-shortDigits)}
       </a>
     </li>
   );

@@ -10,6 +10,8 @@ const warning = { path: 'M6 2 10.5 10H1.5z', colour: 'warn', isFilled: true } as
 /** Each state and each kind of change has a shape as well as a colour. */
 const shapes = {
   up: { path: 'M6 3a3 3 0 1 0 .1 0z', colour: 'live', isFilled: true },
+  // A stop sign with a bar: the service has instances, and none can be called.
+  down: { path: 'M3.5 0h5L12 3.5v5L8.5 12h-5L0 8.5v-5zM2.5 5v2h7V5z', colour: 'bad', isFilled: true },
   unhealthy: warning,
   // A service that has lost some of its instances. The cross would say that none is left to call.
   degraded: warning,

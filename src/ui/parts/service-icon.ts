@@ -13,8 +13,9 @@ export function iconOfService(
   problem: Pick<Problem, 'kind'> | undefined,
 ): IconName {
   if (status === 'missing') return 'missing';
+  if (status === 'unhealthy' || problem?.kind === 'down') return 'down';
   if (problem?.kind === 'expired') return 'degraded';
-  if (instances_unhealthy > 0 || problem?.kind === 'flapping' || problem?.kind === 'down') return 'unhealthy';
+  if (instances_unhealthy > 0 || problem?.kind === 'flapping') return 'unhealthy';
   return instances_up < instances ? 'unknown' : 'up';
 }
 

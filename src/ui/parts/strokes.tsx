@@ -7,6 +7,8 @@ interface StrokesProps {
   readonly unknown?: number;
   /** Dashed gaps. */
   readonly missing?: number;
+  /** No instance is left to call. */
+  readonly isDown?: boolean;
   readonly height?: number;
   /** In fives, so that they can be counted. */
   readonly isGrouped?: boolean;
@@ -16,7 +18,8 @@ interface StrokesProps {
  * One stroke for each instance. Up is a full stroke, unhealthy is shifted down by half its height, and of unknown only the
  * two ends are there. The text beside it gives the numbers to screen readers.
  */
-export function Strokes({ up, unhealthy = 0, unknown = 0, missing = 0, height = 12, isGrouped = true }: StrokesProps) {
+export function Strokes({ up, unhealthy = 0, unknown = 0, missing = 0, ...look }: StrokesProps) {
+  const { isDown = false, height = 12, isGrouped = true } = look;
   const paths = { up: '', unhealthy: '', unknown: '', missing: '' };
   const statuses: readonly (readonly [keyof typeof paths, number])[] = [
     ['up', up],
@@ -35,7 +38,7 @@ export function Strokes({ up, unhealthy = 0, unknown = 0, missing = 0, height = 
     }
   }
   return (
-    <svg class="strokes" width={Math.max(2, x - 2)} height={height} aria-hidden="true">
+    <svg class={isDown ? 'strokes down' : 'strokes'} width={Math.max(2, x - 2)} height={height} aria-hidden="true">
       {statuses.map(([status]) => paths[status] && <path key={status} class={status} d={paths[status]} />)}
     </svg>
   );

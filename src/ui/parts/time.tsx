@@ -51,7 +51,7 @@ export function Since({ time, suffix = '' }: { readonly time: string; readonly s
   );
 }
 
-const exactFormat = new Intl.DateTimeFormat(undefined, { dateStyle: 'short', timeStyle: 'medium' });
+const exactFormat = new Intl.DateTimeFormat(undefined, { dateStyle: 'short', timeStyle: 'long' });
 
 export function exactTime(time: string): string {
   return exactFormat.format(new Date(time));
@@ -76,6 +76,13 @@ const timeFormat = new Intl.DateTimeFormat(undefined, {
   minute: '2-digit',
   second: '2-digit',
 });
+
+const zoneFormat = new Intl.DateTimeFormat(undefined, { timeZoneName: 'short' });
+
+/** The time zone of the browser, such as `UTC` or `GMT+2`. */
+export function timeZone(): string {
+  return zoneFormat.formatToParts(hour.value * hourMs).find(({ type }) => type === 'timeZoneName')?.value ?? '';
+}
 
 /** So long that the time of day is not enough. */
 export function isLongAgo(time: string): boolean {

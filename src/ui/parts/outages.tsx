@@ -1,0 +1,41 @@
+import { Fragment } from 'preact';
+import type { Problem } from '../../registry/overview.ts';
+import { hasLeader } from '../live/freshness.ts';
+import { linkTo } from '../route.ts';
+import { isDownInProduction } from './service-icon.ts';
+import { classOfName } from './short-name.tsx';
+import { count } from './time.tsx';
+
+/** A headline has room for two names. */
+const maxNames = 2;
+
+interface OutagesProps {
+  readonly problems: readonly Problem[];
+  /** The link of a service. By default, to its page. */
+  readonly linkOf?: (name: string) => string;
+}
+
+/** The beginning of a headline: the services that are down. */
+export function Outages({ problems, linkOf = (name) => linkTo('services', name) }: OutagesProps) {
+  const down = problems.filter(({ kind }) => kind === 'down');
+  if (down.length === 0) return null;
+  const isOne = down.length === 1;
+  const verb = hasLeader.value ? (isOne ? 'is' : 'are') : isOne ? 'was' : 'were';
+  return (
+    <span class="bad">
+      {down.length > maxNames ? (
+        <a href={linkTo('services', null, { status: 'attention' })}>{count(down.length)} services</a>
+      ) : (
+        down.map(({ service }, i) => (
+          <Fragment key={service}>
+            {i > 0 && ' and '}
+            <a class={classOfName(service)} href={linkOf(service)}>
+              {service}
+            </a>
+          </Fragment>
+        ))
+      )}
+      {` ${verb} down${down.every(isDownInProduction) ? ' in production' : ''}. `}
+    </span>
+  );
+}
