@@ -32,7 +32,7 @@ describeInBrowser('an incident on all pages', () => {
     await registry.advance(120_000);
     await using page = await openUi(registry.url, { path: '/graph' });
     await page.getByRole('heading', { name: 'database is down.' }).waitFor();
-    await page.locator('.sheet path.affected[d^=M]').waitFor({ state: 'attached' });
+    await page.locator('.sheet path.down[d^=M]').waitFor({ state: 'attached' });
   });
 
   it('says that a needed service has crashed, and not only that it is missing', async () => {
@@ -151,8 +151,8 @@ describeInBrowser('an incident on all pages', () => {
     ]);
     await registry.advance(60_000);
     await using page = await openUi(registry.url, { path: '/services?environment=production' });
-    await page.getByRole('row', { name: /^unhealthy pay 0 of 1 / }).waitFor();
-    await page.getByRole('link', { name: 'pay' }).click();
+    await page.getByRole('row', { name: /^down pay 0 of 1 / }).waitFor();
+    await page.locator('tbody').getByRole('link', { name: 'pay' }).click();
     await page.getByRole('row', { name: /^unhealthy pay-1 .*production/ }).waitFor();
     await page.goBack();
     await registry.advance(600_000);
@@ -220,7 +220,7 @@ describeInBrowser('an incident on all pages', () => {
     await expect.poll(names, { timeout: 20_000 }).toEqual(['shop-db']);
     await page.getByText('1 service', { exact: true }).waitFor();
     await page.goto(`${registry.url}/ui/#/services?name=shop`);
-    await expect.poll(names, { timeout: 20_000 }).toEqual(['shop-mail', 'shop-db', 'shop-web']);
+    await expect.poll(names, { timeout: 20_000 }).toEqual(['shop-db', 'shop-mail', 'shop-web']);
   });
 
   it('labels a large service where its failed instance is', async () => {

@@ -419,7 +419,7 @@ describeInBrowser('the overview', () => {
     await registry.advance(30_000);
     await using page = await openUi(registry.url);
     await page.getByRole('heading', { name: '2 services need attention' }).waitFor();
-    const labels = await page.locator('.strip span.warn:not([hidden])').evaluateAll((all) =>
+    const labels = await page.locator('.strip span.bad:not([hidden])').evaluateAll((all) =>
       all.map((label) => {
         const { left, right } = label.getBoundingClientRect();
         return { name: label.textContent, left, right };

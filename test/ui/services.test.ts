@@ -463,6 +463,6 @@ describeInBrowser('the services page', () => {
     await page.getByRole('heading', { name: '1 service needs attention' }).waitFor();
     expect(await page.getByText('No matching services').count()).toBe(0);
     release();
-    await page.getByRole('link', { name: 'web' }).waitFor();
+    await page.locator('tbody').getByRole('link', { name: 'web' }).waitFor();
   });
 });

@@ -8,6 +8,7 @@ import { nowMs } from '../live/clock.ts';
 import { connection, isLost, respondingUrl } from '../live/freshness.ts';
 import { isOffline } from '../live/network.ts';
 import { useView } from '../live/use-view.ts';
+import { hasProblem } from '../parts/cluster-attention.tsx';
 import { Commands } from '../parts/commands.tsx';
 import { isRemoved, isWaiting } from '../parts/election.ts';
 import { Loading } from '../parts/loading.tsx';
@@ -163,7 +164,7 @@ function Headline({ status }: { readonly status: ClusterStatus }) {
       {counted(members.length, 'member')},{' '}
       {isWaiting(status) ? <span class="warn">{node} is waiting.</span> : `leader ${leader}, ${tolerates}`}{' '}
       {since !== null && <Elected since={since} />}
-      {status.advice !== null && silent.length === 0 && !isWaiting(status) && !isLost.value && (
+      {hasProblem(status) && silent.length === 0 && !isWaiting(status) && !isLost.value && (
         <span class="warn"> Needs attention.</span>
       )}
     </h1>

@@ -7,6 +7,7 @@ import type { ClusterStatus } from '../../registry/service.ts';
 import { nowMs } from '../live/clock.ts';
 import { hasLeader, isLost, leaderlessSinceMs } from '../live/freshness.ts';
 import { replacedClusters } from '../live/use-view.ts';
+import { hasProblem } from '../parts/cluster-attention.tsx';
 import { isElecting } from '../parts/election.ts';
 import { useHeldOrder } from '../parts/held-order.ts';
 import { Icon, type IconName } from '../parts/icon.tsx';
@@ -37,7 +38,7 @@ interface ProblemsProps {
 export function Problems({ status, overview }: ProblemsProps) {
   const { problems, problems_total: total, instances, instances_unknown: unknown } = overview;
   const silent = status.members.filter(({ reachable }) => !reachable).map(({ id }) => id);
-  const hasClusterProblem = status.advice !== null || silent.length > 0;
+  const hasClusterProblem = hasProblem(status) || silent.length > 0;
   const causes = [
     ...(hasClusterProblem && !isLost.value ? [<Advice key="cluster" status={status} />] : []),
     ...(replacedClusters.value > 0 ? [<NewCluster key="new cluster" />] : []),
@@ -64,7 +65,7 @@ export function Problems({ status, overview }: ProblemsProps) {
       </div>
       {/* Screen readers announce it when it changes. The list has countdowns, and the headline changes with each registration. */}
       <p class="spoken" role="status">
-        {status.advice !== null && 'The cluster needs attention. '}
+        {hasProblem(status) && 'The cluster needs attention. '}
         {replacedClusters.value > 0 && 'A new cluster has begun. '}
         {silent.length > 0 && `Not reachable: ${silent.join(', ')}. `}
         {total > 0

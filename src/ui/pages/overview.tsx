@@ -7,7 +7,7 @@ import type { Page } from '../app.tsx';
 import { hasLeader, isLost } from '../live/freshness.ts';
 import { replacedClusters, useView } from '../live/use-view.ts';
 import { ChangeList } from '../parts/change-list.tsx';
-import { ClusterAttention, hasAdvice } from '../parts/cluster-attention.tsx';
+import { ClusterAttention, hasAdvice, hasProblem } from '../parts/cluster-attention.tsx';
 import { countedServices } from '../parts/counted-services.ts';
 import { Loading } from '../parts/loading.tsx';
 import { LostSince } from '../parts/lost-bar.tsx';
@@ -63,8 +63,9 @@ const Overview: Page = () => {
 export default Overview;
 
 /** Otherwise the cluster needs attention first. */
-function canRegister({ advice, leader, members }: ClusterStatus): boolean {
-  return !isLost.value && advice === null && leader !== null && members.every(({ reachable }) => reachable);
+function canRegister(status: ClusterStatus): boolean {
+  const { leader, members } = status;
+  return !isLost.value && !hasProblem(status) && leader !== null && members.every(({ reachable }) => reachable);
 }
 
 function Headline({ status, overview }: { readonly status: ClusterStatus; readonly overview: OverviewValue }) {
