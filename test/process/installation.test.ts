@@ -13,11 +13,10 @@ import { projectDirectory } from './python.ts';
 import { call, registration } from './rest.ts';
 import { waitFor } from './wait-for.ts';
 
-const documentation = readFileSync(join(projectDirectory, 'docs/operations.md'), 'utf8');
+const read = (page: string) => readFileSync(join(projectDirectory, 'docs', page), 'utf8');
 
-function blocksOf(heading: string, language: string): string[] {
-  const section = documentation.split('\n## ').find((text) => text.startsWith(heading)) ?? '';
-  return [...section.matchAll(/^```(\w+)\n(.*?)^```$/gms)].flatMap(([, kind, code = '']) =>
+function blocksOf(page: string, language: string): string[] {
+  return [...read(page).matchAll(/^```(\w+)\n(.*?)^```$/gms)].flatMap(([, kind, code = '']) =>
     kind === language ? code : [],
   );
 }
@@ -48,7 +47,7 @@ beforeAll(() => {
 });
 afterAll(() => rmSync(root, { recursive: true }));
 
-const [unit = ''] = blocksOf('Install on Linux', 'ini');
+const [unit = ''] = blocksOf('linux.md', 'ini');
 
 test.skipIf(spawnSync('systemd-analyze', ['--version']).status !== 0)(
   'systemd accepts the unit (needs systemd)',
@@ -62,9 +61,9 @@ test.skipIf(spawnSync('systemd-analyze', ['--version']).status !== 0)(
 );
 
 test('the installation on Linux starts a member that saves backups and stops cleanly', async () => {
-  const [prepare, createSecrets, start, check] = blocksOf('Install on Linux', 'sh');
+  const [prepare, createSecrets, start, check] = blocksOf('linux.md', 'sh');
   await run(`${prepare}${createSecrets}`);
-  writeFileSync(local('/etc/manifest/manifest.json'), local(blocksOf('Install on Linux', 'json')[0]));
+  writeFileSync(local('/etc/manifest/manifest.json'), local(blocksOf('linux.md', 'json')[0]));
   await run(start);
   const [rest, grpc, peer] = await freePorts(3);
   const env = {
@@ -127,15 +126,15 @@ test('a member that joined with an invitation rejoins with an empty data directo
   const stop = await start(1, `${invitation.trim()} ${portOptions(1)} --data-dir ${data} --rejoin true`);
   await stop();
 
-  await run(blocksOf('Add a member', 'sh').find((block) => block.includes('systemctl')));
-  await run(blocksOf('A member lost its data directory', 'sh').find((block) => block.includes('systemctl restart')));
+  await run(blocksOf('members.md', 'sh').find((block) => block.includes('systemctl')));
+  await run(blocksOf('members.md', 'sh').find((block) => block.includes('systemctl restart')));
   rmSync(data, { recursive: true });
   await start(1, `chora-manifest serve --config ${config}`);
 });
 
 // Only Linux has more than one loopback address by default.
 test.runIf(process.platform === 'linux')('the pods of the StatefulSet follow each other to new addresses', async () => {
-  await run(blocksOf('Install on Kubernetes', 'sh')[0]);
+  await run(blocksOf('kubernetes.md', 'sh')[0]);
   const resources = parseAllDocuments(readFileSync(join(projectDirectory, 'docs/kubernetes.yaml'), 'utf8'));
   const { metadata, spec } = resources.map((resource) => resource.toJS()).find(({ kind }) => kind === 'StatefulSet');
   const [container] = spec.template.spec.containers;
@@ -194,8 +193,8 @@ test.runIf(process.platform === 'linux')('the pods of the StatefulSet follow eac
 });
 
 test('the backup volume of a pod holds the backups of two clusters, as after a restore', () => {
-  const [, backupMb] = /^\| 100,000 \|.* (\d+) MB \|$/m.exec(documentation) ?? [];
-  const [, kept] = /keeps the last (\d+)/.exec(documentation) ?? [];
+  const [, backupMb] = /^\| 100,000 \|.* (\d+) MB \|$/m.exec(read('sizing.md')) ?? [];
+  const [, kept] = /keeps the last (\d+)/.exec(read('backup.md')) ?? [];
   const manifests = readFileSync(join(projectDirectory, 'docs/kubernetes.yaml'), 'utf8');
   const [, volumeGi] = /metadata: \{ name: backups \}.*?storage: (\d+)Gi/s.exec(manifests) ?? [];
   // A new backup is saved before the oldest one is deleted.
