@@ -2,9 +2,13 @@ import { completeLimits } from '../../src/api/api-options.ts';
 import { maxMissing } from '../../src/registry/dependencies.ts';
 import { maxWeight } from '../../src/registry/maintenance.ts';
 import { defaultRegistryLimits } from '../../src/registry/memories.ts';
-import { maxLimit, maxServices } from '../../src/registry/queries.ts';
-import { maxDescriptionCharacters } from '../../src/registry/registration-schemas.ts';
-import { maxRecordBytes } from '../../src/registry/validation.ts';
+import { maxLimit, maxMetadataConditions, maxServices, maxTags } from '../../src/registry/queries.ts';
+import {
+  maxDescriptionCharacters,
+  maxIdCharacters,
+  maxNameCharacters,
+} from '../../src/registry/registration-schemas.ts';
+import { maxIndexedValues, maxRecordBytes } from '../../src/registry/validation.ts';
 import { maxWaitMs } from '../../src/registry/watch-queries.ts';
 import { markdownTable } from './markdown.ts';
 
@@ -19,12 +23,15 @@ export function limitsTable(): string {
   return markdownTable([
     ['what', 'limit'],
     ['a registration as JSON', size(maxRecordBytes)],
+    ['name of a service', `${maxNameCharacters} characters: lowercase letters, digits, hyphens`],
+    ['id of an instance', `${maxIdCharacters} characters: letters, digits, hyphens`],
     ['description', `${maxDescriptionCharacters} characters`],
+    ['interfaces, tags and dependencies of an instance', `${maxIndexedValues} each`],
     ['weight', `1 to ${count(maxWeight)}`],
     ['request body', size(api.bodyBytes)],
     ['a batch of heartbeats', `${count(api.heartbeatsPerRequest)} entries, ${size(api.heartbeatsBodyBytes)}`],
     ['time to send a request', time(api.receiveTimeoutMs)],
-    ['a filter', `${maxServices} services`],
+    ['a filter', `${maxServices} services, ${maxTags} tags, ${maxMetadataConditions} metadata keys`],
     ['a page of instances', count(maxLimit)],
     ['a long poll', time(maxWaitMs)],
     ['missing services in the dependency graph', count(maxMissing)],

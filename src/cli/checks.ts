@@ -115,7 +115,7 @@ function ofMember(
     return [
       'problem',
       `${cluster.node} receives nothing from ${id}. The ${id} that runs at ${view.address} belongs to another cluster. ` +
-        'Check its --data-dir and --peers, and see "A member lost its data directory" in docs/operations.md.',
+        'Check its --data-dir and --peers, and see "Replace a member" in docs/members.md.',
     ];
   }
   if (!reachable) {

@@ -56,7 +56,7 @@ export function mistakenClusterAdvice(majority: readonly NodeId[], others: reado
 export function earlierClusterAdvice(members: readonly NodeId[], old: readonly NodeId[]): string {
   return (
     `${names(old)} ${old.length === 1 ? 'runs' : 'run'} with the data of an earlier cluster. ${mistakenClusterAdvice(members, old)} ` +
-    'If these are lost, restore the newest data directory that remains: see "Back up and restore" in docs/operations.md. ' +
+    'If these are lost, restore the newest data directory that remains: see "Recover from a lost majority" in docs/backup.md. ' +
     `To continue with the new cluster, stop ${names(old)}.`
   );
 }

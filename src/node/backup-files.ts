@@ -219,7 +219,7 @@ export async function backUpDirectory(directory: string): Promise<AsyncIterable<
     if (!(error instanceof DamagedDirectoryError)) throw error;
     throw new BackupError(
       `${error.finding} Keep the directory. Use a backup, the directory of another member, or a file from a folder "snapshots": ` +
-        'see "Back up and restore" in docs/operations.md.',
+        'see "Restore a backup" in docs/backup.md.',
     );
   } finally {
     await storage.close();

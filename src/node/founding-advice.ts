@@ -99,7 +99,7 @@ function adviceToJoiningMember(situation: Situation): string {
   if (isUsed) {
     const isMemberStill = members.some(([, { membership }]) => membership && isMember(membership, self.id));
     if (isMemberStill && rejoins) {
-      return `${self.id} lost its data, and rejoins when the other members have a leader. Start them. If half of the members or more are lost for good, see "Back up and restore" in docs/operations.md.`;
+      return `${self.id} lost its data, and rejoins when the other members have a leader. Start them. If half of the members or more are lost for good, see "Recover from a lost majority" in docs/backup.md.`;
     }
     const start = isMemberStill ? `${putBackOr([self.id], inMemory)} start` : 'Start';
     const remove = isMemberStill ? ` ${removeCommand(self.id)} on another member removes the lost one.` : '';
@@ -149,7 +149,8 @@ function adviceOnLostData(
   const remaining = voters.filter((id) => !replaced.includes(id));
   if (remaining.length * 2 > voters.length) {
     const stopped = stoppedPeers(unconnected, replaced).filter((id) => voters.includes(id));
-    const lost = 'If a majority is lost for good, a replacement fails: see "Back up and restore" in docs/operations.md';
+    const lost =
+      'If a majority is lost for good, a replacement fails: see "Recover from a lost majority" in docs/backup.md';
     const first = stopped.length === 0 ? '' : `, so first start ${names(stopped)}. ${lost}`;
     const works = `The cluster works without ${names(replaced)} while a majority of the members takes part${first}.`;
     return `${works} ${putBackOr(replaced, inMemory)} ${replaceAdvice(replaced)}`;
@@ -159,7 +160,7 @@ function adviceOnLostData(
   const keepData =
     remaining.length === 1 && running.every((id) => remaining.includes(id))
       ? `stop ${running[0]}, move the data directory of ${running[0]} away instead of emptying it, and run "chora-manifest recover --from OLD-DIRECTORY --data-dir NEW-DIRECTORY" before you start ${running[0]}.`
-      : 'do not empty the data directories of the other members, but move them away, and restore the one with the newest data. See "Back up and restore" in docs/operations.md.';
+      : 'do not empty the data directories of the other members, but move them away, and restore the one with the newest data. See "Recover from a lost majority" in docs/backup.md.';
   return (
     `${names(running)} still ${run} with the data of the old cluster. ${putBackOr(replaced, inMemory)} to keep the registrations, ${keepData} ` +
     `To begin without them, ${rebuildAdvice} If you are already rebuilding it, stop ${names(running)}, empty ${directories}, and start ${them} again.`
@@ -345,7 +346,7 @@ export function adviceToMember(situation: Situation): string | null {
     if (elsewhere.length * 2 <= voters.length && stopped.length > 0) {
       return (
         `${names([self.id, ...elsewhere])} have data of different clusters, and neither has a majority of the members. Start ${names(stopped)}: ` +
-        `the cluster with a majority continues. If the data of ${names(stopped)} is lost, see "Back up and restore" in docs/operations.md.`
+        `the cluster with a majority continues. If the data of ${names(stopped)} is lost, see "Recover from a lost majority" in docs/backup.md.`
       );
     }
     const join = `stop ${self.id}, and start it with an empty data directory and --join true.`;

@@ -85,5 +85,5 @@ export function waitingToJoinAdvice(ids: readonly NodeId[], hasBackup: boolean):
 
 /** A member that was displaced does not serve its data again by itself. */
 export function keepDataAdvice(id: NodeId): string {
-  return `To continue with the data of ${id} instead, stop all members and restore its data directory: see "Back up and restore" in docs/operations.md.`;
+  return `To continue with the data of ${id} instead, stop all members and restore its data directory: see "Recover from a lost majority" in docs/backup.md.`;
 }

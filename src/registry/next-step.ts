@@ -10,7 +10,7 @@ const firstReportsSeconds = 3;
 
 /** Members write these phrases into their advice. The next step depends on them, also across releases. */
 export const noMajority = 'fewer than a majority of the members are running';
-export const useRecover = 'see "Back up and restore" in docs/operations.md, and use "chora-manifest recover"';
+export const useRecover = 'see "Recover from a lost majority" in docs/backup.md, and use "chora-manifest recover"';
 export const wasRemoved = (id: string) => `${id} was removed from the cluster`;
 export const doNotRestart = (id: string) => `Do not restart ${id}`;
 

@@ -67,9 +67,9 @@ const metadataParameters = ['region', 'owner'] as const;
 const metadataPrefix = 'metadata.';
 
 /** Each condition takes time for every instance and every change, and memory for every watch. */
-const maxMetadataConditions = 16;
+export const maxMetadataConditions = 16;
 const maxKeyCharacters = 512;
-const maxTags = 16;
+export const maxTags = 16;
 export const maxServices = 256;
 
 /** The valid values of each filter. */

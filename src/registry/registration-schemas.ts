@@ -19,9 +19,9 @@ const readOnlyFields = [
 ] as const;
 
 const namePattern = /^[a-z0-9-]+$/;
-const maxNameCharacters = 64;
+export const maxNameCharacters = 64;
 const idPattern = /^[a-zA-Z0-9-]+$/;
-const maxIdCharacters = 128;
+export const maxIdCharacters = 128;
 const tagPattern = /^[a-z0-9-]+$/;
 export const maxDescriptionCharacters = 500;
 export const environments = ['development', 'staging', 'production'] as const;

@@ -38,7 +38,7 @@ export const maxRecordBytes = 10 * 1024;
  * Interfaces, tags or dependencies of a registration. Each has its own index entry, and a registration changes all of them in one
  * go. Longer lists from earlier releases still apply.
  */
-const maxIndexedValues = 256;
+export const maxIndexedValues = 256;
 
 /** @throws RegistryError `validation_error` with the field */
 export function parseMaintenance(input: unknown): MaintenanceUpdate {

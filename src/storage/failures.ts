@@ -31,7 +31,7 @@ export function isDamage(error: unknown): error is StorageDamagedError {
 /** The way out when a majority of the members lost its data. */
 export const rebuildAdvice =
   'rebuild the cluster: stop all members, empty all their data directories, and start all members. Services register again. ' +
-  'Keep the files cluster-secret, auth-token, options.json and invitation.sha256 if a directory has them, and see "Rebuild the cluster" in docs/operations.md.';
+  'Keep the files cluster-secret, auth-token, options.json and invitation.sha256 if a directory has them, and see "Rebuild the cluster" in docs/backup.md.';
 
 export class DamagedDirectoryError extends StorageDamagedError {
   /** The message without the advice for a member. */
@@ -53,8 +53,8 @@ export function damage({ message, cause }: Error, place: string): StorageDamaged
       'works without this member while a majority of the members runs. If there is no newer directory, replace this member, which ' +
       'loses no data: run "chora-manifest member replace NODE-ID --cluster-secret-file FILE" on another member, and use the ' +
       'printed command here, with an empty data directory. If half of the members or more lost their data, keep all data ' +
-      'directories, and restore a backup, the directory of a remaining member, or a file from a folder "snapshots": see "Back up and ' +
-      `restore" in docs/operations.md. If you have none of these, ${rebuildAdvice}`,
+      'directories, and restore a backup, the directory of a remaining member, or a file from a folder "snapshots": ' +
+      `see "Recover from a lost majority" in docs/backup.md. If you have none of these, ${rebuildAdvice}`,
     cause,
   );
 }

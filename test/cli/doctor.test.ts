@@ -190,9 +190,11 @@ test('without a majority, doctor and status point to the recovery, because no me
   reported = [{}, { reachable: false }, { reachable: false }];
   responses[0] = { leader: null, failures_tolerated: 0, cluster_identity: 'cafe' };
   const { out } = await doctor();
-  expect(out).toContain('lost for good, see "Back up and restore"');
+  expect(out).toContain('lost for good, see "Recover from a lost majority"');
   expect(out).not.toMatch(/member replace|Do not stop another|node-1 +ok/);
-  expect((await run(['status', '--url', urls[0] ?? ''])).err).toContain('lost for good, see "Back up and restore"');
+  expect((await run(['status', '--url', urls[0] ?? ''])).err).toContain(
+    'lost for good, see "Recover from a lost majority"',
+  );
 });
 
 test('also points to the recovery if only the earlier voters of an interrupted change lack a majority', async () => {
@@ -201,7 +203,7 @@ test('also points to the recovery if only the earlier voters of an interrupted c
   const advice = 'no leader: fewer than a majority of the members are running and connected.';
   responses[0] = responses[1] = { leader: null, failures_tolerated: 0, advice };
   const { out } = await doctor();
-  expect(out).toContain('lost for good, see "Back up and restore"');
+  expect(out).toContain('lost for good, see "Recover from a lost majority"');
   expect(out).not.toContain('member replace');
 });
 

@@ -641,7 +641,7 @@ describe('a founded member', () => {
 
   test('recommends to start a stopped member before a rebuild that deletes all data', () => {
     const withoutB =
-      /The cluster works without b while a majority of the members takes part, so first start c\. If a majority is lost for good, a replacement fails: see "Back up and restore" in docs\/operations\.md\. If you/;
+      /The cluster works without b while a majority of the members takes part, so first start c\. If a majority is lost for good, a replacement fails: see "Recover from a lost majority" in docs\/backup\.md\. If you/;
     const unconnected = new Map([['c', { ...unanswered, isMisaddressed: false }]]);
     expect(hearing(founded, { b2: {} }).advice(0, unconnected)).toMatch(withoutB);
     const replaced = hearing({ self: 'b2' }, { a1: { founders: firstDisks, founded: true } });

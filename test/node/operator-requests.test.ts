@@ -104,7 +104,7 @@ test.each([
 test('refers to the restore when a majority is lost, because no member can be removed then', async () => {
   for (const remove of ['b', 'c']) {
     await expect(carryOut({ remove }, hostWithout('b', 'c'))).rejects.toThrow(
-      /^Fewer than a majority .* Start b and c\. If they are lost for good, see "Back up and restore"/,
+      /^Fewer than a majority .* Start b and c\. If they are lost for good, see "Recover from a lost majority"/,
     );
   }
 });

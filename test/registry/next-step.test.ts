@@ -100,7 +100,7 @@ it('says what to do if silent members are lost for good', () => {
     /If its data is lost, replace it: run "chora-manifest member replace node-3 /,
   );
   const outage = { ...status, leader: null, advice: 'no leader: fewer than a majority of the members are running' };
-  expect(nextStep({ ...outage, members: running(1) })).toMatch(/lost for good, see "Back up and restore"/);
+  expect(nextStep({ ...outage, members: running(1) })).toMatch(/lost for good, see "Recover from a lost majority"/);
 });
 
 it('does not recommend to replace a silent learner: its replacement would be one more voter', () => {

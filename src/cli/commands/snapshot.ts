@@ -88,7 +88,7 @@ ${exitCodesHelp}`,
         throw new CommandError(
           'a backup cannot be restored into a running cluster, so restore takes no --url',
           exitCodes.usage,
-          'stop the members, and use --data-dir: see "Back up and restore" in docs/operations.md',
+          'stop the members, and use --data-dir: see "Restore a backup" in docs/backup.md',
         );
       }
       return runAndReport(action, file, flags, io);
@@ -121,7 +121,7 @@ Examples:
   Recover from the disk of another machine, into the data directory of a configured member:
   $ chora-manifest recover --from /mnt/node-2/manifest --config /etc/manifest/manifest.json
 
-If several members remain, see "Back up and restore" in docs/operations.md.
+If several members remain, see "Recover from a lost majority" in docs/backup.md.
 ${exitCodesHelp}`,
     )
     .action((flags: SnapshotFlags & { from: string }) => runAndReport('restore', flags.from, flags, io));
