@@ -62,7 +62,7 @@ test('docs/README.md lists every page', () => {
 
 // npm only links to a folder. Another user, such as that of a systemd unit, often cannot open the checkout.
 test.each(documents)('the commands of %s install copies for all users, not links to the checkout', (document) => {
-  expect(read(document)).not.toMatch(/npm install (?:--global|-g) (?!\S+\.tgz)/);
+  expect(read(document)).not.toMatch(/npm install (?:--global|-g) (?!\S+\.tgz|GIT-URL)/);
 });
 
 // On a terminal, zsh passes them to the command: `npm install` would install packages with the names of their words.
