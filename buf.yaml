@@ -2,14 +2,14 @@
 version: v2
 modules:
   - path: proto
-    # Formats between members and on disk. They have their own rules for changes.
-    excludes: [proto/internal]
+    # Not proto/internal, which has its own rules for changes, and not the copies in proto/ itself.
+    includes: [proto/manifest]
 lint:
   use: [STANDARD, COMMENTS]
   except:
     # Users were promised the names manifest.v1.Registry and manifest.v1.Cluster.
     - SERVICE_SUFFIX
-# Compares with the released files in test/proto/released.binpb. After an intended change, and with each release, update them:
+# Compares with test/proto/released.binpb: the files of commit 50120613. Update it only with a release:
 #   npx buf build --exclude-source-info -o test/proto/released.binpb
 breaking:
   use: [FILE]

@@ -12,7 +12,7 @@ const { name, dependencies } = JSON.parse(fs.readFileSync('package.json', 'utf8'
 /** Overrides the options of the calling npm that would work somewhere else. */
 function npm(command, directory = project) {
   const options = '--global=false --location=project --prefix . --dry-run=false --no-audit --no-fund';
-  execSync(`npm ${command} ${options}`, { cwd: directory, stdio: 'inherit' });
+  execSync(`npm ${command} ${options}`, { cwd: directory, stdio: ['ignore', process.stderr, process.stderr] });
 }
 
 /*

@@ -8,6 +8,7 @@ import { warnFirst } from '../warnings.ts';
 import { grpcTransport } from './grpc-member.ts';
 
 export * from '../exports.ts';
+export * from './deprecated-client.ts';
 
 export class ManifestClient extends Client {
   /**
