@@ -712,5 +712,16 @@ class Limits(Base):
         self.assertEqual(len(self.registry.watches), 2)
 
 
+class WithoutWatches(Base):
+    def test_requests_again_after_the_ttl(self) -> None:
+        self.cache = CachedRegistry(self.client, cache_ttl=5, watch=False)
+        self.assertEqual(self.ids(), ["s-1"])
+        self.assertFalse(any(view.is_watching for view in self.cache._views.values()))
+        self.registry.list_instance("s", "s-2")
+        self.assertEqual(self.ids(), ["s-1"])
+        self.time.now += 6
+        self.assertEqual(self.ids(), ["s-1", "s-2"])
+
+
 if __name__ == "__main__":
     unittest.main()

@@ -55,13 +55,16 @@ class CachedRegistry:
     change. The cache is thread safe. Methods that end in ``_async`` return at once if no request is needed.
     """
 
-    def __init__(self, client: ManifestClient, cache_ttl: float = 30.0, keep: float = 300.0) -> None:
+    def __init__(
+        self, client: ManifestClient, cache_ttl: float = 30.0, keep: float = 300.0, *, watch: bool = True
+    ) -> None:
         """Sends nothing before the first read.
 
         Args:
             client: sends the requests. The caller closes it.
             cache_ttl: seconds after which instances are requested again if no watch works.
             keep: seconds for which the last known instances are returned if no member can be reached.
+            watch: whether watches keep the instances up to date. Otherwise they are requested after ``cache_ttl``.
 
         Raises:
             ValidationError: ``field`` names the wrong argument.
@@ -70,6 +73,7 @@ class CachedRegistry:
             message = f"client must be a ManifestClient, such as ManifestClient({DEFAULT_URL!r})."
             raise ValidationError("validation_error", message, field="client")
         self._client = client
+        self._may_watch = watch
         self._ttl_seconds = arguments.positive_seconds(cache_ttl, "cache_ttl")
         self._keep_seconds = arguments.positive_seconds(keep, "keep")
         self._monotonic = client._calls.environment.monotonic
@@ -238,7 +242,9 @@ class CachedRegistry:
             if now - each.read_at >= self._keep_seconds:
                 self._views.pop(key, None)
                 each.close()
-        if self._is_closed or sum(each.is_watching for each in list(self._views.values())) >= MAX_WATCHES:
+        if self._is_closed or not self._may_watch:
+            return
+        if sum(each.is_watching for each in list(self._views.values())) >= MAX_WATCHES:
             return
         try:
             view.start()
