@@ -44,7 +44,10 @@ test('a global install from a git URL runs a cluster', { timeout: 900_000 }, asy
 test('an install in the project itself does not build, with or without the sources', async () => {
   const { prepare } = JSON.parse(readFileSync(join(projectDirectory, 'package.json'), 'utf8')).scripts;
   copyToRepository('LICENSE');
-  writeFileSync(at('repository/package.json'), JSON.stringify({ scripts: { prepare, build: 'mkdir dist' } }));
+  writeFileSync(
+    at('repository/package.json'),
+    JSON.stringify({ name: 'test', scripts: { prepare, build: 'mkdir dist' } }),
+  );
   // The Dockerfile installs before it copies the sources.
   await run('npm install --no-audit', at('repository'));
   copyToRepository('scripts/prepare.mjs');
