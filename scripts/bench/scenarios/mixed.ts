@@ -56,7 +56,7 @@ export const mixedScenario: Scenario = {
       for (const heartbeats of kinds) {
         const rest = await restOfManifest(manifest);
         // A cold start: all instances are unknown, and the first heartbeat of each changes its status.
-        await restart(manifest, rest.get);
+        await restart(manifest);
         rows.push(...(await measure(stage, manifest, heartbeats, rest, count)));
       }
       await stage.end(manifest);

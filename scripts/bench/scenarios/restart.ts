@@ -1,6 +1,5 @@
 import { labelOf } from '../compare.ts';
 import { firstAnswer } from '../load/first-answer.ts';
-import type { GrpcRequest } from '../load/load.ts';
 import { median } from '../percentiles.ts';
 import { probed } from '../probe.ts';
 import { residentBytesOf } from '../process-usage.ts';
@@ -47,12 +46,10 @@ export const restartScenario: Scenario = {
 };
 
 export async function restarts(stage: Stage, system: System): Promise<Row> {
-  const unprobed = system.name === 'manifest' ? getGrpc('linearizable') : rangeEtcd(false);
-  const request = await probed(system.grpcTargets[0] ?? '', unprobed, tolerance);
   const rounds: { readonly firstAnswerMs: number; readonly allAnswerMs: number }[] = [];
   for (let round = 0; round < stage.settings.rounds; round++) {
     stage.signal.throwIfAborted();
-    const found = await restart(system, request);
+    const found = await restart(system);
     stage.say(
       `  ${labelOf(system)}: first answer ${found.firstAnswerMs.toFixed(0)} ms, all ${found.allAnswerMs.toFixed(0)} ms`,
     );
@@ -71,7 +68,10 @@ export async function restarts(stage: Stage, system: System): Promise<Row> {
   };
 }
 
-export async function restart(system: System, request: GrpcRequest) {
+/** Kills all members, starts them, and waits until each responds to a linearizable read. */
+export async function restart(system: System): Promise<{ firstAnswerMs: number; allAnswerMs: number }> {
+  const unprobed = system.name === 'manifest' ? getGrpc('linearizable') : rangeEtcd(false);
+  const request = await probed(system.grpcTargets[0] ?? '', unprobed, tolerance);
   const members = system.grpcTargets.map((_, i) => i);
   await Promise.all(members.map((i) => system.killMember(i)));
   const startedMs = performance.now();
