@@ -165,7 +165,7 @@ export class RestoredMember {
         'warning: without the old cluster secret, old members that return cannot find this cluster, and both could serve clients. If you have it, repeat this command with --cluster-secret-file.',
       !this.#config &&
         !origin?.options &&
-        'warning: the backup does not have the options of the old cluster, such as lease times and whether writes need a token. To keep them, repeat this command with --config or --auth-token-file.',
+        'warning: the backup does not have the options of the old cluster, such as lease times. Without a token, anybody can write. Repeat this command with the --config of the old member, or at least with --auth-token-file.',
       tokenFile &&
         !existsSync(tokenFile) &&
         `warning: the old cluster had a token, and the member does not start without it. Repeat this command with --auth-token-file, or copy the token to ${tokenFile}.`,

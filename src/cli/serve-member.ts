@@ -14,6 +14,7 @@ import { Member } from '../node/member.ts';
 import { MemberAddresses } from '../node/member-addresses.ts';
 import { processBudget } from '../node/memory-budget.ts';
 import { heapLimitBytes } from '../node/process-heap.ts';
+import { restoreFileIn } from '../node/restore-file.ts';
 import { SelfRegistration } from '../node/self-registration.ts';
 import type { MemberSettings } from '../node/settings.ts';
 import { digestsOf } from '../node/shared-options.ts';
@@ -27,6 +28,7 @@ import { memoryStorage } from '../storage/memory-files.ts';
 import { GrpcTransport } from '../transport/grpc-transport.ts';
 import { commonOptionsOf, Inviter, reachableAddress } from './inviter.ts';
 import { operationsOf } from './member-operations.ts';
+import { writeSecretFile } from './secret-file.ts';
 import { version } from './version.ts';
 
 /** Writes under way through one member. */
@@ -91,6 +93,11 @@ export async function serveMember(
     missingFiles: () => missingFiles?.value ?? [],
     areBackupsFailing: () => backups?.cannotSave ?? false,
   });
+  try {
+    if (files) writeSecretFile(restoreFileIn(options.dataDir), [JSON.stringify(settings.forRestore)]);
+  } catch (error) {
+    logger.warn({ err: error }, 'cannot store the options that "recover" needs: give it --config');
+  }
   metrics.watchServices(member.cluster);
   if (options.backupDir !== '') backups = new BackupSchedule(member, options, systemClock, logger);
   metrics.watchMember(() => ({

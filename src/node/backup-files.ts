@@ -21,6 +21,7 @@ import {
 import { StorageDamagedError } from '../storage/storage.ts';
 import { type BackupOrigin, encodeBackup } from './backup.ts';
 import { identityOf } from './founding.ts';
+import { forRestoreIn } from './restore-file.ts';
 import { readSnapshot } from './snapshot-keeper.ts';
 import { systemClock } from './system-environment.ts';
 
@@ -214,7 +215,8 @@ export async function backUpDirectory(directory: string): Promise<AsyncIterable<
     }
     const { clusterId, nodeId } = opened.identity;
     const clusterIdentity = identityOf(clusterId, opened.founders);
-    return await encodeBackup(state, systemClock, membership, { clusterId, clusterIdentity, savedBy: nodeId });
+    const origin = { ...forRestoreIn(directory), clusterId, clusterIdentity, savedBy: nodeId };
+    return await encodeBackup(state, systemClock, membership, origin);
   } catch (error) {
     if (!(error instanceof DamagedDirectoryError)) throw error;
     throw new BackupError(

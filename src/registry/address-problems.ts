@@ -11,6 +11,10 @@ export interface AddressUse {
 const ordinary =
   /^(?:https?:\/\/)?(?:(?:10|172|192)(?:\.(?:1?[1-9]?\d|10\d|2[0-4]\d|25[0-4])){3}|(?!localhost|undefined|null|none|nil|nan|dns:|ipv[46]:)[a-z][a-z\d-]*):(?:[1-9]\d{1,3}|[1-5]\d{4})\/?$/;
 
+/** A URL of the web, any other URL with one host and a port, or an IPv4 address with a port. */
+const networkAddress =
+  /^(?:(?:https?|wss?|grpcs?|tcp):\/\/\S*|[a-z][a-z\d+.-]*:\/\/(?:[^\s/@]*@)?[^\s/,:@]+:\d+(?:[/?]\S*)?|\d+(?:\.\d+){3}:\d*)$/i;
+
 /** Why callers probably cannot use an address that is valid, or should not see it. No message contains a password. */
 export function addressProblems(address: string, { isRemote, isEndpoint }: AddressUse): string[] {
   if (ordinary.test(address)) return [];
@@ -18,7 +22,7 @@ export function addressProblems(address: string, { isRemote, isEndpoint }: Addre
   if (/:\/\/[^/?#@:]*:[^/?#]+@|[?&](password|(access_|auth_)?token|api_?key|secret)=[^&]/i.test(address)) {
     problems.push('The address contains a password, and everybody can read it without a token. Remove it.');
   }
-  const isChecked = isEndpoint || /^(https?|wss?|grpcs?|tcp):\/\/\S*$/i.test(address);
+  const isChecked = isEndpoint || networkAddress.test(address);
   if (isChecked && /\$[{(]|\{\{/.test(address)) return [...problems, unreplaced];
   for (const target of targetsIn(address, isEndpoint)) {
     const [, host = '', port] = /^(\[[^\]]*\]|[^:]*)(?::(.*))?$/s.exec(target) ?? [];

@@ -26,6 +26,9 @@ export const mistakenAddresses = [
   ['gRPC', 'ipv6:[fd00::7]:0', 'Nobody can connect to this port'],
   ['MCP', 'http://10.0.0.7:undefined/mcp', 'Nobody can connect to this port'],
   ['SQL', 'postgres://app:hush@db/app', 'password'],
+  ['SQL', 'postgres://undefined:5432/app', 'missing value'],
+  ['Redis', 'redis://$HOST:6379', 'not replaced'],
+  ['TCP', '10.0.0.7:0', 'port'],
 ] as const;
 
 export const usableAddresses = [

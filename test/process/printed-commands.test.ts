@@ -202,3 +202,17 @@ test('prints only sentences on a terminal while it joins, and how to recover whe
   expect((await fetch(`http://127.0.0.1:${port}/v1/services/billing/one`)).status).toBe(200);
   expect((await doctorAt(port)).code).toBe(0);
 }, 120_000);
+
+test('recover keeps the options of a member that had only flags, and does not open its writes', async () => {
+  writeFileSync(join(folder, 'token'), token);
+  const first = await serveFirst('--ttl-max 5000 --auth-token-file token');
+  expect(await register(port, 'one')).toBe(201);
+  await kill(first.child);
+  const recover = 'chora-manifest recover --from d1 --data-dir d2';
+  const steps = await succeed(recover);
+  expect(steps).toContain('the old cluster had a token');
+  expect((await run(printed(steps, 'chora-manifest serve'))).text).toContain('auth-token');
+  await serve(printed(await succeed(`${recover} --auth-token-file token`), 'chora-manifest serve'));
+  expect(await register(port, 'two', 'a-wrong-token-of-a-stranger')).toBe(401);
+  expect(await register(port, 'two')).toBe(201);
+}, 120_000);

@@ -159,7 +159,6 @@ const needsLogin = { code: 'unauthorized', reason: 'it needs a login' } as const
 const refusals = new Map<number, { readonly code: ErrorCode; readonly reason: string }>([
   [401, needsLogin],
   [403, { code: 'forbidden', reason: 'its rules do not allow it' }],
-  [407, needsLogin],
   [413, { code: 'payload_too_large', reason: 'the body is larger than its limit' }],
   [511, needsLogin],
 ]);

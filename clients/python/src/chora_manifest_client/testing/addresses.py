@@ -11,6 +11,10 @@ _PASSWORD = re.compile(r"://[^/?#@:]*:[^/?#]+@|[?&](password|(access_|auth_)?tok
 _UNREPLACED = "The address contains a variable or placeholder that was not replaced. Use its value."
 _FIX = "Use the name or IP address of the machine."
 _MAX_TARGETS = 8
+_NETWORK_ADDRESS = re.compile(
+    r"(https?|wss?|grpcs?|tcp)://\S*|[a-z][a-z\d+.-]*://([^\s/@]*@)?[^\s/,:@]+:\d+([/?]\S*)?|\d+(\.\d+){3}:\d*",
+    re.IGNORECASE,
+)
 
 
 def address_problems(address: str, is_endpoint: bool) -> List[str]:
@@ -18,7 +22,7 @@ def address_problems(address: str, is_endpoint: bool) -> List[str]:
     problems: List[Optional[str]] = []
     if _PASSWORD.search(address):
         problems.append("The address contains a password, and everybody can read it without a token. Remove it.")
-    if is_endpoint or re.fullmatch(r"(https?|wss?|grpcs?|tcp)://\S*", address, re.IGNORECASE):
+    if is_endpoint or _NETWORK_ADDRESS.fullmatch(address):
         if re.search(r"\$[{(]|\{\{", address):
             problems.append(_UNREPLACED)
         else:
