@@ -50,7 +50,8 @@ export class Connections {
   }
 
   #accept(socket: Socket): void {
-    this.#queue.accepted();
+    const client = clientOf(socket.remoteAddress);
+    this.#queue.accepted(client);
     // It was reset already, but its request can still be read. Neither the history nor a quota would know its client.
     // Unix sockets never have an address, and no port either.
     if (socket.remoteAddress === undefined && socket.localPort !== undefined) {
@@ -58,7 +59,6 @@ export class Connections {
       socket.destroy();
       return;
     }
-    const client = clientOf(socket.remoteAddress);
     endInTurns(socket, client);
     const ofClient = this.#byClient.get(client) ?? { client, idle: new Set(), busy: new Set() };
     const connection: Connection = { socket, client, ofClient, requests: 0, hasHeartbeats: false };
@@ -114,7 +114,9 @@ export class Connections {
   /** A client that may write sends heartbeats on this connection. */
   hasHeartbeats(socket: Socket): void {
     const connection = this.#bySocket.get(socket);
-    if (connection) connection.hasHeartbeats = true;
+    if (!connection || connection.hasHeartbeats) return;
+    connection.hasHeartbeats = true;
+    this.#queue.carriedHeartbeat(connection.client);
   }
 
   #forget(connection: Connection): void {

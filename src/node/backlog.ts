@@ -85,9 +85,13 @@ export class Backlog implements Served {
     this.#round++;
     for (const [client, line] of this.#lines) {
       line.awaited = line.open;
-      line.allowance = client === null ? Number.POSITIVE_INFINITY : 1 + (this.#renewers.get(client)?.leases ?? 0);
+      line.allowance = client === null ? Number.POSITIVE_INFINITY : 1 + this.leasesOf(client);
       this.#awaitedLines.add(line);
     }
+  }
+
+  leasesOf(client: string): number {
+    return this.#renewers.get(client)?.leases ?? 0;
   }
 
   /** A lease counts for the client that renewed it last. */

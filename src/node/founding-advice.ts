@@ -293,10 +293,14 @@ function missingMembers(situation: Situation): string | null {
   // A member with a backup cannot join. Its --peers can be from before members were replaced.
   const start = 'A new cluster starts when all its members run with the same --peers.';
   const outdated = 'If --peers names a member that no longer exists, or lacks one, correct it on all members.';
+  // What was observed comes first: --join does not help against a wrong secret or address.
+  const waiting = [`Waiting for ${names(missing)}.`, ...problemsOf(missing, unconnected)];
+  // Without one of them, the newest writes can be missing.
+  const migration =
+    'The upgrade needs all members, so keep --peers. Start one whose data is lost with an empty directory.';
+  if (self.migratedIndex) return [...waiting, migration].join(' ');
   return [
-    `Waiting for ${names(missing)}.`,
-    // What was observed comes first: --join does not help against a wrong secret or address.
-    ...problemsOf(missing, unconnected),
+    ...waiting,
     ...(restored.length > 0 ? [start] : [join, start]),
     ...(founders.length === 0 ? [outdated] : []),
   ].join(' ');

@@ -72,5 +72,5 @@ export function leaseClockAdvice({ slowSinceMs, heldSinceMs, slowest }: LeaseClo
     'Failed instances stay listed.';
   const problems = [...(slowSinceMs > 0 ? [slow] : []), ...(heldSinceMs > 0 ? [held] : [])];
   if (problems.length === 0) return null;
-  return `${problems.join(' ')} If this lasts, reduce the load, or give the members more CPU time or faster disks: see docs/overload.md.`;
+  return `${problems.join(' ')} If this lasts, reduce the load, and check the CPU time, disks and network of the members: see docs/overload.md.`;
 }

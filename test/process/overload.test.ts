@@ -1,11 +1,11 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, onTestFinished, test } from 'vitest';
-import { startCluster } from './cluster.ts';
+import { patientRequests, startCluster } from './cluster.ts';
 import { call } from './rest.ts';
 
 test('all members say since when a slow follower delays the lease clock, and stop when it is well again', async () => {
   const cluster = await startCluster({
-    env: { MANIFEST_ELECTION_TIMEOUT_MS: '3000', MANIFEST_LEADER_WAIT_MS: '6000' },
+    env: { ...patientRequests, MANIFEST_ELECTION_TIMEOUT_MS: '3000' },
   });
   onTestFinished(() => cluster.stop());
   const leader = await cluster.leader();
