@@ -79,8 +79,10 @@ export class OverloadRun {
   constructor(world: SimulatedWorld, random: SimulatedRandom, scenario: Scenario) {
     this.#world = world;
     this.#random = random;
-    const { settings, ...rest } = withLongTicks(scenario);
-    this.#operated = new Hosts(world, random, { ...rest, settings: { ...settings, maxPendingWrites: 1_000 } });
+    const settings = { ...withLongTicks(scenario).settings, maxPendingWrites: 1_000 };
+    // Out of order, the hundreds of appends a second after an overload would be refused as often as in an endless exchange.
+    const network = { ...scenario.network, reorders: false };
+    this.#operated = new Hosts(world, random, { ...scenario, settings, network });
     this.#hosts = ['a', 'b', 'c'].map((id) => this.#operated.add(id));
     this.#queues = new Map(this.#hosts.map((host) => [host, new RequestQueue(world, host)]));
     this.#patienceMs = random.pick([2_000, Number.POSITIVE_INFINITY]);
