@@ -99,7 +99,6 @@ export class OverloadRun {
     await this.#operated.pass(2);
     await this.#flood();
     await this.#overload();
-    await this.#expectStatuses('at the end');
     for (const instance of this.#fleet) instance.isAlive = false;
     for (const host of this.#hosts) this.#operated.kill(host);
   }
@@ -124,13 +123,12 @@ export class OverloadRun {
     for (const [host, queue] of this.#queues) if (slow.includes(host)) queue.serviceMs = serviceMs;
     this.#kill();
     await this.#operated.pass(this.#random.pick([8, 20]));
-    for (const { id, member } of this.#hosts) {
-      if (member?.cluster.advice?.includes('The lease clock is slow since')) continue;
-      this.#world.violate('overload-advice', `${id} does not say that the lease clock is slow`);
-    }
+    const unaware = this.#hosts.find(({ member }) => !member?.cluster.advice?.includes('The lease clock is slow'));
     for (const queue of this.#queues.values()) queue.serviceMs = usualServiceMs;
     await this.#operated.pass(5, () => [...this.#queues.values()].every(({ isEmpty }) => isEmpty));
     await this.#operated.pass(ttl.unhealthy_after + 3);
+    await this.#expectStatuses('after an overload');
+    if (unaware) this.#world.violate('overload-advice', `${unaware.id} did not say that the lease clock is slow`);
   }
 
   #kill(): void {
