@@ -99,11 +99,8 @@ export const memberMutations: readonly Mutation[] = [
     file: 'src/node/lease-keeper.ts',
     search: 'Math.min(Math.max(0, elapsedMs), maxTickCreditMs)',
     replacement: 'Math.max(0, elapsedMs)',
-    caughtBy: [
-      { test: 'test/node/lease-keeper.test.ts', named: 'lease expiry after pause:' },
-      { test: 'test/node/member-leases.test.ts', named: 'lease expiry after pause:' },
-      { simulatorSeeds: 100 },
-    ],
+    // In a whole member, the backlog limits the time of a pause, too.
+    caughtBy: [{ test: 'test/node/lease-keeper.test.ts', named: 'lease expiry after pause:' }],
   },
   {
     problem: 29,
