@@ -1,9 +1,10 @@
 import type { NodeId, ReadState } from '../raft/types.ts';
 import { type ClientCommand, encodeCommand, maxLeasesPerCommand } from '../registry/commands.ts';
-import { isErrorCode, RegistryError } from '../registry/errors.ts';
+import type { RegistryError } from '../registry/errors.ts';
 import type { Command, CommandResult, RenewedLease } from '../registry/machine.ts';
-import type { ForwardCommands, ForwardedError, ForwardRejected } from '../transport/transport.ts';
+import type { ForwardCommands, ForwardRejected } from '../transport/transport.ts';
 import type { Backlog } from './backlog.ts';
+import { errorFrom, noLeader, outcomeUnknown, unconfirmed } from './call-errors.ts';
 import type { Clock, Random } from './environment.ts';
 import { FairQueue } from './fair-queue.ts';
 import { maxEntriesMissed, overloaded, shareOf } from './proposals.ts';
@@ -464,38 +465,4 @@ function messagesOf(rows: readonly WriteRow[], appliedIndex: number): ForwardCom
 /** All attempts of an update with an idempotency key have the same request id. Each is based on another revision. */
 function isOtherAttempt(applied: Command, own: ClientCommand): boolean {
   return applied.type === 'register' && own.type === 'register' && applied.updatesRevision !== own.updatesRevision;
-}
-
-function errorFrom({ code, message, field, retryAfterSeconds }: ForwardedError): RegistryError {
-  return new RegistryError(isErrorCode(code) ? code : 'internal_error', message, {
-    field: field || undefined,
-    retryAfterSeconds: retryAfterSeconds || undefined,
-  });
-}
-
-/** The certain failure: the call reached no leader. */
-function noLeader(hasLeft: boolean): RegistryError {
-  return new RegistryError(
-    'service_unavailable',
-    hasLeft
-      ? 'This member was removed from the cluster. Use the address of another member.'
-      : 'No leader could be reached. A majority of the members must be running and connected. Retry in a moment.',
-    { retryAfterSeconds: 1 },
-  );
-}
-
-function unconfirmed(): RegistryError {
-  return new RegistryError(
-    'service_unavailable',
-    'This member could not confirm in time that its data is up to date. It may be starting, or the cluster is overloaded. Retry in a moment.',
-    { retryAfterSeconds: 1 },
-  );
-}
-
-function outcomeUnknown(): RegistryError {
-  return new RegistryError(
-    'outcome_unknown',
-    'No confirmation arrived in time, so the write may or may not have happened. Sending it again with the same Idempotency-Key is safe.',
-    { retryAfterSeconds: 1 },
-  );
 }
