@@ -11,10 +11,10 @@ const searches = ['test/simulation/**', 'test/storage/{crash,every-byte}.test.ts
 /** They replace modules of Node.js. In the other files, all tests of a worker share their modules, which halves the time. */
 const isolated = [
   'test/api/stuck-clients',
-  'test/client/grpc-lookup',
-  'test/node/hanging-backup-disk',
+  'test/client/grpc/grpc-lookup',
+  'test/node/backup/hanging-backup-disk',
   'test/storage/disk-files',
-  'test/transport/listen-address',
+  'test/transport/grpc/listen-address',
 ].map((path) => `${path}.test.ts`);
 
 /** They start members and browsers, which takes three quarters of the CPU time of all tests. */
@@ -92,7 +92,7 @@ const previousServers = () => {
   const replacement = fileURLToPath(new URL('test/previous-servers/adapter.ts', import.meta.url));
   const resolve = { alias: [{ find: /^\.\/(protocol\/grpc-server|fast-path\/connection)\.ts$/, replacement }] };
   const options = { ...unitOptions, setupFiles: 'test/previous-servers/exceptions.ts' };
-  const include = ['test/{api,cli,client}/*.test.ts', 'test/previous-servers/in-use.ts'];
+  const include = ['test/{api,cli,client}/**/*.test.ts', 'test/previous-servers/in-use.ts'];
   // This file compares the fast path with Fastify by itself.
   const exclude = [...isolated, 'test/api/fast-path.test.ts'];
   return [

@@ -4,12 +4,12 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Level } from 'level';
 import { pino } from 'pino';
-import { EventArchive } from '../../src/node/event-archive.ts';
-import { HistoryReader } from '../../src/node/history-reader.ts';
-import { systemClock } from '../../src/node/system-environment.ts';
-import { Turns } from '../../src/node/turns.ts';
-import { EventHistory } from '../../src/registry/event-history.ts';
-import type { HistoryQuery } from '../../src/registry/history.ts';
+import { systemClock } from '../../src/base/runtime/system-environment.ts';
+import { Turns } from '../../src/base/runtime/turns.ts';
+import { EventArchive } from '../../src/history/archive/event-archive.ts';
+import { HistoryReader } from '../../src/history/archive/history-reader.ts';
+import { EventHistory } from '../../src/history/event-history.ts';
+import type { HistoryQuery } from '../../src/model/history.ts';
 import { MachineDriver, registration } from '../../test/registry/machine-driver.ts';
 import { median } from './percentiles.ts';
 

@@ -1,11 +1,11 @@
 import { setTimeout } from 'node:timers/promises';
 import { pino } from 'pino';
+import { systemClock, systemRandom } from '../../src/base/runtime/system-environment.ts';
+import { RegistryError } from '../../src/model/errors.ts';
+import { defaultTtlPolicy } from '../../src/model/lease-times.ts';
+import type { RegistrationBody } from '../../src/model/records.ts';
+import { silentMetrics } from '../../src/node/context/member-metrics.ts';
 import { Member } from '../../src/node/member.ts';
-import { silentMetrics } from '../../src/node/member-metrics.ts';
-import { systemClock, systemRandom } from '../../src/node/system-environment.ts';
-import { RegistryError } from '../../src/registry/errors.ts';
-import { defaultTtlPolicy } from '../../src/registry/lease-times.ts';
-import type { RegistrationBody } from '../../src/registry/records.ts';
 import { MemoryFiles, memoryStorage } from '../../src/storage/memory-files.ts';
 import { MemoryNetwork } from '../../src/transport/memory-transport.ts';
 

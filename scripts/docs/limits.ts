@@ -1,15 +1,15 @@
 import { completeLimits } from '../../src/api/api-options.ts';
-import { maxMissing } from '../../src/registry/dependencies.ts';
-import { maxWeight } from '../../src/registry/maintenance.ts';
-import { defaultRegistryLimits } from '../../src/registry/memories.ts';
-import { maxLimit, maxMetadataConditions, maxServices, maxTags } from '../../src/registry/queries.ts';
+import { maxMissing } from '../../src/model/dependencies.ts';
+import { maxWeight } from '../../src/model/maintenance.ts';
+import { maxLimit, maxMetadataConditions, maxServices, maxTags } from '../../src/model/queries/queries.ts';
+import { maxWaitMs } from '../../src/model/queries/watch-queries.ts';
 import {
   maxDescriptionCharacters,
   maxIdCharacters,
   maxNameCharacters,
-} from '../../src/registry/registration-schemas.ts';
-import { maxIndexedValues, maxRecordBytes } from '../../src/registry/validation.ts';
-import { maxWaitMs } from '../../src/registry/watch-queries.ts';
+} from '../../src/model/validation/registration-schemas.ts';
+import { maxIndexedValues, maxRecordBytes } from '../../src/model/validation/validation.ts';
+import { defaultRegistryLimits } from '../../src/registry/memories.ts';
 import { markdownTable } from './markdown.ts';
 
 const count = (value: number): string => value.toLocaleString('en-US');

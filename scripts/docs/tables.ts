@@ -12,7 +12,7 @@ import * as readOperations from '../../src/api/rest/contract/read-operations.ts'
 import * as writeOperations from '../../src/api/rest/contract/write-operations.ts';
 import { createProgram } from '../../src/cli/program.ts';
 import { renderOptionsMarkdown } from '../../src/config/render-options.ts';
-import { RegistryError } from '../../src/registry/errors.ts';
+import { RegistryError } from '../../src/model/errors.ts';
 import { featureLevels, firstLevel } from '../../src/registry/levels.ts';
 import { limitsTable } from './limits.ts';
 import { markdownTable } from './markdown.ts';

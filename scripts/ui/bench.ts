@@ -3,7 +3,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import type { Browser, Page } from 'playwright-core';
 import { ManifestClient } from '../../src/client/grpc/index.ts';
-import type { FigureHistory, LoadFigure } from '../../src/registry/figures.ts';
+import type { FigureHistory, LoadFigure } from '../../src/model/figures.ts';
 import { openEvents } from '../../test/event-source.ts';
 import { startCluster } from '../../test/process/cluster.ts';
 import { waitFor } from '../../test/process/wait-for.ts';

@@ -1,4 +1,4 @@
-import type { RegistrationBody } from '../../src/registry/records.ts';
+import type { RegistrationBody } from '../../src/model/records.ts';
 
 /** Name, number of instances, version, interfaces (Rest, Grpc, Cli, Mcp), owner, dependencies. */
 const table = `

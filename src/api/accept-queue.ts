@@ -1,5 +1,5 @@
 import { setImmediate } from 'node:timers';
-import { type Backlog, processBacklog } from '../node/backlog.ts';
+import { type Backlog, processBacklog } from '../base/runtime/backlog.ts';
 
 /** Of Node's ports. The kernel drops further connections, and does not say so. */
 const queueLength = 511;

@@ -1,6 +1,6 @@
-import { processBudget } from '../node/memory-budget.ts';
-import { SharedLimit } from '../node/shared-limit.ts';
-import { RegistryError } from '../registry/errors.ts';
+import { processBudget } from '../base/runtime/memory-budget.ts';
+import { SharedLimit } from '../base/runtime/shared-limit.ts';
+import { RegistryError } from '../model/errors.ts';
 import { heapGuard } from './heap-guard.ts';
 
 /** A fifth of the places is kept for heartbeats: when there is not enough for all, nobody shall lose its lease. */

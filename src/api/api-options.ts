@@ -1,7 +1,7 @@
 import type { Logger } from 'pino';
-import { processBudget } from '../node/memory-budget.ts';
-import type { MemberRole } from '../registry/member-role.ts';
-import type { ClusterService, RegistryService } from '../registry/service.ts';
+import { processBudget } from '../base/runtime/memory-budget.ts';
+import type { MemberRole } from '../model/member-role.ts';
+import type { ClusterService, RegistryService } from '../model/service.ts';
 import type { ApiMetrics } from './api-metrics.ts';
 import type { HeldMemory } from './held-memory.ts';
 

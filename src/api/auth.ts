@@ -1,6 +1,6 @@
 import { createHash, hkdfSync, timingSafeEqual } from 'node:crypto';
-import { RegistryError } from '../registry/errors.ts';
-import { isLoopback } from '../registry/loopback.ts';
+import { isLoopback } from '../base/loopback.ts';
+import { RegistryError } from '../model/errors.ts';
 
 const digest = (text: string) => createHash('sha256').update(text).digest();
 

@@ -1,4 +1,4 @@
-import { RegistryError } from '../registry/errors.ts';
+import { RegistryError } from '../model/errors.ts';
 
 /** An empty object takes 64 bytes. One with new names, or with numbers as names, takes more. */
 const bytesPerValue = 128;

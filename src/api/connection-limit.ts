@@ -1,4 +1,4 @@
-import { heapLimitBytes } from '../node/process-heap.ts';
+import { heapLimitBytes } from '../base/runtime/process-heap.ts';
 
 const mostConnections = 16_384;
 

@@ -1,6 +1,6 @@
 import type { Server, Socket } from 'node:net';
 import type { Logger } from 'pino';
-import { processBacklog } from '../node/backlog.ts';
+import { processBacklog } from '../base/runtime/backlog.ts';
 import { AcceptQueue } from './accept-queue.ts';
 import { clientOf } from './client-address.ts';
 import { heapGuard, type OpenConnection } from './heap-guard.ts';

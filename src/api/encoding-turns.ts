@@ -1,6 +1,6 @@
-import { systemClock } from '../node/system-environment.ts';
-import { Turns } from '../node/turns.ts';
-import { Pace, type Sliced } from '../registry/slices.ts';
+import { systemClock } from '../base/runtime/system-environment.ts';
+import { Turns } from '../base/runtime/turns.ts';
+import { Pace, type Sliced } from '../base/slices.ts';
 
 /** Shared by all APIs of this process, which encode long responses in slices. */
 export const encodingTurns = new Turns(systemClock);

@@ -1,7 +1,7 @@
 import type { Socket } from 'node:net';
 import type { Logger } from 'pino';
-import { processBudget } from '../node/memory-budget.ts';
-import { whenHeapIsNearlyFull } from '../node/process-heap.ts';
+import { processBudget } from '../base/runtime/memory-budget.ts';
+import { whenHeapIsNearlyFull } from '../base/runtime/process-heap.ts';
 import { type HeldMemory, heldMemory } from './held-memory.ts';
 
 /** Of a connection, and of each open request. It only decides who is first, so it need not be right. */

@@ -1,4 +1,4 @@
-import { RegistryError } from '../registry/errors.ts';
+import { RegistryError } from '../model/errors.ts';
 
 /**
  * The instances of a batch of heartbeats; each is validated by the registry.

@@ -1,5 +1,5 @@
-import { RegistryError } from '../registry/errors.ts';
-import type { RegistryService } from '../registry/service.ts';
+import { RegistryError } from '../model/errors.ts';
+import type { RegistryService } from '../model/service.ts';
 import type { ApiMetrics } from './api-metrics.ts';
 import { statusOf } from './error-table.ts';
 

@@ -1,5 +1,5 @@
 import type { Socket } from 'node:net';
-import { processBudget } from '../node/memory-budget.ts';
+import { processBudget } from '../base/runtime/memory-budget.ts';
 import { clientOf } from './client-address.ts';
 import { receiveTurns } from './receive-turns.ts';
 

@@ -1,5 +1,5 @@
-import { processBudget } from '../node/memory-budget.ts';
-import { SharedLimit } from '../node/shared-limit.ts';
+import { processBudget } from '../base/runtime/memory-budget.ts';
+import { SharedLimit } from '../base/runtime/shared-limit.ts';
 
 /** Shorter responses do not wait. */
 export const longBytes = 16 * 1024;

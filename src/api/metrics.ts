@@ -1,8 +1,8 @@
 import { Counter, Gauge, Histogram, Registry } from 'prom-client';
-import type { MemberMetrics } from '../node/member-metrics.ts';
-import { SharedWork } from '../node/shared-work.ts';
-import { RegistryError } from '../registry/errors.ts';
-import type { ClusterService } from '../registry/service.ts';
+import { SharedWork } from '../base/runtime/shared-work.ts';
+import { RegistryError } from '../model/errors.ts';
+import type { ClusterService } from '../model/service.ts';
+import type { MemberMetrics } from '../node/context/member-metrics.ts';
 import type { ApiMetrics } from './api-metrics.ts';
 import { encodingTurns } from './encoding-turns.ts';
 import { memberGauges } from './member-gauges.ts';

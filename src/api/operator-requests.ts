@@ -1,6 +1,6 @@
 import { z } from 'zod';
-import { RegistryError } from '../registry/errors.ts';
-import { memberRoles } from '../registry/member-role.ts';
+import { RegistryError } from '../model/errors.ts';
+import { memberRoles } from '../model/member-role.ts';
 import type { InvitationRequest, OperatorService } from './api-options.ts';
 
 export const invitationRequest = z.strictObject({

@@ -1,7 +1,7 @@
-import { afterConnections } from '../node/arriving-connections.ts';
-import { processBacklog } from '../node/backlog.ts';
-import { FairQueue } from '../node/fair-queue.ts';
-import { systemClock } from '../node/system-environment.ts';
+import { afterConnections } from '../base/runtime/arriving-connections.ts';
+import { processBacklog } from '../base/runtime/backlog.ts';
+import { FairQueue } from '../base/runtime/fair-queue.ts';
+import { systemClock } from '../base/runtime/system-environment.ts';
 
 /** Time in one turn of the event loop in which what clients sent is processed. */
 const turnMs = 5;

@@ -1,4 +1,4 @@
-import type { InstanceRecord, Registration } from '../registry/records.ts';
+import type { InstanceRecord, Registration } from '../model/records.ts';
 
 /** The fields of a record that change only with a new registration, besides those of the registration itself. */
 type Lease = Pick<InstanceRecord, 'registered_at' | 'lease_id'>;

@@ -1,7 +1,7 @@
-import { addressProblems } from '../registry/address-problems.ts';
-import { nearestName } from '../registry/nearest-name.ts';
-import type { InstanceUpdate, RegistrationBody, RegistrationWarning } from '../registry/records.ts';
-import { objectOf } from '../registry/sparse-objects.ts';
+import { objectOf } from '../base/sparse-objects.ts';
+import { nearestName } from '../base/text/nearest-name.ts';
+import type { InstanceUpdate, RegistrationBody, RegistrationWarning } from '../model/records.ts';
+import { addressProblems } from '../model/validation/address-problems.ts';
 import { scrapeKeys } from './rest/prometheus-targets.ts';
 
 /** Interface types that clients look for by exactly these names. */

@@ -1,8 +1,8 @@
-import { processBacklog } from '../node/backlog.ts';
-import type { Clock } from '../node/environment.ts';
-import { FairQueue } from '../node/fair-queue.ts';
-import { systemClock } from '../node/system-environment.ts';
-import { Turns } from '../node/turns.ts';
+import { processBacklog } from '../base/runtime/backlog.ts';
+import { FairQueue } from '../base/runtime/fair-queue.ts';
+import { systemClock } from '../base/runtime/system-environment.ts';
+import { Turns } from '../base/runtime/turns.ts';
+import type { Clock } from '../node/context/environment.ts';
 import type { RequestKind } from './admission.ts';
 
 /** Time in one turn of the event loop in which requests may begin. */

@@ -1,4 +1,4 @@
-import { RegistryError } from '../registry/errors.ts';
+import { RegistryError } from '../model/errors.ts';
 
 /** Ends streams when this member stops, so that their clients continue at another member. */
 export function stopping(): RegistryError {

@@ -1,9 +1,9 @@
 #!/usr/bin/env node
 import { createWriteStream, readFileSync } from 'node:fs';
-import { printWarnings, wantsColour } from './command-io.ts';
-import { exitCodes } from './exit-codes.ts';
-import { watchOutputReader } from './output-reader.ts';
 import { runCommandLine } from './program.ts';
+import { printWarnings, wantsColour } from './terminal/command-io.ts';
+import { exitCodes } from './terminal/exit-codes.ts';
+import { watchOutputReader } from './terminal/output-reader.ts';
 
 const standardInput = 0;
 

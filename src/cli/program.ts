@@ -1,37 +1,37 @@
 import { Command, CommanderError } from 'commander';
-import { RegistryError } from '../registry/errors.ts';
-import { printableLines } from '../registry/printable.ts';
-import type { CommandIo } from './command-io.ts';
-import { CommandEnded, CommandError, commandErrorOf, exitCodes, exitCodesHelp } from './exit-codes.ts';
-import { warningsAbout } from './option-warnings.ts';
-import { version } from './version.ts';
+import { printableLines } from '../base/text/printable.ts';
+import { RegistryError } from '../model/errors.ts';
+import { warningsAbout } from './options/option-warnings.ts';
+import type { CommandIo } from './terminal/command-io.ts';
+import { CommandEnded, CommandError, commandErrorOf, exitCodes, exitCodesHelp } from './terminal/exit-codes.ts';
+import { version } from './terminal/version.ts';
 
 /** @param trailing the arguments after `--` */
 type AddCommand = (program: Command, io: CommandIo, trailing: readonly string[]) => void;
 
 /** Loaded on demand, because the modules of `serve` take longer to load than `list` takes to run. */
 const commands: ReadonlyMap<string, () => Promise<AddCommand>> = new Map([
-  ['dev', async () => (await import('./commands/dev.ts')).addDevCommand],
-  ['register', async () => (await import('./commands/register.ts')).addRegisterCommand],
-  ['update', async () => (await import('./commands/update.ts')).addUpdateCommand],
-  ['drain', async () => (await import('./commands/drain.ts')).addDrainCommand],
-  ['deregister', async () => (await import('./commands/deregister.ts')).addDeregisterCommand],
-  ['list', async () => (await import('./commands/list.ts')).addListCommand],
-  ['services', async () => (await import('./commands/services.ts')).addServicesCommand],
-  ['get', async () => (await import('./commands/get.ts')).addGetCommand],
-  ['watch', async () => (await import('./commands/watch.ts')).addWatchCommand],
-  ['history', async () => (await import('./commands/history.ts')).addHistoryCommand],
-  ['wait', async () => (await import('./commands/wait.ts')).addWaitCommand],
-  ['graph', async () => (await import('./commands/graph.ts')).addGraphCommand],
-  ['status', async () => (await import('./commands/status.ts')).addStatusCommand],
-  ['doctor', async () => (await import('./commands/doctor.ts')).addDoctorCommand],
-  ['serve', async () => (await import('./commands/serve.ts')).addServeCommand],
-  ['join', async () => (await import('./commands/join.ts')).addJoinCommand],
-  ['gateway', async () => (await import('./commands/gateway.ts')).addGatewayCommand],
-  ['member', async () => (await import('./commands/member.ts')).addMemberCommand],
-  ['snapshot', async () => (await import('./commands/snapshot.ts')).addSnapshotCommand],
-  ['recover', async () => (await import('./commands/snapshot.ts')).addRecoverCommand],
-  ['secret', async () => (await import('./commands/secret.ts')).addSecretCommand],
+  ['dev', async () => (await import('./commands/cluster/dev.ts')).addDevCommand],
+  ['register', async () => (await import('./commands/instances/register.ts')).addRegisterCommand],
+  ['update', async () => (await import('./commands/instances/update.ts')).addUpdateCommand],
+  ['drain', async () => (await import('./commands/instances/drain.ts')).addDrainCommand],
+  ['deregister', async () => (await import('./commands/instances/deregister.ts')).addDeregisterCommand],
+  ['list', async () => (await import('./commands/instances/list.ts')).addListCommand],
+  ['services', async () => (await import('./commands/instances/services.ts')).addServicesCommand],
+  ['get', async () => (await import('./commands/instances/get.ts')).addGetCommand],
+  ['watch', async () => (await import('./commands/instances/watch.ts')).addWatchCommand],
+  ['history', async () => (await import('./commands/instances/history.ts')).addHistoryCommand],
+  ['wait', async () => (await import('./commands/instances/wait.ts')).addWaitCommand],
+  ['graph', async () => (await import('./commands/instances/graph.ts')).addGraphCommand],
+  ['status', async () => (await import('./commands/cluster/status.ts')).addStatusCommand],
+  ['doctor', async () => (await import('./commands/cluster/doctor.ts')).addDoctorCommand],
+  ['serve', async () => (await import('./commands/cluster/serve.ts')).addServeCommand],
+  ['join', async () => (await import('./commands/cluster/join.ts')).addJoinCommand],
+  ['gateway', async () => (await import('./commands/cluster/gateway.ts')).addGatewayCommand],
+  ['member', async () => (await import('./commands/cluster/member.ts')).addMemberCommand],
+  ['snapshot', async () => (await import('./commands/cluster/snapshot.ts')).addSnapshotCommand],
+  ['recover', async () => (await import('./commands/cluster/snapshot.ts')).addRecoverCommand],
+  ['secret', async () => (await import('./commands/cluster/secret.ts')).addSecretCommand],
   ['completion', async () => (await import('./commands/completion.ts')).addCompletionCommand],
 ] satisfies [string, () => Promise<AddCommand>][]);
 

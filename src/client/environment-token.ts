@@ -1,7 +1,7 @@
-import { literalProblem, secretsIn } from '../registry/literal-text.ts';
-import { decodeSavedText } from '../registry/saved-text.ts';
-import type { TokenSource } from './token.ts';
-import { warnFirst } from './warnings.ts';
+import { literalProblem, secretsIn } from '../base/text/literal-text.ts';
+import { decodeSavedText } from '../base/text/saved-text.ts';
+import type { TokenSource } from './calls/token.ts';
+import { warnFirst } from './calls/warnings.ts';
 
 /** The token in `MANIFEST_AUTH_TOKEN`, or else in the file that `MANIFEST_AUTH_TOKEN_FILE` names. */
 export function tokenFromEnvironment(): TokenSource {

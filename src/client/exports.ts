@@ -3,7 +3,7 @@
 
 /** What both entry points of the client export. */
 
-import type { RegistryError } from '../registry/errors.ts';
+import type { RegistryError } from '../model/errors.ts';
 
 export type ErrorCode = RegistryError['code'];
 
@@ -14,11 +14,11 @@ export type {
   RelatedService,
   ServiceHealth,
   ServiceNode,
-} from '../registry/dependencies.ts';
-export { related } from '../registry/dependencies.ts';
-export { type ErrorFacts, RegistryError } from '../registry/errors.ts';
-export type { FigureHistory, LoadFigure } from '../registry/figures.ts';
-export type { ChangesInInterval, HistoryPage, HistoryQuery, PastChange } from '../registry/history.ts';
+} from '../model/dependencies.ts';
+export { related } from '../model/dependencies.ts';
+export { type ErrorFacts, RegistryError } from '../model/errors.ts';
+export type { FigureHistory, LoadFigure } from '../model/figures.ts';
+export type { ChangesInInterval, HistoryPage, HistoryQuery, PastChange } from '../model/history.ts';
 export type {
   FailedRegion,
   Overview,
@@ -27,7 +27,7 @@ export type {
   SearchHit,
   SearchQuery,
   WatcherRecord,
-} from '../registry/overview.ts';
+} from '../model/overview.ts';
 export type {
   ChangeEvent,
   ChangeType,
@@ -51,7 +51,7 @@ export type {
   Ttl,
   WatchEvent,
   WatchedRecord,
-} from '../registry/records.ts';
+} from '../model/records.ts';
 export type {
   CatalogPage,
   CatalogQuery,
@@ -66,13 +66,18 @@ export type {
   ReadResponse,
   ServiceSummary,
   WatchQuery,
-} from '../registry/service.ts';
-export type { CallSettings } from './attempts.ts';
-export type { ViewChange } from './change-feed.ts';
-export type { KeepOptions } from './keep-options.ts';
-export { KeptRegistration, type KeptState, type StopReport } from './kept-registration.ts';
+} from '../model/service.ts';
+export type { CallSettings } from './calls/attempts.ts';
+export type { RegistryCalls } from './calls/registry-calls.ts';
+export type { WatchCallOptions } from './calls/watches.ts';
+export type { ViewChange } from './discovery/change-feed.ts';
+export { type FollowOptions, ServiceView, type ViewState } from './discovery/service-view.ts';
+export {
+  DependenciesNotReadyError,
+  type Resolved,
+  type UnhealthyService,
+  type WaitOptions,
+} from './discovery/waiting.ts';
 export type { MemberAddresses, ReadRequestOptions, RequestOptions } from './manifest-client.ts';
-export type { RegistryCalls } from './registry-calls.ts';
-export { type FollowOptions, ServiceView, type ViewState } from './service-view.ts';
-export { DependenciesNotReadyError, type Resolved, type UnhealthyService, type WaitOptions } from './waiting.ts';
-export type { WatchCallOptions } from './watches.ts';
+export type { KeepOptions } from './registration/keep-options.ts';
+export { KeptRegistration, type KeptState, type StopReport } from './registration/kept-registration.ts';

@@ -1,7 +1,7 @@
 /** Entry point of `chora-manifest-client`: the registry over REST, in Node.js, browsers and other runtimes. */
 
-import { checkOptionNames } from './arguments.ts';
-import type { CallSettings } from './attempts.ts';
+import { checkOptionNames } from './calls/arguments.ts';
+import type { CallSettings } from './calls/attempts.ts';
 import { tokenFromEnvironment } from './environment-token.ts';
 import { ManifestClient as Client, type MemberAddresses } from './manifest-client.ts';
 import { restTransport } from './rest/rest-member.ts';

@@ -1,8 +1,8 @@
-import type { DependencyGraph } from '../registry/dependencies.ts';
-import { RegistryError } from '../registry/errors.ts';
-import type { HistoryPage, HistoryQuery } from '../registry/history.ts';
-import type { Overview, SearchHit } from '../registry/overview.ts';
-import { checkOnlyFilters } from '../registry/query-parameters.ts';
+import type { DependencyGraph } from '../model/dependencies.ts';
+import { RegistryError } from '../model/errors.ts';
+import type { HistoryPage, HistoryQuery } from '../model/history.ts';
+import type { Overview, SearchHit } from '../model/overview.ts';
+import { checkOnlyFilters } from '../model/queries/query-parameters.ts';
 import type {
   DeregistrationResult,
   HeartbeatResult,
@@ -14,21 +14,21 @@ import type {
   RegistrationBody,
   RegistrationResult,
   WatchEvent,
-} from '../registry/records.ts';
-import type { CatalogQuery, InstanceFilter, ReadResponse, ServiceSummary, WatchQuery } from '../registry/service.ts';
-import { checkAddresses, checkObject, checkRegistrationOptions, queryCopy, targetIn } from './arguments.ts';
-import type { CallSettings } from './attempts.ts';
-import { keepRegistered } from './first-registration.ts';
-import { HeartbeatBatches } from './heartbeat-batches.ts';
-import type { KeepOptions } from './keep-options.ts';
-import type { KeptRegistration } from './kept-registration.ts';
-import type { Transport } from './member.ts';
-import { RegistryCalls } from './registry-calls.ts';
-import { Rotation } from './rotation.ts';
-import { type FollowOptions, ServiceView } from './service-view.ts';
-import { findService, type Resolved, resolveServices, type WaitOptions, waitForServices } from './waiting.ts';
-import { warnOnce } from './warnings.ts';
-import type { WatchCallOptions } from './watches.ts';
+} from '../model/records.ts';
+import type { CatalogQuery, InstanceFilter, ReadResponse, ServiceSummary, WatchQuery } from '../model/service.ts';
+import { checkAddresses, checkObject, checkRegistrationOptions, queryCopy, targetIn } from './calls/arguments.ts';
+import type { CallSettings } from './calls/attempts.ts';
+import type { Transport } from './calls/member.ts';
+import { RegistryCalls } from './calls/registry-calls.ts';
+import { warnOnce } from './calls/warnings.ts';
+import type { WatchCallOptions } from './calls/watches.ts';
+import { Rotation } from './discovery/rotation.ts';
+import { type FollowOptions, ServiceView } from './discovery/service-view.ts';
+import { findService, type Resolved, resolveServices, type WaitOptions, waitForServices } from './discovery/waiting.ts';
+import { keepRegistered } from './registration/first-registration.ts';
+import { HeartbeatBatches } from './registration/heartbeat-batches.ts';
+import type { KeepOptions } from './registration/keep-options.ts';
+import type { KeptRegistration } from './registration/kept-registration.ts';
 
 /** The most that a member returns at once. */
 const pageSize = 1_000;

@@ -1,6 +1,6 @@
 import { isAlias, isMap, isScalar, parseDocument } from 'yaml';
-import { parseJsonText, repeatedKey } from '../registry/json-text.ts';
-import { placeIn } from '../registry/saved-text.ts';
+import { parseJsonText, repeatedKey } from '../base/text/json-text.ts';
+import { placeIn } from '../base/text/saved-text.ts';
 
 const notAnObject =
   'the file must contain a JSON object, such as {"rest-port": 8500}, or YAML, such as rest-port: 8500';

@@ -1,6 +1,6 @@
-import { processBudget } from '../node/memory-budget.ts';
-import { addressProblems } from '../registry/address-problems.ts';
-import { isLoopback } from '../registry/loopback.ts';
+import { isLoopback } from '../base/loopback.ts';
+import { processBudget } from '../base/runtime/memory-budget.ts';
+import { addressProblems } from '../model/validation/address-problems.ts';
 import { isEveryInterface } from './addresses.ts';
 import type { MemberOptions } from './member-options.ts';
 import { type OptionSpec, optionTable } from './option-table.ts';

@@ -1,4 +1,4 @@
-import { nearestName } from '../registry/nearest-name.ts';
+import { nearestName } from '../base/text/nearest-name.ts';
 import { parseConfig } from './config-file.ts';
 import { configVariable, type OptionSpec, optionTable, variableOf, variablesOfOthers } from './option-table.ts';
 import { readSavedFile } from './saved-file.ts';

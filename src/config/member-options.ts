@@ -1,4 +1,4 @@
-import type { MemberRole } from '../registry/member-role.ts';
+import type { MemberRole } from '../model/member-role.ts';
 
 /** The validated options of one member. Durations and sizes carry their unit in the name. */
 export interface MemberOptions {

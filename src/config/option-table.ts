@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { memberRoles } from '../registry/member-role.ts';
+import { memberRoles } from '../model/member-role.ts';
 import type { MemberOptions } from './member-options.ts';
 import * as schema from './option-schemas.ts';
 import { peerList } from './peers.ts';

@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs';
-import { warnFirst } from '../client/warnings.ts';
-import { literalProblem } from '../registry/literal-text.ts';
-import { isLoopback } from '../registry/loopback.ts';
+import { isLoopback } from '../base/loopback.ts';
+import { literalProblem } from '../base/text/literal-text.ts';
+import { warnFirst } from '../client/calls/warnings.ts';
 import { addressOf, isEveryInterface } from './addresses.ts';
 import { asWritten, type GivenOption, gatherOptions, type OptionSources } from './given-options.ts';
 import type { MemberOptions } from './member-options.ts';

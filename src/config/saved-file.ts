@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
-import { literalProblem } from '../registry/literal-text.ts';
-import { decodeSavedText } from '../registry/saved-text.ts';
+import { literalProblem } from '../base/text/literal-text.ts';
+import { decodeSavedText } from '../base/text/saved-text.ts';
 
 /**
  * The text of a file that a user saved.

@@ -1,8 +1,8 @@
+import type { Command, Instance, Tombstone } from '../model/machine.ts';
+import type { Status } from '../model/records.ts';
 import { decodeCommand } from '../registry/commands.ts';
 import { firstLevel } from '../registry/levels.ts';
-import type { Command, Instance, Tombstone } from '../registry/machine.ts';
 import { defaultRegistryLimits, RequestMemory, Tombstones } from '../registry/memories.ts';
-import type { Status } from '../registry/records.ts';
 import { CaptureDecoder, type RegistryCapture } from '../registry/snapshot.ts';
 import type { OldData } from './format-5-reader.ts';
 

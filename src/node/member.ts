@@ -1,23 +1,23 @@
+import { RegistryError } from '../model/errors.ts';
 import { DataLossError } from '../raft/data-loss.ts';
 import { memberIds } from '../raft/membership.ts';
 import type { NodeId, RaftMessage, RaftStanding, RaftStatus } from '../raft/types.ts';
-import { RegistryError } from '../registry/errors.ts';
 import type { RegistryState } from '../registry/registry-state.ts';
 import type { OpenedStorage } from '../storage/storage.ts';
 import type { OperatorRequest, PeerMessage } from '../transport/transport.ts';
-import { encodeBackup } from './backup.ts';
-import type { MemberEnvironment } from './environment.ts';
-import type { LocalCluster } from './local-cluster.ts';
-import type { LocalRegistry } from './local-registry.ts';
-import { memberInstance } from './members-service.ts';
-import { carryOut, drain, type Wish } from './operator-requests.ts';
+import { encodeBackup } from './backup/backup.ts';
+import type { MemberEnvironment } from './context/environment.ts';
+import { memberInstance } from './context/members-service.ts';
+import type { MemberSettings } from './context/settings.ts';
+import type { Quotas } from './log/quotas.ts';
+import { isUpToDate } from './log/replicated-log.ts';
+import { carryOut, drain, type Wish } from './membership/operator-requests.ts';
 import { Parts, type PartsHost } from './parts.ts';
 import { PeerInbox } from './peer-inbox.ts';
-import type { Quotas } from './quotas.ts';
-import type { RejectedHeartbeats } from './rejected-heartbeats.ts';
-import { isUpToDate } from './replicated-log.ts';
-import type { MemberSettings } from './settings.ts';
+import type { LocalRegistry } from './service/local-registry.ts';
 import { loadData } from './start-up.ts';
+import type { LocalCluster } from './status/local-cluster.ts';
+import type { RejectedHeartbeats } from './status/rejected-heartbeats.ts';
 
 /** How often a member reports to the others, and proves that it has caught up with its leader. */
 const reportEveryMs = 1_000;

@@ -1,7 +1,7 @@
 import type { NodeId } from '../raft/types.ts';
 import type { PeerMessage } from '../transport/transport.ts';
-import type { MemberEnvironment } from './environment.ts';
-import { compareHistory, stopOnDifferentHistory } from './history-comparison.ts';
+import type { MemberEnvironment } from './context/environment.ts';
+import { compareHistory, stopOnDifferentHistory } from './log/history-comparison.ts';
 import type { Parts, PartsHost } from './parts.ts';
 
 /** Decides whether a message of another member counts, and gives it to the part that it is for. */

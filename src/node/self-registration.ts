@@ -1,8 +1,8 @@
 import type { Logger } from 'pino';
-import { RegistryError } from '../registry/errors.ts';
-import type { Clock } from './environment.ts';
-import type { LocalRegistry } from './local-registry.ts';
-import { memberInstance } from './members-service.ts';
+import { RegistryError } from '../model/errors.ts';
+import type { Clock } from './context/environment.ts';
+import { memberInstance } from './context/members-service.ts';
+import type { LocalRegistry } from './service/local-registry.ts';
 
 /** After a failed attempt. */
 const retryMs = 1_000;

@@ -2,9 +2,9 @@ import { initialMembership, memberIds } from '../raft/membership.ts';
 import type { RegistryState } from '../registry/registry-state.ts';
 import { isDamage } from '../storage/failures.ts';
 import { type OpenedStorage, StorageDamagedError, type StorageIdentity } from '../storage/storage.ts';
-import type { MemberEnvironment, Random } from './environment.ts';
-import type { MemberSettings } from './settings.ts';
-import { readSnapshot } from './snapshot-keeper.ts';
+import type { MemberEnvironment, Random } from './context/environment.ts';
+import type { MemberSettings } from './context/settings.ts';
+import { readSnapshot } from './log/snapshot-keeper.ts';
 
 /** What a member starts with. One that may rejoin starts without its data if this is damaged. */
 export async function loadData(

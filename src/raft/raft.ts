@@ -3,7 +3,7 @@ import { invariant } from './assert.ts';
 import { RaftLog } from './log.ts';
 import { decodeMembership, initialMembership, MembershipHistory } from './membership.ts';
 import { Persistence } from './persistence.ts';
-import { Roles } from './roles.ts';
+import { Roles } from './roles/roles.ts';
 import type {
   ChangeResult,
   Entry,

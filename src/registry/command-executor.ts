@@ -1,8 +1,4 @@
-import type { Catalog } from './catalog.ts';
-import { leaseMismatch, missingDependencies, notListed, registered } from './command-results.ts';
-import { checkLevel, firstLevel } from './levels.ts';
-import { handOut } from './listed-service.ts';
-import { registrationToJson } from './logged-registration.ts';
+import { Pace, type Sliced } from '../base/slices.ts';
 import type {
   Command,
   CommandResult,
@@ -17,13 +13,17 @@ import type {
   RenewedLease,
   SetMaintenanceCommand,
   Tombstone,
-} from './machine.ts';
-import { inService, orDefault } from './maintenance.ts';
+} from '../model/machine.ts';
+import { inService, orDefault } from '../model/maintenance.ts';
+import type { ChangeType, Registration, Status } from '../model/records.ts';
+import type { Catalog } from './catalog/catalog.ts';
+import { handOut } from './catalog/listed-service.ts';
+import { registrationToJson } from './catalog/logged-registration.ts';
+import { estimateIndexMemory } from './catalog/memory-estimate.ts';
+import { type Renewal, renewed } from './catalog/renewal.ts';
+import { leaseMismatch, missingDependencies, notListed, registered } from './command-results.ts';
+import { checkLevel, firstLevel } from './levels.ts';
 import type { Tombstones } from './memories.ts';
-import { estimateIndexMemory } from './memory-estimate.ts';
-import type { ChangeType, Registration, Status } from './records.ts';
-import { type Renewal, renewed } from './renewal.ts';
-import { Pace, type Sliced } from './slices.ts';
 
 /** Index entries of a common instance. One with a thousand tags counts as many parts. */
 const indexBytesPerPart = 3_000;

@@ -1,5 +1,5 @@
-import type { CommandResult, Instance, Refusal } from './machine.ts';
-import { formatTimestamp } from './views.ts';
+import type { CommandResult, Instance, Refusal } from '../model/machine.ts';
+import { formatTimestamp } from './catalog/views.ts';
 
 /** Missing dependencies in the result of a registration. Tens of thousands of results are remembered. */
 const maxNamedDependencies = 10;

@@ -1,5 +1,4 @@
 import { loadCodec } from '../codec/load-proto.ts';
-import { registrationFromJson, registrationToJson } from './logged-registration.ts';
 import type {
   Command,
   DeregisterCommand,
@@ -7,9 +6,10 @@ import type {
   RegisterCommand,
   SetMaintenanceCommand,
   Stamp,
-} from './machine.ts';
-import type { MaintenanceUpdate } from './records.ts';
-import { checkRegistration, parseHeartbeatTarget, parseMaintenance } from './validation.ts';
+} from '../model/machine.ts';
+import type { MaintenanceUpdate } from '../model/records.ts';
+import { checkRegistration, parseHeartbeatTarget, parseMaintenance } from '../model/validation/validation.ts';
+import { registrationFromJson, registrationToJson } from './catalog/logged-registration.ts';
 
 /** Leases in one heartbeat command. */
 export const maxLeasesPerCommand = 8_192;

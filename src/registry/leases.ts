@@ -1,4 +1,4 @@
-import type { Instance } from './machine.ts';
+import type { Instance } from '../model/machine.ts';
 
 export interface Deadline {
   readonly to: 'unhealthy' | 'removed';

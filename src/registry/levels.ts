@@ -1,4 +1,4 @@
-import type { Command } from './machine.ts';
+import type { Command } from '../model/machine.ts';
 
 /**
  * Feature levels: what the log and snapshots can contain. The state has the level, and the leader raises it when all members

@@ -1,4 +1,4 @@
-import type { Stamp } from './machine.ts';
+import type { Stamp } from '../model/machine.ts';
 
 /** Entries for which the fingerprint is kept. A follower that is further behind is compared when it has caught up. */
 const keptEntries = 4_096;

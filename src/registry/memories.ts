@@ -1,4 +1,4 @@
-import type { CommandResult, Tombstone } from './machine.ts';
+import type { CommandResult, Tombstone } from '../model/machine.ts';
 
 /** How long, and how many, the state machine remembers. The same on every member, or their states would differ. */
 export interface RegistryLimits {

@@ -1,19 +1,19 @@
-import { Catalog, type ServicesSelection, type StatusCounts } from './catalog.ts';
+import { inOneGo, Pace, type Sliced } from '../base/slices.ts';
+import type { EventHistory } from '../history/event-history.ts';
+import type { ServiceNode } from '../model/dependencies.ts';
+import type { ApplyOutcome, Instance, RegistryEvent, Stamp, Tombstone } from '../model/machine.ts';
+import type { SearchHit } from '../model/overview.ts';
+import type { Registration } from '../model/records.ts';
+import type { CatalogQuery, InstanceFilter, InstanceKey } from '../model/service.ts';
+import { makingOverview, type OverviewOfRevision } from '../views/overview-maker.ts';
+import { Catalog, type ServicesSelection, type StatusCounts } from './catalog/catalog.ts';
+import type { Selection } from './catalog/page.ts';
 import { CommandExecutor, indexPartsOf } from './command-executor.ts';
 import { type DecodedCommand, decodeCommand } from './commands.ts';
-import type { ServiceNode } from './dependencies.ts';
-import type { EventHistory } from './event-history.ts';
 import { type Deadline, deadline } from './leases.ts';
 import { latestLevel } from './levels.ts';
 import { LogFingerprint } from './log-fingerprint.ts';
-import type { ApplyOutcome, Instance, RegistryEvent, Stamp, Tombstone } from './machine.ts';
 import { defaultRegistryLimits, type RegistryLimits, RequestMemory, Tombstones } from './memories.ts';
-import type { SearchHit } from './overview.ts';
-import { makingOverview, type OverviewOfRevision } from './overview-maker.ts';
-import type { Selection } from './page.ts';
-import type { Registration } from './records.ts';
-import type { CatalogQuery, InstanceFilter, InstanceKey } from './service.ts';
-import { inOneGo, Pace, type Sliced } from './slices.ts';
 import { hashOf, type RegistryCapture } from './snapshot.ts';
 
 /** Parts of a snapshot taken over in one go. */

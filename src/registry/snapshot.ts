@@ -1,11 +1,11 @@
 import { createHash } from 'node:crypto';
+import { inOneGo, type Sliced } from '../base/slices.ts';
+import type { CommandResult, Instance, Refusal, Tombstone } from '../model/machine.ts';
+import { defaultWeight, orDefault } from '../model/maintenance.ts';
+import type { Status } from '../model/records.ts';
+import { registrationFromJson, registrationToJson } from './catalog/logged-registration.ts';
 import { checkLevel, firstLevel, latestLevel } from './levels.ts';
-import { registrationFromJson, registrationToJson } from './logged-registration.ts';
-import type { CommandResult, Instance, Refusal, Tombstone } from './machine.ts';
-import { defaultWeight, orDefault } from './maintenance.ts';
 import type { RememberedRequest } from './memories.ts';
-import type { Status } from './records.ts';
-import { inOneGo, type Sliced } from './slices.ts';
 
 /*
  * A snapshot is text in UTF-8, a JSON value a line, cut into chunks at any byte. The first line is a header; then come as

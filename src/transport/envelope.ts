@@ -1,4 +1,4 @@
-import type { PeerBatch } from '../codec/peer-codec.ts';
+import type { PeerBatch } from './peer-codec.ts';
 import type { PeerIdentity } from './transport.ts';
 
 /**

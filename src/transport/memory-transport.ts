@@ -1,8 +1,8 @@
-import { decodeBatch, encodeBatch } from '../codec/peer-codec.ts';
 import type { NodeId } from '../raft/types.ts';
 import { Directions } from './directions.ts';
 import { checkEnvelope } from './envelope.ts';
 import { defaultLimits, type Lane, laneOf, type TransportLimits } from './limits.ts';
+import { decodeBatch, encodeBatch } from './peer-codec.ts';
 import {
   type ConnectionProblem,
   type PeerIdentity,

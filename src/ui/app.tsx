@@ -3,9 +3,9 @@ import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { isLost, isStatusOnly, respondingUrl } from './live/freshness.ts';
 import { replacedClusters } from './live/use-view.ts';
 import './kept-focus.ts';
-import { Loading } from './parts/loading.tsx';
-import { LostBar } from './parts/lost-bar.tsx';
-import { pageTitles, TopBar } from './parts/top-bar.tsx';
+import { Loading } from './parts/frame/loading.tsx';
+import { LostBar } from './parts/frame/lost-bar.tsx';
+import { pageTitles, TopBar } from './parts/frame/top-bar.tsx';
 import { registryUrl } from './registry-url.ts';
 import { type Route, route, unknownParameters, visits } from './route.ts';
 import { restoreScrollPosition } from './scroll-position.ts';
@@ -15,11 +15,11 @@ export type Page = FunctionComponent<Pick<Route, 'subject' | 'query'>>;
 
 /** Each page is loaded when it is opened first, or soon after the first one. */
 const pages: Readonly<Record<string, () => Promise<{ readonly default: Page }>>> = {
-  '': () => import('./pages/overview.tsx'),
-  services: () => import('./pages/services.tsx'),
-  graph: () => import('./pages/graph.tsx'),
-  cluster: () => import('./pages/cluster.tsx'),
-  timeline: () => import('./pages/timeline.tsx'),
+  '': () => import('./pages/overview/overview.tsx'),
+  services: () => import('./pages/services/services.tsx'),
+  graph: () => import('./pages/graph/graph.tsx'),
+  cluster: () => import('./pages/cluster/cluster.tsx'),
+  timeline: () => import('./pages/timeline/timeline.tsx'),
 };
 
 /** The member that serves the files can fail while others still respond. The first page comes first. */

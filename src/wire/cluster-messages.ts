@@ -1,6 +1,6 @@
-import { byFigure, type FigureHistory, type Load, type LoadFigure, type MemberFigures } from '../registry/figures.ts';
-import type { WatcherRecord } from '../registry/overview.ts';
-import type { ClusterStatus, HealthReport, MemberStatus } from '../registry/service.ts';
+import { byFigure, type FigureHistory, type Load, type LoadFigure, type MemberFigures } from '../model/figures.ts';
+import type { WatcherRecord } from '../model/overview.ts';
+import type { ClusterStatus, HealthReport, MemberStatus } from '../model/service.ts';
 
 /** The messages of `proto/manifest/v1/cluster.proto`, and how they differ from the registry's own types. */
 

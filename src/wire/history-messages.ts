@@ -1,7 +1,7 @@
-import type { ChangesInInterval, HistoryPage, HistoryQuery, PastChange } from '../registry/history.ts';
-import type { SearchHit, SearchQuery } from '../registry/overview.ts';
-import type { InstanceRecord } from '../registry/records.ts';
-import type { ReadOptions, ReadResponse } from '../registry/service.ts';
+import type { ChangesInInterval, HistoryPage, HistoryQuery, PastChange } from '../model/history.ts';
+import type { SearchHit, SearchQuery } from '../model/overview.ts';
+import type { InstanceRecord } from '../model/records.ts';
+import type { ReadOptions, ReadResponse } from '../model/service.ts';
 import {
   fromFilter,
   fromQueryResponse,

@@ -1,5 +1,5 @@
 import protobuf from 'protobufjs';
-import { madeOnce } from '../registry/made-once.ts';
+import { madeOnce } from '../base/made-once.ts';
 
 /**
  * Encodes and decodes messages as plain objects in the registry's own form: a Timestamp is a string (RFC 3339), a Duration a

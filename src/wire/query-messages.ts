@@ -1,6 +1,6 @@
-import type { DependencyGraph } from '../registry/dependencies.ts';
-import type { FailedRegion, Overview, Problem } from '../registry/overview.ts';
-import type { InstanceRecord } from '../registry/records.ts';
+import type { DependencyGraph } from '../model/dependencies.ts';
+import type { FailedRegion, Overview, Problem } from '../model/overview.ts';
+import type { InstanceRecord } from '../model/records.ts';
 import type {
   CatalogPage,
   InstanceFilter,
@@ -9,7 +9,7 @@ import type {
   ReadOptions,
   ReadResponse,
   ServiceSummary,
-} from '../registry/service.ts';
+} from '../model/service.ts';
 
 /** The messages of queries in `proto/manifest/v1/registry.proto`, and how they differ from the registry's own types. */
 

@@ -1,5 +1,5 @@
-import { RegistryError } from '../registry/errors.ts';
-import type { InstanceUpdate } from '../registry/records.ts';
+import { RegistryError } from '../model/errors.ts';
+import type { InstanceUpdate } from '../model/records.ts';
 
 /** A field of a message cannot be `null`, so another field has this meaning. */
 export interface UpdateRequest extends InstanceUpdate {

@@ -1,6 +1,6 @@
-import { madeOnce } from '../registry/made-once.ts';
-import type { ChangeEvent, ChangeType, InstanceRecord, WatchEvent, WatchedRecord } from '../registry/records.ts';
-import type { WatchOptions, WatchQuery } from '../registry/service.ts';
+import { madeOnce } from '../base/made-once.ts';
+import type { ChangeEvent, ChangeType, InstanceRecord, WatchEvent, WatchedRecord } from '../model/records.ts';
+import type { WatchOptions, WatchQuery } from '../model/service.ts';
 import { type FilterMessage, fromFilter, toFilter } from './query-messages.ts';
 
 /** The messages of `Watch`, and how they differ from the registry's own types. */

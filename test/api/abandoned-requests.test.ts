@@ -6,7 +6,7 @@ import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
 import { Account, AdmissionGate } from '../../src/api/admission.ts';
 import { ResponseRoom } from '../../src/api/long-responses.ts';
 import { frameFlag, frameType } from '../../src/http2/frames.ts';
-import { RegistryError } from '../../src/registry/errors.ts';
+import { RegistryError } from '../../src/model/errors.ts';
 import { block, frame, numbers, opening } from '../http2/frames.ts';
 import { startGrpc, startInside } from './faces.ts';
 import { FakeRegistry } from './fake-registry.ts';

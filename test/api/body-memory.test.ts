@@ -6,7 +6,7 @@ import { AdmissionGate, type RequestKind } from '../../src/api/admission.ts';
 import { memoryOfBody } from '../../src/api/body-memory.ts';
 import { withPrefix } from '../../src/api/grpc/protocol/message-reader.ts';
 import { HeldMemory } from '../../src/api/held-memory.ts';
-import type { ServedOptions } from '../../src/registry/service.ts';
+import type { ServedOptions } from '../../src/model/service.ts';
 import { messageOf } from '../../src/wire/protocol.ts';
 import { startGrpc, startInside } from './faces.ts';
 import type { FakeRegistry } from './fake-registry.ts';

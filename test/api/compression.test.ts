@@ -8,7 +8,7 @@ import { request } from 'undici';
 import { afterEach, describe, expect, test } from 'vitest';
 import { Compression } from '../../src/api/rest/compression.ts';
 import { sendFastifyError } from '../../src/api/rest/error-responses.ts';
-import { SharedLimit } from '../../src/node/shared-limit.ts';
+import { SharedLimit } from '../../src/base/runtime/shared-limit.ts';
 import { openEvents } from '../event-source.ts';
 import { registrationWith } from './bad-input-cases.ts';
 import { startInside } from './faces.ts';

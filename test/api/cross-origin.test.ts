@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { RegistryError } from '../../src/registry/errors.ts';
+import { RegistryError } from '../../src/model/errors.ts';
 import { validRegistration } from './bad-input-cases.ts';
 import { type RestFace, startInFront, startInside } from './faces.ts';
 import { send } from './http.ts';

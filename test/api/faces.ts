@@ -5,7 +5,7 @@ import type { ApiOptions, OperatorService } from '../../src/api/api-options.ts';
 import { createGrpcServer } from '../../src/api/grpc/server.ts';
 import { PrometheusMetrics } from '../../src/api/metrics.ts';
 import { createRestGateway } from '../../src/api/rest/gateway.ts';
-import { GatewayCalls } from '../../src/cli/serve-gateway.ts';
+import { GatewayCalls } from '../../src/cli/serve/serve-gateway.ts';
 import { grpcTransport } from '../../src/client/grpc/grpc-member.ts';
 import { FakeRegistry } from './fake-registry.ts';
 

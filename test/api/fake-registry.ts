@@ -1,17 +1,16 @@
-import { Catalog } from '../../src/registry/catalog.ts';
-import { cursorAfter, parseCursor } from '../../src/registry/cursor.ts';
-import type { DependencyGraph } from '../../src/registry/dependencies.ts';
-import { RegistryError } from '../../src/registry/errors.ts';
-import { EventHistory } from '../../src/registry/event-history.ts';
-import { byFigure, type FigureHistory } from '../../src/registry/figures.ts';
-import { matchesAs } from '../../src/registry/filters.ts';
-import type { HistoryPage, HistoryQuery } from '../../src/registry/history.ts';
-import { defaultTtlPolicy } from '../../src/registry/lease-times.ts';
-import type { Instance } from '../../src/registry/machine.ts';
-import { defaultWeight, HealthyFirst, shownOf } from '../../src/registry/maintenance.ts';
-import type { Overview, SearchQuery, WatcherRecord } from '../../src/registry/overview.ts';
-import { makingOverview } from '../../src/registry/overview-maker.ts';
-import { PastChanges } from '../../src/registry/past-changes.ts';
+import { inOneGo } from '../../src/base/slices.ts';
+import { EventHistory } from '../../src/history/event-history.ts';
+import { PastChanges } from '../../src/history/past-changes.ts';
+import type { DependencyGraph } from '../../src/model/dependencies.ts';
+import { RegistryError } from '../../src/model/errors.ts';
+import { byFigure, type FigureHistory } from '../../src/model/figures.ts';
+import type { HistoryPage, HistoryQuery } from '../../src/model/history.ts';
+import { defaultTtlPolicy } from '../../src/model/lease-times.ts';
+import type { Instance } from '../../src/model/machine.ts';
+import { defaultWeight, HealthyFirst, shownOf } from '../../src/model/maintenance.ts';
+import type { Overview, SearchQuery, WatcherRecord } from '../../src/model/overview.ts';
+import { cursorAfter, parseCursor } from '../../src/model/queries/cursor.ts';
+import { matchesAs } from '../../src/model/queries/filters.ts';
 import type {
   ChangeType,
   DeregistrationResult,
@@ -26,7 +25,7 @@ import type {
   RegistrationResult,
   Status,
   WatchEvent,
-} from '../../src/registry/records.ts';
+} from '../../src/model/records.ts';
 import type {
   CallOptions,
   CatalogPage,
@@ -43,8 +42,7 @@ import type {
   StatusOptions,
   WatchOptions,
   WatchQuery,
-} from '../../src/registry/service.ts';
-import { inOneGo } from '../../src/registry/slices.ts';
+} from '../../src/model/service.ts';
 import {
   parseHeartbeatTarget,
   parseHeartbeatTargets,
@@ -52,7 +50,9 @@ import {
   parseRegistration,
   parseUpdate,
   updated,
-} from '../../src/registry/validation.ts';
+} from '../../src/model/validation/validation.ts';
+import { Catalog } from '../../src/registry/catalog/catalog.ts';
+import { makingOverview } from '../../src/views/overview-maker.ts';
 import { waitFor } from '../process/wait-for.ts';
 import { graphOf, meetsConditions, summariesOf } from '../registry/graph-of.ts';
 

@@ -1,6 +1,6 @@
 import type { ClientHttp2Session, ClientHttp2Stream } from 'node:http2';
 import { Client, credentials, Metadata, type MethodDefinition, type ServiceError, type status } from '@grpc/grpc-js';
-import type { RegistryError } from '../../src/registry/errors.ts';
+import type { RegistryError } from '../../src/model/errors.ts';
 import { fromTrailer } from '../../src/wire/error-detail.ts';
 import { methodOf } from '../../src/wire/protocol.ts';
 

@@ -5,7 +5,7 @@ import { loadSync } from '@grpc/proto-loader';
 import { protoPath as healthProtoPath } from 'grpc-health-check';
 import { afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import { errorTable } from '../../src/api/error-table.ts';
-import { RegistryError } from '../../src/registry/errors.ts';
+import { RegistryError } from '../../src/model/errors.ts';
 import { serviceOf } from '../../src/wire/protocol.ts';
 import { waitFor } from '../process/wait-for.ts';
 import { badRegistrations, registrationWith, validRegistration } from './bad-input-cases.ts';

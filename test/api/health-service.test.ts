@@ -4,7 +4,7 @@ import { expect, test } from 'vitest';
 import { HealthService } from '../../src/api/grpc/health-service.ts';
 import type { GrpcServer, Implementation } from '../../src/api/grpc/protocol/grpc-server.ts';
 import { createLogger } from '../../src/config/logger.ts';
-import type { ClusterService } from '../../src/registry/service.ts';
+import type { ClusterService } from '../../src/model/service.ts';
 
 test('watches of unknown services leave nothing in memory, so that nobody can fill it with names', () => {
   setFlagsFromString('--expose-gc');

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { PrometheusMetrics } from '../../src/api/metrics.ts';
 import { SuccessWindow } from '../../src/api/success-window.ts';
-import { RegistryError } from '../../src/registry/errors.ts';
+import { RegistryError } from '../../src/model/errors.ts';
 import { FakeRegistry } from './fake-registry.ts';
 
 interface Sample {

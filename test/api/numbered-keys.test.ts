@@ -1,9 +1,9 @@
 import { once } from 'node:events';
 import net from 'node:net';
 import { expect, onTestFinished, test } from 'vitest';
-import { defaultTtlPolicy } from '../../src/registry/lease-times.ts';
-import { parseInstanceFilter } from '../../src/registry/queries.ts';
-import { parseRegistration, parseUpdate, updated } from '../../src/registry/validation.ts';
+import { defaultTtlPolicy } from '../../src/model/lease-times.ts';
+import { parseInstanceFilter } from '../../src/model/queries/queries.ts';
+import { parseRegistration, parseUpdate, updated } from '../../src/model/validation/validation.ts';
 import { messageOf } from '../../src/wire/protocol.ts';
 import { heapUsed } from '../garbage.ts';
 import { startInside } from './faces.ts';

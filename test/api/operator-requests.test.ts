@@ -1,6 +1,6 @@
 import { afterEach, expect, test } from 'vitest';
 import { adminGuard, adminTokenOf, writeGuard } from '../../src/api/auth.ts';
-import { memberRoles } from '../../src/registry/member-role.ts';
+import { memberRoles } from '../../src/model/member-role.ts';
 import { schema } from '../../src/wire/schema.ts';
 import { operationsFor, type RestFace, startGrpc, startInFront, startInside } from './faces.ts';
 import { FakeRegistry } from './fake-registry.ts';

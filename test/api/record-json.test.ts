@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { recordsJson } from '../../src/api/rest/record-json.ts';
-import { toRecord } from '../../src/registry/views.ts';
+import { toRecord } from '../../src/registry/catalog/views.ts';
 import { heapUsed } from '../garbage.ts';
 import { listed } from '../registry/instances.ts';
 import { registration } from '../registry/machine-driver.ts';

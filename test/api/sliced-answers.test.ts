@@ -6,8 +6,8 @@ import { encodedPage, recordBytes } from '../../src/api/grpc/record-bytes.ts';
 import { RegistrationMemory } from '../../src/api/registration-memory.ts';
 import { recordsJson } from '../../src/api/rest/record-json.ts';
 import { jsonInSlices, ListInPieces } from '../../src/api/rest/sliced-json.ts';
-import type { InstanceRecord, Registration } from '../../src/registry/records.ts';
-import { toRecord } from '../../src/registry/views.ts';
+import type { InstanceRecord, Registration } from '../../src/model/records.ts';
+import { toRecord } from '../../src/registry/catalog/views.ts';
 import { messageOf, methodOf } from '../../src/wire/protocol.ts';
 import { MachineDriver } from '../registry/machine-driver.ts';
 

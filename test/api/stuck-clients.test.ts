@@ -6,7 +6,7 @@ import { Duplex } from 'node:stream';
 import { setImmediate } from 'node:timers/promises';
 import { afterEach, expect, test, vi } from 'vitest';
 import { HeldMemory } from '../../src/api/held-memory.ts';
-import { RegistryError } from '../../src/registry/errors.ts';
+import { RegistryError } from '../../src/model/errors.ts';
 import { validRegistration } from './bad-input-cases.ts';
 import { startGrpc, startInside } from './faces.ts';
 import { FakeRegistry } from './fake-registry.ts';

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import type { WatchEvent } from '../../src/registry/records.ts';
+import type { WatchEvent } from '../../src/model/records.ts';
 import { waitFor } from '../process/wait-for.ts';
 import { Conversation } from './conversation.ts';
 import { startInside } from './faces.ts';

@@ -1,9 +1,9 @@
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { retryText } from '../../src/api/rest/event-text.ts';
-import { systemEnvironment } from '../../src/client/environment.ts';
+import { systemEnvironment } from '../../src/client/calls/environment.ts';
 import { ManifestClient } from '../../src/client/grpc/index.ts';
-import { RegistryError } from '../../src/registry/errors.ts';
-import type { ChangeEvent, InstanceRecord, WatchEvent } from '../../src/registry/records.ts';
+import { RegistryError } from '../../src/model/errors.ts';
+import type { ChangeEvent, InstanceRecord, WatchEvent } from '../../src/model/records.ts';
 import { openEvents, type SentEvent } from '../event-source.ts';
 import { type GrpcFaceUnderTest, type RestFace, startGrpc, startInFront, startInside } from './faces.ts';
 import { FakeRegistry } from './fake-registry.ts';

@@ -1,18 +1,22 @@
 import { defineConfig } from 'vitest/config';
 
-/** `npm run coverage`: which branches of the two pure folders the tests that need no process take together. */
+const registry = 'src/{base,base/text,model/**,registry/**,history,views}/*.ts';
+
+/** `npm run coverage`: which branches of Raft and of the registry's rules the tests that need no process take together. */
 export default defineConfig({
   test: {
-    include: ['test/raft/**/*.test.ts', 'test/registry/**/*.test.ts', 'test/branches/simulated-seeds.ts'],
+    include: ['test/{raft,base,model,registry,history,views}/**/*.test.ts', 'test/branches/simulated-seeds.ts'],
+    exclude: ['test/base/runtime/**', 'test/history/archive/**'],
     // Measuring makes everything slower.
     testTimeout: 120_000,
     coverage: {
       enabled: true,
       provider: 'v8',
-      include: ['src/raft/**', 'src/registry/**'],
+      include: ['src/raft/**', registry],
+      exclude: ['src/model/advice/advice-text.ts'],
       reporter: ['text', 'json'],
       reportsDirectory: 'coverage',
-      thresholds: { 'src/raft/**': { branches: 98 }, 'src/registry/**': { branches: 98 } },
+      thresholds: { 'src/raft/**': { branches: 98 }, [registry]: { branches: 98 } },
     },
   },
 });

@@ -1,5 +1,5 @@
 import { ManifestClient } from '../../src/client/grpc/index.ts';
-import type { InstanceRecord } from '../../src/registry/records.ts';
+import type { InstanceRecord } from '../../src/model/records.ts';
 import { call, registration } from '../process/rest.ts';
 import { waitFor } from '../process/wait-for.ts';
 import type { SimulatedRandom } from '../simulation/random.ts';

@@ -1,4 +1,4 @@
-import type { InstanceRecord } from '../../src/registry/records.ts';
+import type { InstanceRecord } from '../../src/model/records.ts';
 import type { RegistryInput, RegistryOutput, SeenRecord } from '../linearizability/models/registry-operations.ts';
 import { call, type RestAnswer, registration } from '../process/rest.ts';
 import { type Face, type Outcome, requestTimeoutMs } from './face.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { shells } from '../../src/cli/completion-scripts.ts';
+import { shells } from '../../src/cli/terminal/completion-scripts.ts';
 import { run } from './command-line.ts';
 import { missing, offered } from './shells.ts';
 

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it } from 'vitest';
-import { lastingClientFor } from '../../src/cli/connection-options.ts';
+import { lastingClientFor } from '../../src/cli/options/connection-options.ts';
 import { startGrpc } from '../api/faces.ts';
 import { useIdleClock } from '../client/idle-clock.ts';
 import { freePorts } from '../process/cluster.ts';

@@ -1,7 +1,7 @@
 import { networkInterfaces } from 'node:os';
 import { expect, test } from 'vitest';
-import { serveGateway } from '../../src/cli/serve-gateway.ts';
-import { serveMember } from '../../src/cli/serve-member.ts';
+import { serveGateway } from '../../src/cli/serve/serve-gateway.ts';
+import { serveMember } from '../../src/cli/serve/serve-member.ts';
 import { createLogger } from '../../src/config/logger.ts';
 import { readOptions } from '../../src/config/options.ts';
 import { freePorts } from '../process/cluster.ts';

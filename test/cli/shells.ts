@@ -2,7 +2,7 @@ import { spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { Shell } from '../../src/cli/completion-scripts.ts';
+import type { Shell } from '../../src/cli/terminal/completion-scripts.ts';
 
 const program = 'chora-manifest';
 

@@ -1,8 +1,8 @@
 import { createServer, type ServerHttp2Stream } from 'node:http2';
 import type { AddressInfo } from 'node:net';
 import { afterEach, describe, expect, test, vi } from 'vitest';
+import { warn } from '../../src/client/calls/warnings.ts';
 import { ManifestClient } from '../../src/client/grpc/index.ts';
-import { warn } from '../../src/client/warnings.ts';
 import { event, record, registered, type Script, ScriptedMembers } from '../client-cases/scripted-members.ts';
 import { useIdleClock } from './idle-clock.ts';
 import { clientOf, failureOf, speak } from './members.ts';

@@ -1,10 +1,10 @@
 import { onTestFinished } from 'vitest';
-import type { CallSettings } from '../../src/client/attempts.ts';
-import { systemEnvironment } from '../../src/client/environment.ts';
+import type { CallSettings } from '../../src/client/calls/attempts.ts';
+import { systemEnvironment } from '../../src/client/calls/environment.ts';
 import { ManifestClient as GrpcClient } from '../../src/client/grpc/index.ts';
 import { ManifestClient as RestClient } from '../../src/client/index.ts';
 import type { ManifestClient } from '../../src/client/manifest-client.ts';
-import type { CallOptions } from '../../src/registry/service.ts';
+import type { CallOptions } from '../../src/model/service.ts';
 import { type FaceSettings, startGrpc, startInside } from '../api/faces.ts';
 import { FakeRegistry } from '../api/fake-registry.ts';
 import { PausableProxy } from '../transport/tcp.ts';

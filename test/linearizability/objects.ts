@@ -1,5 +1,5 @@
+import type { Command, CommandResult, Instance } from '../../src/model/machine.ts';
 import { encodeCommand } from '../../src/registry/commands.ts';
-import type { Command, CommandResult, Instance } from '../../src/registry/machine.ts';
 import { RegistryState } from '../../src/registry/registry-state.ts';
 import type { Draw } from './generate.ts';
 import type { AppendMapInput, AppendMapOutput } from './models/append-map.ts';

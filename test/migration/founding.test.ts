@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { Founding } from '../../src/node/founding.ts';
+import { Founding } from '../../src/node/membership/founding.ts';
 import type { Founder } from '../../src/raft/types.ts';
 
 type Data = Pick<Founder, 'restored' | 'migratedIndex'>;

@@ -1,5 +1,5 @@
 import { afterEach, expect, test } from 'vitest';
-import type { RegistryService } from '../../src/registry/service.ts';
+import type { RegistryService } from '../../src/model/service.ts';
 import { waitFor } from '../process/wait-for.ts';
 import { HandClock } from './hand-clock.ts';
 import { ids, MemoryCluster } from './memory-cluster.ts';

@@ -1,11 +1,11 @@
 import { pino } from 'pino';
-import type { Clock } from '../../src/node/environment.ts';
-import type { EventArchive } from '../../src/node/event-archive.ts';
+import { systemClock, systemRandom } from '../../src/base/runtime/system-environment.ts';
+import type { EventArchive } from '../../src/history/archive/event-archive.ts';
+import { defaultTtlPolicy } from '../../src/model/lease-times.ts';
+import type { Clock } from '../../src/node/context/environment.ts';
+import { silentMetrics } from '../../src/node/context/member-metrics.ts';
+import type { MemberSettings } from '../../src/node/context/settings.ts';
 import { Member } from '../../src/node/member.ts';
-import { silentMetrics } from '../../src/node/member-metrics.ts';
-import type { MemberSettings } from '../../src/node/settings.ts';
-import { systemClock, systemRandom } from '../../src/node/system-environment.ts';
-import { defaultTtlPolicy } from '../../src/registry/lease-times.ts';
 import { MemoryContent, MemoryFiles, memoryStorage } from '../../src/storage/memory-files.ts';
 import { MemoryNetwork } from '../../src/transport/memory-transport.ts';
 import { waitFor } from '../process/wait-for.ts';

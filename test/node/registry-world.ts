@@ -1,13 +1,13 @@
-import { Backlog } from '../../src/node/backlog.ts';
-import { LocalRegistry } from '../../src/node/local-registry.ts';
-import { PendingCalls } from '../../src/node/pending-calls.ts';
-import { Quotas } from '../../src/node/quotas.ts';
-import type { ReplicatedLog } from '../../src/node/replicated-log.ts';
-import { systemClock } from '../../src/node/system-environment.ts';
-import { Turns } from '../../src/node/turns.ts';
-import { WatchHub } from '../../src/node/watch-hub.ts';
+import { Backlog } from '../../src/base/runtime/backlog.ts';
+import { systemClock } from '../../src/base/runtime/system-environment.ts';
+import { Turns } from '../../src/base/runtime/turns.ts';
+import { defaultTtlPolicy } from '../../src/model/lease-times.ts';
+import { PendingCalls } from '../../src/node/log/pending-calls.ts';
+import { Quotas } from '../../src/node/log/quotas.ts';
+import type { ReplicatedLog } from '../../src/node/log/replicated-log.ts';
+import { LocalRegistry } from '../../src/node/service/local-registry.ts';
+import { WatchHub } from '../../src/node/service/watch-hub.ts';
 import { type ClientCommand, decodeClientCommand } from '../../src/registry/commands.ts';
-import { defaultTtlPolicy } from '../../src/registry/lease-times.ts';
 import type { ForwardedCommand } from '../../src/transport/transport.ts';
 import { MachineDriver } from '../registry/machine-driver.ts';
 

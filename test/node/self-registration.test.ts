@@ -1,8 +1,8 @@
 import { pino } from 'pino';
 import { beforeEach, expect, test } from 'vitest';
+import { RegistryError } from '../../src/model/errors.ts';
+import type { RegistryService } from '../../src/model/service.ts';
 import { SelfRegistration } from '../../src/node/self-registration.ts';
-import { RegistryError } from '../../src/registry/errors.ts';
-import type { RegistryService } from '../../src/registry/service.ts';
 import { HandClock } from './hand-clock.ts';
 
 const target = { name: 'manifest', id: 'manifest-n1' };

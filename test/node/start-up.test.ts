@@ -1,11 +1,11 @@
 import { pino } from 'pino';
 import { beforeEach, expect, test } from 'vitest';
-import { silentMetrics } from '../../src/node/member-metrics.ts';
-import type { MemberSettings } from '../../src/node/settings.ts';
+import { systemRandom } from '../../src/base/runtime/system-environment.ts';
+import { defaultTtlPolicy } from '../../src/model/lease-times.ts';
+import { silentMetrics } from '../../src/node/context/member-metrics.ts';
+import type { MemberSettings } from '../../src/node/context/settings.ts';
 import { openOrInitialise } from '../../src/node/start-up.ts';
-import { systemRandom } from '../../src/node/system-environment.ts';
 import { initialMembership } from '../../src/raft/membership.ts';
-import { defaultTtlPolicy } from '../../src/registry/lease-times.ts';
 import { MemoryFiles, memoryStorage } from '../../src/storage/memory-files.ts';
 import { StagedSnapshot } from '../../src/storage/snapshot-file.ts';
 import { MemoryNetwork } from '../../src/transport/memory-transport.ts';

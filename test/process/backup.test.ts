@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { ManifestClient } from '../../src/client/index.ts';
-import type { WatchEvent, WatchedRecord } from '../../src/registry/records.ts';
+import type { WatchEvent, WatchedRecord } from '../../src/model/records.ts';
 import { Cluster, clusterSecret, fastProgram } from './cluster.ts';
 import { projectDirectory } from './python.ts';
 import { registration } from './rest.ts';

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { parseAllDocuments } from 'yaml';
-import { readBackup } from '../../src/node/backup-files.ts';
+import { readBackup } from '../../src/node/backup/backup-files.ts';
 import { Cluster, fastProgram, freePorts } from './cluster.ts';
 import { projectDirectory } from './python.ts';
 import { call, registration } from './rest.ts';

@@ -13,7 +13,7 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
-import type { ClusterStatus } from '../../src/registry/service.ts';
+import type { ClusterStatus } from '../../src/model/service.ts';
 import { run as runCommand } from '../cli/command-line.ts';
 import { v8Flags } from '../v8-flags.ts';
 import { fastProgram, freePorts, patientRequests } from './cluster.ts';

@@ -13,7 +13,7 @@ type Change = readonly [quoted: string, replacement: string];
  * command adds another, and a new section of the snapshot stores them. The status has a new field that shows them.
  */
 const changes: Readonly<Record<string, readonly Change[]>> = {
-  'src/cli/version.ts': [['version: string = ', `$& '${nextVersion}' ?? `]],
+  'src/cli/terminal/version.ts': [['version: string = ', `$& '${nextVersion}' ?? `]],
   'src/registry/levels.ts': [['\n];', "'notes'$&"]],
   'proto/internal/command.proto': [
     ['oneof body {', '$& AddNote add_note = 100;'],
@@ -25,12 +25,12 @@ const changes: Readonly<Record<string, readonly Change[]>> = {
     ['{ openTerm: { term,', '$& note: command.note,'],
     ["{ type: 'open-term',", '$& note: wire.openTerm.note,'],
   ],
-  'src/node/level-keeper.ts': [
+  'src/node/membership/level-keeper.ts': [
     ['import { firstLevel,', '$& latestLevel,'],
     ['export class LevelKeeper {', '$& get hasNotes() { return this.#host.featureLevel() === latestLevel; }'],
     ['const { next } = this;', "$& if (this.hasNotes) this.#host.propose({ type: 'add-note', note: 'command' });"],
   ],
-  'src/node/proposals.ts': [["{ type: 'open-term',", "$& note: this.#host.levels.hasNotes ? 'field' : undefined,"]],
+  'src/node/log/proposals.ts': [["{ type: 'open-term',", "$& note: this.#host.levels.hasNotes ? 'field' : undefined,"]],
   'src/registry/command-executor.ts': [
     ['export class CommandExecutor {', '$& notes = [];'],
     [
@@ -53,7 +53,7 @@ const changes: Readonly<Record<string, readonly Change[]>> = {
     ],
     ['return { header,', '$& notes: this.#notes,'],
   ],
-  'src/node/local-cluster.ts': [['feature_level: state.featureLevel,', '$& notes: state.notes,']],
+  'src/node/status/local-cluster.ts': [['feature_level: state.featureLevel,', '$& notes: state.notes,']],
 };
 
 /** Builds a changed copy of the sources in an empty directory, and returns the path of its program. */

@@ -1,10 +1,10 @@
 import * as grpc from '@grpc/grpc-js';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { encodeBatch } from '../../src/codec/peer-codec.ts';
 import { encodeCommand } from '../../src/registry/commands.ts';
-import { lanePath, toBuffer } from '../../src/transport/peer-service.ts';
-import { clientOptions, peerTls } from '../../src/transport/peer-tls.ts';
-import { ServerNames } from '../../src/transport/server-names.ts';
+import { lanePath, toBuffer } from '../../src/transport/grpc/peer-service.ts';
+import { encodeBatch } from '../../src/transport/peer-codec.ts';
+import { clientOptions, peerTls } from '../../src/transport/tls/peer-tls.ts';
+import { ServerNames } from '../../src/transport/tls/server-names.ts';
 import { type PeerMessage, PROTOCOL_VERSION } from '../../src/transport/transport.ts';
 import { type Cluster, clusterSecret, startCluster } from './cluster.ts';
 import { call, registration } from './rest.ts';

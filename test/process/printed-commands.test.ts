@@ -4,8 +4,8 @@ import { copyFileSync, mkdirSync, mkdtempSync, realpathSync, rmSync, writeFileSy
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import type { ClusterStatus } from '../../src/registry/service.ts';
-import { shellWord } from '../../src/registry/shell-word.ts';
+import { shellWord } from '../../src/base/text/shell-word.ts';
+import type { ClusterStatus } from '../../src/model/service.ts';
 import { v8Flags } from '../v8-flags.ts';
 import { fastProgram, freePorts } from './cluster.ts';
 

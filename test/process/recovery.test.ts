@@ -3,7 +3,7 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'n
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, expect, test } from 'vitest';
-import { restoreBackup } from '../../src/node/backup-files.ts';
+import { restoreBackup } from '../../src/node/backup/backup-files.ts';
 import { DataCopy, flipByte } from '../chaos/faults/data-copy.ts';
 import { SimulatedRandom } from '../simulation/random.ts';
 import { type Cluster, startCluster } from './cluster.ts';

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { connect } from 'node:tls';
 import { afterEach, expect, test } from 'vitest';
 import { adminTokenOf } from '../../src/api/auth.ts';
-import { clientOptions, peerTls } from '../../src/transport/peer-tls.ts';
+import { clientOptions, peerTls } from '../../src/transport/tls/peer-tls.ts';
 import { type Cluster, clusterSecret, startCluster } from './cluster.ts';
 import { HeartbeatingService } from './heartbeats.ts';
 import { call } from './rest.ts';

@@ -1,5 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { loadCodec } from '../../src/codec/load-proto.ts';
+import { decodeEvents, encodeEvents } from '../../src/history/event-page.ts';
+import type { Command } from '../../src/model/machine.ts';
 import {
   decodeClientCommand,
   decodeCommand,
@@ -7,8 +9,6 @@ import {
   requestIdOf,
   stamping,
 } from '../../src/registry/commands.ts';
-import { decodeEvents, encodeEvents } from '../../src/registry/event-page.ts';
-import type { Command } from '../../src/registry/machine.ts';
 import { RegistryState } from '../../src/registry/registry-state.ts';
 import { CaptureDecoder, encodeCapture } from '../../src/registry/snapshot.ts';
 import { SeededRandom } from '../transport/random-messages.ts';

@@ -1,10 +1,10 @@
 import semver from 'semver';
-import type { DependencyGraph, ServiceNode } from '../../src/registry/dependencies.ts';
-import { GraphMaker } from '../../src/registry/dependency-graph.ts';
-import type { Instance } from '../../src/registry/machine.ts';
-import type { Registration, Status } from '../../src/registry/records.ts';
-import type { CatalogConditions, ServiceSummary } from '../../src/registry/service.ts';
-import { inOneGo } from '../../src/registry/slices.ts';
+import { inOneGo } from '../../src/base/slices.ts';
+import type { DependencyGraph, ServiceNode } from '../../src/model/dependencies.ts';
+import { GraphMaker } from '../../src/model/dependency-graph.ts';
+import type { Instance } from '../../src/model/machine.ts';
+import type { Registration, Status } from '../../src/model/records.ts';
+import type { CatalogConditions, ServiceSummary } from '../../src/model/service.ts';
 
 type Listed = Pick<Instance, 'registration' | 'status' | 'maintenance'>;
 

@@ -1,4 +1,4 @@
-import type { Instance } from '../../src/registry/machine.ts';
+import type { Instance } from '../../src/model/machine.ts';
 import { registration } from './machine-driver.ts';
 
 export function listed(name: string, id: string, leaseId: number, more: Partial<Instance> = {}): Instance {

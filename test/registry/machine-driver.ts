@@ -1,7 +1,7 @@
+import type { ApplyOutcome, Command, CommandResult, Instance, Stamp } from '../../src/model/machine.ts';
+import type { Metadata, Registration, RegistrationResult, Ttl } from '../../src/model/records.ts';
 import { encodeCommand } from '../../src/registry/commands.ts';
-import type { ApplyOutcome, Command, CommandResult, Instance, Stamp } from '../../src/registry/machine.ts';
 import type { RegistryLimits } from '../../src/registry/memories.ts';
-import type { Metadata, Registration, RegistrationResult, Ttl } from '../../src/registry/records.ts';
 import { RegistryState } from '../../src/registry/registry-state.ts';
 import { CaptureDecoder, encodeCapture, type RegistryCapture } from '../../src/registry/snapshot.ts';
 

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import type { Tombstone } from '../../src/registry/machine.ts';
+import type { Tombstone } from '../../src/model/machine.ts';
 import { defaultRegistryLimits, Tombstones } from '../../src/registry/memories.ts';
 import { SeededRandom } from '../transport/random-messages.ts';
 

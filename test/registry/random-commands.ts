@@ -1,6 +1,6 @@
+import type { Command, ExpiryItem, Stamp } from '../../src/model/machine.ts';
+import type { Metadata, Registration } from '../../src/model/records.ts';
 import { latestLevel } from '../../src/registry/levels.ts';
-import type { Command, ExpiryItem, Stamp } from '../../src/registry/machine.ts';
-import type { Metadata, Registration } from '../../src/registry/records.ts';
 import type { RegistryState } from '../../src/registry/registry-state.ts';
 import { SeededRandom } from '../transport/random-messages.ts';
 import { entry } from './machine-driver.ts';

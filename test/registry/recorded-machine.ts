@@ -1,5 +1,5 @@
-import { EventHistory } from '../../src/registry/event-history.ts';
-import type { ApplyOutcome } from '../../src/registry/machine.ts';
+import { EventHistory } from '../../src/history/event-history.ts';
+import type { ApplyOutcome } from '../../src/model/machine.ts';
 import { MachineDriver } from './machine-driver.ts';
 
 /** Keeps the history of its events, as a member does. */

@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, test } from 'vitest';
-import type { Command, RegistryEvent } from '../../src/registry/machine.ts';
+import { inOneGo } from '../../src/base/slices.ts';
+import type { Command, RegistryEvent } from '../../src/model/machine.ts';
 import { RegistryState } from '../../src/registry/registry-state.ts';
-import { inOneGo } from '../../src/registry/slices.ts';
 import { entry, MachineDriver, registration, throughSnapshot, ttl } from './machine-driver.ts';
 
 let machine: MachineDriver;

@@ -1,5 +1,5 @@
-import { RegistryError } from '../../src/registry/errors.ts';
-import type { RegistryService } from '../../src/registry/service.ts';
+import { RegistryError } from '../../src/model/errors.ts';
+import type { RegistryService } from '../../src/model/service.ts';
 import type { Machine, SimulatedCluster } from './cluster.ts';
 import type { SimulatedRandom } from './random.ts';
 import type { SimulatedWorld } from './world.ts';

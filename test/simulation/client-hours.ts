@@ -1,8 +1,8 @@
-import type { Environment } from '../../src/client/environment.ts';
-import type { KeptRegistration } from '../../src/client/kept-registration.ts';
+import type { Environment } from '../../src/client/calls/environment.ts';
+import type { ServiceView } from '../../src/client/discovery/service-view.ts';
 import { ManifestClient } from '../../src/client/manifest-client.ts';
-import type { ServiceView } from '../../src/client/service-view.ts';
-import type { InstanceRecord, WatchEvent } from '../../src/registry/records.ts';
+import type { KeptRegistration } from '../../src/client/registration/kept-registration.ts';
+import type { InstanceRecord, WatchEvent } from '../../src/model/records.ts';
 import { SimulatedCluster } from './cluster.ts';
 import { SimulatedRandom } from './random.ts';
 import { faultKinds, type Scenario, scenarioOf } from './scenario.ts';

@@ -1,7 +1,7 @@
 import { type Logger, pino } from 'pino';
+import { silentMetrics } from '../../src/node/context/member-metrics.ts';
+import type { MemberSettings } from '../../src/node/context/settings.ts';
 import { Member } from '../../src/node/member.ts';
-import { silentMetrics } from '../../src/node/member-metrics.ts';
-import type { MemberSettings } from '../../src/node/settings.ts';
 import type { RaftStatus } from '../../src/raft/types.ts';
 import { DurableStorage } from '../../src/storage/durable-storage.ts';
 import { StorageDamagedError } from '../../src/storage/storage.ts';

@@ -1,11 +1,11 @@
 import { pino } from 'pino';
-import { Backlog } from '../../src/node/backlog.ts';
-import { type BackupFile, readBackupFile, restoreInto } from '../../src/node/backup-files.ts';
+import { Backlog } from '../../src/base/runtime/backlog.ts';
+import { RegistryError } from '../../src/model/errors.ts';
+import type { MemberRole } from '../../src/model/member-role.ts';
+import type { Registration } from '../../src/model/records.ts';
+import { type BackupFile, readBackupFile, restoreInto } from '../../src/node/backup/backup-files.ts';
+import { silentMetrics } from '../../src/node/context/member-metrics.ts';
 import { Member } from '../../src/node/member.ts';
-import { silentMetrics } from '../../src/node/member-metrics.ts';
-import { RegistryError } from '../../src/registry/errors.ts';
-import type { MemberRole } from '../../src/registry/member-role.ts';
-import type { Registration } from '../../src/registry/records.ts';
 import { CaptureDecoder } from '../../src/registry/snapshot.ts';
 import { DurableStorage } from '../../src/storage/durable-storage.ts';
 import { segmentBytes } from './cluster.ts';

@@ -1,6 +1,6 @@
+import type { ApplyOutcome, Command, Instance, RegistryEvent } from '../../src/model/machine.ts';
 import type { Entry } from '../../src/raft/types.ts';
 import { decodeCommand } from '../../src/registry/commands.ts';
-import type { ApplyOutcome, Command, Instance, RegistryEvent } from '../../src/registry/machine.ts';
 import { RegistryState } from '../../src/registry/registry-state.ts';
 import type { RegistryCapture } from '../../src/registry/snapshot.ts';
 

@@ -1,5 +1,5 @@
-import { directoriesOf } from '../../src/node/known-members.ts';
-import { adviceOnReplacement, memberRoleOf, votesSoon } from '../../src/node/membership-keeper.ts';
+import { directoriesOf } from '../../src/node/membership/known-members.ts';
+import { adviceOnReplacement, memberRoleOf, votesSoon } from '../../src/node/membership/membership-keeper.ts';
 import { isJoint, isMember, memberIds } from '../../src/raft/membership.ts';
 import type { Membership, NodeId, RaftStatus } from '../../src/raft/types.ts';
 import { Disturbances } from './disturbances.ts';

@@ -1,4 +1,4 @@
-import { FairQueue } from '../../src/node/fair-queue.ts';
+import { FairQueue } from '../../src/base/runtime/fair-queue.ts';
 import { expectRefusal, type Host, Hosts } from './hosts.ts';
 import type { SimulatedRandom } from './random.ts';
 import { type Scenario, withLongTicks } from './scenario.ts';

@@ -1,7 +1,7 @@
-import { maxTickCreditMs, vouchMs } from '../../src/node/settings.ts';
+import type { Instance, RegistryEvent } from '../../src/model/machine.ts';
+import { maxTickCreditMs, vouchMs } from '../../src/node/context/settings.ts';
 import type { Entry, RaftStatus } from '../../src/raft/types.ts';
 import { requestIdOf } from '../../src/registry/commands.ts';
-import type { Instance, RegistryEvent } from '../../src/registry/machine.ts';
 import { type Journal, type JournalEntry, keyOf } from './journal.ts';
 import { ServingTime } from './serving-time.ts';
 import type { SimulatedWorld } from './world.ts';

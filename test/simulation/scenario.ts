@@ -1,5 +1,5 @@
-import type { MemberSettings } from '../../src/node/settings.ts';
-import type { WatchLimits } from '../../src/node/watch-hub.ts';
+import type { MemberSettings } from '../../src/node/context/settings.ts';
+import type { WatchLimits } from '../../src/node/service/watch-hub.ts';
 import type { NetworkSettings } from './network.ts';
 import { SimulatedRandom } from './random.ts';
 

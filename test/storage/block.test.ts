@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest';
 import { DamagedBlockError, partsOf, readBlock, readStoredBlock, sealBlock } from '../../src/codec/block.ts';
 import { checksum } from '../../src/codec/checksum.ts';
-import { decodeBatch, encodeBatch } from '../../src/codec/peer-codec.ts';
 import type { AppendRequest, Entry } from '../../src/raft/types.ts';
 import { encodeFrame, readEntries, readHeader } from '../../src/storage/frame.ts';
+import { decodeBatch, encodeBatch } from '../../src/transport/peer-codec.ts';
 
 const plain: readonly Entry[] = [
   { index: 8, term: 2, kind: 'term-opening', data: Buffer.from('open') },

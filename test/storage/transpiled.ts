@@ -7,7 +7,9 @@ const project = join(import.meta.dirname, '../..');
 /** Makes `test/storage/crash-writer.ts` and what it imports into plain JavaScript for a process of its own. @returns its path */
 export async function transpiledWriter(directory: string): Promise<string> {
   const modules = ['src/storage', 'src/raft', 'src/codec'].flatMap((folder) =>
-    readdirSync(join(project, folder)).map((name) => join(folder, name)),
+    readdirSync(join(project, folder), { recursive: true, encoding: 'utf8' })
+      .filter((name) => name.endsWith('.ts'))
+      .map((name) => join(folder, name)),
   );
   const writer = 'test/storage/crash-writer.ts';
   for (const source of [...modules, 'test/storage/samples.ts', writer]) {

@@ -2,8 +2,8 @@ import protobuf from 'protobufjs';
 import { describe, expect, it } from 'vitest';
 import { entryOverheadBytes, partsOf, sealBlock } from '../../src/codec/block.ts';
 import { loadCodec } from '../../src/codec/load-proto.ts';
-import { decodeBatch, encodeBatch } from '../../src/codec/peer-codec.ts';
 import type { AppendRequest, Entry } from '../../src/raft/types.ts';
+import { decodeBatch, encodeBatch } from '../../src/transport/peer-codec.ts';
 import type { PeerMessage, SnapshotChunk } from '../../src/transport/transport.ts';
 import { from, messageTypes, randomMessage, SeededRandom, to } from './random-messages.ts';
 

@@ -1,9 +1,9 @@
 import type { Page, Route } from 'playwright-core';
 import { expect, it } from 'vitest';
-import type { FigureHistory } from '../../src/registry/figures.ts';
-import type { ClusterStatus } from '../../src/registry/service.ts';
+import type { FigureHistory } from '../../src/model/figures.ts';
+import type { ClusterStatus } from '../../src/model/service.ts';
 import { startTestRegistry } from '../../src/testing/index.ts';
-import { size } from '../../src/ui/pages/cluster-units.ts';
+import { size } from '../../src/ui/pages/cluster/cluster-units.ts';
 import { startCluster } from '../process/cluster.ts';
 import { describeInBrowser, expectAccessible, openUi } from './browser.ts';
 import { instancesOf, startWith } from './registry.ts';

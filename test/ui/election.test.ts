@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import type { MemberStatus } from '../../src/registry/service.ts';
-import { isElecting } from '../../src/ui/parts/election.ts';
+import type { MemberStatus } from '../../src/model/service.ts';
+import { isElecting } from '../../src/ui/parts/cluster/election.ts';
 
 /** The first one responds. */
 function statusOf(uptime_seconds: number, ...reachable: readonly boolean[]) {

@@ -1,6 +1,6 @@
 import { beforeAll, expect, it } from 'vitest';
 import { ManifestClient } from '../../src/client/index.ts';
-import type { RelatedService } from '../../src/registry/dependencies.ts';
+import type { RelatedService } from '../../src/model/dependencies.ts';
 import { startTestRegistry, type TestRegistry } from '../../src/testing/index.ts';
 import { describeInBrowser, expectAccessible, openUi } from './browser.ts';
 import { instancesOf, longLease, startWith } from './registry.ts';

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
-import { roleOf } from '../../src/registry/member-role.ts';
-import type { MemberStatus } from '../../src/registry/service.ts';
-import { memberCommands } from '../../src/ui/pages/member-commands.ts';
+import { roleOf } from '../../src/model/member-role.ts';
+import type { MemberStatus } from '../../src/model/service.ts';
+import { memberCommands } from '../../src/ui/pages/cluster/member-commands.ts';
 
 it('shows that a member is drained, and offers to end this', () => {
   const members = ['a', 'b', 'c'].map(

@@ -1,5 +1,5 @@
 import { ManifestClient } from '../../src/client/index.ts';
-import type { RegistrationBody } from '../../src/registry/records.ts';
+import type { RegistrationBody } from '../../src/model/records.ts';
 import { startTestRegistry } from '../../src/testing/index.ts';
 import { waitFor } from '../process/wait-for.ts';
 

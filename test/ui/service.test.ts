@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process';
 import { expect, it } from 'vitest';
-import { related } from '../../src/registry/dependencies.ts';
+import { related } from '../../src/model/dependencies.ts';
 import { outputOf, projectDirectory, runPython } from '../process/python.ts';
 import { waitFor } from '../process/wait-for.ts';
 import { describeInBrowser, expectAccessible, openUi } from './browser.ts';

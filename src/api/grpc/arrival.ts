@@ -1,4 +1,4 @@
-import { RegistryError } from '../../registry/errors.ts';
+import { RegistryError } from '../../model/errors.ts';
 import { adminServiceName, clusterServiceName, registryServiceName } from '../../wire/protocol.ts';
 import { placesBesideHeartbeats } from '../admission.ts';
 import { adminGuard } from '../auth.ts';

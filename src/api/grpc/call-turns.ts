@@ -1,6 +1,6 @@
 import { setImmediate } from 'node:timers';
-import { processBacklog } from '../../node/backlog.ts';
-import { FairQueue } from '../../node/fair-queue.ts';
+import { processBacklog } from '../../base/runtime/backlog.ts';
+import { FairQueue } from '../../base/runtime/fair-queue.ts';
 
 /** Thousands of calls can arrive in one packet. Consensus must not wait until all of them have begun. */
 const callsPerTurn = 200;

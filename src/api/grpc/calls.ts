@@ -1,9 +1,9 @@
 import type { MethodDefinition, sendUnaryData } from '@grpc/grpc-js';
 import { status as grpcStatus } from '@grpc/grpc-js';
-import type { SharedLimit } from '../../node/shared-limit.ts';
-import { RegistryError } from '../../registry/errors.ts';
-import { maxServices } from '../../registry/queries.ts';
-import type { ServedOptions } from '../../registry/service.ts';
+import type { SharedLimit } from '../../base/runtime/shared-limit.ts';
+import { RegistryError } from '../../model/errors.ts';
+import { maxServices } from '../../model/queries/queries.ts';
+import type { ServedOptions } from '../../model/service.ts';
 import { toTrailer } from '../../wire/error-detail.ts';
 import type { FilterMessage } from '../../wire/query-messages.ts';
 import type { Account, AdmissionGate, RequestKind } from '../admission.ts';

@@ -1,5 +1,5 @@
 import type { MethodDefinition } from '@grpc/grpc-js';
-import { Pace, type Sliced } from '../../registry/slices.ts';
+import { Pace, type Sliced } from '../../base/slices.ts';
 import { bytesPerSlice, concatenating, encodingTurns } from '../encoding-turns.ts';
 import { checkPresent, type UnaryCall } from './calls.ts';
 

@@ -1,6 +1,6 @@
-import { RegistryError } from '../../registry/errors.ts';
-import { shortened } from '../../registry/json-values.ts';
-import type { FilterParameter } from '../../registry/query-parameters.ts';
+import { RegistryError } from '../../model/errors.ts';
+import type { FilterParameter } from '../../model/queries/query-parameters.ts';
+import { shortened } from '../../model/validation/json-values.ts';
 
 /** Fields of the messages, by the query parameter of REST. All others have the same name in both. */
 const fieldOfParameter: Readonly<

@@ -1,7 +1,7 @@
 import type { Server } from '@grpc/grpc-js';
 import { HealthImplementation, type ServingStatus } from 'grpc-health-check';
 import type { Logger } from 'pino';
-import type { ClusterService } from '../../registry/service.ts';
+import type { ClusterService } from '../../model/service.ts';
 import { clusterServiceName, registryServiceName } from '../../wire/protocol.ts';
 import type { GrpcServer } from './protocol/grpc-server.ts';
 

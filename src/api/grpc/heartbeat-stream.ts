@@ -1,8 +1,8 @@
 import { setImmediate } from 'node:timers';
 import { status as grpcStatus } from '@grpc/grpc-js';
-import { processBacklog } from '../../node/backlog.ts';
-import type { HeartbeatsResult, HeartbeatTarget } from '../../registry/records.ts';
-import type { ServedOptions } from '../../registry/service.ts';
+import { processBacklog } from '../../base/runtime/backlog.ts';
+import type { HeartbeatsResult, HeartbeatTarget } from '../../model/records.ts';
+import type { ServedOptions } from '../../model/service.ts';
 import { type ErrorDetail, toErrorDetail } from '../../wire/error-detail.ts';
 import { memoryOfBody } from '../body-memory.ts';
 import { asRegistryError } from '../error-table.ts';

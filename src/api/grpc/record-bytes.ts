@@ -1,6 +1,6 @@
 import protobuf from 'protobufjs';
-import type { InstanceRecord } from '../../registry/records.ts';
-import { Pace, type Sliced } from '../../registry/slices.ts';
+import { Pace, type Sliced } from '../../base/slices.ts';
+import type { InstanceRecord } from '../../model/records.ts';
 import { messageOf } from '../../wire/protocol.ts';
 import type { ListServicesResponse } from '../../wire/query-messages.ts';
 import { concatenating } from '../encoding-turns.ts';

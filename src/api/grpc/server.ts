@@ -1,6 +1,6 @@
 import type { ServiceDefinition } from '@grpc/grpc-js';
 import protobuf from 'protobufjs';
-import { SharedLimit } from '../../node/shared-limit.ts';
+import { SharedLimit } from '../../base/runtime/shared-limit.ts';
 import { adminServiceName, clusterServiceName, registryServiceName, serviceOf } from '../../wire/protocol.ts';
 import { schema } from '../../wire/schema.ts';
 import { AdmissionGate } from '../admission.ts';

@@ -1,11 +1,16 @@
-import { RegistryError } from '../../registry/errors.ts';
-import { parseHistoryQuery, parseSearchQuery } from '../../registry/history-queries.ts';
-import { parseCatalogQuery, parseConsistency, parseInstanceFilter, parseListQuery } from '../../registry/queries.ts';
-import { parametersOf } from '../../registry/query-parameters.ts';
-import type { HeartbeatTarget, MaintenanceUpdate, Registration } from '../../registry/records.ts';
-import type { ServedOptions } from '../../registry/service.ts';
-import { parseName } from '../../registry/validation.ts';
-import { parseHold } from '../../registry/watch-queries.ts';
+import { RegistryError } from '../../model/errors.ts';
+import { parseHistoryQuery, parseSearchQuery } from '../../model/queries/history-queries.ts';
+import {
+  parseCatalogQuery,
+  parseConsistency,
+  parseInstanceFilter,
+  parseListQuery,
+} from '../../model/queries/queries.ts';
+import { parametersOf } from '../../model/queries/query-parameters.ts';
+import { parseHold } from '../../model/queries/watch-queries.ts';
+import type { HeartbeatTarget, MaintenanceUpdate, Registration } from '../../model/records.ts';
+import type { ServedOptions } from '../../model/service.ts';
+import { parseName } from '../../model/validation/validation.ts';
 import {
   type StatusRequest,
   toFiguresResponse,

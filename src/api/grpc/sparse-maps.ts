@@ -1,5 +1,5 @@
 import protobuf from 'protobufjs';
-import { sparseObject } from '../../registry/sparse-objects.ts';
+import { sparseObject } from '../../base/sparse-objects.ts';
 
 /** Lets protobufjs decode all maps into sparse objects. Otherwise a Struct of 64 KB could take 64 MB while it is decoded. */
 export function decodeMapsSparsely(namespace: protobuf.NamespaceBase): void {

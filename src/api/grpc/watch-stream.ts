@@ -1,9 +1,9 @@
 import { status as grpcStatus, type MethodDefinition } from '@grpc/grpc-js';
-import { madeOnce } from '../../registry/made-once.ts';
-import { parseConsistency } from '../../registry/queries.ts';
-import { parametersOf } from '../../registry/query-parameters.ts';
-import type { ServedOptions } from '../../registry/service.ts';
-import { parseWatchQuery } from '../../registry/watch-queries.ts';
+import { madeOnce } from '../../base/made-once.ts';
+import { parseConsistency } from '../../model/queries/queries.ts';
+import { parametersOf } from '../../model/queries/query-parameters.ts';
+import { parseWatchQuery } from '../../model/queries/watch-queries.ts';
+import type { ServedOptions } from '../../model/service.ts';
 import { fromWatchRequest, toWatchResponse, type WatchRequest, type WatchResponse } from '../../wire/watch-messages.ts';
 import type { Account } from '../admission.ts';
 import { turnToBegin, turnToSearch } from '../request-turns.ts';

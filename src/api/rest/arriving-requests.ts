@@ -1,6 +1,6 @@
 import type { IncomingMessage, RequestListener, Server } from 'node:http';
 import type { Socket } from 'node:net';
-import { processBacklog } from '../../node/backlog.ts';
+import { processBacklog } from '../../base/runtime/backlog.ts';
 import { clientOf } from '../client-address.ts';
 import { ChangingMemory, type HeldMemory } from '../held-memory.ts';
 import { receiveTurns } from '../receive-turns.ts';

@@ -2,7 +2,7 @@ import { pipeline, Readable } from 'node:stream';
 import { promisify } from 'node:util';
 import { createGzip, gzip } from 'node:zlib';
 import type { FastifyInstance } from 'fastify';
-import { SharedLimit } from '../../node/shared-limit.ts';
+import { SharedLimit } from '../../base/runtime/shared-limit.ts';
 import { clientOf } from '../client-address.ts';
 import type { RestReply, RestRequest } from './route.ts';
 

@@ -1,5 +1,5 @@
 import type { FastifyInstance } from 'fastify';
-import { isLoopback } from '../../registry/loopback.ts';
+import { isLoopback } from '../../base/loopback.ts';
 
 /** Without `Content-Type`: browsers keep a permission, and it must not cover a write to the same URL. */
 const allowedHeaders = 'authorization, if-none-match, last-event-id, x-request-id';

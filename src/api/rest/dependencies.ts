@@ -1,6 +1,6 @@
-import { findingRelated } from '../../registry/dependencies.ts';
-import { flag } from '../../registry/queries.ts';
-import { parseName } from '../../registry/validation.ts';
+import { findingRelated } from '../../model/dependencies.ts';
+import { flag } from '../../model/queries/queries.ts';
+import { parseName } from '../../model/validation/validation.ts';
 import type { ApiOptions } from '../api-options.ts';
 import { clientOf } from '../client-address.ts';
 import { encodingTurns } from '../encoding-turns.ts';

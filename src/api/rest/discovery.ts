@@ -1,7 +1,7 @@
-import { parseInstanceFilter } from '../../registry/queries.ts';
-import { serviceFilters } from '../../registry/query-parameters.ts';
-import type { InstanceRecord } from '../../registry/records.ts';
-import type { InstancePage, ReadResponse } from '../../registry/service.ts';
+import { parseInstanceFilter } from '../../model/queries/queries.ts';
+import { serviceFilters } from '../../model/queries/query-parameters.ts';
+import type { InstanceRecord } from '../../model/records.ts';
+import type { InstancePage, ReadResponse } from '../../model/service.ts';
 import type { ApiOptions } from '../api-options.ts';
 import { getPrometheusTargets } from './contract/read-operations.ts';
 import { listPages } from './list-pages.ts';

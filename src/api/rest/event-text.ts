@@ -1,5 +1,5 @@
-import { madeOnce } from '../../registry/made-once.ts';
-import type { ChangeEvent, WatchEvent } from '../../registry/records.ts';
+import { madeOnce } from '../../base/made-once.ts';
+import type { ChangeEvent, WatchEvent } from '../../model/records.ts';
 
 /** Browsers (EventSource) reconnect after 1 to 5 s: when a member stops, its watchers do not all return at once. */
 export function retryText(random = Math.random): string {

@@ -1,7 +1,7 @@
 import type { Socket } from 'node:net';
 import { Readable } from 'node:stream';
-import { processBacklog } from '../../node/backlog.ts';
-import { RegistryError } from '../../registry/errors.ts';
+import { processBacklog } from '../../base/runtime/backlog.ts';
+import { RegistryError } from '../../model/errors.ts';
 import type { Account, AdmissionGate, RequestKind } from '../admission.ts';
 import type { ApiOptions } from '../api-options.ts';
 import { adminGuard, type WriteGuard, writeGuard } from '../auth.ts';

@@ -1,7 +1,7 @@
 import { z } from 'zod';
-import { optional, type Raw } from '../../registry/queries.ts';
-import type { InstanceRecord } from '../../registry/records.ts';
-import { parseWith } from '../../registry/validation.ts';
+import { optional, type Raw } from '../../model/queries/queries.ts';
+import type { InstanceRecord } from '../../model/records.ts';
+import { parseWith } from '../../model/validation/validation.ts';
 import { recordsJson } from './record-json.ts';
 import { type ElementJson, elementJson } from './sliced-json.ts';
 

@@ -8,8 +8,8 @@ import fastify, {
   type FastifyRequest,
   LogController,
 } from 'fastify';
-import { RegistryError } from '../../registry/errors.ts';
-import { asSparse } from '../../registry/sparse-objects.ts';
+import { asSparse } from '../../base/sparse-objects.ts';
+import { RegistryError } from '../../model/errors.ts';
 import { AdmissionGate } from '../admission.ts';
 import { type ApiLimits, type ApiOptions, completeLimits } from '../api-options.ts';
 import { clientOf } from '../client-address.ts';

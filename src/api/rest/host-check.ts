@@ -1,7 +1,7 @@
 import type { IncomingMessage, Server } from 'node:http';
 import { isIP } from 'node:net';
-import { RegistryError } from '../../registry/errors.ts';
-import { isLoopback } from '../../registry/loopback.ts';
+import { isLoopback } from '../../base/loopback.ts';
+import { RegistryError } from '../../model/errors.ts';
 
 const safeMethods: ReadonlySet<string | undefined> = new Set(['GET', 'HEAD', 'OPTIONS']);
 

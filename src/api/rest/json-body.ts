@@ -1,6 +1,6 @@
-import { RegistryError } from '../../registry/errors.ts';
-import { mistakePosition } from '../../registry/json-text.ts';
-import { placeIn } from '../../registry/saved-text.ts';
+import { mistakePosition } from '../../base/text/json-text.ts';
+import { placeIn } from '../../base/text/saved-text.ts';
+import { RegistryError } from '../../model/errors.ts';
 
 /**
  * Parses a request's body. An empty one is `undefined`: a heartbeat needs none.

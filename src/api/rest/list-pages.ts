@@ -1,12 +1,12 @@
-import { RegistryError } from '../../registry/errors.ts';
-import { maxLimit } from '../../registry/queries.ts';
+import { RegistryError } from '../../model/errors.ts';
+import { maxLimit } from '../../model/queries/queries.ts';
 import type {
   InstanceFilter,
   InstancePage,
   ReadResponse,
   RegistryService,
   ServedOptions,
-} from '../../registry/service.ts';
+} from '../../model/service.ts';
 
 /**
  * Reads all pages of a list. Each instance that is registered the whole time is returned once. No page is older than the

@@ -1,7 +1,7 @@
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
-import { madeOnce } from '../../registry/made-once.ts';
-import { asSparse } from '../../registry/sparse-objects.ts';
+import { madeOnce } from '../../base/made-once.ts';
+import { asSparse } from '../../base/sparse-objects.ts';
 import type { HeldMemory } from '../held-memory.ts';
 import { receiveTurns } from '../receive-turns.ts';
 import { memoryOfHead } from './requests.ts';

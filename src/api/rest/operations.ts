@@ -1,8 +1,8 @@
 import { Readable } from 'node:stream';
-import { RegistryError } from '../../registry/errors.ts';
-import { flag } from '../../registry/queries.ts';
-import type { ClusterService, HealthReport } from '../../registry/service.ts';
-import { parseName } from '../../registry/validation.ts';
+import { RegistryError } from '../../model/errors.ts';
+import { flag } from '../../model/queries/queries.ts';
+import type { ClusterService, HealthReport } from '../../model/service.ts';
+import { parseName } from '../../model/validation/validation.ts';
 import type { ApiOptions } from '../api-options.ts';
 import { clientOf } from '../client-address.ts';
 import { ofMember, parseInvitationRequest } from '../operator-requests.ts';

@@ -1,4 +1,4 @@
-import type { InstanceRecord } from '../../registry/records.ts';
+import type { InstanceRecord } from '../../model/records.ts';
 import { bytesPerSlice } from '../encoding-turns.ts';
 import { recordsJson } from './record-json.ts';
 

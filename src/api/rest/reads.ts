@@ -1,9 +1,9 @@
-import { RegistryError } from '../../registry/errors.ts';
-import { parseHistoryQuery, parseSearchQuery } from '../../registry/history-queries.ts';
-import { parseCatalogQuery, parseInstanceFilter, parseListQuery } from '../../registry/queries.ts';
-import type { InstanceFilter, ReadResponse, ServedOptions } from '../../registry/service.ts';
-import { parseInstanceId, parseName } from '../../registry/validation.ts';
-import { holdParameters, parseHold } from '../../registry/watch-queries.ts';
+import { RegistryError } from '../../model/errors.ts';
+import { parseHistoryQuery, parseSearchQuery } from '../../model/queries/history-queries.ts';
+import { parseCatalogQuery, parseInstanceFilter, parseListQuery } from '../../model/queries/queries.ts';
+import { holdParameters, parseHold } from '../../model/queries/watch-queries.ts';
+import type { InstanceFilter, ReadResponse, ServedOptions } from '../../model/service.ts';
+import { parseInstanceId, parseName } from '../../model/validation/validation.ts';
 import type { ApiOptions } from '../api-options.ts';
 import { clientOf } from '../client-address.ts';
 import type { Closing } from '../closing.ts';

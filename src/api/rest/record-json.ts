@@ -1,5 +1,5 @@
-import { madeOnce } from '../../registry/made-once.ts';
-import type { InstanceRecord } from '../../registry/records.ts';
+import { madeOnce } from '../../base/made-once.ts';
+import type { InstanceRecord } from '../../model/records.ts';
 import { RegistrationMemory } from '../registration-memory.ts';
 import type { ElementJson } from './sliced-json.ts';
 

@@ -1,8 +1,8 @@
 import type { IncomingMessage } from 'node:http';
-import { RegistryError } from '../../registry/errors.ts';
-import { parseConsistency, wholeNumber } from '../../registry/queries.ts';
-import { leaseId } from '../../registry/registration-schemas.ts';
-import type { ServedOptions } from '../../registry/service.ts';
+import { RegistryError } from '../../model/errors.ts';
+import { parseConsistency, wholeNumber } from '../../model/queries/queries.ts';
+import type { ServedOptions } from '../../model/service.ts';
+import { leaseId } from '../../model/validation/registration-schemas.ts';
 import { bearerToken } from '../auth.ts';
 import { clientOf } from '../client-address.ts';
 import type { Closing } from '../closing.ts';

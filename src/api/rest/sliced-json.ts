@@ -1,5 +1,5 @@
 import { Readable } from 'node:stream';
-import type { Sliced } from '../../registry/slices.ts';
+import type { Sliced } from '../../base/slices.ts';
 import { bytesPerSlice, concatenating, encodingTurns } from '../encoding-turns.ts';
 
 /** Longer lists are sent while they are encoded, so their length is not known in advance. */

@@ -1,11 +1,11 @@
 import type { ServerResponse } from 'node:http';
 import { setImmediate } from 'node:timers';
 import type { FastifyReply, FastifyRequest } from 'fastify';
-import { RegistryError } from '../../registry/errors.ts';
-import { parseConsistency } from '../../registry/queries.ts';
-import type { WatchEvent } from '../../registry/records.ts';
-import type { WatchQuery } from '../../registry/service.ts';
-import { parseWatchQuery } from '../../registry/watch-queries.ts';
+import { RegistryError } from '../../model/errors.ts';
+import { parseConsistency } from '../../model/queries/queries.ts';
+import { parseWatchQuery } from '../../model/queries/watch-queries.ts';
+import type { WatchEvent } from '../../model/records.ts';
+import type { WatchQuery } from '../../model/service.ts';
 import type { ApiOptions } from '../api-options.ts';
 import { clientOf } from '../client-address.ts';
 import type { Closing } from '../closing.ts';

@@ -2,7 +2,7 @@ import { readdir, readFile } from 'node:fs/promises';
 import { extname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
-import { RegistryError } from '../../registry/errors.ts';
+import { RegistryError } from '../../model/errors.ts';
 import { compressOnce } from './compression.ts';
 import { contentTag, namesTag } from './entity-tag.ts';
 

@@ -1,4 +1,4 @@
-import type { InstanceUpdate, RegistrationBody } from '../../registry/records.ts';
+import type { InstanceUpdate, RegistrationBody } from '../../model/records.ts';
 import type { ApiLimits, ApiOptions } from '../api-options.ts';
 import { clientOf } from '../client-address.ts';
 import { parseHeartbeatBatch } from '../heartbeat-batch.ts';

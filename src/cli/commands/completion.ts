@@ -1,8 +1,8 @@
 import { Argument, type Command } from 'commander';
-import type { CommandIo } from '../command-io.ts';
-import { completionScript, type Shell, shells } from '../completion-scripts.ts';
-import { exitCodesHelp } from '../exit-codes.ts';
 import { createProgram } from '../program.ts';
+import type { CommandIo } from '../terminal/command-io.ts';
+import { completionScript, type Shell, shells } from '../terminal/completion-scripts.ts';
+import { exitCodesHelp } from '../terminal/exit-codes.ts';
 
 export function addCompletionCommand(program: Command, io: CommandIo): void {
   program

@@ -1,7 +1,7 @@
 /** The client of the first release, with the names of its types. */
 
-import { cursorAfter } from '../../registry/cursor.ts';
-import type { DependencyGraph } from '../../registry/dependencies.ts';
+import type { DependencyGraph } from '../../model/dependencies.ts';
+import { cursorAfter } from '../../model/queries/cursor.ts';
 import type {
   DeregistrationResult,
   HeartbeatResult,
@@ -11,7 +11,7 @@ import type {
   RegistrationBody,
   RegistrationResult,
   WatchEvent,
-} from '../../registry/records.ts';
+} from '../../model/records.ts';
 import type {
   CallOptions,
   ClusterStatus,
@@ -25,12 +25,12 @@ import type {
   StatusOptions,
   WatchOptions,
   WatchQuery,
-} from '../../registry/service.ts';
-import type { KeepOptions } from '../keep-options.ts';
-import type { KeptRegistration } from '../kept-registration.ts';
+} from '../../model/service.ts';
+import type { FollowOptions, ServiceView } from '../discovery/service-view.ts';
+import { DependenciesNotReadyError, type Resolved, type WaitOptions } from '../discovery/waiting.ts';
 import { ManifestClient } from '../manifest-client.ts';
-import type { FollowOptions, ServiceView } from '../service-view.ts';
-import { DependenciesNotReadyError, type Resolved, type WaitOptions } from '../waiting.ts';
+import type { KeepOptions } from '../registration/keep-options.ts';
+import type { KeptRegistration } from '../registration/kept-registration.ts';
 import { grpcTransport } from './grpc-member.ts';
 
 export type {
@@ -43,7 +43,7 @@ export type {
   RegistryService,
   StatusOptions,
   WatchOptions,
-} from '../../registry/service.ts';
+} from '../../model/service.ts';
 
 /** @deprecated `ManifestClient` takes the addresses as its first argument, and `CallSettings` as the second one. */
 export interface GrpcClientOptions {

@@ -1,5 +1,5 @@
 import { status as grpcStatus, type ServiceError } from '@grpc/grpc-js';
-import { type ErrorCode, RegistryError } from '../../registry/errors.ts';
+import { type ErrorCode, RegistryError } from '../../model/errors.ts';
 import { fromTrailer } from '../../wire/error-detail.ts';
 
 const codeOfStatus: Readonly<Partial<Record<grpcStatus, ErrorCode>>> = {

@@ -1,12 +1,12 @@
 import { Client, type ClientOptions, credentials, Metadata, type MethodDefinition } from '@grpc/grpc-js';
-import type { DependencyGraph } from '../../registry/dependencies.ts';
-import { RegistryError } from '../../registry/errors.ts';
-import type { FigureHistory } from '../../registry/figures.ts';
-import type { HistoryPage, HistoryQuery } from '../../registry/history.ts';
-import { isLoopback } from '../../registry/loopback.ts';
-import { HealthyFirst } from '../../registry/maintenance.ts';
-import type { Overview, SearchHit, SearchQuery, WatcherRecord } from '../../registry/overview.ts';
-import { checkFilters, checkOnlyFilters } from '../../registry/query-parameters.ts';
+import { isLoopback } from '../../base/loopback.ts';
+import type { DependencyGraph } from '../../model/dependencies.ts';
+import { RegistryError } from '../../model/errors.ts';
+import type { FigureHistory } from '../../model/figures.ts';
+import type { HistoryPage, HistoryQuery } from '../../model/history.ts';
+import { HealthyFirst } from '../../model/maintenance.ts';
+import type { Overview, SearchHit, SearchQuery, WatcherRecord } from '../../model/overview.ts';
+import { checkFilters, checkOnlyFilters } from '../../model/queries/query-parameters.ts';
 import type {
   DeregistrationResult,
   HeartbeatResult,
@@ -18,7 +18,7 @@ import type {
   RegistrationBody,
   RegistrationResult,
   WatchEvent,
-} from '../../registry/records.ts';
+} from '../../model/records.ts';
 import type {
   CallOptions,
   CatalogPage,
@@ -34,7 +34,7 @@ import type {
   StatusOptions,
   WatchOptions,
   WatchQuery,
-} from '../../registry/service.ts';
+} from '../../model/service.ts';
 import {
   type FiguresResponse,
   fromFiguresResponse,
@@ -74,8 +74,8 @@ import {
   toReadRequest,
 } from '../../wire/query-messages.ts';
 import { fromWatchResponse, toWatchRequest, type WatchRequest, type WatchResponse } from '../../wire/watch-messages.ts';
-import { longestTimerMs } from '../environment.ts';
-import type { Member, Transport } from '../member.ts';
+import { longestTimerMs } from '../calls/environment.ts';
+import type { Member, Transport } from '../calls/member.ts';
 import { Connection } from './connection.ts';
 import { failureOf, isSilence } from './failures.ts';
 import { checkMaintenance, checkRegistration, checkUpdate } from './registration.ts';

@@ -1,10 +1,10 @@
 /** Entry point of `chora-manifest` and `chora-manifest-client/grpc`: the same client over gRPC. */
 
-import { checkOptionNames } from '../arguments.ts';
-import type { CallSettings } from '../attempts.ts';
+import { checkOptionNames } from '../calls/arguments.ts';
+import type { CallSettings } from '../calls/attempts.ts';
+import { warnFirst } from '../calls/warnings.ts';
 import { tokenFromEnvironment } from '../environment-token.ts';
 import { ManifestClient as Client, type MemberAddresses } from '../manifest-client.ts';
-import { warnFirst } from '../warnings.ts';
 import { grpcTransport } from './grpc-member.ts';
 
 export * from '../exports.ts';

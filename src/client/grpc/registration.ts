@@ -1,11 +1,11 @@
-import { RegistryError } from '../../registry/errors.ts';
+import { RegistryError } from '../../model/errors.ts';
 import type {
   InstanceRecord,
   InstanceUpdate,
   MaintenanceUpdate,
   RegistrationBody,
   RegistrationResult,
-} from '../../registry/records.ts';
+} from '../../model/records.ts';
 import { toUpdateRequest, type UpdateRequest } from '../../wire/update-messages.ts';
 
 type Field = keyof RegistrationBody | Exclude<keyof InstanceRecord | keyof RegistrationResult, 'created'>;

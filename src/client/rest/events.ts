@@ -1,6 +1,6 @@
 import { createParser, type EventSourceMessage } from 'eventsource-parser';
-import { type ErrorCode, isErrorCode, RegistryError } from '../../registry/errors.ts';
-import type { InstanceRecord, WatchEvent, WatchedRecord } from '../../registry/records.ts';
+import { type ErrorCode, isErrorCode, RegistryError } from '../../model/errors.ts';
+import type { InstanceRecord, WatchEvent, WatchedRecord } from '../../model/records.ts';
 import { partsOf } from './requests.ts';
 
 /** No event of the registry is nearly as long. */

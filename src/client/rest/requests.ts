@@ -1,6 +1,6 @@
-import { type ErrorCode, isErrorCode, RegistryError } from '../../registry/errors.ts';
-import type { CallOptions } from '../../registry/service.ts';
-import { Ending, onAbort } from '../ending.ts';
+import { type ErrorCode, isErrorCode, RegistryError } from '../../model/errors.ts';
+import type { CallOptions } from '../../model/service.ts';
+import { Ending, onAbort } from '../calls/ending.ts';
 
 export interface RestRequest {
   readonly method: 'GET' | 'POST' | 'PUT' | 'PATCH' | 'DELETE';

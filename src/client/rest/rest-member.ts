@@ -1,10 +1,10 @@
-import type { DependencyGraph } from '../../registry/dependencies.ts';
-import { RegistryError } from '../../registry/errors.ts';
-import type { FigureHistory } from '../../registry/figures.ts';
-import type { HistoryPage, HistoryQuery } from '../../registry/history.ts';
-import { isLoopback } from '../../registry/loopback.ts';
-import type { Overview, SearchHit, SearchQuery, WatcherRecord } from '../../registry/overview.ts';
-import { parametersOf } from '../../registry/query-parameters.ts';
+import { isLoopback } from '../../base/loopback.ts';
+import type { DependencyGraph } from '../../model/dependencies.ts';
+import { RegistryError } from '../../model/errors.ts';
+import type { FigureHistory } from '../../model/figures.ts';
+import type { HistoryPage, HistoryQuery } from '../../model/history.ts';
+import type { Overview, SearchHit, SearchQuery, WatcherRecord } from '../../model/overview.ts';
+import { parametersOf } from '../../model/queries/query-parameters.ts';
 import type {
   DeregistrationResult,
   HeartbeatResult,
@@ -16,7 +16,7 @@ import type {
   MaintenanceUpdate,
   RegistrationResult,
   WatchEvent,
-} from '../../registry/records.ts';
+} from '../../model/records.ts';
 import type {
   CallOptions,
   CatalogPage,
@@ -33,8 +33,8 @@ import type {
   StatusOptions,
   WatchOptions,
   WatchQuery,
-} from '../../registry/service.ts';
-import type { Member, Transport } from '../member.ts';
+} from '../../model/service.ts';
+import type { Member, Transport } from '../calls/member.ts';
 import { eventsIn } from './events.ts';
 import { MemberUrl } from './member-url.ts';
 import { failureOf, type RestRequest, type RestResponse, read, request, send, textOf } from './requests.ts';

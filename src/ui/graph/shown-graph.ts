@@ -1,8 +1,8 @@
-import { type DependencyGraph, type RelatedService, related } from '../../registry/dependencies.ts';
-import { GraphMaker } from '../../registry/dependency-graph.ts';
-import type { Problem } from '../../registry/overview.ts';
-import type { WatchedRecord } from '../../registry/records.ts';
-import { inOneGo } from '../../registry/slices.ts';
+import { inOneGo } from '../../base/slices.ts';
+import { type DependencyGraph, type RelatedService, related } from '../../model/dependencies.ts';
+import { GraphMaker } from '../../model/dependency-graph.ts';
+import type { Problem } from '../../model/overview.ts';
+import type { WatchedRecord } from '../../model/records.ts';
 import type { IconName } from '../parts/icon.tsx';
 import { iconOfService, isDownInProduction } from '../parts/service-icon.ts';
 import type { Drawing } from './drawing.ts';

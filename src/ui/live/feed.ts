@@ -1,10 +1,10 @@
-import { isForeign } from '../../client/call-errors.ts';
-import { sleep, systemEnvironment } from '../../client/environment.ts';
-import { RegistryCalls } from '../../client/registry-calls.ts';
+import { addressFrom } from '../../base/loopback.ts';
+import { isForeign } from '../../client/calls/call-errors.ts';
+import { sleep, systemEnvironment } from '../../client/calls/environment.ts';
+import { RegistryCalls } from '../../client/calls/registry-calls.ts';
 import { restTransport } from '../../client/rest/rest-member.ts';
-import { RegistryError } from '../../registry/errors.ts';
-import { addressFrom } from '../../registry/loopback.ts';
-import type { ClusterStatus, ReadResponse } from '../../registry/service.ts';
+import { RegistryError } from '../../model/errors.ts';
+import type { ClusterStatus, ReadResponse } from '../../model/service.ts';
 import { registryUrl } from '../registry-url.ts';
 import { Packer, type Portion } from './packing.ts';
 import {

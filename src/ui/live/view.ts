@@ -1,10 +1,10 @@
-import type { WatchersAtMembers } from '../../client/registry-calls.ts';
-import type { DependencyGraph } from '../../registry/dependencies.ts';
-import type { RegistryError } from '../../registry/errors.ts';
-import type { FigureHistory } from '../../registry/figures.ts';
-import type { HistoryPage, HistoryQuery } from '../../registry/history.ts';
-import type { Overview, SearchHit, SearchQuery } from '../../registry/overview.ts';
-import type { InstanceRecord } from '../../registry/records.ts';
+import type { WatchersAtMembers } from '../../client/calls/registry-calls.ts';
+import type { DependencyGraph } from '../../model/dependencies.ts';
+import type { RegistryError } from '../../model/errors.ts';
+import type { FigureHistory } from '../../model/figures.ts';
+import type { HistoryPage, HistoryQuery } from '../../model/history.ts';
+import type { Overview, SearchHit, SearchQuery } from '../../model/overview.ts';
+import type { InstanceRecord } from '../../model/records.ts';
 import type {
   CatalogPage,
   CatalogQuery,
@@ -12,7 +12,7 @@ import type {
   InstanceFilter,
   InstancePage,
   ListQuery,
-} from '../../registry/service.ts';
+} from '../../model/service.ts';
 import type { Portion } from './packing.ts';
 
 /** Calls of the client whose results a page can show, with their arguments and values. */

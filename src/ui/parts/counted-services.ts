@@ -1,4 +1,4 @@
-import type { Overview } from '../../registry/overview.ts';
+import type { Overview } from '../../model/overview.ts';
 import { counted } from './time.tsx';
 
 /** Includes the services without instances that need attention. Otherwise "4 services; 4 need attention" can mean 4 of 8. */

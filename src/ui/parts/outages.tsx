@@ -1,5 +1,5 @@
 import { Fragment } from 'preact';
-import type { Problem } from '../../registry/overview.ts';
+import type { Problem } from '../../model/overview.ts';
 import { hasLeader } from '../live/freshness.ts';
 import { linkTo } from '../route.ts';
 import { isDownInProduction } from './service-icon.ts';

@@ -1,5 +1,5 @@
-import type { ServiceNode } from '../../registry/dependencies.ts';
-import type { Problem } from '../../registry/overview.ts';
+import type { ServiceNode } from '../../model/dependencies.ts';
+import type { Problem } from '../../model/overview.ts';
 import type { IconName } from './icon.tsx';
 
 type Counts = Pick<ServiceNode, 'status' | 'instances' | 'instances_up' | 'instances_unhealthy'>;

@@ -1,4 +1,4 @@
-import type { Status } from '../../registry/records.ts';
+import type { Status } from '../../model/records.ts';
 import './strokes.css';
 
 interface StrokesProps {

@@ -1,6 +1,6 @@
 import type { ComponentChildren } from 'preact';
 import { useLayoutEffect, useRef } from 'preact/hooks';
-import type { Environment } from '../../registry/records.ts';
+import type { Environment } from '../../model/records.ts';
 import { respondingUrl } from '../live/freshness.ts';
 import { route } from '../route.ts';
 import { CopyButton } from './copy.tsx';

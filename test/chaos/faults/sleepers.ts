@@ -1,4 +1,4 @@
-import type { InstanceRecord } from '../../../src/registry/records.ts';
+import type { InstanceRecord } from '../../../src/model/records.ts';
 import { call, registration } from '../../process/rest.ts';
 import { waitFor } from '../../process/wait-for.ts';
 import { nameOf, type Scene } from '../fault.ts';

@@ -3,7 +3,7 @@ import { once, setMaxListeners } from 'node:events';
 import { ManifestClient as GrpcClient } from '../../../src/client/grpc/index.ts';
 import { type KeptRegistration, ManifestClient as RestClient, type ServiceView } from '../../../src/client/index.ts';
 import type { ManifestClient } from '../../../src/client/manifest-client.ts';
-import type { InstanceRecord } from '../../../src/registry/records.ts';
+import type { InstanceRecord } from '../../../src/model/records.ts';
 import { call, registration } from '../../process/rest.ts';
 import { waitFor } from '../../process/wait-for.ts';
 import type { ChaosCluster } from '../chaos-cluster.ts';

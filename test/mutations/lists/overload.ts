@@ -1,14 +1,14 @@
 import type { Mutation } from '../mutation.ts';
 
 const simulator = { simulatorSeeds: 20, world: 'overload' } as const;
-const backlog = { test: 'test/node/backlog.test.ts' };
+const backlog = { test: 'test/base/runtime/backlog.test.ts' };
 
 /** Heartbeats that wait before the log. */
 export const overloadMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'The lease clock runs while heartbeats wait before the log',
-    file: 'src/node/backlog.ts',
+    file: 'src/base/runtime/backlog.ts',
     search: '    if (this.#awaitedLines.size > 0) return;\n',
     replacement: '',
     caughtBy: [backlog, simulator],
@@ -24,7 +24,7 @@ export const overloadMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'An instance expires although its heartbeats were lost',
-    file: 'src/node/lease-keeper.ts',
+    file: 'src/node/leases/lease-keeper.ts',
     search: 'if (cleanMs >= next.leastMs)',
     replacement: 'if (cleanMs >= 0)',
     caughtBy: [backlog, simulator],
@@ -32,7 +32,7 @@ export const overloadMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'One client stops the lease clock with its own queue',
-    file: 'src/node/backlog.ts',
+    file: 'src/base/runtime/backlog.ts',
     search: ' || line.allowance <= 0',
     replacement: '',
     caughtBy: [backlog, simulator],
@@ -40,7 +40,7 @@ export const overloadMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'One client holds all expiry by giving up its requests',
-    file: 'src/node/backlog.ts',
+    file: 'src/base/runtime/backlog.ts',
     search: '> overloadedMs) this.lost()',
     replacement: '> 0) this.lost()',
     caughtBy: [backlog, simulator],

@@ -4,7 +4,7 @@ export const raftMutations: readonly Mutation[] = [
   {
     problem: 1,
     title: 'An entry of an earlier term is committed by counting its copies',
-    file: 'src/raft/leader.ts',
+    file: 'src/raft/roles/leader.ts',
     search: 'if (reached <= commitIndex || this.#log.termAt(reached) !== this.#term) return;',
     replacement: 'if (reached <= commitIndex) return;',
     caughtBy: [{ test: 'test/raft/problems/votes.test.ts', named: 'current-term commit:' }],
@@ -12,7 +12,7 @@ export const raftMutations: readonly Mutation[] = [
   {
     problem: 2,
     title: 'A vote given in an earlier term is counted',
-    file: 'src/raft/roles.ts',
+    file: 'src/raft/roles/roles.ts',
     search: 'if (message.term < this.#term) this.#answerOlderTerm(message);',
     replacement: "if (message.term < this.#term && message.type !== 'vote-response') this.#answerOlderTerm(message);",
     caughtBy: [{ test: 'test/raft/problems/votes.test.ts', named: 'stale vote reply:' }],
@@ -20,7 +20,7 @@ export const raftMutations: readonly Mutation[] = [
   {
     problem: 2,
     title: 'A pre-vote given to an earlier campaign is counted',
-    file: 'src/raft/roles.ts',
+    file: 'src/raft/roles/roles.ts',
     search: '    if (isPreVote && response.granted && response.term !== this.#term + 1) return;\n',
     replacement: '',
     caughtBy: [{ test: 'test/raft/problems/votes.test.ts', named: 'stale vote reply:' }],
@@ -28,7 +28,7 @@ export const raftMutations: readonly Mutation[] = [
   {
     problem: 3,
     title: 'A candidate that steps down within its term moves on to a new one, and so to a new vote',
-    file: 'src/raft/roles.ts',
+    file: 'src/raft/roles/roles.ts',
     search: 'if (term > this.#term) this.#enterTerm(term);',
     replacement:
       "if (term > this.#term || previous.role === 'candidate') this.#enterTerm(term + (term > this.#term ? 0 : 1));",
@@ -77,7 +77,7 @@ export const raftMutations: readonly Mutation[] = [
   {
     problem: 6,
     title: 'The repeated request of the same candidate is refused',
-    file: 'src/raft/election.ts',
+    file: 'src/raft/roles/election.ts',
     search: 'const mayVote = voter.votedFor === request.from || isFree || isForLaterTerm;',
     replacement: 'const mayVote = isFree || isForLaterTerm;',
     caughtBy: [{ test: 'test/raft/problems/votes.test.ts', named: 'repeated vote request:' }],
@@ -85,7 +85,7 @@ export const raftMutations: readonly Mutation[] = [
   {
     problem: 7,
     title: 'A member that hears its leader lets a candidate raise its term',
-    file: 'src/raft/roles.ts',
+    file: 'src/raft/roles/roles.ts',
     search: '        if (this.#defendsLeader && !message.transfer) return false;\n',
     replacement: '',
     caughtBy: [{ test: 'test/raft/problems/votes.test.ts', named: 'disruptive server:' }],
@@ -93,7 +93,7 @@ export const raftMutations: readonly Mutation[] = [
   {
     problem: 7,
     title: 'A member that hears its leader grants pre-votes',
-    file: 'src/raft/roles.ts',
+    file: 'src/raft/roles/roles.ts',
     search: 'return !this.#defendsLeader;',
     replacement: 'return true;',
     caughtBy: [{ test: 'test/raft/problems/votes.test.ts', named: 'disruptive server:' }],
@@ -101,7 +101,7 @@ export const raftMutations: readonly Mutation[] = [
   {
     problem: 7,
     title: 'A leader grants pre-votes to whoever wants to replace it',
-    file: 'src/raft/roles.ts',
+    file: 'src/raft/roles/roles.ts',
     search: "return this.#state.role === 'leader' || this.#contact.isRecent(this.#nowTick);",
     replacement: 'return this.#contact.isRecent(this.#nowTick);',
     caughtBy: [{ test: 'test/raft/problems/votes.test.ts', named: 'disruptive server:' }],
@@ -109,7 +109,7 @@ export const raftMutations: readonly Mutation[] = [
   {
     problem: 7,
     title: 'A member campaigns without asking first whether it could win',
-    file: 'src/raft/roles.ts',
+    file: 'src/raft/roles/roles.ts',
     search: 'if (this.#mayCampaign) this.#startPreVote();',
     replacement: 'if (this.#mayCampaign) this.#startElection(false);',
     caughtBy: [{ test: 'test/raft/problems/votes.test.ts', named: 'disruptive server:' }],
@@ -117,7 +117,7 @@ export const raftMutations: readonly Mutation[] = [
   {
     problem: 7,
     title: 'A leader that nobody answers goes on leading',
-    file: 'src/raft/leader.ts',
+    file: 'src/raft/roles/leader.ts',
     search: "    if (this.quorumContactAgeTicks(nowTick) >= this.#config.electionTicks) return 'lost-quorum';\n",
     replacement: '',
     caughtBy: [{ test: 'test/raft/problems/votes.test.ts', named: 'disruptive server:' }],
@@ -125,7 +125,7 @@ export const raftMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'Who lost the connection to its leader defends it against those who lost it, too',
-    file: 'src/raft/leader-contact.ts',
+    file: 'src/raft/roles/leader-contact.ts',
     search: 'return !this.#isDoubtful && this.#heardTick',
     replacement: 'return this.#heardTick',
     caughtBy: [{ test: 'test/raft/scripts.test.ts', named: 'scripts of messages' }],
@@ -133,7 +133,7 @@ export const raftMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'The short wait for a turn stays when the leader was heard again',
-    file: 'src/raft/roles.ts',
+    file: 'src/raft/roles/roles.ts',
     search: 'if (isFound || this.#contact.isDoubtful)',
     replacement: 'if (isFound)',
     caughtBy: [{ test: 'test/raft/scripts.test.ts', named: 'scripts of messages' }],
@@ -141,7 +141,7 @@ export const raftMutations: readonly Mutation[] = [
   {
     problem: 8,
     title: 'A member campaigns before it has applied a new membership',
-    file: 'src/raft/roles.ts',
+    file: 'src/raft/roles/roles.ts',
     search: 'return !this.#hasMembershipUpTo(this.#log.commitIndex);',
     replacement: 'return true;',
     caughtBy: [{ test: 'test/raft/problems/votes.test.ts', named: 'unapplied membership:' }],
@@ -149,7 +149,7 @@ export const raftMutations: readonly Mutation[] = [
   {
     problem: 8,
     title: 'A member that is told to take over campaigns before it has applied a new membership',
-    file: 'src/raft/roles.ts',
+    file: 'src/raft/roles/roles.ts',
     search: 'if (this.#fromLeader.isFromLeader(message.from) && this.#mayCampaign) this.#startElection(true);',
     replacement: 'if (this.#fromLeader.isFromLeader(message.from)) this.#startElection(true);',
     caughtBy: [{ test: 'test/raft/problems/votes.test.ts', named: 'unapplied membership:' }],
@@ -157,7 +157,7 @@ export const raftMutations: readonly Mutation[] = [
   {
     problem: 10,
     title: 'The previous entry is compared by its index alone',
-    file: 'src/raft/follower.ts',
+    file: 'src/raft/roles/follower.ts',
     search: 'if (log.termAt(prevLogIndex) !== prevLogTerm) return refusal',
     replacement: 'if (prevLogIndex > log.lastIndex) return refusal',
     caughtBy: [
@@ -184,7 +184,7 @@ export const raftMutations: readonly Mutation[] = [
   {
     problem: 12,
     title: 'An acknowledgement that comes late takes the match index back',
-    file: 'src/raft/progress.ts',
+    file: 'src/raft/roles/progress.ts',
     search: 'this.#matchIndex = Math.max(this.#matchIndex, index);',
     replacement: 'this.#matchIndex = index;',
     caughtBy: [{ test: 'test/raft/problems/log.test.ts', named: 'index monotonicity:' }],
@@ -192,15 +192,15 @@ export const raftMutations: readonly Mutation[] = [
   {
     problem: 12,
     title: 'A refusal takes the next index to what was acknowledged, or below',
-    file: 'src/raft/progress.ts',
+    file: 'src/raft/roles/progress.ts',
     search: 'this.#nextIndex = Math.max(this.#matchIndex + 1, Math.min(refusedIndex, agreeIndex + 1));',
     replacement: 'this.#nextIndex = Math.min(refusedIndex, agreeIndex + 1);',
-    caughtBy: [{ test: 'test/raft/progress.test.ts', named: 'index monotonicity:' }],
+    caughtBy: [{ test: 'test/raft/roles/progress.test.ts', named: 'index monotonicity:' }],
   },
   {
     problem: 13,
     title: 'An append commits more than it has verified',
-    file: 'src/raft/follower.ts',
+    file: 'src/raft/roles/follower.ts',
     search: 'log.commitTo(Math.min(request.commitIndex, verifiedIndex));',
     replacement: 'log.commitTo(Math.min(request.commitIndex, log.lastIndex));',
     caughtBy: [{ test: 'test/raft/problems/log.test.ts', named: 'commit beyond verified prefix:' }],
@@ -208,7 +208,7 @@ export const raftMutations: readonly Mutation[] = [
   {
     problem: 13,
     title: 'An append from before the beginning of the log is taken on trust',
-    file: 'src/raft/follower.ts',
+    file: 'src/raft/roles/follower.ts',
     search: '  if (prevLogIndex < log.commitIndex) return acceptance(log.commitIndex);\n',
     replacement: '  if (prevLogIndex === 0) return acceptance(entries.length);\n',
     caughtBy: [{ test: 'test/raft/problems/log.test.ts', named: 'commit beyond verified prefix:' }],
@@ -216,7 +216,7 @@ export const raftMutations: readonly Mutation[] = [
   {
     problem: 13,
     title: 'A heartbeat commits more than its receiver has acknowledged',
-    file: 'src/raft/leader.ts',
+    file: 'src/raft/roles/leader.ts',
     search: 'const commitIndex = Math.min(peer.matchIndex, this.#log.commitIndex);',
     replacement: 'const commitIndex = this.#log.commitIndex;',
     caughtBy: [{ test: 'test/raft/problems/log.test.ts', named: 'commit beyond verified prefix:' }],
@@ -257,7 +257,7 @@ export const raftMutations: readonly Mutation[] = [
   {
     problem: 16,
     title: 'A leader counts its own entries before they are on disk',
-    file: 'src/raft/leader.ts',
+    file: 'src/raft/roles/leader.ts',
     search: 'id === this.#config.id ? this.#log.stableIndex : this',
     replacement: 'id === this.#config.id ? this.#log.lastIndex : this',
     caughtBy: [{ test: 'test/raft/problems/log.test.ts', named: 'single-voter durability:' }, { simulatorSeeds: 30 }],
@@ -265,7 +265,7 @@ export const raftMutations: readonly Mutation[] = [
   {
     problem: 16,
     title: 'A candidate counts its own vote before it is on disk',
-    file: 'src/raft/roles.ts',
+    file: 'src/raft/roles/roles.ts',
     search: "    // Its own vote counts when it is durable, like everyone's: see `writeCompleted`.\n",
     replacement: "    campaign.record(this.#id, true, false);\n    this.#countVotes('candidate', campaign);\n",
     caughtBy: [{ test: 'test/raft/problems/log.test.ts', named: 'single-voter durability:' }],
@@ -281,7 +281,7 @@ export const raftMutations: readonly Mutation[] = [
   {
     problem: 17,
     title: 'A snapshot that is older than the log takes its place',
-    file: 'src/raft/follower.ts',
+    file: 'src/raft/roles/follower.ts',
     search: "  if (snapshot.index <= log.commitIndex) return 'old';\n",
     replacement: '',
     caughtBy: [{ test: 'test/raft/problems/snapshots.test.ts', named: 'stale snapshot:' }],
@@ -289,7 +289,7 @@ export const raftMutations: readonly Mutation[] = [
   {
     problem: 17,
     title: 'An answer about a snapshot of an earlier term counts in this one',
-    file: 'src/raft/roles.ts',
+    file: 'src/raft/roles/roles.ts',
     search: 'if (message.term < this.#term) this.#answerOlderTerm(message);',
     replacement:
       "if (message.term < this.#term && message.type !== 'snapshot-received') this.#answerOlderTerm(message);",
@@ -355,7 +355,7 @@ export const raftMutations: readonly Mutation[] = [
   {
     problem: 21,
     title: 'A new leader changes the membership before it has committed an entry of its term',
-    file: 'src/raft/leader.ts',
+    file: 'src/raft/roles/leader.ts',
     search: 'return this.termOpened && !this.#host.hasUnappliedMembership();',
     replacement: 'return !this.#host.hasUnappliedMembership();',
     caughtBy: [{ test: 'test/raft/paper/membership-change.test.ts', named: 'makes one change at a time' }],
@@ -363,7 +363,7 @@ export const raftMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A second change of the membership begins before the first one is applied',
-    file: 'src/raft/roles.ts',
+    file: 'src/raft/roles/roles.ts',
     search: 'hasUnappliedMembership: () => this.#hasMembershipUpTo(this.#log.lastIndex),',
     replacement: 'hasUnappliedMembership: () => false,',
     caughtBy: [{ test: 'test/raft/paper/membership-change.test.ts', named: 'makes one change at a time' }],
@@ -379,7 +379,7 @@ export const raftMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A leader that left stops at once, so that the others may wait for its vote',
-    file: 'src/raft/leader.ts',
+    file: 'src/raft/roles/leader.ts',
     search: '    if (!isVoter(membership, this.#config.id)) this.#handOver(nowTick);\n',
     replacement: "    if (!isVoter(membership, this.#config.id)) return 'lost-quorum';\n",
     caughtBy: [{ test: 'test/raft/paper/membership-change.test.ts', named: 'leads without a vote' }],
@@ -387,7 +387,7 @@ export const raftMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'After a restart, a candidate waits for the vote of a member that left',
-    file: 'src/raft/roles.ts',
+    file: 'src/raft/roles/roles.ts',
     search:
       'if (this.#log.termAt(message.commitIndex) === message.commitTerm) this.#log.commitTo(message.commitIndex);',
     replacement: '',
@@ -396,7 +396,7 @@ export const raftMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A candidate believes a voter that has another entry committed',
-    file: 'src/raft/roles.ts',
+    file: 'src/raft/roles/roles.ts',
     search: 'if (this.#log.termAt(message.commitIndex) === message.commitTerm) this',
     replacement: 'if (this.#log.termAt(message.commitIndex) !== null) this',
     caughtBy: [{ test: 'test/raft/paper/membership-change.test.ts', named: 'not what another log has' }],
@@ -404,7 +404,7 @@ export const raftMutations: readonly Mutation[] = [
   {
     problem: 22,
     title: 'Commits are not counted anew after a change of membership',
-    file: 'src/raft/leader.ts',
+    file: 'src/raft/roles/leader.ts',
     search: '    this.#followMembership(nowTick);\n    this.advanceCommit();\n    this.#confirmReads();',
     replacement: '    this.#followMembership(nowTick);\n    this.#confirmReads();',
     caughtBy: [{ test: 'test/raft/problems/membership.test.ts', named: 'quorum recount:' }],
@@ -428,7 +428,7 @@ export const raftMutations: readonly Mutation[] = [
   {
     problem: 24,
     title: 'A read is confirmed before the leader has committed in its term',
-    file: 'src/raft/reads.ts',
+    file: 'src/raft/roles/reads.ts',
     search: 'if (termOpened) this.#gathered.push',
     replacement: 'if (termOpened || commitIndex > 0) this.#gathered.push',
     caughtBy: [
@@ -439,7 +439,7 @@ export const raftMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A read is confirmed although no quorum has answered since it came',
-    file: 'src/raft/reads.ts',
+    file: 'src/raft/roles/reads.ts',
     search: 'const confirmed = this.#underWay.filter((begun) => begun.round <= round);',
     replacement: 'const confirmed = this.#underWay.filter((begun) => begun.round <= round + 1_000);',
     caughtBy: [{ simulatorSeeds: 60 }],
@@ -447,7 +447,7 @@ export const raftMutations: readonly Mutation[] = [
   {
     problem: 36,
     title: 'A cluster that nobody has watched begins its term as if somebody had',
-    file: 'src/raft/roles.ts',
+    file: 'src/raft/roles/roles.ts',
     search: 'const vouched = campaign.vouched || this.#contact.vouches(this.#nowTick);',
     replacement: 'const vouched = this.#term > 0;',
     caughtBy: [{ simulatorSeeds: 30 }],
@@ -455,7 +455,7 @@ export const raftMutations: readonly Mutation[] = [
   {
     problem: 36,
     title: 'Members vouch for 60 s of ticks, and a pause has none',
-    file: 'src/raft/leader-contact.ts',
+    file: 'src/raft/roles/leader-contact.ts',
     search: 'this.#servingTick -= count;',
     replacement: 'this.#servingTick -= 0;',
     caughtBy: [{ test: 'test/raft/paper/pre-vote.test.ts', named: 'time without ticks counts' }],
@@ -463,7 +463,7 @@ export const raftMutations: readonly Mutation[] = [
   {
     problem: 36,
     title: 'A message that waited during a pause shows a leader that serves now',
-    file: 'src/raft/leader-contact.ts',
+    file: 'src/raft/roles/leader-contact.ts',
     search: 'nowTick < this.#pause.untilTick ? this.#pause.ticks : 0;\n    this.#servingTick',
     replacement: '0;\n    this.#servingTick',
     caughtBy: [
@@ -474,7 +474,7 @@ export const raftMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'Followers keep the longer timeout of failed elections while the next leader lives',
-    file: 'src/raft/roles.ts',
+    file: 'src/raft/roles/roles.ts',
     search: 'if (isFound || this.#contact.isDoubtful)',
     replacement: 'if (this.#contact.isDoubtful)',
     caughtBy: [{ test: 'test/raft/paper/elections.test.ts', named: 'ends when a leader is found' }],
@@ -482,7 +482,7 @@ export const raftMutations: readonly Mutation[] = [
   {
     problem: 25,
     title: 'Every process begins to number its reads at the same number',
-    file: 'src/raft/reads.ts',
+    file: 'src/raft/roles/reads.ts',
     search: 'this.#nextWireContext = randomInteger(2 ** 31) * 2 ** 21;',
     replacement: 'this.#nextWireContext = randomInteger(1);',
     caughtBy: [{ test: 'test/raft/problems/reads-and-disk.test.ts', named: 'read context reuse:' }],
@@ -490,7 +490,7 @@ export const raftMutations: readonly Mutation[] = [
   {
     problem: 25,
     title: 'A read that was asked of one leader waits on under the next',
-    file: 'src/raft/roles.ts',
+    file: 'src/raft/roles/roles.ts',
     search: '    this.#leaderId = leaderId;\n    this.reads.leaderChanged();',
     replacement: '    this.#leaderId = leaderId;',
     caughtBy: [{ test: 'test/raft/problems/reads-and-disk.test.ts', named: 'read context reuse:' }],
@@ -498,7 +498,7 @@ export const raftMutations: readonly Mutation[] = [
   {
     problem: 26,
     title: 'Reads that are under way survive the beginning of a transfer',
-    file: 'src/raft/leader.ts',
+    file: 'src/raft/roles/leader.ts',
     search: '    this.failReads();\n    this.#sendDue = true;',
     replacement: '    this.#sendDue = true;',
     caughtBy: [{ test: 'test/raft/problems/reads-and-disk.test.ts', named: 'reads across leadership transfer:' }],
@@ -506,7 +506,7 @@ export const raftMutations: readonly Mutation[] = [
   {
     problem: 26,
     title: 'New reads are taken while leadership is being handed over',
-    file: 'src/raft/leader.ts',
+    file: 'src/raft/roles/leader.ts',
     search: '    if (this.#transfer !== null) {\n      this.#host.answerRead(request, null);\n      return;\n    }\n',
     replacement: '',
     caughtBy: [{ test: 'test/raft/problems/reads-and-disk.test.ts', named: 'reads across leadership transfer:' }],
@@ -514,7 +514,7 @@ export const raftMutations: readonly Mutation[] = [
   {
     problem: 30,
     title: 'A leader that has just started takes reads as if its term were open',
-    file: 'src/raft/leader.ts',
+    file: 'src/raft/roles/leader.ts',
     search: 'this.#reads.add(request, this.#log.commitIndex, this.termOpened);',
     replacement: 'this.#reads.add(request, this.#log.commitIndex, true);',
     caughtBy: [{ test: 'test/raft/problems/reads-and-disk.test.ts', named: 'reads before catch-up:' }],
@@ -522,7 +522,7 @@ export const raftMutations: readonly Mutation[] = [
   {
     problem: 31,
     title: 'A leader whose disk hangs goes on leading',
-    file: 'src/raft/roles.ts',
+    file: 'src/raft/roles/roles.ts',
     search: "if (this.#isWriteStalled || leader.tick(this.#nowTick) === 'lost-quorum') {",
     replacement: "if (leader.tick(this.#nowTick) === 'lost-quorum') {",
     caughtBy: [
@@ -533,7 +533,7 @@ export const raftMutations: readonly Mutation[] = [
   {
     problem: 31,
     title: 'A member whose disk hangs campaigns',
-    file: 'src/raft/roles.ts',
+    file: 'src/raft/roles/roles.ts',
     search: 'if (!isVoter(this.#membership, this.#id) || this.#isWriteStalled || ',
     replacement: 'if (!isVoter(this.#membership, this.#id) || ',
     caughtBy: [
@@ -544,7 +544,7 @@ export const raftMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A leader that is a majority by itself waits for others to confirm a read',
-    file: 'src/raft/leader.ts',
+    file: 'src/raft/roles/leader.ts',
     search:
       '      // A leader that is a quorum by itself gets no answer that would confirm the round.\n      this.#confirmReads();\n',
     replacement: '',
@@ -553,7 +553,7 @@ export const raftMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A peer that could not take a snapshot is asked where it stands from the beginning of the log',
-    file: 'src/raft/leader.ts',
+    file: 'src/raft/roles/leader.ts',
     search: "const endsAtIndex = outcome === 'completed' ? snapshotIndex : this.#log.lastIndex;",
     replacement: "const endsAtIndex = outcome === 'completed' ? snapshotIndex : 0;",
     caughtBy: [{ test: 'test/raft/paper/snapshots.test.ts' }, { test: 'test/raft/scripts.test.ts' }],
@@ -585,15 +585,15 @@ export const raftMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A connection that breaks counts as the end of the process behind it',
-    file: 'src/transport/peer-connection.ts',
+    file: 'src/transport/grpc/peer-connection.ts',
     search: '    if (refused) this.#events.refused(error.details);\n',
     replacement: '    if (refused) this.#events.refused(error.details);\n    else this.#events.exited();\n',
-    caughtBy: [{ test: 'test/transport/grpc-failures.test.ts', named: 'reports that a process has ended' }],
+    caughtBy: [{ test: 'test/transport/grpc/grpc-failures.test.ts', named: 'reports that a process has ended' }],
   },
   {
     problem: null,
     title: 'A member continues with an older copy of its data directory, although a heartbeat shows what it lost',
-    file: 'src/raft/leader-messages.ts',
+    file: 'src/raft/roles/leader-messages.ts',
     search: '      this.lost(from, missingEntry(from, commitIndex, this.#log));\n',
     replacement: '',
     caughtBy: [{ test: 'test/raft/data-loss.test.ts' }],
@@ -601,7 +601,7 @@ export const raftMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A member votes although the candidate knows that it lost entries',
-    file: 'src/raft/roles.ts',
+    file: 'src/raft/roles/roles.ts',
     search: '    const loss = isAboutThis ? lossShownBy(message, this.#term, this.#log) : null;\n',
     replacement: '    const loss = null;\n',
     caughtBy: [{ test: 'test/raft/data-loss.test.ts' }],
@@ -612,12 +612,12 @@ export const raftMutations: readonly Mutation[] = [
     file: 'src/node/member.ts',
     search: 'if (failure instanceof DataLossError) {',
     replacement: "if (failure.name === 'none') {",
-    caughtBy: [{ test: 'test/node/restored-directory.test.ts' }],
+    caughtBy: [{ test: 'test/node/membership/restored-directory.test.ts' }],
   },
   {
     problem: null,
     title: 'An append is sent again immediately after a refusal that changed nothing',
-    file: 'src/raft/progress.ts',
+    file: 'src/raft/roles/progress.ts',
     search: 'this.#probeSent = this.#nextIndex === previous;',
     replacement: 'this.#probeSent = false;',
     caughtBy: [{ test: 'test/raft/data-loss.test.ts' }],
@@ -625,7 +625,7 @@ export const raftMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'Each read sends a follower again the entries that it is storing',
-    file: 'src/raft/progress.ts',
+    file: 'src/raft/roles/progress.ts',
     search: '    this.#nudgeDue = true;\n',
     replacement: '    this.#probeSent = false;\n    this.#nudgeDue = true;\n',
     caughtBy: [{ test: 'test/raft/paper/replication.test.ts', named: 'does not get them again with each read' }],
@@ -633,18 +633,18 @@ export const raftMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'Members do not reconnect while a name server is down, because each lookup takes seconds',
-    file: 'src/transport/probe.ts',
+    file: 'src/transport/grpc/probe.ts',
     search: 'if (isIP(address.host) !== 0) limit(connectTimeoutMs);\n  else ',
     replacement: 'limit(connectTimeoutMs);\n  ',
-    caughtBy: [{ test: 'test/transport/grpc-failures.test.ts', named: 'takes longer to look up' }],
+    caughtBy: [{ test: 'test/transport/grpc/grpc-failures.test.ts', named: 'takes longer to look up' }],
   },
   {
     problem: null,
     title: 'The name of a peer is looked up a second time, within the limit for the handshake',
-    file: 'src/transport/peer-connection.ts',
+    file: 'src/transport/grpc/peer-connection.ts',
     search: 'this.#connect(reached)',
     replacement: 'this.#connect(this.#options.address)',
-    caughtBy: [{ test: 'test/transport/grpc-failures.test.ts', named: 'takes longer to look up' }],
+    caughtBy: [{ test: 'test/transport/grpc/grpc-failures.test.ts', named: 'takes longer to look up' }],
   },
   {
     problem: null,
@@ -665,7 +665,7 @@ export const raftMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A member follows a second leader in one term',
-    file: 'src/raft/leader-messages.ts',
+    file: 'src/raft/roles/leader-messages.ts',
     search: 'if (this.#contact.claimTerm(from)) return true;',
     replacement: "if (this.#contact.claimTerm(from) || from !== '') return true;",
     caughtBy: [{ test: 'test/raft/faulty-members.test.ts' }],
@@ -681,7 +681,7 @@ export const raftMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A member becomes leader by votes that nobody asked for',
-    file: 'src/raft/roles.ts',
+    file: 'src/raft/roles/roles.ts',
     search: '    if (!isPreVote && !this.#persistence.isStateDurable) return;\n',
     replacement: '',
     caughtBy: [{ test: 'test/raft/faulty-members.test.ts' }],
@@ -689,7 +689,7 @@ export const raftMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A member does not notice that it lost acknowledged entries',
-    file: 'src/raft/leader-messages.ts',
+    file: 'src/raft/roles/leader-messages.ts',
     search: '    if (!this.#hasCaughtUp || this.#host.isOnlyVoter()) throw new DataLossError(loss);\n',
     replacement: '',
     caughtBy: [{ test: 'test/raft/data-loss.test.ts' }, { simulatorSeeds: 100, from: 100_000, world: 'faults' }],
@@ -697,7 +697,7 @@ export const raftMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A false claim of one member makes a running member mark its data as lost',
-    file: 'src/raft/leader-messages.ts',
+    file: 'src/raft/roles/leader-messages.ts',
     search: '    if (!this.#hasCaughtUp || this.#host.isOnlyVoter()) throw new DataLossError(loss);\n',
     replacement: '    throw new DataLossError(loss);\n',
     caughtBy: [
@@ -708,7 +708,7 @@ export const raftMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'Members with slow disks never elect a leader, because the election timeout does not grow',
-    file: 'src/raft/election-timer.ts',
+    file: 'src/raft/roles/election-timer.ts',
     search: '    this.#termsWithoutLeader++;\n',
     replacement: '',
     caughtBy: [{ test: 'test/raft/paper/elections.test.ts', named: 'take longer to store than an election timeout' }],
@@ -716,7 +716,7 @@ export const raftMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A member follows a leader that has other committed entries in other terms',
-    file: 'src/raft/follower.ts',
+    file: 'src/raft/roles/follower.ts',
     search: '  if (differs) throw new DifferentHistoryError(request.from, log.commitIndex, request.commitIndex);\n',
     replacement: '',
     caughtBy: [{ test: 'test/raft/data-loss.test.ts', named: 'has committed other entries' }],
@@ -724,7 +724,7 @@ export const raftMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A member marks its data as lost because the leader has other committed entries',
-    file: 'src/raft/leader-messages.ts',
+    file: 'src/raft/roles/leader-messages.ts',
     search: 'if (commitTerm !== 0 && differsAt(',
     replacement: 'if (commitTerm < 0 && differsAt(',
     caughtBy: [{ test: 'test/raft/data-loss.test.ts', named: 'has committed other entries' }],
@@ -732,17 +732,17 @@ export const raftMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'Members with different entries in the same terms do not notice it',
-    file: 'src/node/history-comparison.ts',
+    file: 'src/node/log/history-comparison.ts',
     search: 'if (appliedIndex <= own.lastIndex && fingerprint === ownFingerprint) return;',
     replacement: 'if (appliedIndex <= own.lastIndex) return;',
-    caughtBy: [{ test: 'test/node/different-history.test.ts' }],
+    caughtBy: [{ test: 'test/node/log/different-history.test.ts' }],
   },
   {
     problem: null,
     title: 'A member that has applied more than its leader has serves another history',
-    file: 'src/node/history-comparison.ts',
+    file: 'src/node/log/history-comparison.ts',
     search: 'if (appliedIndex <= own.lastIndex && fingerprint === ownFingerprint) return;',
     replacement: 'if (fingerprint === ownFingerprint) return;',
-    caughtBy: [{ test: 'test/node/different-history.test.ts' }],
+    caughtBy: [{ test: 'test/node/log/different-history.test.ts' }],
   },
 ];

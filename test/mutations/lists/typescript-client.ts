@@ -1,10 +1,14 @@
 import type { Mutation } from '../mutation.ts';
 
-const view = { file: 'src/client/service-view.ts' };
-const kept = { file: 'src/client/kept-registration.ts' };
-const position = { file: 'src/client/watch-position.ts' };
-const caughtByViewTest = (named: string) => ({ caughtBy: [{ test: 'test/client/service-view.test.ts', named }] });
-const caughtByKeptTest = (named: string) => ({ caughtBy: [{ test: 'test/client/kept-registration.test.ts', named }] });
+const view = { file: 'src/client/discovery/service-view.ts' };
+const kept = { file: 'src/client/registration/kept-registration.ts' };
+const position = { file: 'src/client/calls/watch-position.ts' };
+const caughtByViewTest = (named: string) => ({
+  caughtBy: [{ test: 'test/client/discovery/service-view.test.ts', named }],
+});
+const caughtByKeptTest = (named: string) => ({
+  caughtBy: [{ test: 'test/client/registration/kept-registration.test.ts', named }],
+});
 
 export const typescriptClientMutations: readonly Mutation[] = [
   {
@@ -32,7 +36,7 @@ export const typescriptClientMutations: readonly Mutation[] = [
     ...caughtByKeptTest('is left to another process until that one ends, and is then registered again'),
   },
   {
-    file: 'src/client/registry-calls.ts',
+    file: 'src/client/calls/registry-calls.ts',
     problem: 35,
     title: 'The attempts at a registration have no idempotency key',
     search: 'send(member, { ...attempt, idempotencyKey })',
@@ -122,11 +126,11 @@ export const typescriptClientMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'What ends a wait is held by nobody but the garbage collector',
-    file: 'src/client/ending.ts',
+    file: 'src/client/calls/ending.ts',
     search: '    return this.#controller.signal;',
     replacement:
       '    return (this.#any ??= AbortSignal.any([...this.#sources, AbortSignal.timeout(60)]));\n  }\n\n  #any: AbortSignal | undefined;\n  get #own(): AbortSignal {\n    return this.#controller.signal;',
     // Where Node's own is held: 22 and 24 hold it.
-    caughtBy: [{ test: 'test/client/ending.test.ts', named: 'the garbage collector came by' }],
+    caughtBy: [{ test: 'test/client/calls/ending.test.ts', named: 'the garbage collector came by' }],
   },
 ];

@@ -1,9 +1,9 @@
 import type { Socket } from 'node:net';
 import { setImmediate } from 'node:timers';
+import { processBacklog } from '../../../base/runtime/backlog.ts';
 import { type ConnectionListener, type ConnectionOptions, ServerConnection } from '../../../http2/connection.ts';
 import type { RequestHead } from '../../../http2/request-head.ts';
 import type { Stream, StreamListener } from '../../../http2/stream.ts';
-import { processBacklog } from '../../../node/backlog.ts';
 import { clientOf } from '../../client-address.ts';
 import { ChangingMemory, type HeldMemory } from '../../held-memory.ts';
 import { receiveTurns } from '../../receive-turns.ts';

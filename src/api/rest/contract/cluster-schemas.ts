@@ -1,7 +1,7 @@
 import { z } from 'zod';
-import { byFigure, type FigureHistory, type MemberFigures } from '../../../registry/figures.ts';
-import type { WatcherRecord } from '../../../registry/overview.ts';
-import type { ClusterStatus, HealthReport, MemberStatus } from '../../../registry/service.ts';
+import { byFigure, type FigureHistory, type MemberFigures } from '../../../model/figures.ts';
+import type { WatcherRecord } from '../../../model/overview.ts';
+import type { ClusterStatus, HealthReport, MemberStatus } from '../../../model/service.ts';
 import type { Invitation } from '../../api-options.ts';
 import { invitationRequest } from '../../operator-requests.ts';
 import { count, fieldsOf, timestamp } from './fields.ts';

@@ -1,7 +1,7 @@
-import type { DependencyGraph, RelatedService } from '../../../registry/dependencies.ts';
-import { byFigure, type FigureHistory } from '../../../registry/figures.ts';
-import type { HistoryPage } from '../../../registry/history.ts';
-import type { Overview, SearchHit } from '../../../registry/overview.ts';
+import type { DependencyGraph, RelatedService } from '../../../model/dependencies.ts';
+import { byFigure, type FigureHistory } from '../../../model/figures.ts';
+import type { HistoryPage } from '../../../model/history.ts';
+import type { Overview, SearchHit } from '../../../model/overview.ts';
 import type {
   DeregistrationResult,
   HeartbeatResult,
@@ -9,8 +9,8 @@ import type {
   InstanceRecord,
   MaintenanceResult,
   RegistrationResult,
-} from '../../../registry/records.ts';
-import type { ClusterStatus, HealthReport, ServiceSummary } from '../../../registry/service.ts';
+} from '../../../model/records.ts';
+import type { ClusterStatus, HealthReport, ServiceSummary } from '../../../model/service.ts';
 import type { TargetGroup } from '../prometheus-targets.ts';
 
 /** Example responses, by the name of their schema. They describe the same registry. */

@@ -1,4 +1,4 @@
-import { type ErrorCode, RegistryError } from '../../../registry/errors.ts';
+import { type ErrorCode, RegistryError } from '../../../model/errors.ts';
 import { errorTable, retryAfterSeconds } from '../../error-table.ts';
 import { type Content, groups, type Operation, type ParameterValue, type SuccessfulResponse } from './operation.ts';
 import {

@@ -1,9 +1,9 @@
 import { z } from 'zod';
-import { historySchemas, searchSchemas } from '../../../registry/history-queries.ts';
-import { defaultLimit, filterSchemas, listSchemas, truth } from '../../../registry/queries.ts';
-import { type FilterParameter, filterParameters } from '../../../registry/query-parameters.ts';
-import { instanceId, leaseId, serviceName } from '../../../registry/registration-schemas.ts';
-import { holdSchemas, watchSchemas } from '../../../registry/watch-queries.ts';
+import { historySchemas, searchSchemas } from '../../../model/queries/history-queries.ts';
+import { defaultLimit, filterSchemas, listSchemas, truth } from '../../../model/queries/queries.ts';
+import { type FilterParameter, filterParameters } from '../../../model/queries/query-parameters.ts';
+import { holdSchemas, watchSchemas } from '../../../model/queries/watch-queries.ts';
+import { instanceId, leaseId, serviceName } from '../../../model/validation/registration-schemas.ts';
 import { fieldsSchema } from '../fields.ts';
 
 interface Described {

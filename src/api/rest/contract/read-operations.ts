@@ -1,7 +1,7 @@
-import { defaultSearchLimit, searchSchemas } from '../../../registry/history-queries.ts';
-import { catalogLimit, maxLimit } from '../../../registry/queries.ts';
-import { catalogFilters, instanceFilters, serviceFilters } from '../../../registry/query-parameters.ts';
-import { holdParameters } from '../../../registry/watch-queries.ts';
+import { defaultSearchLimit, searchSchemas } from '../../../model/queries/history-queries.ts';
+import { catalogLimit, maxLimit } from '../../../model/queries/queries.ts';
+import { catalogFilters, instanceFilters, serviceFilters } from '../../../model/queries/query-parameters.ts';
+import { holdParameters } from '../../../model/queries/watch-queries.ts';
 import { scrapeKeys } from '../prometheus-targets.ts';
 import { type Operation, readResponses } from './operation.ts';
 

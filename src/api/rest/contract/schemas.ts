@@ -1,10 +1,10 @@
 import { z } from 'zod';
-import type { DependencyGraph, RelatedService } from '../../../registry/dependencies.ts';
-import type { ErrorCode } from '../../../registry/errors.ts';
-import type { HistoryPage, PastChange } from '../../../registry/history.ts';
-import { historySchemas } from '../../../registry/history-queries.ts';
-import { maxWeight } from '../../../registry/maintenance.ts';
-import type { FailedRegion, Overview, Problem, SearchHit } from '../../../registry/overview.ts';
+import type { DependencyGraph, RelatedService } from '../../../model/dependencies.ts';
+import type { ErrorCode } from '../../../model/errors.ts';
+import type { HistoryPage, PastChange } from '../../../model/history.ts';
+import { maxWeight } from '../../../model/maintenance.ts';
+import type { FailedRegion, Overview, Problem, SearchHit } from '../../../model/overview.ts';
+import { historySchemas } from '../../../model/queries/history-queries.ts';
 import type {
   DeregistrationResult,
   HeartbeatResult,
@@ -15,7 +15,8 @@ import type {
   RegistrationResult,
   Ttl,
   WatchedRecord,
-} from '../../../registry/records.ts';
+} from '../../../model/records.ts';
+import type { ServiceSummary } from '../../../model/service.ts';
 import {
   environments,
   instanceId,
@@ -25,8 +26,7 @@ import {
   serviceName,
   targetBody,
   updateBody,
-} from '../../../registry/registration-schemas.ts';
-import type { ServiceSummary } from '../../../registry/service.ts';
+} from '../../../model/validation/registration-schemas.ts';
 import { type ErrorBody, errorTable } from '../../error-table.ts';
 import type { TargetGroup } from '../prometheus-targets.ts';
 import { clusterSchemas } from './cluster-schemas.ts';

@@ -1,0 +1,162 @@
+import { names, removeCommand } from '../../model/advice/advice-text.ts';
+import { inviteCommand, memberCommand, noMajority, splitAdvice, useRecover } from '../../model/advice/next-step.ts';
+import { isStandbyOrReplica, roleOf } from '../../model/member-role.ts';
+import type { ClusterStatus, MemberStatus } from '../../model/service.ts';
+import { bestOf, differenceOf, renderTolerance, type View } from './member-views.ts';
+
+/** The result of one check of `chora-manifest doctor`. */
+export interface Finding {
+  /** What was checked: a property of the cluster, a member, or an address in --url. */
+  readonly check: string;
+  readonly result: 'ok' | 'warning' | 'problem';
+  readonly details: string;
+}
+
+type Verdict = readonly [Finding['result'], details: string];
+
+/**
+ * Members examine their own disks, clocks and connections, and report what is wrong as advice. This adds what only the
+ * comparison of their responses shows.
+ * @param discovered the response at the address that each other member announces
+ */
+export function findingsOf(given: readonly View[], discovered: ReadonlyMap<string, View>, url: string): Finding[] {
+  const cluster = clusterOf(given, discovered, url);
+  const viewOf = (id: string) => given.find(({ status }) => status?.node === id) ?? discovered.get(id);
+  const unmatched = given.filter(
+    (view) => !cluster.members.some((member) => viewOf(member.id) === view || isStopped(member, view)),
+  );
+  // A member that has not reported since the others started has no known address. It can have any that does not respond.
+  const unlocated = cluster.members.filter(
+    ({ id, reachable, rest_address }) => !reachable && !rest_address && !viewOf(id),
+  );
+  const responding = unmatched.filter(({ status }) => status !== null);
+  const others = unmatched.length - responding.length <= unlocated.length ? responding : unmatched;
+  const ofMembers = (isReachable: boolean) =>
+    cluster.members
+      .filter(({ reachable }) => reachable === isReachable)
+      .map((member) => [member.id, ofMember(member, viewOf(member.id), cluster, discovered.has(member.id))] as const);
+  const verdicts: (readonly [check: string, Verdict | null])[] = [
+    // A lost member is often the cause of the other findings.
+    ...ofMembers(false),
+    ['cluster', ofCluster(cluster)],
+    ['redundancy', ofRedundancy(cluster)],
+    ['versions', ofVersions(cluster)],
+    ...ofMembers(true),
+    ...others.map((view) => [view.address, ofDifference(view, cluster)] as const),
+  ];
+  return verdicts.flatMap(([check, verdict]) => (verdict ? { check, result: verdict[0], details: verdict[1] } : []));
+}
+
+/** The best response from the cluster of the given members, which can be the ones that are cut off. */
+export function clusterOf(given: readonly View[], discovered: ReadonlyMap<string, View>, url: string): ClusterStatus {
+  const identity = bestOf(given, url).cluster_identity;
+  const peers = [...discovered.values()].filter(({ status }) => status?.cluster_identity === identity);
+  return bestOf([...given, ...peers], url);
+}
+
+function ofCluster({ leader, advice, node }: ClusterStatus): Verdict {
+  const { problem } = splitAdvice(advice);
+  if (problem !== null) return ['problem', problem];
+  return leader === null ? ['problem', `${node} has no leader.`] : ['ok', `leader ${leader}`];
+}
+
+/** Without a majority, no member can be replaced. */
+export function lacksMajority({ leader, members, advice }: ClusterStatus): boolean {
+  // The list of members does not show the two majorities of a change that is not complete.
+  if (leader === null && advice?.includes(noMajority)) return true;
+  const voters = members.filter(({ voter }) => voter);
+  return (
+    leader === null && voters.length > 0 && 2 * voters.filter(({ reachable }) => reachable).length <= voters.length
+  );
+}
+
+export const lastResort = `if they are lost for good, ${useRecover}`;
+
+function ofRedundancy(cluster: ClusterStatus): Verdict | null {
+  const { members, failures_tolerated: tolerated } = cluster;
+  const voters = members.filter(({ voter }) => voter).length;
+  const state = `${voters} ${voters === 1 ? 'voter' : 'voters'}, ${renderTolerance(tolerated, voters)}`;
+  const add = `run ${inviteCommand(members.length)}`;
+  if (lacksMajority(cluster)) {
+    return ['problem', `Too few voters respond. Start the others. Only ${lastResort}.`];
+  }
+  // The cluster has already stopped, and its advice says why.
+  if (cluster.leader === null) return null;
+  if (tolerated < Math.floor((voters - 1) / 2)) {
+    return ['problem', `${state}, because members are stopped, cut off or far behind. Do not stop another one.`];
+  }
+  if (voters < 3) return ['warning', `${state}. Three members tolerate one: ${add}.`];
+  if (voters % 2 === 0) return ['warning', `${state}, as with ${voters - 1}. Use an odd number: ${add}.`];
+  return ['ok', state];
+}
+
+function ofVersions({ members }: ClusterStatus): Verdict | null {
+  const [first, ...others] = new Set(members.flatMap(({ version }) => version || []));
+  if (first === undefined) return null;
+  if (others.length === 0) return ['ok', first];
+  const having = (version: string) => members.flatMap((member) => (member.version === version ? member.id : []));
+  const versions = [first, ...others].map((version) => `${version} on ${names(having(version))}`);
+  return ['warning', `${versions.join('; ')}. New features work when all members run the same release.`];
+}
+
+function ofMember(
+  member: MemberStatus,
+  view: View | undefined,
+  cluster: ClusterStatus,
+  isDiscovered: boolean,
+): Verdict {
+  const { id, reachable, rest_address: address } = member;
+  // A member without a cluster has no identity yet.
+  const isOfCluster = [null, cluster.cluster_identity].includes(view?.status?.cluster_identity ?? null);
+  const isItself = view?.status?.node === id && (isOfCluster || !isDiscovered);
+  const own = isItself ? ofDifference(view, cluster) : null;
+  if (own) return own;
+  if (!reachable && view?.status?.node === id && !isOfCluster) {
+    return [
+      'problem',
+      `${cluster.node} receives nothing from ${id}. The ${id} that runs at ${view.address} belongs to another cluster. ` +
+        'Check its --data-dir and --peers, and see "Replace a member" in docs/members.md.',
+    ];
+  }
+  if (!reachable) {
+    const ifLost = lacksMajority(cluster) ? '' : ` If it is lost, run ${memberCommand(`replace ${id}`)}.`;
+    const fix = isItself ? 'It runs, so check the network between them.' : `Start it, or read its log.${ifLost}`;
+    if (isStandbyOrReplica(member)) {
+      return [
+        'warning',
+        `${cluster.node} receives nothing from the ${member.member_role} ${id}, which does not vote. ${fix}`,
+      ];
+    }
+    if (!member.voter && !isItself) {
+      // Its replacement would be one more voter.
+      const remedy = `Start it, or read its log. If you no longer need it, run ${removeCommand(id)}.`;
+      return ['problem', `${cluster.node} receives nothing from ${id}, which does not vote yet. ${remedy}`];
+    }
+    return ['problem', `${cluster.node} receives nothing from ${id}. ${fix}`];
+  }
+  const { reminder } = splitAdvice(view?.status?.advice ?? null);
+  if (isItself && reminder !== null) return ['warning', reminder];
+  if (isItself) return [cluster.leader === null ? 'warning' : 'ok', describe(member)];
+  return [
+    'warning',
+    `${id} runs, but does not respond at ${address || 'a known address'} on this machine, so it was not checked. Add its address to --url. ` +
+      'Clients on this machine find it by themselves only with a correct --rest-address.',
+  ];
+}
+
+/** Whether this is the address of a member that does not respond to the others either. */
+function isStopped({ reachable, rest_address: address }: MemberStatus, view: View): boolean {
+  return !reachable && view.status === null && view.address === address;
+}
+
+function ofDifference(view: View, cluster: ClusterStatus): Verdict | null {
+  const difference = differenceOf(view, cluster);
+  return difference === null ? null : ['problem', difference];
+}
+
+function describe(member: MemberStatus): string {
+  const { sync_ms: syncMs = null, event_loop_delay_ms: delayMs = null } = member.figures ?? {};
+  const disk = syncMs === null ? [] : [`disk write ${syncMs.toFixed(1)} ms`];
+  const delay = delayMs === null ? [] : [`event loop delay ${delayMs.toFixed(1)} ms`];
+  return [roleOf(member), ...disk, ...delay].join(', ');
+}

@@ -1,0 +1,95 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { DestinationStream } from 'pino';
+import { LogOutput } from '../../config/log-output.ts';
+import type { MemberOptions } from '../../config/options.ts';
+import { removeCommand } from '../../model/advice/advice-text.ts';
+import type { ClusterStatus } from '../../model/service.ts';
+import { memberInstance } from '../../node/context/members-service.ts';
+import type { Member } from '../../node/member.ts';
+import { memberRoleOf } from '../../node/membership/membership-keeper.ts';
+import { isJoint, isMember } from '../../raft/membership.ts';
+import { printable } from '../terminal/output.ts';
+import { renderRemoval } from './member-views.ts';
+
+const lookEveryMs = 250;
+
+/** A step that takes longer is shown again, with the advice of the member. */
+const repeatMs = 5_000;
+
+const errorLevel = 50;
+
+/** The log of a member whose progress a terminal shows. Until it has joined, only errors appear, as sentences. */
+export function logAfterJoining(isJoining: () => boolean, show: (line: string) => void): DestinationStream {
+  const output = new LogOutput(process.stdout.fd);
+  return {
+    write(line) {
+      if (!isJoining()) return output.write(line);
+      const { level, msg, err } = JSON.parse(line) as { level: number; msg: string; err?: { message?: string } };
+      if (level >= errorLevel) show(printable(`error: ${msg}${err?.message ? `: ${err.message}` : ''}`));
+    },
+  };
+}
+
+/** Reports each step of a new member until it has joined. It does not keep the process running. */
+export async function showJoining(
+  member: Member,
+  { nodeId, peers, replaces }: MemberOptions,
+  show: (line: string) => void,
+): Promise<void> {
+  let last = { step: '', atMs: 0 };
+  let hasHeardOld = false;
+  let changedAtIndex = Number.POSITIVE_INFINITY;
+  for (; ; await sleep(lookEveryMs, null, { ref: false })) {
+    const { membership, appliedIndex, lastIndex } = member.status();
+    const status = await member.cluster.status();
+    hasHeardOld ||= member.cluster.hears(replaces);
+    const isUpToDate = status.members.some(({ id, lag }) => id === nodeId && lag === 0);
+    const role = memberRoleOf(membership, nodeId);
+    const hasJoined =
+      role === 'voter'
+        ? membership.voters.includes(nodeId) && !isJoint(membership)
+        : isUpToDate && !isMember(membership, replaces);
+    if (hasJoined) changedAtIndex = Math.min(changedAtIndex, lastIndex);
+    // The old member is needed until a majority has stored that the change is committed, which comes with later entries.
+    if (hasJoined && (!replaces || appliedIndex > changedAtIndex)) {
+      show(
+        `${nodeId} has joined the cluster. ${role === 'voter' ? summaryOf(membership.voters.length) : `It is a ${role}.`}`,
+      );
+      if (replaces) show(await endReplacement(member, replaces, hasHeardOld));
+      return;
+    }
+    const [step, detail = ''] = stepOf(status);
+    const isNew = step !== last.step;
+    if (!isNew && performance.now() - last.atMs < repeatMs) continue;
+    last = { step, atMs: performance.now() };
+    const advice = status.cluster_identity === null ? silenceAdvice(peers.get(nodeId)) : status.advice;
+    show(`${step}${detail}.${isNew || !advice ? '' : ` ${advice}`}`);
+  }
+}
+
+/** The advice of the member would be about --peers, which its operator has not written. */
+const silenceAdvice = (address = '') =>
+  `Check that the members can connect to ${address}. To correct this address, repeat the command with --peer-address. ` +
+  '"chora-manifest status" on another member names other causes.';
+
+function stepOf({ node, leader, members, state }: ClusterStatus): readonly [step: string, detail?: string] {
+  if (leader === null) return [`Waiting for the leader to add ${node}`];
+  const own = members.find(({ id }) => id === node);
+  if (own?.lag === 0 || own?.voter) return [`${node} is up to date, and waits for the leader to complete the change`];
+  const committed = members.find(({ id }) => id === leader)?.commit_index ?? 0;
+  const share = committed > state.applied_index ? `: ${state.applied_index} of ${committed} log entries` : '';
+  return [`Receiving the data from ${leader}`, share];
+}
+
+function summaryOf(voters: number): string {
+  if (voters === 1) return 'It is the only voter.';
+  return `There are ${voters} voters.${voters % 2 === 0 ? ' Add another one: use an odd number.' : ''}`;
+}
+
+async function endReplacement(member: Member, old: string, wasRunning: boolean): Promise<string> {
+  // A leader of an earlier release only adds the new member.
+  if (isMember(member.status().membership, old)) return `${old} is still a member. Run ${removeCommand(old)}.`;
+  // Its instance would seem to have failed. It may have expired already.
+  await member.registry.deregister(memberInstance(old), { isMember: true }).catch(() => {});
+  return renderRemoval(old, wasRunning);
+}

@@ -1,0 +1,142 @@
+import { existsSync } from 'node:fs';
+import { Readable } from 'node:stream';
+import type { Command } from 'commander';
+import { adminTokenOf } from '../../api/auth.ts';
+import { isForeign } from '../../client/calls/call-errors.ts';
+import { Ending } from '../../client/calls/ending.ts';
+import { failureOf, type RestRequest, read, send, textOf } from '../../client/rest/requests.ts';
+import { secretFileIn } from '../../config/secret-files.ts';
+import { RegistryError } from '../../model/errors.ts';
+import { memberOptionsFrom } from '../commands/cluster/serve.ts';
+import { devDirectory } from '../dev/dev-plan.ts';
+import { addConfigOption, useAddressOfConfig } from '../options/config-option.ts';
+import { membersIn, urlOption } from '../options/connection-options.ts';
+import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
+import { viewOf } from './member-views.ts';
+
+/** Until the response begins. */
+const responseMs = 30_000;
+
+/** A suspended member or a lost machine must not delay its own removal: others are asked first. */
+const aliveMs = 2_000;
+
+export interface OperatorFlags {
+  readonly url: string;
+  readonly config?: string;
+  readonly clusterSecretFile?: string;
+}
+
+/** Options of commands that only operators may use, who know the cluster secret. */
+export function addOperatorOptions(command: Command, needsAddress = () => true): Command {
+  return addSecretOptions(command.addOption(urlOption())).hook('preAction', async (hooked) => {
+    if (needsAddress()) await useAddressOfConfig(hooked);
+  });
+}
+
+export function addSecretOptions(command: Command): Command {
+  return addConfigOption(
+    command.option('--cluster-secret-file <FILE>', 'the secret of the members, from which the admin token is derived'),
+  );
+}
+
+/**
+ * The body of the first successful response of a member.
+ * @param leaving a member that is asked after the other working ones
+ * @throws RegistryError, CommandError
+ */
+export async function callAsOperator(
+  flags: OperatorFlags,
+  request: RestRequest,
+  leaving?: string,
+): Promise<AsyncIterable<Uint8Array>> {
+  const [authToken, otherToken] = operatorTokensOf(flags);
+  const addresses = await workingFirst(flags, leaving);
+  try {
+    return await callFirst(addresses, request, authToken);
+  } catch (error) {
+    const isRejected = error instanceof CommandError && error.exitCode === exitCodes.unauthorized;
+    if (!isRejected || otherToken === undefined) throw error;
+    return callFirst(addresses, request, otherToken);
+  }
+}
+
+async function callFirst(
+  addresses: readonly string[],
+  request: RestRequest,
+  authToken: string | undefined,
+): Promise<AsyncIterable<Uint8Array>> {
+  const options = authToken === undefined ? {} : { authToken };
+  let failure: RegistryError | undefined;
+  for (const address of addresses) {
+    const url = address.replace(/\/+$/, '').replace(/\/v1$/, '');
+    const ending = new Ending([], responseMs);
+    try {
+      const response = await send(url, request, options, ending.signal);
+      if (response.ok) return response.body ?? Readable.from([]);
+      read(url, response, await textOf(response, ending.signal));
+    } catch (error) {
+      const found = error instanceof RegistryError ? error : failureOf(url, error, responseMs);
+      // The usual hints would name the token for writes, and another address.
+      if (found.code === 'unauthorized' && !isForeign(found))
+        throw new CommandError(found.message, exitCodes.unauthorized, hintFor(found));
+      // After an unconfirmed removal, the next member may no longer know the name.
+      const isWrongName = found.code === 'not_found' && !found.details?.url && failure?.code !== 'outcome_unknown';
+      if (isWrongName) throw new CommandError(found.message, exitCodes.notFound);
+      // A refusal must not hide that another member may still carry out the request.
+      if (!failure || (found.code === 'outcome_unknown' && failure.code !== found.code)) failure = found;
+    } finally {
+      ending.release();
+    }
+  }
+  if (failure?.code === 'outcome_unknown') {
+    const isUnanswered = failure.details?.url !== undefined && request.method !== 'GET';
+    const hint = isUnanswered ? 'it may still carry out the request: check "chora-manifest status"' : null;
+    throw new CommandError(failure.message, exitCodes.unavailable, hint);
+  }
+  throw failure;
+}
+
+/** Members with a leader come first, and addresses that do not respond only if there is none. @throws CommandError */
+async function workingFirst(flags: OperatorFlags, leaving?: string): Promise<readonly string[]> {
+  const members = [...membersIn(flags)];
+  if (members.length === 1) return members.map(([address]) => address);
+  const views = await Promise.all(members.map(([address, member]) => viewOf(address, member, { timeoutMs: aliveMs })));
+  const working = views.filter(({ status }) => status?.leader);
+  // The order of the addresses must not decide which cluster is changed, or whose data replaces a backup.
+  if (new Set(working.map(({ status }) => status?.cluster_identity)).size > 1) {
+    const clusters = working.map(
+      ({ address, status }) => `  ${address}: ${status?.node} of ${status?.cluster_identity}`,
+    );
+    throw new CommandError(
+      `the addresses belong to different clusters\n${clusters.join('\n')}`,
+      exitCodes.failure,
+      'run "chora-manifest status", and give --url only the addresses of the cluster that you mean',
+    );
+  }
+  const responding = views.filter(({ status }) => status !== null);
+  const staying = working.filter(({ status }) => status?.node !== leaving);
+  // A suspended member would carry out the request when it continues, long after the others have refused it.
+  const lastResort = working.length > 0 ? [] : views;
+  return [...new Set([...staying, ...working, ...responding, ...lastResort])].map(({ address }) => address);
+}
+
+/** The message about an admin token already says what to do. */
+const hintFor = ({ details }: RegistryError) =>
+  details?.required === 'admin_token'
+    ? null
+    : 'set MANIFEST_AUTH_TOKEN to the auth-token of the member, or use --config';
+
+/** Those of `serve` and of `dev`, because both can have used this folder. A secret that the operator names replaces both. */
+export function operatorTokensOf({ config, clusterSecretFile }: Omit<OperatorFlags, 'url'>): readonly string[] {
+  const ofDev = existsSync(secretFileIn(devDirectory)) ? [{ dataDir: devDirectory }] : [];
+  const tokens = [{}, ...ofDev].flatMap((place) => {
+    const { clusterSecrets, authTokens } = memberOptionsFrom({
+      ...(config && { config }),
+      clusterSecretFile,
+      ...place,
+    });
+    // A member without a secret expects the token for writes.
+    return clusterSecrets?.slice(0, 1).map(adminTokenOf) ?? authTokens?.[0] ?? [];
+  });
+  return [...new Set(tokens)];
+}

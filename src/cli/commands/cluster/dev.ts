@@ -1,0 +1,141 @@
+import { type Command, Option } from 'commander';
+import { privateUmask } from '../../../storage/make-directory.ts';
+import { DevCluster } from '../../dev/dev-cluster.ts';
+import { prepareData } from '../../dev/dev-data.ts';
+import type { JournalLine } from '../../dev/dev-journal.ts';
+import { hasTerminal, listenForKeys } from '../../dev/dev-keys.ts';
+import type { DevMember } from '../../dev/dev-member.ts';
+import {
+  devDirectory,
+  environmentOfMembers,
+  type PlannedMember,
+  parseBasePort,
+  parseMemberCount,
+  planCluster,
+  restUrlOf,
+} from '../../dev/dev-plan.ts';
+import { checkPorts } from '../../serve/ports.ts';
+import type { CommandIo } from '../../terminal/command-io.ts';
+import { CommandError, exitCodes } from '../../terminal/exit-codes.ts';
+import { type Colour, paint, renderTable } from '../../terminal/output.ts';
+import { watchStopSignals } from '../../terminal/stop-signals.ts';
+import { version } from '../../terminal/version.ts';
+import { memberOptionsFrom } from './serve.ts';
+
+interface DevFlags {
+  readonly nodes: string;
+  readonly basePort: string;
+  readonly data: string;
+  readonly fresh?: boolean;
+}
+
+const colours: Readonly<Record<JournalLine['kind'], Colour | null>> = { good: 'green', bad: 'red', plain: null };
+
+/** Other products call it so. Without this option, the parser would suggest a wrong one. */
+const notNodes = new Option('--members <COUNT>').hideHelp().argParser((count) => {
+  throw new CommandError(`--members does not exist. Use --nodes ${count}`, exitCodes.usage);
+});
+
+export function addDevCommand(program: Command, io: CommandIo): void {
+  program
+    .command('dev')
+    .summary('start a registry on this machine, for development')
+    .description('Starts a registry with three members on this machine and shows what happens in the cluster.')
+    .option('--nodes <COUNT>', 'number of members: 1, 3, 5 or 7', '3')
+    .addOption(notNodes)
+    .option(
+      '--base-port <PORT>',
+      'REST port of the first member; the next members use PORT+10, PORT+20 and so on',
+      '8500',
+    )
+    .option('--data <DIR>', 'directory for data and logs', devDirectory)
+    .option('--fresh', 'delete the data of earlier runs first')
+    .addHelpText(
+      'after',
+      `
+Examples:
+  $ chora-manifest dev
+  $ chora-manifest dev --nodes 1 --fresh
+
+  Find failed services faster than in production:
+  $ MANIFEST_HEARTBEAT_INTERVAL=1 MANIFEST_UNHEALTHY_AFTER=3 chora-manifest dev
+
+Keys, in a terminal:
+  k       kill the leader: another member takes over, and the killed member restarts
+  q       stop the cluster and keep its data (also Ctrl+C); press it again to stop at once
+
+The gRPC port of each member is its REST port + 2. Only this machine can connect: MANIFEST_HOST has no effect here.`,
+    )
+    .action((flags: DevFlags) => dev(flags, io));
+}
+
+async function dev(flags: DevFlags, io: CommandIo): Promise<void> {
+  const memberCount = parseMemberCount(flags.nodes);
+  const plan = planCluster(memberCount, parseBasePort(flags.basePort, memberCount), flags.data);
+  // The members write their warnings only to their log files.
+  const { inputWarnings = [] } = memberOptionsFrom({}, environmentOfMembers(process.env));
+  for (const warning of inputWarnings) io.writeError(`warning: ${warning}\n`);
+  const ports = plan.flatMap(({ restPort, grpcPort, peerPort }) => [restPort, grpcPort, peerPort]);
+  const options = ports.map((port) => ({ port, option: '--base-port' }));
+  await checkPorts(options, '127.0.0.1');
+  process.umask(privateUmask);
+  await prepareData(flags.data, plan, flags.fresh === true);
+
+  const signals = watchStopSignals(io.signals);
+  const report = ({ kind, text }: JournalLine) =>
+    io.write(`${paint(timeOfDay(), 'dim', io.colour)}  ${paint(text, colours[kind], io.colour)}\n`);
+  const hasKeys = hasTerminal();
+  const cluster = new DevCluster(plan, report, (leader) => {
+    io.write(renderFirstSteps(plan, hasKeys ? null : leader?.processId));
+  });
+  cluster.start();
+  const releaseKeys = hasKeys
+    ? listenForKeys(process.stdin, { k: () => cluster.killLeader(), q: () => io.signals.emit('SIGINT') })
+    : () => {};
+  io.write(renderHeading(cluster.members, flags.data, io.colour));
+
+  void signals.again.then(() => cluster.kill());
+  await signals.first;
+  report({ kind: 'plain', text: 'stopping; press Ctrl+C again to stop at once' });
+  await cluster.stop();
+  releaseKeys();
+  report({ kind: 'plain', text: `stopped; the data is kept in ${flags.data}` });
+}
+
+function renderHeading(members: readonly DevMember[], data: string, colour: boolean): string {
+  const columns = [
+    { title: 'MEMBER', value: ({ plan }: DevMember) => plan.id },
+    { title: 'REST', value: ({ plan }: DevMember) => restUrlOf(plan) },
+    { title: 'GRPC', value: ({ plan }: DevMember) => `localhost:${plan.grpcPort}` },
+    { title: 'PROCESS', value: ({ processId }: DevMember) => String(processId ?? '') },
+    { title: 'LOG', value: ({ plan }: DevMember) => plan.logFile },
+  ];
+  const title = `Manifest ${version}: ${members.length} ${members.length === 1 ? 'member' : 'members'}, data in ${data}`;
+  return `${paint(title, 'bold', colour)}\n\n${renderTable(columns, members, colour)}\n\n`;
+}
+
+/** @param leaderProcessId `null` if the user can press keys instead */
+export function renderFirstSteps(plan: readonly PlannedMember[], leaderProcessId: number | null | undefined): string {
+  const [first] = plan;
+  const url = first ? restUrlOf(first) : '';
+  const at = first?.restPort === 8500 ? '' : ` --url ${url}`;
+  const kill =
+    plan.length > 1 && leaderProcessId
+      ? `  kill -9 ${leaderProcessId}      # the leader: another member takes over\n`
+      : '';
+  const killKey = plan.length > 1 ? 'k to kill the leader, ' : '';
+  const stop = leaderProcessId === null ? `Press ${killKey}q to stop.` : 'Press Ctrl+C to stop.';
+  return `
+Open ${url} in a browser, or try in another terminal:
+  curl -s ${url}/v1/services
+  npx chora-manifest status${at}
+  npx chora-manifest register hello --version 1.0.0 --interface REST=http://localhost:9000${at}
+${kill}
+${stop} The data is kept.
+
+`;
+}
+
+function timeOfDay(): string {
+  return new Date().toTimeString().slice(0, 8);
+}

@@ -1,0 +1,93 @@
+import { lstatSync, rmSync, statSync } from 'node:fs';
+import { readFile, writeFile } from 'node:fs/promises';
+import type { Command } from 'commander';
+import { clusterOf, type Finding, findingsOf } from '../../cluster/checks.ts';
+import { bestOf, otherViews, type View, viewsOf } from '../../cluster/member-views.ts';
+import { addConfigOption, useAddressOfConfig } from '../../options/config-option.ts';
+import { addConnectionOptions, type ConnectionFlags } from '../../options/connection-options.ts';
+import { durationMsOf } from '../../options/flag-values.ts';
+import type { CommandIo } from '../../terminal/command-io.ts';
+import { CommandError, exitCodes, exitCodesHelp } from '../../terminal/exit-codes.ts';
+import { type Column, renderData, renderTable, toJson } from '../../terminal/output.ts';
+import { version } from '../../terminal/version.ts';
+
+interface DoctorFlags extends ConnectionFlags {
+  readonly bundle?: string;
+}
+
+const colours = { ok: 'green', warning: 'yellow', problem: 'red' } as const;
+
+const columns: readonly Column<Finding>[] = [
+  { title: 'CHECK', value: ({ check }) => check },
+  { title: 'RESULT', value: ({ result }) => result, colour: ({ result }) => colours[result] },
+  { title: 'DETAILS', value: ({ details }) => details },
+];
+
+export function addDoctorCommand(program: Command, io: CommandIo): void {
+  addConfigOption(addConnectionOptions(program.command('doctor')))
+    .hook('preAction', useAddressOfConfig)
+    .summary('check all members, and name each problem and its fix')
+    .description(
+      'Finds all members from the addresses in --url, and asks each of them about its disk, clock, memory, options and ' +
+        'connections to the others. Also checks the leader, the versions, and how many failures the cluster tolerates.',
+    )
+    .option('--bundle <FILE>', 'also write all responses to a JSON file for a bug report')
+    .addHelpText(
+      'after',
+      `
+Examples:
+  $ chora-manifest doctor
+  $ chora-manifest doctor --url http://10.0.0.2:8500 --bundle manifest-support.json
+
+The bundle has the names and addresses of the members, but no secrets, tokens or registrations.
+The exit code is 1 if there is a problem. Warnings do not change it.
+${exitCodesHelp}`,
+    )
+    .action((flags: DoctorFlags) => examine(flags, io));
+}
+
+async function examine(flags: DoctorFlags, io: CommandIo): Promise<void> {
+  const timeoutMs = durationMsOf(flags.timeout, '--timeout');
+  const given = await viewsOf(flags, timeoutMs);
+  // The next step fails then, and the errors are all that a bug report can have.
+  if (flags.bundle !== undefined && given.every(({ status }) => status === null))
+    await writeBundle(flags.bundle, [], given);
+  const discovered = await discover(given, flags.url, timeoutMs);
+  const findings = findingsOf(given, discovered, flags.url);
+  io.write((await renderData(findings, flags.output)) ?? `${renderTable(columns, findings, io.colour)}\n`);
+  if (flags.bundle !== undefined) await writeBundle(flags.bundle, findings, [...given, ...discovered.values()]);
+  const { length } = findings.filter(({ result }) => result === 'problem');
+  if (length > 0) throw new CommandError(`found ${length} ${length === 1 ? 'problem' : 'problems'}`);
+}
+
+/** In two rounds, because a member that was removed or is cut off does not know those that joined later. */
+async function discover(given: readonly View[], url: string, timeoutMs: number): Promise<ReadonlyMap<string, View>> {
+  const first = await otherViews(bestOf(given, url), given, timeoutMs);
+  const cluster = clusterOf(given, first, url);
+  const members = cluster.members.filter(({ id }) => !first.has(id));
+  return new Map([...first, ...(await otherViews({ ...cluster, members }, given, timeoutMs))]);
+}
+
+async function writeBundle(file: string, findings: readonly Finding[], views: readonly View[]): Promise<void> {
+  const members = await Promise.all(views.map(responsesOf));
+  const bundle = { created_at: new Date().toISOString(), version, findings, members };
+  try {
+    const found = statSync(file, { throwIfNoEntry: false });
+    if (found?.isFile() && found.size > 0 && !/^\{\s*"created_at"/.test(await readFile(file, 'utf8'))) {
+      throw new Error('the file exists and is not a bundle. Choose another name, or delete the file first.');
+    }
+    await writeFile(file, `${toJson(bundle, 2)}\n`);
+  } catch (error) {
+    // A part of a bundle is useless. A device or a link must stay.
+    if ((error as NodeJS.ErrnoException).syscall === 'write' && lstatSync(file).isFile()) rmSync(file);
+    throw new CommandError(`--bundle "${file}": ${(error as Error).message}`, exitCodes.usage);
+  }
+}
+
+async function responsesOf(view: View) {
+  const { address, member, options } = view;
+  if (view.status === null) return { address, error: view.error.message };
+  const orError = (response: Promise<unknown>) => response.catch(({ message }: Error) => ({ error: message }));
+  const [health, figures] = await Promise.all([orError(member.health(options)), orError(member.figures(options))]);
+  return { address, status: view.status, health, figures };
+}

@@ -1,0 +1,119 @@
+import { type Command, Option } from 'commander';
+import type { Logger } from 'pino';
+import { addressOf } from '../../../config/addresses.ts';
+import { createLogger } from '../../../config/logger.ts';
+import { hostNames, isHostAndPort, listenHost, oneOf, port } from '../../../config/option-schemas.ts';
+import { variableOf } from '../../../config/option-table.ts';
+import type { GatewayOptions, RunningGateway } from '../../serve/serve-gateway.ts';
+import { explainStartFailure } from '../../serve/start-failure.ts';
+import { CommandError, exitCodes } from '../../terminal/exit-codes.ts';
+import { watchStopSignals, within } from '../../terminal/stop-signals.ts';
+import { version } from '../../terminal/version.ts';
+
+interface GatewayFlags {
+  readonly endpoints?: string;
+  readonly host: string;
+  readonly port: string;
+  readonly allowedHosts: string;
+  readonly logLevel: string;
+}
+
+/** Time limit for requests in progress when the gateway stops. */
+const shutdownGraceMs = 10_000;
+
+const logLevels = ['trace', 'debug', 'info', 'warn', 'error', 'fatal', 'silent'] as const;
+
+export function addGatewayCommand(program: Command): void {
+  program
+    .command('gateway')
+    .summary('run a REST proxy in front of a cluster')
+    .description(
+      'Runs a REST proxy in front of a cluster, for example next to your services. It stores no data. The members check tokens.',
+    )
+    .addOption(new Option('--endpoints <HOST:PORT,…>', 'gRPC addresses of the members').env('MANIFEST_ENDPOINTS'))
+    .option('--host <ADDRESS>', 'address to listen on; 0.0.0.0 accepts connections from other machines', '127.0.0.1')
+    .option('--port <PORT>', 'REST port for clients', '8500')
+    .addOption(
+      new Option('--allowed-hosts <NAME,…>', 'other host names under which browsers reach it')
+        .env(variableOf('allowed-hosts'))
+        .default('', 'localhost and IP addresses'),
+    )
+    .option('--log-level <LEVEL>', 'trace, debug, info, warn, error, fatal or silent', 'info')
+    .addHelpText(
+      'after',
+      `
+Examples:
+  $ chora-manifest gateway --endpoints 10.0.0.1:8502,10.0.0.2:8502,10.0.0.3:8502
+  $ chora-manifest gateway --endpoints localhost:8502,localhost:8512,localhost:8522 --port 8600
+
+Exit codes:
+  0 stopped   1 could not start, or failed   2 invalid options`,
+    )
+    .action((flags: GatewayFlags) => gateway(gatewayOptionsFrom(flags)));
+}
+
+/** @throws CommandError that lists all problems */
+export function gatewayOptionsFrom(flags: GatewayFlags): GatewayOptions {
+  const problems: string[] = [];
+  const endpoints = (flags.endpoints ?? '')
+    .split(',')
+    .map((endpoint) => endpoint.trim())
+    .filter((endpoint) => endpoint !== '');
+  if (endpoints.length === 0) {
+    problems.push('--endpoints (or MANIFEST_ENDPOINTS): name at least one member, such as "10.0.0.1:8502"');
+  }
+  for (const endpoint of endpoints) {
+    if (!isHostAndPort(endpoint))
+      problems.push(`--endpoints: "${endpoint}" must be HOST:PORT, such as "10.0.0.1:8502"`);
+  }
+  const checked = {
+    host: listenHost.safeParse(flags.host),
+    port: port.safeParse(flags.port),
+    allowedHosts: hostNames.safeParse(flags.allowedHosts),
+    logLevel: oneOf(logLevels).safeParse(flags.logLevel),
+  };
+  const { host, port: restPort, allowedHosts, logLevel } = checked;
+  if (!host.success) problems.push(`--host "${flags.host}": ${host.error.issues[0]?.message}`);
+  if (!restPort.success) problems.push(`--port "${flags.port}": ${restPort.error.issues[0]?.message}`);
+  if (!allowedHosts.success) problems.push(`--allowed-hosts: ${allowedHosts.error.issues[0]?.message}`);
+  if (!logLevel.success) problems.push(`--log-level "${flags.logLevel}": ${logLevel.error.issues[0]?.message}`);
+  if (!host.success || !restPort.success || !allowedHosts.success || !logLevel.success || problems.length > 0) {
+    throw new CommandError(`invalid options:\n  ${problems.join('\n  ')}`, exitCodes.usage);
+  }
+  return {
+    endpoints,
+    host: host.data,
+    port: restPort.data,
+    allowedHosts: allowedHosts.data,
+    logLevel: logLevel.data,
+  };
+}
+
+async function gateway(options: GatewayOptions): Promise<void> {
+  const { endpoints, host, port: restPort, logLevel } = options;
+  const address = addressOf(host, restPort);
+  const logger = createLogger(logLevel, { gateway: address });
+  logger.info({ version, pid: process.pid, endpoints }, 'starting');
+  const signals = watchStopSignals();
+  void signals.again.then(() => process.exit(exitCodes.failure));
+  const running = await start(options, logger);
+  logger.info({ rest: `http://${address}` }, 'serving');
+
+  logger.info({ reason: await signals.first }, 'stopping; a second signal ends the process at once');
+  const inTime = await within(
+    running.stop().then(() => true),
+    shutdownGraceMs,
+    false,
+  );
+  if (!inTime) throw new CommandError(`some requests did not finish within ${shutdownGraceMs / 1_000} s`);
+  logger.info('stopped');
+}
+
+async function start(options: GatewayOptions, logger: Logger): Promise<RunningGateway> {
+  const { serveGateway } = await import('../../serve/serve-gateway.ts');
+  try {
+    return await serveGateway(options, logger);
+  } catch (error) {
+    throw explainStartFailure(error, [{ port: options.port, option: '--port' }], options.host);
+  }
+}

@@ -1,0 +1,285 @@
+import { json } from 'node:stream/consumers';
+import { setTimeout as delay } from 'node:timers/promises';
+import { type Command, Option } from 'commander';
+import type { Invitation } from '../../../api/api-options.ts';
+import { isLoopback } from '../../../base/loopback.ts';
+import { shellWord } from '../../../base/text/shell-word.ts';
+import { neededAdvice } from '../../../model/advice/advice-text.ts';
+import { keepsUp } from '../../../model/advice/commit-ability.ts';
+import { forbidsRestart, names, wasRemoved } from '../../../model/advice/next-step.ts';
+import { type MemberRole, memberRoles } from '../../../model/member-role.ts';
+import type { ClusterStatus } from '../../../model/service.ts';
+import { problemWith } from '../../../node/membership/membership-keeper.ts';
+import { refuseLossOfQuorum } from '../../../node/membership/operator-requests.ts';
+import { initialMembership } from '../../../raft/membership.ts';
+import { parseAddress } from '../../../transport/address.ts';
+import { optionsOnSameMachine } from '../../cluster/local-ports.ts';
+import {
+  bestOf,
+  isFromRemovedMember,
+  longestWaitMs,
+  otherViews,
+  renderRemoval,
+  renderTolerance,
+  type View,
+  viewOf,
+  viewsOf,
+} from '../../cluster/member-views.ts';
+import {
+  addOperatorOptions,
+  addSecretOptions,
+  callAsOperator,
+  type OperatorFlags,
+  operatorTokensOf,
+} from '../../cluster/operator-call.ts';
+import type { CommandIo } from '../../terminal/command-io.ts';
+import { CommandError, exitCodes, exitCodesHelp } from '../../terminal/exit-codes.ts';
+
+interface InviteFlags extends OperatorFlags {
+  readonly role?: MemberRole;
+  readonly validMinutes: string;
+}
+
+const secretHelp = `The secret can also come from the variables of a member, or from its --config file.
+With "chora-manifest dev", you need no options in its folder.
+${exitCodesHelp}`;
+
+const unknownEffect = '"chora-manifest status" shows how many failures the cluster tolerates now.';
+
+const memberArgument = ['<NODE-ID>', 'the member, as in "chora-manifest status"'] as const;
+const validOption = ['--valid-minutes <MINUTES>', 'how long the invitation can be used, at most a day', '60'] as const;
+
+export function addMemberCommand(program: Command, io: CommandIo): void {
+  const member = program
+    .command('member')
+    .summary('add, replace, remove or drain a member of the cluster, or let it lead')
+    .description('Changes the members of the cluster while it runs.')
+    .addHelpText(
+      'after',
+      `
+Examples:
+  Add a member. Run the command that this prints on the new machine:
+  $ chora-manifest member invite --cluster-secret-file cluster-secret
+
+  Replace node-2, whose machine is lost:
+  $ chora-manifest member replace node-2 --cluster-secret-file cluster-secret
+
+"chora-manifest member COMMAND --help" shows the options of a command.
+${secretHelp}`,
+    );
+  const add = (name: string, summary: string, details: string, example: string) =>
+    addOperatorOptions(member.command(name).summary(summary).description(details)).addHelpText(
+      'after',
+      `\nExamples:\n  $ chora-manifest member ${name} ${example}--cluster-secret-file cluster-secret\n\n${secretHelp}`,
+    );
+
+  add(
+    'invite',
+    'print the command that adds a new member',
+    'Prints a "chora-manifest join" command. Run it on the new machine: the member receives all data, and votes afterwards. ' +
+      'The command works once. A single member without a cluster secret creates one, and opens its peer port.',
+    '',
+  )
+    .addOption(
+      new Option('--role <ROLE>', 'a standby replaces a lost voter, and a replica never votes; default voter').choices(
+        memberRoles,
+      ),
+    )
+    .option(...validOption)
+    .action((flags: InviteFlags) => invite(undefined, flags, io));
+
+  add(
+    'replace',
+    'print the command that replaces a member by a new one',
+    'Prints a "chora-manifest join" command. Run it on the new machine: when the new member has all data, it takes the place ' +
+      'of NODE-ID in one change. NODE-ID does not have to run.',
+    'node-2 ',
+  )
+    .argument(...memberArgument)
+    .option(...validOption)
+    .action((id: string, flags: InviteFlags) => invite(id, flags, io));
+
+  add(
+    'remove',
+    'remove a member from the cluster',
+    'Removes a member for ever, unless the others would be too few to continue. You can stop it afterwards.',
+    'node-2 ',
+  )
+    .argument(...memberArgument)
+    .option('--dry-run', 'change nothing, and show how many failures the cluster would tolerate')
+    .action(async (id: string, flags: OperatorFlags & { readonly dryRun?: boolean }) => {
+      const views = await viewsOf(flags, longestWaitMs);
+      for (const { status } of views) if (status) refuseRemovalOfIntactVoter(id, status);
+      if (flags.dryRun) return io.write(`${await effectOfRemoval(id, views, flags)} Nothing was changed.\n`);
+      // Afterwards, the only address can be that of the removed member. Whether the removal is allowed, the leader decides.
+      const effect = await effectOfRemoval(id, views, flags).catch(() => unknownEffect);
+      const url = (await addressOfOther(id, views)) ?? flags.url;
+      await callAsOperator(
+        { ...flags, url },
+        { method: 'DELETE', path: `/v1/cluster/members/${encodeURIComponent(id)}` },
+      );
+      const isLost = views.some(
+        ({ status }) => status?.leader && status.members.some((each) => each.id === id && !each.reachable),
+      );
+      io.write(`${renderRemoval(id, !isLost)}\n${(await hasLostOtherVoter(id, views)) ? unknownEffect : effect}\n`);
+    });
+
+  add(
+    'drain',
+    'prepare a member for maintenance',
+    'The member hands the leadership over, and reports that it is not ready, so that load balancers use the others. It still ' +
+      'votes, and serves the clients that call it. A restart ends this.',
+    'node-2 ',
+  )
+    .argument(...memberArgument)
+    .option('--undo', 'end the draining')
+    .action(async (id: string, flags: OperatorFlags & { readonly undo?: boolean }) => io.write(await drain(id, flags)));
+
+  add('transfer-leader', 'let a member lead', 'Lets a member lead, without an election timeout.', 'node-3 ')
+    .argument(...memberArgument)
+    .action(async (id: string, flags: OperatorFlags) => {
+      await callAsOperator(flags, { method: 'PUT', path: `/v1/cluster/leader/${encodeURIComponent(id)}` });
+      io.write(`${id} leads the cluster.\n`);
+    });
+
+  addSecretOptions(member.command('token'))
+    .summary('print the admin token, for REST and gRPC')
+    .description(
+      'Prints the token for backups and changes of the members over REST and gRPC. Send it as "Authorization: Bearer TOKEN". ' +
+        'Protect it like the cluster secret.',
+    )
+    .addHelpText(
+      'after',
+      `\nExamples:\n  $ chora-manifest member token --cluster-secret-file cluster-secret\n\n${secretHelp}`,
+    )
+    .action((flags: Omit<OperatorFlags, 'url'>) => {
+      const [token] = operatorTokensOf(flags);
+      if (!token) throw new CommandError('no cluster secret was found', exitCodes.usage, 'add --cluster-secret-file');
+      io.write(`${token}\n`);
+    });
+}
+
+/** Only the command goes to standard output, so that scripts can run it. */
+async function invite(replaces: string | undefined, flags: InviteFlags, io: CommandIo): Promise<void> {
+  const minutes = Number(flags.validMinutes);
+  if (!Number.isInteger(minutes) || minutes < 1 || minutes > 1_440) {
+    throw new CommandError(`--valid-minutes must be from 1 to 1440, not "${flags.validMinutes}"`, exitCodes.usage);
+  }
+  const body = { replaces, role: flags.role, valid_seconds: minutes * 60 };
+  // An invitation ends with the process that issued it, and the old member is about to be stopped.
+  const response = await callAsOperator(flags, { method: 'POST', path: '/v1/cluster/invitations', body }, replaces);
+  const { token, address, node, expires_at, secret_file } = (await json(response)) as Invitation;
+  const isLocal = isLoopback(parseAddress(address).host);
+  const cluster = isLocal ? (await viewsOf(flags, longestWaitMs)).find(({ status }) => status?.leader) : undefined;
+  const options = isLocal ? ` ${await optionsOnSameMachine(node, cluster?.status ?? null)}` : '';
+  const where = isLocal ? 'in another terminal on the machine of the cluster' : 'on the new machine';
+  io.writeError(`To add ${node}${replaces ? ` in place of ${replaces}` : ''}, run this ${where}:\n\n`);
+  io.write(`chora-manifest join ${shellWord(address)} ${token}${options}\n`);
+  io.writeError(
+    `\nIt works once, until ${expires_at}, while the member at ${address} keeps running.\nKeep it secret: whoever runs it gets the cluster secret.\n`,
+  );
+  if (isLocal)
+    io.writeError('Other machines can join only if the members listen beyond loopback: see --host and --peer-host.\n');
+  if (secret_file) {
+    io.writeError(
+      `The cluster has a secret now. Keep a copy, and add this to later commands: --cluster-secret-file ${shellWord(secret_file)}\n`,
+    );
+  }
+}
+
+/** A removed member no longer learns who runs and who votes. @throws CommandError */
+function clusterIn(views: readonly View[], url: string): ClusterStatus {
+  const status = bestOf(views, url);
+  if (!isFromRemovedMember(status)) return status;
+  throw new CommandError(wasRemoved(status.node), exitCodes.unavailable, 'give the address of another member in --url');
+}
+
+async function drain(id: string, flags: OperatorFlags & { readonly undo?: boolean }): Promise<string> {
+  const views = await viewsOf(flags, longestWaitMs);
+  const status = clusterIn(views, flags.url);
+  const known = status.members.find((member) => member.id === id);
+  if (!known) {
+    const ids = status.members.map((member) => member.id).join(', ');
+    throw new CommandError(`There is no member "${id}". The members are ${ids}.`, exitCodes.notFound);
+  }
+  const all = [...views, ...(await otherViews(status, views, longestWaitMs)).values()];
+  // In containers, the address of a member can be that of another program, which must not get the admin token.
+  const view = all.find((each) => each.status?.node === id && each.status.cluster_identity === status.cluster_identity);
+  if (!view) {
+    throw new CommandError(`${id} does not respond`, exitCodes.unavailable, 'if it runs, give its address in --url');
+  }
+  const path = `/v1/cluster/drained/${encodeURIComponent(id)}`;
+  await callAsOperator({ ...flags, url: view.address }, { method: flags.undo ? 'DELETE' : 'PUT', path });
+  if (flags.undo) return `${id} is no longer drained.\n`;
+  if (forbidsRestart(view.status?.advice ?? null, id)) {
+    return `${id} is drained. Do not stop it: it could not start again. Follow the advice of "chora-manifest status".\n`;
+  }
+  // A member that hangs delays this command by seconds, and may not have counted as failed at its beginning.
+  const now = status.failures_tolerated === 0 ? status : await settledStatus(view);
+  if (!now) return `${id} is drained. Before you stop it, check that "chora-manifest status" tolerates a failure.\n`;
+  const isNeeded = known.voter && now.failures_tolerated === 0;
+  return `${id} is drained. ${isNeeded ? 'Do not stop it yet: the cluster tolerates no failure.' : 'You can stop it now.'}\n`;
+}
+
+/** Just after a change of leader, a member reports for a moment that no failure is tolerated. */
+async function settledStatus({ address, member, options }: View): Promise<View['status']> {
+  const untilMs = performance.now() + longestWaitMs;
+  for (; ; await delay(100)) {
+    const { status } = await viewOf(address, member, options);
+    if (status?.failures_tolerated !== 0 || performance.now() > untilMs) return status;
+  }
+}
+
+/** A member cannot confirm its own removal. If no other one in --url responds, this finds one. */
+async function addressOfOther(leaving: string, views: readonly View[]): Promise<string | undefined> {
+  const [own, ...more] = views.flatMap(({ status }) => status ?? []);
+  if (own?.node !== leaving || more.length > 0) return undefined;
+  // As for a drain, the admin token must not go to another program at the address of a member.
+  const [, other] =
+    [...(await otherViews(own, views, longestWaitMs))].find(
+      ([id, { status }]) => status?.leader && status.node === id && status.cluster_identity === own.cluster_identity,
+    ) ?? [];
+  return other?.address;
+}
+
+/** The effect of a removal is worked out beforehand, so it is too optimistic if another removal ran at the same time. */
+async function hasLostOtherVoter(removed: string, views: readonly View[]): Promise<boolean> {
+  const asking = views.map(async ({ address, member, options, status: before }) => {
+    if (!before?.leader || before.node === removed) return false;
+    const { status: after } = await viewOf(address, member, options);
+    const hasLeft = (id: string) => after?.members.every((each) => each.id !== id);
+    return before.members.some(({ id, voter }) => voter && id !== removed && hasLeft(id));
+  });
+  return (await Promise.all(asking)).includes(true);
+}
+
+/** Members that lost files still vote, so the leader would agree. @throws CommandError */
+function refuseRemovalOfIntactVoter(remove: string, { members, advice }: ClusterStatus): void {
+  const voters = members.flatMap(({ id, voter }) => (voter ? id : []));
+  const damaged = voters.filter((id) => forbidsRestart(advice, id));
+  if (damaged.length === 0 || !voters.includes(remove) || damaged.includes(remove)) return;
+  if (damaged.length * 2 < voters.length - 1) return;
+  throw new CommandError(
+    `The cluster needs the data of ${remove}: ${names(damaged)} could not start again.`,
+    exitCodes.usage,
+    'first follow the advice of "chora-manifest status"',
+  );
+}
+
+/** @throws CommandError, RegistryError if the removal would be refused */
+async function effectOfRemoval(remove: string, views: readonly View[], flags: OperatorFlags): Promise<string> {
+  const { members, failures_tolerated } = clusterIn(views, flags.url);
+  const idsOf = (isVoter: boolean) => members.flatMap(({ id, voter }) => (voter === isVoter ? id : []));
+  const voters = idsOf(true);
+  const problem = problemWith({ remove, lead: '' }, { ...initialMembership(voters), learners: idsOf(false) });
+  if (problem !== null) throw new CommandError(problem, voters.includes(remove) ? exitCodes.usage : exitCodes.notFound);
+  refuseLossOfQuorum(remove, members);
+  const left = voters.filter((id) => id !== remove).length;
+  const counts = members.some((member) => member.id === remove && member.voter && keepsUp(member));
+  const smallerMajority = Math.floor(voters.length / 2) - Math.floor(left / 2);
+  const tolerated = Math.max(0, failures_tolerated - Number(counts) + smallerMajority);
+  const effect = `Without ${remove}: ${left} ${left === 1 ? 'voter' : 'voters'}, ${renderTolerance(tolerated, left)}.`;
+  // Their operators were told that they can be stopped.
+  const drained = members.flatMap(({ id, voter, drained }) => (voter && drained && id !== remove ? id : []));
+  return [effect, neededAdvice(drained, tolerated) ?? []].flat().join(' ');
+}

@@ -1,0 +1,202 @@
+import { existsSync, realpathSync, statSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { type Command, Option } from 'commander';
+import type { DestinationStream, Logger } from 'pino';
+import { describeOptions, warningsOf } from '../../../config/describe-options.ts';
+import { gatherOptions, type OptionSources } from '../../../config/given-options.ts';
+import { createLogger } from '../../../config/logger.ts';
+import { configVariable, type OptionSpec, optionTable, variableOf } from '../../../config/option-table.ts';
+import { type MemberOptions, OptionsError, readDataDir, readOptions } from '../../../config/options.ts';
+import { isOpenToOthers, privateUmask } from '../../../storage/make-directory.ts';
+import { checkPorts } from '../../serve/ports.ts';
+import type { RunningMember } from '../../serve/serve-member.ts';
+import { explainStartFailure } from '../../serve/start-failure.ts';
+import { CommandError, exitCodes } from '../../terminal/exit-codes.ts';
+import { endAtOnce, exitWithParentFlag, parentEnded, watchStopSignals, within } from '../../terminal/stop-signals.ts';
+import { version } from '../../terminal/version.ts';
+
+const specs: readonly OptionSpec[] = optionTable;
+
+export interface ServeFlags {
+  readonly config?: string;
+  readonly exitWithParent?: boolean;
+  readonly [option: string]: string | boolean | undefined;
+}
+
+export function addServeCommand(program: Command): void {
+  const command = program
+    .command('serve')
+    .summary('run one member of a cluster, for production')
+    .description(
+      'Runs one member of a cluster until SIGTERM or Ctrl+C. Its log is written to standard output as JSON lines.',
+    )
+    .option('--config <FILE>', `JSON or YAML file with options [${configVariable}]`)
+    .addOption(new Option(exitWithParentFlag).hideHelp());
+  for (const spec of specs) command.addOption(flagOf(spec));
+  command
+    .addHelpText(
+      'after',
+      `
+Examples:
+  A single member, to try it out:
+  $ chora-manifest serve
+
+  The first of three members. Start the other two with their own --node-id and --host:
+  $ chora-manifest secret --file cluster-secret        once; then copy the file to all members
+  $ chora-manifest serve --node-id node-1 --host 10.0.0.1 --data-dir /var/lib/manifest \\
+      --cluster-secret-file cluster-secret \\
+      --peers node-1=10.0.0.1:8503,node-2=10.0.0.2:8503,node-3=10.0.0.3:8503
+
+  With options from a file, {"node-id": "node-1", "host": "10.0.0.1"}:
+  $ chora-manifest serve --config manifest.json
+
+You can set each option on the command line, as a variable (in brackets above) or in the --config file.
+The command line has priority over variables, and variables over the file.
+
+Exit codes:
+  0 stopped   1 could not start, or failed   2 invalid options
+  137 killed itself: it did not stop within --shutdown-grace-ms, or received a second signal`,
+    )
+    .action((flags: ServeFlags) => serve(flags));
+}
+
+/** Without its own parser: the schema in the table checks the value, as it does for variables and the file. */
+export function flagOf({ name, placeholder, description, fallback }: OptionSpec): Option {
+  const standard = fallback === '' ? '' : `; default ${fallback}`;
+  const isSwitch = placeholder === 'true|false';
+  const value = isSwitch ? `[${placeholder}]` : `<${placeholder}>`;
+  return new Option(`--${name} ${value}`, `${description}${standard} [${variableOf(name)}]`);
+}
+
+export async function serve(
+  flags: ServeFlags,
+  started?: (member: RunningMember, options: MemberOptions) => void,
+  logDestination?: (options: MemberOptions) => DestinationStream,
+): Promise<void> {
+  refuseOptionsOfMovedDirectory(flags);
+  const options = memberOptionsFrom(flags);
+  process.umask(privateUmask);
+  const logger = createLogger(options.logLevel, { node: options.nodeId }, logDestination?.(options));
+  const signals = watchStopSignals();
+  // Log rotation sends it. Node would start its debugger, through which every local user could read the secrets.
+  process.on('SIGUSR1', () => {});
+  logger.info({ version, pid: process.pid, options: describeOptions(options) }, 'starting');
+  for (const warning of warningsOf(options)) logger.warn(warning);
+
+  void signals.again.then((signal) => endAtOnce(`ended at once after a second signal (${signal})`));
+  const stopped = Promise.race(flags.exitWithParent ? [signals.first, parentEnded()] : [signals.first]);
+  const starting = start(options, logger, isInDataDir(flags, options)).then((member) => {
+    logger.info({ rest: options.restAddress, grpc: options.grpcAddress }, 'serving');
+    const { dataDir, storage } = options;
+    if (storage === 'disk' && isOpenToOthers(dataDir)) {
+      logger.warn(`data-dir: other users of this machine can open ${dataDir}; run: chmod 700 ${dataDir}`);
+    }
+    started?.(member, options);
+    return member;
+  });
+
+  const ended = await Promise.race([stopped, starting.then(({ failed }) => failed)]);
+  const failure = ended instanceof Error ? new CommandError(`this member failed: ${ended.message}`) : null;
+  if (!failure) logger.info({ reason: ended }, 'stopping; a second signal ends the process at once');
+  const stopping = starting.then((member) => member.stop());
+  const inTime = await within(
+    // After a failure, the store may not close properly. What counts is that no file operation is left.
+    (failure ? stopping.catch(() => {}) : stopping).then(() => true),
+    options.shutdownGraceMs,
+    false,
+  );
+  if (!inTime) {
+    const reason = `not stopped within shutdown-grace-ms (${options.shutdownGraceMs} ms)`;
+    endAtOnce(`${failure ? `${failure.message}; ` : ''}ended at once: ${reason}`);
+  }
+  if (failure) throw failure;
+  logger.info('stopped');
+}
+
+/** The directory of the file with the options; `null` without one. */
+function configDirectoryOf(flags: ServeFlags): string | null {
+  const file = flags.config ?? process.env[configVariable];
+  // A pipe can be read only once, and a here-document has no path.
+  if (!file || !existsSync(file) || !statSync(file).isFile() || statSync(file).nlink === 0) return null;
+  return dirname(realpathSync(file));
+}
+
+function isInDataDir(flags: ServeFlags, { dataDir }: MemberOptions): boolean {
+  return existsSync(dataDir) && configDirectoryOf(flags) === realpathSync(dataDir);
+}
+
+/** `join` stores the options in the data directory. With those of a copy, the member would use the original. @throws CommandError */
+function refuseOptionsOfMovedDirectory(flags: ServeFlags): void {
+  const file = flags.config ?? process.env[configVariable];
+  const directory = configDirectoryOf(flags);
+  if (directory === null || !existsSync(join(directory, 'invitation.sha256'))) return;
+  const sources = { flags: givenFlags(flags), environment: process.env, configFile: file };
+  const given = gatherOptions(sources, []).get('data-dir');
+  if (given?.form !== 'file' || (existsSync(given.text) && realpathSync(given.text) === directory)) return;
+  throw new CommandError(
+    `${file} is in the data directory ${directory}, but its "data-dir" is ${given.text}`,
+    exitCodes.usage,
+    'if you moved or copied the directory, correct "data-dir" and "auth-token-file" in this file',
+  );
+}
+
+/** By the name of the option. */
+export function givenFlags(flags: ServeFlags): Record<string, string> {
+  const given: Record<string, string> = {};
+  for (const { name } of specs) {
+    const value = flags[name.replace(/-([a-z])/g, (_match, letter: string) => letter.toUpperCase())];
+    if (value !== undefined) given[name] = String(value);
+  }
+  return given;
+}
+
+/** @throws CommandError that lists all problems */
+export function memberOptionsFrom(
+  flags: ServeFlags,
+  environment: Readonly<Record<string, string | undefined>> = process.env,
+): MemberOptions {
+  return readWith(readOptions, flags, environment);
+}
+
+/** @throws CommandError */
+export function dataDirFrom(flags: ServeFlags): string {
+  return readWith(readDataDir, flags, process.env);
+}
+
+function readWith<T>(
+  read: (sources: OptionSources) => T,
+  flags: ServeFlags,
+  environment: OptionSources['environment'],
+): T {
+  try {
+    return read({ flags: givenFlags(flags), environment, configFile: flags.config });
+  } catch (error) {
+    if (!(error instanceof OptionsError)) throw error;
+    throw new CommandError(`invalid options:\n  ${error.problems.join('\n  ')}`, exitCodes.usage);
+  }
+}
+
+/** Checks the variables before `dev` starts members with them. @throws CommandError */
+export function checkEnvironment(environment: Readonly<Record<string, string | undefined>>): void {
+  memberOptionsFrom({}, environment);
+}
+
+async function start(options: MemberOptions, logger: Logger, needsDataDir: boolean): Promise<RunningMember> {
+  const ports = [
+    { port: options.restPort, option: '--rest-port' },
+    { port: options.grpcPort, option: '--grpc-port' },
+    // A single member opens this port only with a secret.
+    ...(options.peers.size > 1 || options.clusterSecrets
+      ? [{ port: options.peerPort, option: '--peer-port', host: options.peerHost }]
+      : []),
+  ];
+  await checkPorts(ports, options.host);
+  // Loaded after the options and ports are checked, so that mistakes are reported sooner.
+  const { serveMember } = await import('../../serve/serve-member.ts');
+  try {
+    return await serveMember(options, logger, needsDataDir);
+  } catch (error) {
+    logger.debug({ err: error }, 'could not start');
+    throw explainStartFailure(error, ports, options.host);
+  }
+}

@@ -1,0 +1,286 @@
+import { existsSync, lstatSync, mkdtempSync, realpathSync, renameSync, rmSync, statSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { dirname, join, relative, resolve, sep } from 'node:path';
+import { Argument, type Command } from 'commander';
+import { shellWord } from '../../../base/text/shell-word.ts';
+import { optionTable } from '../../../config/option-table.ts';
+import { RegistryError } from '../../../model/errors.ts';
+import {
+  type Backup,
+  backUpDirectory,
+  beginsLikeBackup,
+  readBackup,
+  restoreBackup,
+  saveBackup,
+  UsedDirectoryError,
+} from '../../../node/backup/backup-files.ts';
+import { formatTimestamp } from '../../../registry/catalog/views.ts';
+import { reasonsOf } from '../../../storage/failures.ts';
+import { makeDirectory, privateUmask } from '../../../storage/make-directory.ts';
+import { StorageFailedError, StorageLockedError } from '../../../storage/storage.ts';
+import { addOperatorOptions, callAsOperator, type OperatorFlags } from '../../cluster/operator-call.ts';
+import { flagsForMoved, movingAway, renderFlags } from '../../serve/old-data.ts';
+import { RestoredMember } from '../../serve/restored-member.ts';
+import type { CommandIo } from '../../terminal/command-io.ts';
+import { CommandError, exitCodes, exitCodesHelp } from '../../terminal/exit-codes.ts';
+import { type Column, type OutputFormat, outputOption, renderData, renderTable } from '../../terminal/output.ts';
+import { watchStopSignals } from '../../terminal/stop-signals.ts';
+import { dataDirFrom, flagOf, givenFlags, type ServeFlags } from './serve.ts';
+
+const actions = ['save', 'inspect', 'restore'] as const;
+
+type Action = (typeof actions)[number];
+
+/** Options of `serve` that a restore stores for the member. */
+const memberFlags = ['node-id', 'host', 'rest-port', 'grpc-port', 'peer-port', 'auth-token-file'];
+
+type SnapshotFlags = OperatorFlags & ServeFlags & { readonly output: OutputFormat };
+
+function addMemberFlags(command: Command, prefix: string): Command {
+  for (const spec of optionTable.filter(({ name }) => memberFlags.includes(name))) {
+    const fallback = spec.name === 'auth-token-file' ? '' : 'as in the old cluster';
+    command.addOption(flagOf({ ...spec, description: prefix + spec.description, fallback }));
+  }
+  return command;
+}
+
+export function addSnapshotCommand(program: Command, io: CommandIo): void {
+  const command = program.command('snapshot');
+  // Commander counts the arguments before it checks them, and would ask for the FILE of "snapshot list".
+  command.configureOutput({
+    outputError(text, write) {
+      const [action = '-'] = command.args;
+      const isUnknown = !action.startsWith('-') && !actions.some((each) => each === action);
+      write(isUnknown ? `error: unknown action '${action}'. Allowed choices are ${actions.join(', ')}.\n` : text);
+    },
+  });
+  addOperatorOptions(
+    command
+      .addArgument(new Argument('<ACTION>', 'what to do').choices(actions))
+      .argument('<FILE>', 'the backup; inspect and restore also accept the data directory of a stopped member')
+      .summary('back up the registry, check a backup, or restore it')
+      .description(
+        'save     writes a backup of the running registry to FILE\n' +
+          'inspect  verifies FILE and shows what it contains\n' +
+          'restore  puts FILE into an empty data directory, from which a new cluster begins',
+      ),
+    // A member that has no data yet has no address either, and its secrets can have moved.
+    () => command.args[0] !== 'restore',
+  ).option('--data-dir <DIR>', 'restore: the empty data directory');
+  addMemberFlags(command, 'restore: ')
+    .addOption(outputOption(['table', 'json', 'yaml']))
+    .addHelpText(
+      'after',
+      `
+Examples:
+  Back up the registry from any machine that has the cluster secret:
+  $ chora-manifest snapshot save backup.snapshot --cluster-secret-file cluster-secret
+
+  Begin a new cluster with a backup. This prints the commands that start a member and add the others:
+  $ chora-manifest snapshot restore backup.snapshot --data-dir /var/lib/manifest --cluster-secret-file cluster-secret
+
+The secret and the data directory can also come from the variables of the member, or from its --config file.
+With "chora-manifest dev", save needs no options in its folder. A dev cluster cannot be restored.
+${exitCodesHelp}`,
+    )
+    .action((action: Action, file: string, flags: SnapshotFlags) => {
+      if (action === 'restore' && command.getOptionValueSource('url') === 'cli') {
+        throw new CommandError(
+          'a backup cannot be restored into a running cluster, so restore takes no --url',
+          exitCodes.usage,
+          'stop the members, and use --data-dir: see "Restore a backup" in docs/backup.md',
+        );
+      }
+      return runAndReport(action, file, flags, io);
+    });
+}
+
+/** For an operator who looks for it in an emergency. It is `snapshot restore` with a data directory. */
+export function addRecoverCommand(program: Command, io: CommandIo): void {
+  const command = program
+    .command('recover')
+    .summary('begin a new cluster with the data of a remaining member')
+    .description(
+      'If half of the members or more are lost for good, this begins a new cluster with all that one stopped member has. ' +
+        'It only reads the data of this member. Stop all members first.',
+    )
+    .requiredOption('--from <DIR>', 'the data directory of the remaining member, or a backup')
+    .option('--data-dir <DIR>', 'the empty data directory of a member of the new cluster')
+    .option('--config <FILE>', 'options of that member, as in "chora-manifest serve --config"')
+    .option('--cluster-secret-file <FILE>', 'the secret of the old cluster, if it is not in --from or --config');
+  addMemberFlags(command, '')
+    .addOption(outputOption(['table', 'json', 'yaml']))
+    .addHelpText(
+      'after',
+      `
+Examples:
+  Move the data of the remaining member away, and begin a new cluster in its place:
+  $ mkdir -m 700 /var/lib/manifest.old && mv /var/lib/manifest/* /var/lib/manifest.old
+  $ chora-manifest recover --from /var/lib/manifest.old --data-dir /var/lib/manifest
+
+  Recover from the disk of another machine, into the data directory of a configured member:
+  $ chora-manifest recover --from /mnt/node-2/manifest --config /etc/manifest/manifest.json
+
+If several members remain, see "Recover from a lost majority" in docs/backup.md.
+${exitCodesHelp}`,
+    )
+    .action((flags: SnapshotFlags & { from: string }) => runAndReport('restore', flags.from, flags, io));
+}
+
+async function runAndReport(action: Action, file: string, flags: SnapshotFlags, io: CommandIo): Promise<void> {
+  try {
+    const member =
+      action === 'restore' ? new RestoredMember(dataDirFrom(flags), flags, isDirectory(file) ? file : null) : null;
+    const backup = await run(action, file, flags, io);
+    const nextSteps = await member?.store(backup);
+    const summary = summaryOf(backup);
+    io.write((await renderData(summary, flags.output)) ?? `${renderTable(columns, [summary], io.colour)}\n`);
+    // Also for scripts: without --data-dir, this is the only sign that the members will not find the backup.
+    if (nextSteps) io.writeError(nextSteps);
+  } catch (error) {
+    if (error instanceof StorageLockedError) {
+      throw new CommandError('A member still runs with this data directory. Stop it first.');
+    }
+    if (error instanceof UsedDirectoryError) {
+      const command = commandAfterMove(file, flags, error.owner);
+      throw new CommandError(error.message, exitCodes.failure, `stop its member, and run this:\n  ${command}`);
+    }
+    // Its message advises starting the member.
+    if (error instanceof StorageFailedError && action === 'restore') {
+      throw new CommandError(
+        `nothing was restored: ${reasonsOf(error.cause)}`,
+        exitCodes.failure,
+        'check the free space of --data-dir and the permissions, and run this command again. Members that start without the backup begin an empty cluster',
+      );
+    }
+    if (error instanceof RegistryError || error instanceof CommandError) throw error;
+    throw new CommandError(error instanceof Error ? error.message : String(error));
+  }
+}
+
+/** Moves the old data away, and restores with the name, the options and the secrets of its member. */
+function commandAfterMove(source: string, flags: SnapshotFlags, owner: string | null): string {
+  const dataDir = resolve(dataDirFrom(flags));
+  const { command, target } = movingAway(dataDir);
+  const moved = (path: string) => {
+    const real = existsSync(path) ? realpathSync(path) : resolve(path);
+    const inside = relative(realpathSync(dataDir), real);
+    return inside.split(sep)[0] === '..' ? path : join(target, inside);
+  };
+  const given = Object.entries({ ...givenFlags(flags), ...(flags.config && { config: flags.config }) });
+  const all = {
+    ...(owner !== null && { 'node-id': owner }),
+    ...flagsForMoved(dataDir, target),
+    ...Object.fromEntries(given.map(([name, value]) => [name, /-file$|^config$/.test(name) ? moved(value) : value])),
+    'data-dir': dataDir,
+  };
+  return `${command} && chora-manifest snapshot restore ${shellWord(moved(source))} ${renderFlags(all)}`;
+}
+
+async function run(action: Action, file: string, flags: SnapshotFlags, io: CommandIo): Promise<Backup> {
+  if (action !== 'save' && statSync(file, { throwIfNoEntry: false })?.isFIFO()) {
+    throw new CommandError(`"${file}" is a pipe. Write the backup to a file first.`, exitCodes.usage);
+  }
+  switch (action) {
+    case 'save': {
+      await requirePlaceForBackup(file);
+      const parts = await callAsOperator(flags, { method: 'GET', path: '/v1/snapshot' });
+      const stopping = new AbortController();
+      void watchStopSignals(io.signals).first.then((name) => stopping.abort(new CommandError(`stopped by ${name}`)));
+      return saveBackup(file, explainingBreak(parts), stopping.signal, (next) => keepOtherCluster(file, next, io));
+    }
+    case 'inspect':
+      return isDirectory(file) ? inspectDirectory(file) : readBackup(file);
+    case 'restore':
+      process.umask(privateUmask);
+      return restore(file, dataDirFrom(flags));
+  }
+}
+
+/** The error of `fetch` says only "terminated". */
+async function* explainingBreak(parts: AsyncIterable<Uint8Array>): AsyncIterable<Uint8Array> {
+  try {
+    yield* parts;
+  } catch {
+    throw new CommandError(
+      'the member stopped sending the backup, so nothing was saved',
+      exitCodes.unavailable,
+      'run the command again, with the addresses of all members in --url',
+    );
+  }
+}
+
+/** The rename at the end of `save` would replace anything, such as a pipe, `/dev/stdout` or the cluster secret. */
+async function requirePlaceForBackup(file: string): Promise<void> {
+  const refusal = (message: string) => new CommandError(message, exitCodes.usage);
+  if (!isDirectory(dirname(file))) throw refusal(`There is no directory "${dirname(file)}". Create it first.`);
+  const found = lstatSync(file, { throwIfNoEntry: false });
+  if (file === '-' || found?.isFile() === false) {
+    throw refusal(`"${file}" is not a regular file. Save the backup to one, and copy it from there.`);
+  }
+  if (found?.size && !(await beginsLikeBackup(file))) {
+    throw refusal(`"${file}" exists and is not a backup. Choose another name, or delete the file first.`);
+  }
+}
+
+/** A cluster that lost all disks begins empty. The next run of a cron job must not destroy the backup that restores it. */
+async function keepOtherCluster(file: string, next: Backup, io: CommandIo): Promise<void> {
+  const earlier = await readBackup(file).catch(() => null);
+  const identity = earlier?.origin?.clusterIdentity;
+  if (!identity || identity === next.origin?.clusterIdentity) return;
+  const kept = `${file}.${identity.slice(0, 8)}`;
+  renameSync(file, kept);
+  io.writeError(`warning: "${file}" was a backup of another cluster. It is kept as "${kept}".\n`);
+}
+
+function isDirectory(path: string): boolean {
+  return statSync(path, { throwIfNoEntry: false })?.isDirectory() ?? false;
+}
+
+async function inspectDirectory(source: string): Promise<Backup> {
+  const folder = mkdtempSync(join(tmpdir(), 'manifest-'));
+  try {
+    return await saveBackup(join(folder, 'backup'), await backUpDirectory(source));
+  } finally {
+    rmSync(folder, { recursive: true });
+  }
+}
+
+async function restore(source: string, dataDirectory: string): Promise<Backup> {
+  if (!isDirectory(source)) return restoreBackup(source, dataDirectory, Date.now());
+  await makeDirectory(dataDirectory);
+  // Where there is space for it. A member that starts deletes files with this ending.
+  const backup = join(dataDirectory, 'backup.new');
+  try {
+    await saveBackup(backup, await backUpDirectory(source));
+    return await restoreBackup(backup, dataDirectory, Date.now());
+  } finally {
+    rmSync(backup, { force: true });
+  }
+}
+
+function summaryOf({ header, meta, origin, sizeBytes }: Backup) {
+  return {
+    cluster_id: origin?.clusterId ?? null,
+    cluster_identity: origin?.clusterIdentity ?? null,
+    members: meta.membership.voters,
+    term: meta.term,
+    index: meta.index,
+    revision: header.revision,
+    time: formatTimestamp(header.wallMs),
+    instances: header.instances,
+    size_bytes: sizeBytes,
+  };
+}
+
+const columns: readonly Column<ReturnType<typeof summaryOf>>[] = [
+  { title: 'CLUSTER', value: ({ cluster_id }) => cluster_id ?? '?' },
+  { title: 'IDENTITY', value: ({ cluster_identity }) => cluster_identity ?? '?' },
+  { title: 'MEMBERS', value: ({ members }) => members.join(',') },
+  { title: 'TERM', value: ({ term }) => String(term) },
+  { title: 'INDEX', value: ({ index }) => String(index) },
+  { title: 'REVISION', value: ({ revision }) => String(revision) },
+  { title: 'TIME', value: ({ time }) => time },
+  { title: 'INSTANCES', value: ({ instances }) => String(instances) },
+  { title: 'BYTES', value: ({ size_bytes }) => String(size_bytes) },
+];

@@ -1,0 +1,210 @@
+import type { Command } from 'commander';
+import { names, nextStep, nothingToDo, splitAdvice, stepsForUnreachable } from '../../../model/advice/next-step.ts';
+import { roleOf } from '../../../model/member-role.ts';
+import type { Overview, Problem } from '../../../model/overview.ts';
+import type { ClusterStatus, MemberStatus } from '../../../model/service.ts';
+import { lacksMajority, lastResort } from '../../cluster/checks.ts';
+import {
+  bestOf,
+  differenceOf,
+  isFromRemovedMember,
+  otherViews,
+  renderTolerance,
+  type View,
+  viewsOf,
+} from '../../cluster/member-views.ts';
+import { addConfigOption, useAddressOfConfig } from '../../options/config-option.ts';
+import { addConnectionOptions, type ConnectionFlags } from '../../options/connection-options.ts';
+import { durationMsOf } from '../../options/flag-values.ts';
+import type { CommandIo } from '../../terminal/command-io.ts';
+import { CommandError, exitCodes, exitCodesHelp } from '../../terminal/exit-codes.ts';
+import {
+  type Colour,
+  type Column,
+  paint,
+  printable,
+  renderData,
+  renderDuration,
+  renderTable,
+} from '../../terminal/output.ts';
+
+function colourOf({ role, reachable }: MemberStatus): Colour | null {
+  if (!reachable) return 'red';
+  return role === 'leader' ? 'green' : null;
+}
+
+const columns: readonly Column<MemberStatus>[] = [
+  { title: 'MEMBER', value: ({ id }) => id },
+  { title: 'ROLE', value: roleOf, colour: colourOf },
+  { title: 'TERM', value: ({ term }) => String(term) },
+  { title: 'COMMIT', value: (member) => String(member.commit_index) },
+  { title: 'APPLIED', value: (member) => String(member.applied_index) },
+  { title: 'LAG', value: ({ lag }) => (lag === null ? '?' : String(lag)) },
+  {
+    title: 'UPTIME',
+    value: (member) => (member.reachable && member.version ? renderDuration(member.uptime_seconds) : '?'),
+  },
+  { title: 'VERSION', value: ({ version }) => version || '?' },
+  { title: 'REST', value: (member) => member.rest_address || '?' },
+];
+
+/** Problems that are shown. The overview has more. */
+const maxProblems = 10;
+
+const maxDependents = 3;
+
+/** The state of the cluster in one sentence, its members, and the services that need attention. */
+export function renderStatus(status: ClusterStatus, overview: Overview | null, colour: boolean): string {
+  const outside = whyOutside(status);
+  if (outside !== null) return `${paint(printable(outside), 'red', colour)}\n\n${printable(status.advice ?? '')}\n`;
+  const running = status.members.filter(({ reachable, role }) => reachable && role !== 'waiting').length;
+  const total = status.members.length;
+  const isWaiting = status.members.some(({ id, role }) => id === status.node && role === 'waiting');
+  const voters = status.members.filter(({ voter }) => voter).length;
+  const leader =
+    status.leader === null
+      ? paint(isWaiting ? `${printable(status.node)} is waiting` : 'no leader', 'red', colour)
+      : `leader ${paint(printable(status.leader), 'green', colour)}, ${renderTolerance(status.failures_tolerated, voters)}`;
+  const heading = `${running} of ${total} ${total === 1 ? 'member' : 'members'}, ${leader}`;
+  const { problem } = splitAdvice(status.advice);
+  const advice = problem ? `${paint(printable(renderLost(status) + problem), 'red', colour)}\n\n` : '';
+  const services = overview ? `\n${renderOverview(overview, colour)}${renderGap(overview)}` : '';
+  const level = `feature level ${status.feature_level}`;
+  return `${heading}\n${level}\n\n${advice}${renderTable(columns, status.members, colour)}\n${services}${renderNextStep(status)}`;
+}
+
+/** Why the member that responds is in no cluster; `null` if it is in one. Its list of members would be misleading. */
+function whyOutside(status: ClusterStatus): string | null {
+  const { node, members, cluster_identity: identity } = status;
+  if (isFromRemovedMember(status)) return `${node} was removed and is no longer a member`;
+  return identity === null && !members.some(({ id }) => id === node) ? `${node} is waiting to join a cluster` : null;
+}
+
+/** Comes before the advice, which can be about something less urgent. Without a leader, the advice names the missing members. */
+function renderLost({ leader, members }: ClusterStatus): string {
+  const ids = members.filter(({ reachable }) => !reachable).map(({ id }) => id);
+  return leader === null || ids.length === 0 ? '' : `${names(ids)} ${ids.length === 1 ? 'does' : 'do'} not respond. `;
+}
+
+/** What the advice, which is shown above, does not say. */
+function renderNextStep(status: ClusterStatus): string {
+  if (status.leader === null) return '';
+  const { problem } = splitAdvice(status.advice);
+  const step = problem === null ? nextStep(status) : stepsForUnreachable(status).join(' ');
+  return step === '' || step.startsWith(nothingToDo) ? '' : `\nNext step: ${printable(step)}\n`;
+}
+
+function renderOverview(overview: Overview, colour: boolean): string {
+  const { instances, instances_up, failed_regions, problems, problems_total } = overview;
+  const up = `${instances_up} of ${instances} instances up`;
+  if (problems_total === 0) return `${up}, no service needs attention\n`;
+  const shown = problems.slice(0, maxProblems);
+  const more = problems_total > shown.length ? `and ${problems_total - shown.length} more\n` : '';
+  const needs = problems_total === 1 ? '1 service needs attention' : `${problems_total} services need attention`;
+  const regions = failed_regions.map(({ region, instances, instances_left: left, services }) => {
+    const state = left === 0 ? 'no instance up' : `${instances} of ${instances + left} instances failed`;
+    return `${paint(`region ${printable(region)}: ${state}`, 'red', colour)}, ${services} services affected\n`;
+  });
+  return `${up}, ${needs}\n${regions.join('')}\n${renderTable(problemColumns(overview), shown, colour)}\n${more}`;
+}
+
+/** A member that got a snapshot does not know which instances were removed before. */
+function renderGap({ failures_known_since: since }: Overview): string {
+  return since ? `Failures before ${since} can be missing. Ask a member that has run for longer.\n` : '';
+}
+
+function problemColumns({ at }: Overview): readonly Column<Problem>[] {
+  return [
+    { title: 'SERVICE', value: ({ service }) => service },
+    {
+      title: 'PROBLEM',
+      value: ({ kind, instances_up }) => (kind === 'down' && instances_up > 0 ? 'down in production' : kind),
+      colour: ({ kind, instances_up }) => (kind === 'down' || instances_up === 0 ? 'red' : 'yellow'),
+    },
+    {
+      title: 'UP',
+      // Expired instances are no longer registered, but nothing replaced them.
+      value: ({ instances, instances_up, instances_expired }) => `${instances_up} of ${instances + instances_expired}`,
+    },
+    {
+      title: 'FOR',
+      value: ({ since }) => (since === null ? '?' : renderDuration((Date.parse(at) - Date.parse(since)) / 1_000)),
+    },
+    { title: 'NEEDED BY', value: dependentsOf },
+  ];
+}
+
+function dependentsOf({ dependents, dependents_total }: Problem): string {
+  const shown = dependents.slice(0, maxDependents);
+  const more = dependents_total - shown.length;
+  return more > 0 ? `${shown.join(', ')} and ${more} more` : shown.join(', ') || '-';
+}
+
+export function addStatusCommand(program: Command, io: CommandIo): void {
+  addConfigOption(addConnectionOptions(program.command('status')))
+    .hook('preAction', useAddressOfConfig)
+    .summary('show the members of the cluster and the services that need attention')
+    .description(
+      'Shows the members of the cluster, its leader, how far each member has replicated the log, and the services that need ' +
+        'attention. JSON and YAML have only the status of the cluster. Sends the request to ' +
+        'all addresses in --url, shows the response of a member that has a leader, and warns about members that do not respond, ' +
+        'report another leader or have a problem of their own.',
+    )
+    .addHelpText(
+      'after',
+      `
+Examples:
+  $ chora-manifest status
+  $ chora-manifest status --url http://10.0.0.2:8500
+  $ chora-manifest status -o json | jq -r .leader
+
+The exit code is 4 if no member in --url has a leader.
+${exitCodesHelp}`,
+    )
+    .action((flags: ConnectionFlags) => showStatus(flags, io));
+}
+
+async function showStatus(flags: ConnectionFlags, io: CommandIo): Promise<void> {
+  const timeoutMs = durationMsOf(flags.timeout, '--timeout');
+  const views = await viewsOf(flags, timeoutMs);
+  const status = bestOf(views, flags.url);
+  const data = await renderData(status, flags.output);
+  const shown = views.find((view) => view.status === status);
+  const overview = data === null && status.leader !== null && shown ? await overviewOf(shown) : null;
+  io.write(data ?? renderStatus(status, overview, io.colour));
+  for (const view of views) {
+    const difference = differenceOf(view, status);
+    const warning = difference ?? (view.status && view !== shown ? splitAdvice(view.status.advice).reminder : null);
+    if (warning !== null) io.writeError(`warning: ${printable(warning)}\n`);
+  }
+  if (status.leader === null) throw noLeader(status, await otherViews(status, views, timeoutMs));
+}
+
+/** A member that is cut off blames the others, and somebody could restart or restore a cluster that works. */
+function noLeader(shown: ClusterStatus, others: ReadonlyMap<string, View>): CommandError {
+  const { node, cluster_identity: identity } = shown;
+  const message = `${printable(node)} has no leader`;
+  for (const { address, status } of others.values()) {
+    if (!status?.leader || status.cluster_identity !== identity) continue;
+    return new CommandError(
+      `${message}, but the cluster works without it: its leader is ${printable(status.leader)}`,
+      exitCodes.unavailable,
+      `to reach the cluster, use --url ${printable(address)}`,
+    );
+  }
+  const isStopped = identity !== null && !isFromRemovedMember(shown) && lacksMajority(shown);
+  return new CommandError(
+    message,
+    exitCodes.unavailable,
+    isStopped ? `start the missing members. Only ${lastResort}` : null,
+  );
+}
+
+/** `null` if the member does not respond, or has a version without overviews: its status is shown all the same. */
+async function overviewOf({ member, options }: View): Promise<Overview | null> {
+  try {
+    return (await member.overview({ ...options, consistency: 'stale' })).value;
+  } catch {
+    return null;
+  }
+}

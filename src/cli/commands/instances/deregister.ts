@@ -1,0 +1,34 @@
+import type { Command } from 'commander';
+import { addConnectionOptions, type ConnectionFlags, clientFor } from '../../options/connection-options.ts';
+import { instanceOf } from '../../options/flag-values.ts';
+import type { CommandIo } from '../../terminal/command-io.ts';
+import { exitCodesHelp } from '../../terminal/exit-codes.ts';
+import { renderData } from '../../terminal/output.ts';
+
+export function addDeregisterCommand(program: Command, io: CommandIo): void {
+  addConnectionOptions(program.command('deregister'))
+    .argument('<NAME>', 'name of the service, or NAME/ID')
+    .argument('[ID]', 'id of the instance (required without NAME/ID)')
+    .summary('remove an instance from the registry')
+    .description(
+      'Removes an instance from the registry. A service that still runs registers again with its next heartbeat. ' +
+        'To take it out of use, stop it, or see "chora-manifest drain".',
+    )
+    .addHelpText(
+      'after',
+      `
+Examples:
+  $ chora-manifest deregister billing billing-1a2b3c4d
+  $ chora-manifest deregister billing billing-1a2b3c4d --token-file /run/secrets/manifest-token
+${exitCodesHelp}`,
+    )
+    .action((name: string, id: string | undefined, flags: ConnectionFlags) =>
+      deregister(...instanceOf(name, id), flags, io),
+    );
+}
+
+async function deregister(name: string, id: string, flags: ConnectionFlags, io: CommandIo): Promise<void> {
+  const client = await clientFor(flags);
+  await client.deregister({ name, id });
+  io.write((await renderData({ name, id, deregistered: true }, flags.output)) ?? `deregistered ${name}/${id}\n`);
+}

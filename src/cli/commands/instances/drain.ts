@@ -1,0 +1,79 @@
+import type { Command } from 'commander';
+import { Rotation } from '../../../client/discovery/rotation.ts';
+import type { ManifestClient } from '../../../client/manifest-client.ts';
+import { RegistryError } from '../../../model/errors.ts';
+import { defaultWeight } from '../../../model/maintenance.ts';
+import type { MaintenanceResult } from '../../../model/records.ts';
+import { addConnectionOptions, type ConnectionFlags, clientFor } from '../../options/connection-options.ts';
+import { instanceOf, wholeNumberOf } from '../../options/flag-values.ts';
+import type { CommandIo } from '../../terminal/command-io.ts';
+import { CommandError, exitCodes, exitCodesHelp } from '../../terminal/exit-codes.ts';
+import { renderData } from '../../terminal/output.ts';
+
+interface DrainFlags extends ConnectionFlags {
+  readonly weight?: string;
+  readonly undo?: boolean;
+}
+
+/** Ids in an error. */
+const maxNamedIds = 5;
+
+export function addDrainCommand(program: Command, io: CommandIo): void {
+  addConnectionOptions(program.command('drain'))
+    .argument('<NAME>', 'name of the service, or NAME/ID')
+    .argument('[ID]', 'id of the instance (required without NAME/ID)')
+    .summary('let clients use other instances, for example before a restart')
+    .description(
+      'Clients that look for one instance of the service skip a draining one while another one is up. The instance stays ' +
+        'registered and finishes its requests. This lasts until you undo it, or until the instance is deregistered or removed.',
+    )
+    .option(
+      '--weight <NUMBER>',
+      `do not drain the instance, but change its share of the requests; the default is ${defaultWeight}`,
+    )
+    .option('--undo', 'let clients use the instance again; its weight stays the same')
+    .addHelpText(
+      'after',
+      `
+Examples:
+  $ chora-manifest drain billing billing-1
+  $ chora-manifest drain billing billing-1 --undo
+
+  Give a new version a tenth of the requests of the others:
+  $ chora-manifest drain billing billing-2 --weight 10
+${exitCodesHelp}`,
+    )
+    .action((name: string, id: string | undefined, flags: DrainFlags) => drain(...instanceOf(name, id), flags, io));
+}
+
+async function drain(name: string, id: string, flags: DrainFlags, io: CommandIo): Promise<void> {
+  const client = await clientFor(flags);
+  const update = { name, id, ...changesIn(flags) };
+  const result = await client.setMaintenance(update).catch(async (error: unknown) => {
+    if (!(error instanceof RegistryError) || error.code !== 'service_not_found') throw error;
+    throw new CommandError(`${error.message} [${error.code}]`, exitCodes.notFound, await idsHint(client, name));
+  });
+  io.write((await renderData(result, flags.output)) ?? `${name}/${id} ${describe(result)}\n`);
+  if (result.draining && new Rotation().choose(await client.getInstances(name))?.draining) {
+    io.writeError(`warning: no other instance of ${name} is up, so clients still use this one\n`);
+  }
+}
+
+function changesIn({ weight, undo }: DrainFlags): { readonly draining?: boolean; readonly weight?: number } {
+  const share = weight === undefined ? {} : { weight: wholeNumberOf(weight, '--weight', 1) };
+  if (undo) return { draining: false, ...share };
+  return weight === undefined ? { draining: true } : share;
+}
+
+function describe({ draining, weight }: MaintenanceResult): string {
+  const share = weight === defaultWeight ? '' : ` with weight ${weight}`;
+  return draining ? `is draining${share}` : `is in use${share}`;
+}
+
+async function idsHint(client: ManifestClient, name: string): Promise<string> {
+  const ids = (await client.getInstances(name)).map(({ id }) => id);
+  if (ids.length === 0)
+    return `no instance of ${name} is registered; run "chora-manifest services" to see all services`;
+  const more = ids.length > maxNamedIds ? `, and ${ids.length - maxNamedIds} more` : '';
+  return `the instances of ${name} are ${ids.slice(0, maxNamedIds).join(', ')}${more}`;
+}

@@ -1,0 +1,55 @@
+import semver from 'semver';
+import type { RegistryCalls } from '../../../client/calls/registry-calls.ts';
+import { matchesAs } from '../../../model/queries/filters.ts';
+import { filterParameters } from '../../../model/queries/query-parameters.ts';
+import type { InstanceRecord } from '../../../model/records.ts';
+import type { InstanceFilter } from '../../../model/service.ts';
+
+/** Instances that are read for an explanation, and lines that it has. */
+const maxRead = 1_000;
+const maxLines = 5;
+
+/** The explanation must not delay the result for long. */
+const timeoutMs = 1_000;
+
+export interface Exclusions {
+  /** Such as `billing 1.2.0 (up) does not match --tag`. */
+  readonly lines: readonly string[];
+  /** How to include a pre-release that only the rule for pre-releases excludes; `null` if there is none. */
+  readonly preReleaseHint: string | null;
+}
+
+/** Why registered instances of the services of a filter do not match it. Empty if the registry does not respond. */
+export async function exclusionsOf(calls: RegistryCalls, filter: InstanceFilter): Promise<Exclusions> {
+  const { services, version = '' } = filter;
+  // Without names, all other instances would be explained, so only the version is omitted.
+  const wider = services ? { services } : { ...filter, version: undefined };
+  const instances = await calls.list({ ...wider, limit: maxRead }, { timeoutMs }).then(
+    ({ value }) => value.instances,
+    () => [],
+  );
+  const lines = new Set<string>();
+  let preReleaseHint: string | null = null;
+  for (const record of instances) {
+    const options = unmetOptions(record, filter);
+    if (options.length === 0) continue;
+    lines.add(`${record.name} ${record.version} (${record.status}) does not match ${options.join(', ')}`);
+    if (options.join() === '--version' && semver.satisfies(record.version, version, { includePrerelease: true })) {
+      if (semver.prerelease(record.version) === null || semver.valid(version) !== null) continue;
+      preReleaseHint ??= `a range omits pre-releases; to include this one, use --version '${version} || ${record.version}'`;
+    }
+  }
+  const more = lines.size > maxLines ? [`and ${lines.size - maxLines} more`] : [];
+  return { lines: [...[...lines].slice(0, maxLines), ...more], preReleaseHint };
+}
+
+function unmetOptions(record: InstanceRecord, { metadata = {}, ...others }: InstanceFilter): string[] {
+  const isUnmet = (condition: InstanceFilter) => !matchesAs(record, record.status, condition);
+  const flagOf = (name: string) => Object.values(filterParameters).find(({ field }) => field === name)?.option.flag;
+  return [
+    ...Object.entries(others).flatMap(([name, value]) => (isUnmet({ [name]: value }) ? `--${flagOf(name)}` : [])),
+    ...Object.entries(metadata).flatMap(([key, value]) =>
+      isUnmet({ metadata: { [key]: value } }) ? `${key}=${value}` : [],
+    ),
+  ];
+}

@@ -1,0 +1,38 @@
+import type { Command } from 'commander';
+import { RegistryError } from '../../../model/errors.ts';
+import { addConnectionOptions, type ConnectionFlags, clientFor } from '../../options/connection-options.ts';
+import { nameAndIdOf } from '../../options/flag-values.ts';
+import type { CommandIo } from '../../terminal/command-io.ts';
+import { exitCodesHelp } from '../../terminal/exit-codes.ts';
+import { recordFormats, renderRecords } from '../../terminal/records.ts';
+
+export function addGetCommand(program: Command, io: CommandIo): void {
+  addConnectionOptions(program.command('get'), recordFormats)
+    .argument('<NAME>', 'name of the service, or NAME/ID')
+    .argument('[ID]', 'id of one instance')
+    .summary('show the instances of one service')
+    .description('Shows the instances of one service, healthy ones first. With an ID, shows only that instance.')
+    .addHelpText(
+      'after',
+      `
+Examples:
+  $ chora-manifest get billing
+  $ chora-manifest get billing billing-1 -o yaml
+
+  The address of an instance that is up, for a script; a draining one only if there is no other:
+  $ chora-manifest list billing --status up -o json | jq -r 'sort_by(.draining)[0].interfaces.REST // empty'
+${exitCodesHelp}`,
+    )
+    .action((name: string, id: string | undefined, flags: ConnectionFlags) => get(...nameAndIdOf(name, id), flags, io));
+}
+
+async function get(name: string, id: string | undefined, flags: ConnectionFlags, io: CommandIo): Promise<void> {
+  const client = await clientFor(flags);
+  const records = await client.getInstances(name, { instance_id: id });
+  if (records.length === 0) {
+    const what =
+      id === undefined ? `No instance of the service '${name}'` : `No instance '${id}' of the service '${name}'`;
+    throw new RegistryError('service_not_found', `${what} is registered.`);
+  }
+  io.write(await renderRecords(records, flags.output, io.colour, id === undefined ? records : records[0]));
+}

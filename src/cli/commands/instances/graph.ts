@@ -1,0 +1,60 @@
+import type { Command } from 'commander';
+import type { DependencyGraph } from '../../../model/dependencies.ts';
+import { addConnectionOptions, type ConnectionFlags, clientFor } from '../../options/connection-options.ts';
+import type { CommandIo } from '../../terminal/command-io.ts';
+import { CommandError, exitCodes, exitCodesHelp } from '../../terminal/exit-codes.ts';
+import { partOf, renderDot, renderMermaid, renderTree } from '../../terminal/graph-views.ts';
+import { type OutputFormat, renderData } from '../../terminal/output.ts';
+
+interface GraphFlags extends ConnectionFlags {
+  readonly dependents?: boolean;
+}
+
+const formats: readonly OutputFormat[] = ['tree', 'dot', 'json', 'mermaid', 'yaml'];
+
+export function addGraphCommand(program: Command, io: CommandIo): void {
+  addConnectionOptions(program.command('graph'), formats)
+    .argument('[NAME]', 'show only this service and its direct and indirect dependencies')
+    .summary('show which services depend on each other')
+    .description('Shows which services depend on each other, with their health, missing services and cycles.')
+    .option('--dependents', 'show the services that depend on NAME instead')
+    .addHelpText(
+      'after',
+      `
+Examples:
+  $ chora-manifest graph
+  $ chora-manifest graph billing
+
+  Which services are affected if billing stops?
+  $ chora-manifest graph billing --dependents
+
+  As an image (with Graphviz), and the order in which to start the services:
+  $ chora-manifest graph -o dot | dot -Tsvg > services.svg
+  $ chora-manifest graph -o json | jq -r '.startup_order[] | join(" ")'
+${exitCodesHelp}`,
+    )
+    .action((name: string | undefined, flags: GraphFlags) => showGraph(name ?? null, flags, io));
+}
+
+async function showGraph(name: string | null, flags: GraphFlags, io: CommandIo): Promise<void> {
+  const client = await clientFor(flags);
+  const whole = await client.dependencies();
+  const direction = flags.dependents ? 'dependents' : 'dependencies';
+  const graph = name === null ? whole : partOf(whole, name, direction);
+  if (name !== null && graph.services.length === 0 && graph.missing.length === 0) {
+    throw new CommandError(`service "${name}" is not registered, and no service depends on it`, exitCodes.notFound);
+  }
+  io.write((await renderData(graph, flags.output)) ?? render(graph, name, direction, flags.output, io.colour));
+}
+
+function render(
+  graph: DependencyGraph,
+  name: string | null,
+  direction: 'dependencies' | 'dependents',
+  format: OutputFormat,
+  colour: boolean,
+): string {
+  if (format === 'dot') return renderDot(graph);
+  if (format === 'mermaid') return renderMermaid(graph);
+  return graph.services.length === 0 && name === null ? '' : renderTree(graph, name, direction, colour);
+}

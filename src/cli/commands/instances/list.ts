@@ -1,0 +1,97 @@
+import type { Command } from 'commander';
+import type { RegistryCalls } from '../../../client/calls/registry-calls.ts';
+import type { InstanceRecord } from '../../../model/records.ts';
+import type { InstanceFilter } from '../../../model/service.ts';
+import { addConnectionOptions, type ConnectionFlags, clientFor } from '../../options/connection-options.ts';
+import { addFilterOptions, type FilterFlags, filterFrom } from '../../options/filter-options.ts';
+import { wholeNumberOf } from '../../options/flag-values.ts';
+import { type CommandIo, hint } from '../../terminal/command-io.ts';
+import { exitCodesHelp } from '../../terminal/exit-codes.ts';
+import { recordFormats, renderRecords } from '../../terminal/records.ts';
+
+/** The most that a member returns at once. */
+const pageSize = 1_000;
+
+const downHint =
+  'Instances that are down are no longer registered. To see them, run "chora-manifest history --status down".\n';
+
+interface ListFlags extends ConnectionFlags, FilterFlags {
+  readonly limit?: string;
+  readonly offset: string;
+}
+
+export function addListCommand(program: Command, io: CommandIo): void {
+  const command = program
+    .command('list')
+    .argument('[NAME...]', 'list only these services')
+    .summary('list the registered instances')
+    .description(
+      'Lists the registered instances, sorted by name and id. With several filters, all of them must match.',
+    );
+  addConnectionOptions(
+    addFilterOptions(command)
+      .option('--limit <COUNT>', 'show at most COUNT instances (default: all)')
+      .option('--offset <COUNT>', 'skip the first COUNT instances', '0'),
+    recordFormats,
+  )
+    .addHelpText(
+      'after',
+      `
+Examples:
+  $ chora-manifest list
+  $ chora-manifest list billing orchestrator --status up
+  $ chora-manifest list --tag core --version '^2.1' --metadata zone=b -o wide
+  $ chora-manifest list --name bill -o name
+
+  The addresses of all services that depend on orchestrator:
+  $ chora-manifest list --dependency orchestrator -o json | jq -r '.[].interfaces.REST'
+${exitCodesHelp}`,
+    )
+    .action((names: readonly string[], flags: ListFlags) => list(names, flags, io));
+}
+
+async function list(names: readonly string[], flags: ListFlags, io: CommandIo): Promise<void> {
+  const limit = flags.limit === undefined ? Number.POSITIVE_INFINITY : wholeNumberOf(flags.limit, '--limit', 1);
+  const offset = wholeNumberOf(flags.offset, '--offset', 0);
+  const filter = filterFrom(flags, names);
+  const client = await clientFor(flags);
+  const { records, total } = await read(client.calls, filter, offset, limit);
+  io.write(await renderRecords(records, flags.output, io.colour));
+  if (records.length === 0 && filter.status === 'down') return hint(io, downHint);
+  if (records.length === 0) {
+    hint(io, 'No matching instances.\n');
+    return offset === 0 ? explainEmpty(client.calls, filter, io) : undefined;
+  }
+  const more = total - offset - records.length;
+  if (records.length === limit && more > 0) {
+    hint(io, `${more} more. Next page: --offset ${offset + records.length}\n`);
+  }
+}
+
+async function explainEmpty(calls: RegistryCalls, filter: InstanceFilter, io: CommandIo): Promise<void> {
+  if (filter.version === undefined && !(filter.services && io.isTerminal)) return;
+  // Loaded on demand, because most lists need no parser for versions.
+  const { exclusionsOf } = await import('./excluded-instances.ts');
+  const { lines, preReleaseHint } = await exclusionsOf(calls, filter);
+  for (const line of lines) hint(io, `  ${line}\n`);
+  // Few people expect this rule, so scripts report it, too.
+  if (preReleaseHint !== null) io.writeError(`hint: ${preReleaseHint}\n`);
+}
+
+/** All pages up to `limit`. The cursor keeps them consistent while instances come and go. */
+async function read(
+  calls: RegistryCalls,
+  filter: InstanceFilter,
+  offset: number,
+  limit: number,
+): Promise<{ readonly records: readonly InstanceRecord[]; readonly total: number }> {
+  const page = (length: number) => ({ ...filter, limit: Math.min(pageSize, limit - length) });
+  const first = (await calls.list({ ...page(0), ...(offset > 0 ? { offset } : {}) })).value;
+  const records = [...first.instances];
+  for (let cursor = first.next; cursor !== null && records.length < limit; ) {
+    const { instances, next } = (await calls.list({ ...page(records.length), cursor })).value;
+    for (const record of instances) records.push(record);
+    cursor = next;
+  }
+  return { records, total: first.total };
+}

@@ -1,0 +1,332 @@
+import { constants } from 'node:os';
+import { setTimeout as delay } from 'node:timers/promises';
+import type { Command } from 'commander';
+import type { ManifestClient } from '../../../client/index.ts';
+import { isNewRejection, type KeepOptions } from '../../../client/registration/keep-options.ts';
+import type { KeptRegistration } from '../../../client/registration/kept-registration.ts';
+import { RegistryError } from '../../../model/errors.ts';
+import type { RegistrationBody } from '../../../model/records.ts';
+import { type Address, formatAddress, isAddress, parseAddress } from '../../../transport/address.ts';
+import {
+  addConnectionOptions,
+  type ConnectionFlags,
+  clientFor,
+  lastingClientFor,
+} from '../../options/connection-options.ts';
+import { collect } from '../../options/flag-values.ts';
+import { addMetadataOptions, type RecordFlags, recordFrom } from '../../options/record-flags.ts';
+import { type CommandIo, hint } from '../../terminal/command-io.ts';
+import { CommandEnded, CommandError, exitCodes, exitCodesHelp } from '../../terminal/exit-codes.ts';
+import { renderData } from '../../terminal/output.ts';
+import { within } from '../../terminal/stop-signals.ts';
+import { accepting } from './accepting.ts';
+import { ChildCommand, obstacleTo } from './child-command.ts';
+
+/** A registry that does not respond delays the start of the child process by at most this time, and the end of this one. */
+const registryGraceMs = 3_000;
+
+/** Before that, the request whether its id is registered delays it by at most this time. */
+const lookupMs = 1_000;
+
+/** A service whose id is registered may end at once. It takes over the id after this time, so that a running instance stays listed. */
+const trialMs = 3_000;
+
+/** And the signal that stops the child process by at most this time. */
+const signalGraceMs = 1_000;
+
+/** Clients learn about a deregistration within some milliseconds. Until then, they send requests to the service. */
+const noticeMs = 200;
+
+/** A service that runs and was rejected is registered again after this time. */
+const rejectionPauseMs = 5_000;
+
+/** Errors of the registration itself, which another attempt cannot pass. */
+const mistakes: ReadonlySet<string> = new Set([
+  'validation_error',
+  'invalid_parameter',
+  'invalid_version',
+  'payload_too_large',
+  'forbidden',
+]);
+
+/** The address in `--ready-at` may be wrong. */
+const readyNoticeMs = 10_000;
+
+const separatorHint = 'write -- before the command to run, such as: --keep-alive -- node server.js';
+
+interface RegisterFlags extends ConnectionFlags, RecordFlags {
+  readonly keepAlive?: boolean;
+  readonly readyAt?: string;
+  readonly stopSignal?: string;
+}
+
+export function addRegisterCommand(program: Command, io: CommandIo, trailing: readonly string[]): void {
+  const command = program
+    .command('register')
+    .argument('[NAME]', 'name of the service')
+    .argument('[COMMAND...]', 'the command to run (with --keep-alive)')
+    .usage('[options] [NAME] [--keep-alive -- COMMAND…]')
+    .summary('register an instance of a service')
+    .description(
+      'Registers an instance of a service and prints its id. The registry removes an instance after 60 seconds without a ' +
+        'heartbeat. With --keep-alive, this command starts your service, sends the heartbeats while it runs, and deregisters it ' +
+        'when it ends.',
+    )
+    .option('--version <VERSION>', 'version of the service, such as 2.1.0 (required)')
+    .option(
+      '--interface <TYPE=ADDRESS>',
+      'where to reach it, such as REST=http://10.0.0.7:9000 (required, can be repeated)',
+      collect,
+    )
+    .option('--keep-alive', 'run the command after -- and keep the instance registered while it runs')
+    .option(
+      '--ready-at <HOST:PORT>',
+      'with --keep-alive: register when your service accepts connections here, not before it starts',
+    )
+    .option(
+      '--stop-signal <SIGNAL>',
+      'with --keep-alive: another signal that stops your service, such as SIGQUIT for nginx (default: SIGTERM and SIGINT)',
+    )
+    .option('--id <ID>', 'id of the instance (default: NAME with a random suffix)');
+  if (trailing.length === 0) {
+    // Without --, the options of the service would be unknown options of this command.
+    command.on('option:keep-alive', () => command.showHelpAfterError(`hint: ${separatorHint}`));
+  }
+  addMetadataOptions(command)
+    .option('--heartbeat-interval <SECONDS>', 'time between heartbeats (default: 10)')
+    .option('--unhealthy-after <SECONDS>', 'unhealthy after this time without a heartbeat (default: 30)')
+    .option('--remove-after <SECONDS>', 'removed after this time without a heartbeat (default: 60)')
+    .option(
+      '--file <FILE>',
+      'read the registration from a JSON file (- for standard input); other options replace its values',
+    );
+  addConnectionOptions(command)
+    .addHelpText(
+      'after',
+      `
+Examples:
+  Start a service and keep it registered while it runs:
+  $ chora-manifest register billing --version 2.1.0 --interface REST=http://10.0.0.7:9000 \\
+      --keep-alive -- node server.js
+
+  Start a service that needs some time until it accepts requests:
+  $ chora-manifest register billing --version 2.1.0 --interface REST=http://10.0.0.7:9000 \\
+      --ready-at localhost:9000 --keep-alive -- java -jar billing.jar
+
+  Register once:
+  $ chora-manifest register billing --version 2.1.0 --interface REST=http://10.0.0.7:9000 --tag core
+
+  Use a file:
+  $ echo '{"name": "billing", "version": "2.1.0", "interfaces": {"REST": "http://10.0.0.7:9000"}}' > billing.json
+  $ chora-manifest register --file billing.json --id billing-1 --keep-alive -- node server.js
+
+With --keep-alive:
+  - Signals are forwarded to your service, and its exit code is returned (128 + N after signal N).
+  - Your service is deregistered before it receives SIGTERM or SIGINT, so that it can finish its requests.
+  - With systemd, set KillMode=mixed. Otherwise, your service gets the signal twice.
+  - If the registry is not available or rejects the registration, your service starts anyway. It is registered later.
+  - If the registration has a mistake, your service does not start.
+${exitCodesHelp}`,
+    )
+    .action((_name: unknown, _command: unknown, flags: RegisterFlags, { args }: Command) => {
+      const [name, ...others] = args.slice(0, args.length - trailing.length);
+      if (others.length > 0) {
+        const message = `too many arguments: "${others.join(' ')}"; one NAME is expected`;
+        const isSeparatorMissing = flags.keepAlive && trailing.length === 0;
+        throw new CommandError(message, exitCodes.usage, isSeparatorMissing ? separatorHint : null);
+      }
+      return register(name, trailing, flags, io);
+    });
+}
+
+async function register(
+  name: string | undefined,
+  command: readonly string[],
+  flags: RegisterFlags,
+  io: CommandIo,
+): Promise<void> {
+  if (flags.keepAlive && command.length === 0) {
+    throw new CommandError('--keep-alive needs a command, such as: --keep-alive -- node server.js', exitCodes.usage);
+  }
+  if (!flags.keepAlive && command.length > 0) {
+    throw new CommandError('to run a command, add --keep-alive before --', exitCodes.usage);
+  }
+  const readyAt = flags.readyAt === undefined ? null : readyAddressOf(flags.readyAt, flags.keepAlive);
+  // The registry validates it, and its error names the field.
+  const registration = recordFrom(name, flags, io) as unknown as RegistrationBody;
+  const stopSignal = stopSignalOf(flags);
+  if (flags.keepAlive) return runRegistered(flags, registration, command, readyAt, stopSignal, io);
+  const client = await clientFor(flags);
+  const result = await client.register(registration);
+  io.write((await renderData(result, flags.output)) ?? `${result.id}\n`);
+  hint(
+    io,
+    'This command sends no heartbeats, so the registry soon removes the instance. To keep it while your service runs, use --keep-alive.\n',
+  );
+}
+
+function readyAddressOf(text: string, keepAlive = false): Address {
+  if (!keepAlive) throw new CommandError('--ready-at needs --keep-alive', exitCodes.usage);
+  if (isAddress(text)) return parseAddress(text);
+  throw new CommandError(`--ready-at must be HOST:PORT, such as localhost:9000, not "${text}"`, exitCodes.usage);
+}
+
+function stopSignalOf({ stopSignal, keepAlive }: RegisterFlags): NodeJS.Signals | undefined {
+  if (stopSignal === undefined) return undefined;
+  if (!keepAlive) throw new CommandError('--stop-signal needs --keep-alive', exitCodes.usage);
+  const isUsable = Object.hasOwn(constants.signals, stopSignal) && !['SIGKILL', 'SIGSTOP'].includes(stopSignal);
+  if (isUsable) return stopSignal as NodeJS.Signals;
+  throw new CommandError(`--stop-signal must be a signal such as SIGQUIT, not "${stopSignal}"`, exitCodes.usage);
+}
+
+async function runRegistered(
+  flags: ConnectionFlags,
+  registration: RegistrationBody,
+  command: readonly string[],
+  readyAt: Address | null,
+  stopSignal: NodeJS.Signals | undefined,
+  io: CommandIo,
+): Promise<void> {
+  const report = (text: string) => io.writeError(`chora-manifest: ${text}\n`);
+  const obstacle = await obstacleTo(command);
+  if (obstacle !== null) {
+    report(obstacle.message);
+    throw new CommandEnded(obstacle.exitCode);
+  }
+  // The registry may see it only after the service has started. Loaded here, because other commands need no schemas.
+  (await import('../../../model/validation/validation.ts')).parseRegistrationBody(registration);
+  const client = await lastingClientFor(flags);
+  const child = new ChildCommand(io.signals, process.stdin.isTTY === true, stopSignal);
+  try {
+    const stopping = new AbortController();
+    const conditions = readyAt ? [whenReady(readyAt, stopping.signal, report)] : [];
+    if (await isRegistered(flags, registration)) {
+      report(
+        `${registration.name}/${registration.id} is already registered. Your service replaces it after ${trialMs / 1_000} s`,
+      );
+      conditions.push(delay(trialMs, undefined, { signal: stopping.signal }));
+    }
+    const ready = conditions.length > 0 ? Promise.all(conditions) : null;
+    const registering = await startRegistration(client, registration, ready, stopping.signal, report);
+    let ending: Promise<void> | undefined;
+    const deregister = () => {
+      stopping.abort();
+      ending ??= endRegistration(registering, report);
+      return ending;
+    };
+    // A service that finishes its requests accepts no new ones, so clients must not find it any more.
+    const exitCode = await child.run(command, report, () =>
+      within(
+        deregister().then(() => delay(noticeMs)),
+        signalGraceMs,
+        undefined,
+      ),
+    );
+    await within(deregister(), registryGraceMs, undefined);
+    // Ends the attempts, so that the failure is reported.
+    client.close();
+    await deregister();
+    throw new CommandEnded(exitCode);
+  } finally {
+    child.release();
+    client.close();
+  }
+}
+
+async function isRegistered(flags: ConnectionFlags, { name, id }: RegistrationBody): Promise<boolean> {
+  if (id === undefined) return false;
+  // Not the lasting client: that one would avoid a member that does not respond here.
+  using client = await clientFor(flags);
+  const filter = { instance_id: id, status: 'up' } as const;
+  // The registration reports an error.
+  const instances = await client.getInstances(name, filter, { timeoutMs: lookupMs }).catch(() => []);
+  return instances.length > 0;
+}
+
+async function whenReady(address: Address, stopping: AbortSignal, report: (text: string) => void): Promise<void> {
+  const text = `not registered yet: waiting until your service accepts connections at ${formatAddress(address)}`;
+  const notice = setTimeout(report, readyNoticeMs, text);
+  try {
+    await accepting(address, stopping);
+  } finally {
+    clearTimeout(notice);
+  }
+}
+
+/**
+ * Resolves when the instance is registered, or when the registry is not available: then the client goes on trying.
+ * @param ready the service is registered after this, and the result does not wait for it
+ */
+async function startRegistration(
+  client: ManifestClient,
+  registration: RegistrationBody,
+  ready: Promise<unknown> | null,
+  stopping: AbortSignal,
+  report: (text: string) => void,
+): Promise<{ readonly kept: Promise<KeptRegistration> }> {
+  let failedOnce = () => {};
+  const firstFailure = new Promise<void>((resolve) => {
+    failedOnce = resolve;
+  });
+  let errorBefore: unknown;
+  const options: KeepOptions = {
+    keepTrying: true,
+    keepDeregistering: true,
+    signal: stopping,
+    onFailure(error, failures) {
+      if (failures === 1 || isNewRejection(error, errorBefore)) report(`${messageOf(error)} Trying again.`);
+      errorBefore = error;
+      failedOnce();
+    },
+    onRecovered: () => report('heartbeats succeed again'),
+    onReregistered: ({ name, id }) => report(`registered ${name}/${id} again`),
+    onSuperseded: () =>
+      report(
+        'another process registered the same name and id. Your service is registered again when that one has ended. Use another --id',
+      ),
+  };
+  let isRunning = ready !== null;
+  let lastReport = '';
+  /** Most reasons can pass: a proxy has no registry yet, a dependency starts later, a token is replaced. */
+  const keep = async (): Promise<KeptRegistration> => {
+    for (;;) {
+      try {
+        return await client.keepRegistered(registration, options);
+      } catch (error) {
+        const isWrong = error instanceof RegistryError && mistakes.has(error.code);
+        if (stopping.aborted || (isWrong && !isRunning)) throw error;
+        const text = `not registered: ${messageOf(error)} Trying again every ${rejectionPauseMs / 1_000} s.`;
+        if (text !== lastReport) report(text);
+        lastReport = text;
+        failedOnce();
+        await delay(rejectionPauseMs, undefined, { signal: stopping });
+      }
+    }
+  };
+  const kept = ready === null ? keep() : ready.then(keep);
+  const registered = kept.then(({ name, id }) => report(`registered ${name}/${id}`));
+  if (ready === null) await within(Promise.race([registered, firstFailure]), registryGraceMs, undefined);
+  isRunning = true;
+  // The service may end before it is registered.
+  registered.catch(() => {});
+  return { kept };
+}
+
+async function endRegistration(
+  { kept }: { readonly kept: Promise<KeptRegistration> },
+  report: (text: string) => void,
+): Promise<void> {
+  const result = await kept.then(
+    (registration) => registration.stop(),
+    // Any other error means that it was never registered.
+    (error) => (error instanceof RegistryError ? ({ outcome: 'failed', error } as const) : null),
+  );
+  if (result?.outcome !== 'failed') return;
+  const isLate = result.error instanceof RegistryError && result.error.code === 'client_closed';
+  const reason = isLate ? 'the registry did not respond' : messageOf(result.error);
+  report(`could not deregister; the instance may stay listed until its lease ends: ${reason}`);
+}
+
+function messageOf(error: unknown): string {
+  return error instanceof Error ? error.message : String(error);
+}

@@ -1,0 +1,59 @@
+import type { Command } from 'commander';
+import { serviceFilters } from '../../../model/queries/query-parameters.ts';
+import type { ServiceSummary } from '../../../model/service.ts';
+import { addConnectionOptions, type ConnectionFlags, clientFor } from '../../options/connection-options.ts';
+import { addFilterOptions, type FilterFlags, filterFrom } from '../../options/filter-options.ts';
+import { type CommandIo, hint } from '../../terminal/command-io.ts';
+import { exitCodesHelp } from '../../terminal/exit-codes.ts';
+import { type Column, printable, renderData, renderTable } from '../../terminal/output.ts';
+import { colourOfStatus } from '../../terminal/records.ts';
+
+interface ServicesFlags extends ConnectionFlags, FilterFlags {}
+
+const columns: readonly Column<ServiceSummary>[] = [
+  { title: 'NAME', value: ({ name }) => name },
+  { title: 'STATUS', value: ({ status }) => status, colour: ({ status }) => colourOfStatus(status) },
+  { title: 'UP', value: ({ instances_up }) => String(instances_up) },
+  { title: 'UNHEALTHY', value: ({ instances_unhealthy }) => String(instances_unhealthy) },
+  { title: 'UNKNOWN', value: ({ instances_unknown }) => String(instances_unknown) },
+  { title: 'DRAINING', value: ({ instances_draining }) => String(instances_draining) },
+  { title: 'VERSIONS', value: ({ versions }) => versions.join(',') },
+];
+
+export function addServicesCommand(program: Command, io: CommandIo): void {
+  const command = program
+    .command('services')
+    .summary('list the services with their versions')
+    .description(
+      'Lists all services with the number of instances in each status and their versions, the newest first. A service is up if ' +
+        'at least one instance is up.',
+    );
+  addConnectionOptions(addFilterOptions(command, serviceFilters), ['table', 'json', 'yaml', 'name'])
+    .addHelpText(
+      'after',
+      `
+Examples:
+  $ chora-manifest services
+  $ chora-manifest services --name bill
+
+  The services that run several versions:
+  $ chora-manifest services -o json | jq -r '.[] | select(.versions | length > 1) | .name'
+${exitCodesHelp}`,
+    )
+    .action((flags: ServicesFlags) => services(flags, io));
+}
+
+async function services(flags: ServicesFlags, io: CommandIo): Promise<void> {
+  const { name, services: names } = filterFrom(flags);
+  const client = await clientFor(flags);
+  const found = await client.catalog({ name, services: names });
+  io.write((await renderData(found, flags.output)) ?? render(found, flags.output === 'name', io.colour));
+  if (found.length === 0) hint(io, 'No matching services.\n');
+}
+
+function render(found: readonly ServiceSummary[], onlyNames: boolean, colour: boolean): string {
+  if (found.length === 0) return '';
+  return onlyNames
+    ? found.map(({ name }) => `${printable(name)}\n`).join('')
+    : `${renderTable(columns, found, colour)}\n`;
+}

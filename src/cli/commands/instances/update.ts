@@ -1,0 +1,48 @@
+import type { Command } from 'commander';
+import type { InstanceUpdate } from '../../../model/records.ts';
+import { addConnectionOptions, type ConnectionFlags, clientFor } from '../../options/connection-options.ts';
+import { collect, instanceOf } from '../../options/flag-values.ts';
+import { addMetadataOptions, type PropertyFlags, propertiesFrom } from '../../options/record-flags.ts';
+import type { CommandIo } from '../../terminal/command-io.ts';
+import { CommandError, exitCodes, exitCodesHelp } from '../../terminal/exit-codes.ts';
+import { renderData } from '../../terminal/output.ts';
+
+interface UpdateFlags extends ConnectionFlags, PropertyFlags {}
+
+export function addUpdateCommand(program: Command, io: CommandIo): void {
+  const command = program
+    .command('update')
+    .argument('<NAME>', 'name of the service, or NAME/ID')
+    .argument('[ID]', 'id of the instance (required without NAME/ID)')
+    .summary('change the tags or other properties of an instance')
+    .description(
+      'Changes the given properties of an instance. All others stay as they are, and so does its lease. Tags and dependencies ' +
+        'replace the old ones. The changes are lost if the service registers again.',
+    )
+    .option('--version <VERSION>', 'version of the service, such as 2.1.1')
+    .option('--interface <TYPE=ADDRESS>', 'interface to add or change; can be repeated', collect);
+  addConnectionOptions(addMetadataOptions(command))
+    .addHelpText(
+      'after',
+      `
+Examples:
+  $ chora-manifest update billing billing-1 --tag core --tag canary
+  $ chora-manifest update billing billing-1 --version 2.1.1 --interface MCP=http://10.0.0.7:9000/mcp
+
+  Change one key of the metadata and remove another:
+  $ chora-manifest update billing billing-1 --metadata '{"zone": "b", "note": null}'
+${exitCodesHelp}`,
+    )
+    .action((name: string, id: string | undefined, flags: UpdateFlags) => update(...instanceOf(name, id), flags, io));
+}
+
+async function update(name: string, id: string, flags: UpdateFlags, io: CommandIo): Promise<void> {
+  const changes = propertiesFrom(flags);
+  if (Object.keys(changes).length === 0) {
+    throw new CommandError('no changes given; use options such as --tag, --version or --metadata', exitCodes.usage);
+  }
+  const client = await clientFor(flags);
+  // The registry validates the changes, and its error names the field.
+  const record = await client.update({ ...changes, name, id } as InstanceUpdate);
+  io.write((await renderData(record, flags.output)) ?? `updated ${name}/${id}\n`);
+}

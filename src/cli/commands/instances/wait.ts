@@ -1,0 +1,115 @@
+import type { Command } from 'commander';
+import type { ServiceView } from '../../../client/discovery/service-view.ts';
+import { leastResponseMs } from '../../../client/discovery/waiting.ts';
+import { instanceFilters } from '../../../model/queries/query-parameters.ts';
+import { type AddressFlags, addAddressOptions, lastingClientFor } from '../../options/connection-options.ts';
+import { addFilterOptions, type FilterFlags, filterFrom } from '../../options/filter-options.ts';
+import { durationMsOf, wholeNumberOf } from '../../options/flag-values.ts';
+import type { CommandIo } from '../../terminal/command-io.ts';
+import { CommandError, exitCodes, exitCodesHelp } from '../../terminal/exit-codes.ts';
+import { type Exclusions, exclusionsOf } from './excluded-instances.ts';
+
+/** The services and their status are given. */
+const propertyFilters = instanceFilters.filter((filter) => filter !== 'status' && filter !== 'instance_id');
+
+interface WaitFlags extends AddressFlags, FilterFlags {
+  readonly timeout: string;
+  readonly count: string;
+}
+
+export function addWaitCommand(program: Command, io: CommandIo): void {
+  const command = program
+    .command('wait')
+    .argument('<NAME...>', 'services to wait for')
+    .summary('wait until services are up')
+    .description(
+      'Waits until each service has an instance that is up and matches the filters. If the registry is not available yet, it ' +
+        'waits for the registry, too.',
+    );
+  addAddressOptions(
+    addFilterOptions(command, propertyFilters)
+      .option('--count <COUNT>', 'wait for this many instances of each service', '1')
+      .option('--timeout <TIME>', 'give up after this time, such as 90s or 5m', '60s'),
+  )
+    .addHelpText(
+      'after',
+      `
+Examples:
+  $ chora-manifest wait orchestrator billing && ./start.sh
+  $ chora-manifest wait billing --version '^2' --count 3 --timeout 5m
+
+The exit code is 6 if a service is not up in time.
+${exitCodesHelp}`,
+    )
+    .action((names: readonly string[], { timeout, ...flags }: WaitFlags) =>
+      wait([...new Set(names)], timeout, flags, io),
+    );
+}
+
+async function wait(
+  names: readonly string[],
+  limit: string,
+  flags: Omit<WaitFlags, 'timeout'>,
+  io: CommandIo,
+): Promise<void> {
+  const timeout = /\d$/.test(limit) ? `${limit}s` : limit;
+  const waitMs = Math.ceil(durationMsOf(timeout, '--timeout'));
+  const ending = AbortSignal.timeout(waitMs);
+  const response = AbortSignal.timeout(Math.max(leastResponseMs, waitMs));
+  const count = wholeNumberOf(flags.count, '--count', 1);
+  const filter = { ...filterFrom(flags), services: names };
+  const client = await lastingClientFor(flags);
+  io.writeError(`waiting for ${names.join(', ')} (at most ${timeout})\n`);
+  // Instances of a registry that lost its data do not count.
+  const view = client.follow(filter, { keepMs: 0, waitMs });
+  const isUp = (name: string) =>
+    view.state === 'live' && view.get(name).filter(({ status }) => status === 'up').length >= count;
+  const deadline = () => (view.state === 'live' ? ending : response);
+  try {
+    for (let missing = names; ; await view.next(deadline())) {
+      if (view.state === 'failed') throw view.lastError;
+      // A proxy responds itself while it has no registry behind it.
+      if (view.rejection && view.rejection.code !== 'not_found') throw view.rejection;
+      for (const name of missing) if (isUp(name)) io.writeError(`${name} is up\n`);
+      missing = names.filter((name) => !isUp(name));
+      if (missing.length === 0) return;
+      if (!deadline().aborted) continue;
+      const excluded =
+        view.state === 'live' ? await exclusionsOf(client.calls, { ...filter, services: missing }) : null;
+      throw timedOut(timeout, missing, count, view, excluded);
+    }
+  } finally {
+    client.close();
+  }
+}
+
+/** Instances of a service that are not up, named if the time is over. */
+const maxNamed = 3;
+
+function timedOut(
+  timeout: string,
+  missing: readonly string[],
+  count: number,
+  view: ServiceView,
+  excluded: Exclusions | null,
+): CommandError {
+  const describe = (name: string) => {
+    const instances = view.get(name);
+    if (instances.length === 0) return `  ${name}: no matching instance is registered`;
+    const others = instances.filter(({ status }) => status !== 'up');
+    const named = others.slice(0, maxNamed).map(({ id, status }) => `, ${id} is ${status}`);
+    const more = others.length > maxNamed ? `, and ${others.length - maxNamed} more` : '';
+    return `  ${name}: ${instances.length - others.length} up${named.join('')}${more}`;
+  };
+  const state = count === 1 ? 'not up' : `fewer than ${count} instances up`;
+  const summary = `${state} after ${timeout}: ${missing.join(', ')}`;
+  if (view.state !== 'live') {
+    const { lastError } = view;
+    const reason = lastError instanceof Error ? `: ${lastError.message}` : '';
+    return new CommandError(`${summary}\n  the registry is not available${reason}`, exitCodes.timedOut);
+  }
+  const isSilent = missing.some((name) => view.get(name).some(({ status }) => status !== 'up'));
+  const hint = isSilent ? 'an instance is up while it sends heartbeats: see "register --keep-alive"' : null;
+  const lines = [summary, ...missing.map(describe), ...(excluded?.lines ?? []).map((line) => `  ${line}`)];
+  return new CommandError(lines.join('\n'), exitCodes.timedOut, excluded?.preReleaseHint ?? hint);
+}

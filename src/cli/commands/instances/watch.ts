@@ -1,0 +1,165 @@
+import type { Command } from 'commander';
+import type { WatchCallOptions } from '../../../client/calls/watches.ts';
+import type { ManifestClient } from '../../../client/index.ts';
+import { RegistryError } from '../../../model/errors.ts';
+import type { WatchEvent, WatchedRecord } from '../../../model/records.ts';
+import type { WatchQuery } from '../../../model/service.ts';
+import { addConnectionOptions, type ConnectionFlags, lastingClientFor } from '../../options/connection-options.ts';
+import { addFilterOptions, type FilterFlags, filterFrom } from '../../options/filter-options.ts';
+import { wholeNumberOf } from '../../options/flag-values.ts';
+import { type CommandIo, hint } from '../../terminal/command-io.ts';
+import { exitCodesHelp } from '../../terminal/exit-codes.ts';
+import { type Colour, paint, printable, toJson } from '../../terminal/output.ts';
+import { colourOfStatus, interfacesIn } from '../../terminal/records.ts';
+import { watchStopSignals } from '../../terminal/stop-signals.ts';
+
+interface WatchFlags extends ConnectionFlags, FilterFlags {
+  readonly initial?: boolean;
+  readonly from?: string;
+}
+
+export function addWatchCommand(program: Command, io: CommandIo): void {
+  const command = program
+    .command('watch')
+    .argument('[NAME...]', 'watch only these services')
+    .summary('show changes as they happen')
+    .description(
+      'Shows each change of the matching instances until you press Ctrl+C. If a member fails, the watch continues at another ' +
+        'member: every change is shown exactly once. If the registry has no leader yet, the command waits for it. It ends if ' +
+        'all addresses refuse connections until --timeout is over.',
+    );
+  addConnectionOptions(
+    addFilterOptions(command)
+      .option('--initial', 'show the matching instances first')
+      .option('--from <REVISION>', 'show the changes after this revision first'),
+    ['lines', 'json'],
+  )
+    .addHelpText(
+      'after',
+      `
+Examples:
+  $ chora-manifest watch
+  $ chora-manifest watch billing orchestrator --initial
+
+  Print the id of each instance that becomes unhealthy:
+  $ chora-manifest watch --status unhealthy -o json | jq -r 'select(.record.matches != false) | .record.id'
+
+Output for scripts (not a terminal):
+  REVISION EVENT NAME/ID STATUS VERSION CHANGED-FIELDS
+  With -o json, each line is an object: {"event", "revision", "record"}
+
+Events:
+  registered, updated, status, deregistered, expired
+  current     an instance that existed before (--initial)
+  synced      all existing instances were shown; changes follow
+  compacted   old changes are no longer stored; all existing instances follow
+
+An instance that no longer matches the filters is shown once more, with "matches": false.
+${exitCodesHelp}`,
+    )
+    .action((names: readonly string[], flags: WatchFlags) => watch(names, flags, io));
+}
+
+async function watch(names: readonly string[], flags: WatchFlags, io: CommandIo): Promise<void> {
+  const from = flags.from === undefined ? undefined : wholeNumberOf(flags.from, '--from', 0);
+  const query = { ...filterFrom(flags, names), from, initial: flags.initial };
+  const client = await lastingClientFor(flags);
+  const end = new AbortController();
+  void watchStopSignals(io.signals).first.then(() => end.abort());
+  io.watchReader(() => end.abort());
+  hint(io, 'Watching. Press Ctrl+C to stop.\n');
+  let isInterrupted = false;
+  const onInterrupted = ({ message }: Error) => {
+    if (!isInterrupted) io.writeError(`watch interrupted, reconnecting: ${message}\n`);
+    isInterrupted = true;
+  };
+  for await (const event of watchWithRetries(client, query, { signal: end.signal, onInterrupted })) {
+    if (isInterrupted) io.writeError('watch continues\n');
+    isInterrupted = false;
+    if (event.type === 'progress') continue;
+    if (event.type === 'compacted' && from !== undefined && from > event.revision) {
+      hint(io, `The registry is at revision ${event.revision}, before ${from}. All existing instances follow.\n`);
+    }
+    io.write(render(event, flags, io));
+  }
+}
+
+/** As `client.watch`, but also waits at the beginning for a registry that is not available. */
+async function* watchWithRetries(
+  client: ManifestClient,
+  query: WatchQuery,
+  options: WatchCallOptions,
+): AsyncGenerator<WatchEvent, void> {
+  let hasBegun = false;
+  let isReachable = false;
+  const onInterrupted = (error: RegistryError) => {
+    // Only an error from before a connection existed has this code.
+    isReachable ||= error.details?.code === undefined;
+    options.onInterrupted?.(error);
+  };
+  while (!options.signal?.aborted) {
+    try {
+      for await (const event of client.watch(query, { ...options, onInterrupted })) {
+        hasBegun = true;
+        yield event;
+      }
+    } catch (error) {
+      const mayPass = error instanceof RegistryError && error.code === 'service_unavailable';
+      if (hasBegun || !isReachable || !mayPass) throw error;
+    }
+  }
+}
+
+function render(event: WatchEvent, { output }: WatchFlags, io: CommandIo): string {
+  if (output === 'json') {
+    const { type, ...rest } = event;
+    return `${toJson({ event: type, ...rest })}\n`;
+  }
+  return io.isTerminal ? terminalLine(event, new Date().toTimeString().slice(0, 8), io.colour) : plainLine(event);
+}
+
+/** `REVISION EVENT NAME/ID STATUS VERSION CHANGED-FIELDS`, with `-` for a missing value. */
+function plainLine(event: WatchEvent): string {
+  const revision = 'revision' in event ? event.revision : '-';
+  if (!('record' in event)) return `${revision} ${event.type} - - - -\n`;
+  const { name, id, status, version, changed, matches }: WatchedRecord = event.record;
+  const parts = [revision, event.type, `${name}/${id}`, status, version, changed?.join(',') || '-'];
+  return `${printable([...parts, ...(matches === false ? ['no-longer-matches'] : [])].join(' '))}\n`;
+}
+
+const eventColours: Readonly<Record<WatchEvent['type'], Colour | null>> = {
+  registered: 'green',
+  updated: 'bold',
+  status: null,
+  deregistered: 'dim',
+  expired: 'red',
+  current: 'dim',
+  synced: 'dim',
+  compacted: 'yellow',
+  progress: null,
+};
+
+const longestType = Math.max(...Object.keys(eventColours).map((type) => type.length));
+
+function terminalLine(event: WatchEvent, time: string, colour: boolean): string {
+  const type = paint(event.type.padEnd(longestType), eventColours[event.type], colour);
+  return `${paint(time, 'dim', colour)}  ${type}  ${describe(event, colour)}\n`;
+}
+
+function describe(event: WatchEvent, colour: boolean): string {
+  if (event.type === 'compacted' && event.new_cluster) return 'this is a new cluster; all existing instances follow';
+  if (event.type === 'compacted') return 'old changes are no longer stored; all existing instances follow';
+  if (!('record' in event)) return `these are all instances at revision ${event.revision}; changes follow`;
+  const record: WatchedRecord = event.record;
+  const { status, version, changed = [], matches } = record;
+  const parts = [
+    paint(printable(`${record.name}/${record.id}`), 'bold', colour),
+    paint(printable(status), colourOfStatus(status), colour),
+  ];
+  if (event.type === 'updated') parts.push(printable(version), printable(`changed: ${changed.join(', ')}`));
+  if (event.type === 'registered' || event.type === 'current') {
+    parts.push(printable(version), printable(interfacesIn(record.interfaces)));
+  }
+  if (matches === false) parts.push('(no longer matches)');
+  return parts.join('  ');
+}

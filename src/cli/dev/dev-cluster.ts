@@ -1,0 +1,126 @@
+import { setTimeout as delay } from 'node:timers/promises';
+import { restTransport } from '../../client/rest/rest-member.ts';
+import { DevJournal, type JournalLine, type Observation } from './dev-journal.ts';
+import { DevMember } from './dev-member.ts';
+import type { PlannedMember } from './dev-plan.ts';
+
+const checkEveryMs = 200;
+const responseTimeoutMs = 1_500;
+
+/** Longer than a member's own shutdown-grace-ms by default. */
+const stopGraceMs = 15_000;
+
+/** A healthy cluster has a leader long before. */
+const slowStartMs = 15_000;
+
+/** Runs each member of a cluster as a process, and reports their changes. */
+export class DevCluster {
+  readonly members: readonly DevMember[];
+  readonly #journal: DevJournal;
+  readonly #report: (line: JournalLine) => void;
+  readonly #onReady: (leader: DevMember | undefined) => void;
+  readonly #watching = new AbortController();
+  #announced = false;
+
+  constructor(
+    plan: readonly PlannedMember[],
+    report: (line: JournalLine) => void,
+    onReady: (leader: DevMember | undefined) => void,
+  ) {
+    this.#report = report;
+    this.#onReady = onReady;
+    this.#journal = new DevJournal(
+      plan.map(({ id }) => id),
+      performance.now(),
+    );
+    this.members = plan.map(
+      (member) =>
+        new DevMember(member, {
+          ended: (id, how, restartMs) =>
+            this.#note(this.#journal.ended(id, `${how}; restarting it in ${restartMs / 1_000} s`, performance.now())),
+          startedAgain: (id, processId) => this.#journal.startedAgain(id, processId),
+        }),
+    );
+  }
+
+  start(): void {
+    for (const member of this.members) {
+      member.start();
+      void this.#watch(member);
+    }
+    void this.#reportSlowStart();
+  }
+
+  async stop(): Promise<void> {
+    this.#watching.abort();
+    await Promise.all(
+      this.members.map(async (member) => {
+        const forced = await member.stop(stopGraceMs);
+        if (forced) this.#report({ kind: 'bad', text: `${member.plan.id} did not stop in time and was killed` });
+      }),
+    );
+  }
+
+  /** Kills the leader, so that the user can see the other members elect a new one. */
+  killLeader(): void {
+    const leader = this.members.find(({ plan }) => plan.id === this.#journal.leader);
+    if (leader) leader.crash();
+    else if (this.#journal.leader === null)
+      this.#report({ kind: 'plain', text: 'there is no leader to kill at the moment' });
+    else this.#report({ kind: 'plain', text: `the leader ${this.#journal.leader} was not started here` });
+  }
+
+  /** Ends all members at once. */
+  kill(): void {
+    for (const member of this.members) member.kill();
+  }
+
+  async #watch(member: DevMember): Promise<void> {
+    const { signal } = this.#watching;
+    while (!signal.aborted) {
+      if (member.isRunning) {
+        const observation = await observe(member.plan, this.members);
+        if (!signal.aborted) this.#note(this.#journal.observed(member.plan.id, observation, performance.now()));
+      }
+      await this.#pause(checkEveryMs);
+    }
+  }
+
+  async #reportSlowStart(): Promise<void> {
+    await this.#pause(slowStartMs);
+    if (this.#watching.signal.aborted || this.#journal.ready) return;
+    const logs = this.members.map(({ plan }) => plan.logFile).join(', ');
+    this.#report({ kind: 'bad', text: `no leader yet; the logs may show why: ${logs}` });
+  }
+
+  /** Ends early when the cluster is stopped. */
+  async #pause(durationMs: number): Promise<void> {
+    await delay(durationMs, undefined, { signal: this.#watching.signal }).catch(() => undefined);
+  }
+
+  #note(lines: readonly JournalLine[]): void {
+    for (const line of lines) this.#report(line);
+    if (this.#announced || !this.#journal.ready) return;
+    this.#announced = true;
+    this.#onReady(this.members.find(({ plan }) => plan.id === this.#journal.leader));
+  }
+}
+
+/** The state of one member. Only a leader that can serve a linearizable read counts as serving. */
+async function observe({ id, restPort }: PlannedMember, observed: readonly DevMember[]): Promise<Observation> {
+  const member = restTransport.connect(`http://127.0.0.1:${restPort}`);
+  const options = { timeoutMs: responseTimeoutMs };
+  try {
+    const status = await member.status(options);
+    const hasInvitedLeader = status.leader !== null && !observed.some(({ plan }) => plan.id === status.leader);
+    const serves =
+      (status.leader === id || hasInvitedLeader) &&
+      (await member.list({ limit: 1 }, options).then(
+        () => true,
+        () => false,
+      ));
+    return { type: 'answer', status, serves };
+  } catch {
+    return { type: 'silence' };
+  }
+}

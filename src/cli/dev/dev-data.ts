@@ -1,0 +1,95 @@
+import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { secretFileIn } from '../../config/secret-files.ts';
+import { refuseIfLocked } from '../../storage/files.ts';
+import { DirectoryError, makeDirectory } from '../../storage/make-directory.ts';
+import { format } from '../../storage/member-file.ts';
+import { StorageLockedError } from '../../storage/storage.ts';
+import { createSecretFile } from '../serve/secret-file.ts';
+import { directoryHint } from '../serve/start-failure.ts';
+import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
+import { maxMembers, type PlannedMember, planCluster } from './dev-plan.ts';
+
+const noteName = 'cluster.json';
+
+/**
+ * Prepares the data directory. Data of earlier runs is kept. With `fresh`, the files of earlier runs are deleted, and no other
+ * files in the directory.
+ * @throws CommandError if another cluster uses the data, if it belongs to a cluster with another number of members, or if another
+ * version wrote it
+ */
+export async function prepareData(directory: string, plan: readonly PlannedMember[], fresh: boolean): Promise<void> {
+  const note = join(directory, noteName);
+  await refuseIfInUse(directory, note);
+  if (fresh) removeData(directory);
+  else checkEarlierData(directory, note, plan.length);
+  await makeDataDirectory(directory);
+  createSecretFile(secretFileIn(directory));
+  writeFileSync(note, `${JSON.stringify({ members: plan.length, process: process.pid, format })}\n`);
+}
+
+/** A cluster on other ports can run with this data. It would lose it with `--fresh`. */
+async function refuseIfInUse(directory: string, note: string): Promise<void> {
+  for (const { dataDirectory } of planCluster(maxMembers, 1, directory)) {
+    if (!existsSync(dataDirectory)) continue;
+    try {
+      await refuseIfLocked(dataDirectory);
+    } catch (error) {
+      if (!(error instanceof StorageLockedError)) throw error;
+      const hint = 'stop that cluster first, or choose another directory with --data';
+      const running = numberIn(note, 'process');
+      const which = running === null ? 'another cluster' : `another cluster (process ${running})`;
+      throw new CommandError(`${which} uses the data in ${directory}`, exitCodes.failure, hint);
+    }
+  }
+}
+
+async function makeDataDirectory(directory: string): Promise<void> {
+  try {
+    await makeDirectory(directory);
+  } catch (error) {
+    if (!(error instanceof DirectoryError)) throw error;
+    throw new CommandError(error.message, exitCodes.failure, directoryHint(error, '--data'));
+  }
+}
+
+function removeData(directory: string): void {
+  for (const { dataDirectory, logFile } of planCluster(maxMembers, 1, directory)) {
+    rmSync(dataDirectory, { recursive: true, force: true });
+    rmSync(logFile, { force: true });
+  }
+  rmSync(join(directory, noteName), { force: true });
+  rmSync(secretFileIn(directory), { force: true });
+}
+
+/** The data contains the list of members, so a cluster cannot grow by starting more of them. */
+function checkEarlierData(directory: string, note: string, memberCount: number): void {
+  const before = numberIn(note, 'members');
+  if (before === null) return;
+  // Members migrate format 5. Its note has only their number.
+  const isMigrated = numberIn(note, 'process') === null;
+  if (!isMigrated && numberIn(note, 'format') !== format) {
+    const message = `another version of this program wrote the data in ${directory}, and this version cannot read it`;
+    throw new CommandError(
+      message,
+      exitCodes.failure,
+      'delete the data with --fresh, or choose another directory with --data',
+    );
+  }
+  if (before === memberCount) return;
+  throw new CommandError(
+    `the data in ${directory} belongs to a cluster of ${before}, not ${memberCount}`,
+    exitCodes.usage,
+    `use --nodes ${before}, delete the data with --fresh, or choose another directory with --data`,
+  );
+}
+
+/** `null` if the file is missing or damaged, or from an earlier release. */
+function numberIn(note: string, key: 'members' | 'process' | 'format'): number | null {
+  try {
+    const { [key]: value } = JSON.parse(readFileSync(note, 'utf8')) as Readonly<Record<string, unknown>>;
+    return typeof value === 'number' ? value : null;
+  } catch {
+    return null;
+  }
+}

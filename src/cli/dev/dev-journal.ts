@@ -1,0 +1,155 @@
+import type { ClusterStatus } from '../../model/service.ts';
+
+/** Result of one status request to a member. */
+export type Observation =
+  | { readonly type: 'answer'; readonly status: ClusterStatus; readonly serves: boolean }
+  | { readonly type: 'silence' };
+
+export interface JournalLine {
+  readonly kind: 'good' | 'bad' | 'plain';
+  readonly text: string;
+}
+
+interface MemberView {
+  state: 'starting' | 'serving' | 'silent' | 'ended';
+  /** Of a restarted member that does not serve yet. */
+  newProcessId: number | null;
+  /** The leader with which it serves reads; `null` without one. */
+  leader: { readonly id: string; readonly term: number } | null;
+  answeredMs: number;
+  /** What the member advises the operator to do, and since when. */
+  advice: { readonly pattern: string | null; readonly sinceMs: number; readonly isReported: boolean };
+}
+
+/** Shorter interruptions are normal on a busy machine and are not reported. */
+const reportAfterMs = 2_000;
+
+/** Turns observations of a cluster into log lines, one for each change. The caller passes the time. */
+export class DevJournal {
+  readonly #members: ReadonlyMap<string, MemberView>;
+  readonly #startedMs: number;
+  #leader: string | null = null;
+  #leaderlessSinceMs: number;
+  #ready = false;
+
+  constructor(memberIds: readonly string[], nowMs: number) {
+    this.#startedMs = nowMs;
+    this.#leaderlessSinceMs = nowMs;
+    this.#members = new Map(
+      memberIds.map((id): [string, MemberView] => [
+        id,
+        {
+          state: 'starting',
+          newProcessId: null,
+          leader: null,
+          answeredMs: nowMs,
+          advice: { pattern: null, sinceMs: nowMs, isReported: false },
+        },
+      ]),
+    );
+  }
+
+  /** `null` if there is no leader. */
+  get leader(): string | null {
+    return this.#leader;
+  }
+
+  /** Whether there has been a leader since the start. */
+  get ready(): boolean {
+    return this.#ready;
+  }
+
+  observed(id: string, observation: Observation, nowMs: number): readonly JournalLine[] {
+    const member = this.#member(id);
+    if (member.state === 'ended') return [];
+    const lines = observation.type === 'answer' ? answered(id, member, observation, nowMs) : silent(id, member, nowMs);
+    return [...lines, ...this.#updateLeader(nowMs)];
+  }
+
+  /** The process of this member ended. */
+  ended(id: string, how: string, nowMs: number): readonly JournalLine[] {
+    Object.assign(this.#member(id), { state: 'ended', leader: null });
+    return [{ kind: 'bad', text: `${id} ${how}` }, ...this.#updateLeader(nowMs)];
+  }
+
+  /** This member has a new process. It is reported when it serves. */
+  startedAgain(id: string, processId: number | undefined): void {
+    Object.assign(this.#member(id), { state: 'starting', newProcessId: processId ?? null });
+  }
+
+  /** If several members claim to lead, the one with the highest term is the leader. */
+  #updateLeader(nowMs: number): readonly JournalLine[] {
+    // The others can elect a leader before the first member listens. Commands and clients use its address by default.
+    const [first] = this.#members.values();
+    if (!this.#ready && first?.state === 'starting') return [];
+    let leader: string | null = null;
+    let term = -1;
+    for (const [id, { leader: named }] of this.#members) {
+      // A member that joined with an invitation is not observed, so its followers report for it.
+      if (!named || (named.id !== id && this.#members.has(named.id))) continue;
+      if (named.term > term) [leader, term] = [named.id, named.term];
+    }
+    if (leader === this.#leader) return [];
+    const [before, wasReady] = [this.#leader, this.#ready];
+    this.#leader = leader;
+    if (leader === null) {
+      this.#leaderlessSinceMs = nowMs;
+      return [{ kind: 'bad', text: 'no leader' }];
+    }
+    this.#ready = true;
+    if (!wasReady)
+      return [{ kind: 'good', text: `cluster ready: leader ${leader} (${inSeconds(nowMs - this.#startedMs)})` }];
+    const gap = before === null ? ` (${inSeconds(nowMs - this.#leaderlessSinceMs)} without a leader)` : '';
+    return [{ kind: 'good', text: `${leader} is the leader in term ${term}${gap}` }];
+  }
+
+  #member(id: string): MemberView {
+    const member = this.#members.get(id);
+    if (!member) throw new RangeError(`There is no member ${id}.`);
+    return member;
+  }
+}
+
+/** The advice of members is for production, where no command deletes all data. */
+const beginAgain = 'To delete all data and begin again instead, stop this cluster, and start it with --fresh.';
+
+function answered(
+  id: string,
+  member: MemberView,
+  { status, serves }: Extract<Observation, { type: 'answer' }>,
+  nowMs: number,
+): readonly JournalLine[] {
+  const before = member.state;
+  member.state = 'serving';
+  member.answeredMs = nowMs;
+  member.leader = serves && status.leader !== null ? { id: status.leader, term: status.term } : null;
+  const lines: JournalLine[] = before === 'silent' ? [{ kind: 'good', text: `${id} responds again` }] : [];
+  if (member.newProcessId !== null && status.leader !== null) {
+    lines.push({ kind: 'good', text: `${id} restarted (process ${member.newProcessId})` });
+    member.newProcessId = null;
+  }
+  const text = status.advice;
+  // Counts and times in the advice change while the problem stays the same.
+  const pattern = text?.replace(/ \d+/g, '') ?? null;
+  if (pattern !== member.advice.pattern) member.advice = { pattern, sinceMs: nowMs, isReported: false };
+  const { sinceMs, isReported } = member.advice;
+  // Members of a new cluster wait for each other for a moment.
+  if (text !== null && !isReported && nowMs - sinceMs >= reportAfterMs) {
+    member.advice = { pattern, sinceMs, isReported: true };
+    lines.push({ kind: 'bad', text: text.startsWith(`${id}: `) ? text : `${id}: ${text}` });
+    if (text.includes(`member replace ${id} `)) lines.push({ kind: 'bad', text: beginAgain });
+  }
+  return lines;
+}
+
+function silent(id: string, member: MemberView, nowMs: number): readonly JournalLine[] {
+  if (member.state !== 'serving') return [];
+  if (nowMs - member.answeredMs < reportAfterMs) return [];
+  member.state = 'silent';
+  member.leader = null;
+  return [{ kind: 'bad', text: `${id} does not respond, but its process exists` }];
+}
+
+function inSeconds(durationMs: number): string {
+  return `${(durationMs / 1_000).toFixed(1)} s`;
+}

@@ -1,0 +1,99 @@
+import { join } from 'node:path';
+import { secretFileIn } from '../../config/secret-files.ts';
+import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
+
+/** Default of `dev --data`. */
+export const devDirectory = '.manifest/dev';
+
+export interface PlannedMember {
+  readonly id: string;
+  readonly restPort: number;
+  readonly grpcPort: number;
+  readonly peerPort: number;
+  readonly dataDirectory: string;
+  readonly logFile: string;
+  /** Arguments of `chora-manifest serve`. */
+  readonly serveArguments: readonly string[];
+}
+
+export const maxMembers = 7;
+
+/** Distance between the REST ports of two members. The gRPC port is REST + 2, the peer port REST + 3. */
+const portStep = 10;
+const grpcAbove = 2;
+const peersAbove = 3;
+
+const highestPort = 65_535;
+
+export const restUrlOf = ({ restPort }: PlannedMember) => `http://localhost:${restPort}`;
+
+/** @throws CommandError unless it is an odd number of members */
+export function parseMemberCount(text: string): number {
+  const count = Number(text);
+  if (/^\d+$/.test(text) && count >= 1 && count <= maxMembers && count % 2 === 1) return count;
+  throw new CommandError(`--nodes must be 1, 3, 5 or 7, not "${text}"`, exitCodes.usage);
+}
+
+/** @throws CommandError if there are not enough ports above it */
+export function parseBasePort(text: string, memberCount: number): number {
+  const basePort = Number(text);
+  const highestBase = highestPort - portStep * (memberCount - 1) - peersAbove;
+  if (/^\d+$/.test(text) && basePort >= 1 && basePort <= highestBase) return basePort;
+  throw new CommandError(
+    `--base-port must be from 1 to ${highestBase} for ${memberCount} members, not "${text}"`,
+    exitCodes.usage,
+  );
+}
+
+/** Members `node-1`, `node-2`, … on loopback, with the options of each. */
+export function planCluster(memberCount: number, basePort: number, dataDirectory: string): readonly PlannedMember[] {
+  const members = Array.from({ length: memberCount }, (_, i) => ({
+    id: `node-${i + 1}`,
+    restPort: basePort + portStep * i,
+  }));
+  const peers = members.map(({ id, restPort }) => `${id}=127.0.0.1:${restPort + peersAbove}`).join(',');
+  return members.map(({ id, restPort }) => {
+    const [grpcPort, peerPort] = [restPort + grpcAbove, restPort + peersAbove];
+    const directory = join(dataDirectory, id);
+    return {
+      id,
+      restPort,
+      grpcPort,
+      peerPort,
+      dataDirectory: directory,
+      logFile: `${directory}.log`,
+      serveArguments: [
+        ...['--node-id', id, '--cluster-id', 'dev', '--peers', peers, '--host', '127.0.0.1', '--data-dir', directory],
+        // Outside the directories of the members, so that none loses it with its data.
+        ...['--cluster-secret-file', secretFileIn(dataDirectory)],
+        ...['--rest-port', String(restPort), '--grpc-port', String(grpcPort), '--peer-port', String(peerPort)],
+        ...['--rest-address', `http://localhost:${restPort}`, '--grpc-address', `localhost:${grpcPort}`],
+      ],
+    };
+  });
+}
+
+const ownVariables: ReadonlySet<string> = new Set(
+  ['NODE_ID', 'CLUSTER_ID', 'PEERS', 'HOST', 'DATA_DIR', 'STORAGE', 'REST_PORT', 'GRPC_PORT', 'PEER_PORT']
+    .concat(['REST_ADDRESS', 'GRPC_ADDRESS', 'PEER_HOST', 'CLUSTER_SECRET', 'CLUSTER_SECRET_FILE', 'CONFIG'])
+    .map((name) => `MANIFEST_${name}`),
+);
+
+/** Without the variables that may apply to a single member only. */
+export function environmentOfMembers(
+  environment: Readonly<Record<string, string | undefined>>,
+): Record<string, string | undefined> {
+  return Object.fromEntries(Object.entries(environment).filter(([name]) => !ownVariables.has(name)));
+}
+
+const firstRestartMs = 1_000;
+const lastRestartMs = 30_000;
+
+/** A member that ends sooner than this is restarted with growing delays. */
+const stableRunMs = 10_000;
+
+/** Delay before a member that ended is restarted. @param previousMs the previous delay; `null` for the first one */
+export function restartDelayMs(previousMs: number | null, ranMs: number): number {
+  if (previousMs === null || ranMs >= stableRunMs) return firstRestartMs;
+  return Math.min(lastRestartMs, previousMs * 2);
+}

@@ -1,0 +1,115 @@
+import { type Command, Option } from 'commander';
+import type { Member } from '../../client/calls/member.ts';
+import { warnFirst } from '../../client/calls/warnings.ts';
+import { ManifestClient } from '../../client/index.ts';
+import { restTransport } from '../../client/rest/rest-member.ts';
+import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
+import { type OutputFormat, outputOption } from '../terminal/output.ts';
+import { durationMsOf } from './flag-values.ts';
+
+export interface AddressFlags {
+  readonly url: string;
+  readonly token?: string;
+  readonly tokenFile?: string;
+}
+
+/** The options of most client commands. */
+export interface ConnectionFlags extends AddressFlags {
+  readonly timeout: string;
+  readonly output: OutputFormat;
+}
+
+/** @param formats the first one is the default */
+export function addConnectionOptions(
+  command: Command,
+  formats: readonly OutputFormat[] = ['table', 'json', 'yaml'],
+): Command {
+  return addAddressOptions(command)
+    .option('--timeout <TIME>', 'time limit for a response, such as 500ms or 10s', '10s')
+    .addOption(outputOption(formats));
+}
+
+export function urlOption(): Option {
+  const option = new Option('--url <URL,…>', 'address of the registry; you can name several members');
+  // Compose files set a variable to an empty string if it has no value.
+  if (process.env.MANIFEST_URL !== '') option.env('MANIFEST_URL');
+  return option.default('http://localhost:8500');
+}
+
+export function addAddressOptions(command: Command): Command {
+  return command
+    .addOption(urlOption())
+    .addOption(
+      new Option(
+        '--token <TOKEN>',
+        'token for writes; other users of this machine can see it, so prefer --token-file',
+      ).env('MANIFEST_AUTH_TOKEN'),
+    )
+    .addOption(
+      new Option('--token-file <FILE>', 'file that contains the token')
+        .env('MANIFEST_AUTH_TOKEN_FILE')
+        .argParser((file) => {
+          // An option has priority over a variable: without this, MANIFEST_AUTH_TOKEN would replace --token-file.
+          if (file !== '' && !command.getOptionValue('token')) command.setOptionValueWithSource('token', '', 'cli');
+          return file;
+        }),
+    );
+}
+
+/** For one request: fails at once if no member responds. @throws CommandError for an invalid option */
+export function clientFor(flags: ConnectionFlags): Promise<ManifestClient> {
+  return connect(flags, { timeoutMs: durationMsOf(flags.timeout, '--timeout'), retries: 0, discover: false });
+}
+
+/** For a command that runs for a long time: retries, and finds the other members. @throws CommandError for an invalid option */
+export function lastingClientFor(flags: AddressFlags & { readonly timeout?: string }): Promise<ManifestClient> {
+  return connect(flags, flags.timeout === undefined ? {} : { timeoutMs: durationMsOf(flags.timeout, '--timeout') });
+}
+
+/** The members that --url names, by address: for commands that compare them. @throws CommandError for an invalid option */
+export function membersIn({ url }: Pick<AddressFlags, 'url'>): ReadonlyMap<string, Member> {
+  const named = url.split(',').flatMap((address) => address.trim() || []);
+  return withUrl(() => new Map((named.length > 0 ? named : [url]).map((each) => [each, restTransport.connect(each)])));
+}
+
+/** `null` if none is given. @throws CommandError if the file cannot be used */
+export async function tokenOf({ token, tokenFile }: AddressFlags): Promise<string | null> {
+  return token || (tokenFile ? await tokenIn(tokenFile) : null);
+}
+
+async function connect(
+  flags: AddressFlags,
+  settings: { readonly timeoutMs?: number; readonly retries?: number; readonly discover?: boolean },
+): Promise<ManifestClient> {
+  let latest = await tokenOf(flags);
+  // It may be replaced while the command runs. A file that cannot be read at this moment changes nothing.
+  const authToken = async () => {
+    latest = await tokenOf(flags).catch(() => latest);
+    return latest ?? '';
+  };
+  return withUrl(() => new ManifestClient(flags.url, { ...settings, authToken }));
+}
+
+function withUrl<Result>(connecting: () => Result): Result {
+  try {
+    return connecting();
+  } catch (error) {
+    throw new CommandError(`--url (or MANIFEST_URL): ${messageOf(error)}`, exitCodes.usage);
+  }
+}
+
+async function tokenIn(file: string): Promise<string> {
+  const { looksLikeSecret, readTokenFile } = await import('../../config/secret-files.ts');
+  const name = `--token-file (or MANIFEST_AUTH_TOKEN_FILE) ${looksLikeSecret(file) ? '(secret)' : `"${file}"`}`;
+  try {
+    // The file of a member has a second token while the first one is being replaced. Both are valid.
+    const [token = ''] = readTokenFile(file, (problem) => warnFirst(`${name}: ${problem}`, 'ManifestSettingsWarning'));
+    return token;
+  } catch (error) {
+    throw new CommandError(`${name}: ${messageOf(error)}`, exitCodes.usage);
+  }
+}
+
+function messageOf(error: unknown): string {
+  return error instanceof Error ? error.message : String(error);
+}

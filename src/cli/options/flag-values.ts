@@ -1,0 +1,67 @@
+import { InvalidArgumentError } from 'commander';
+import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
+
+/** Collects the values of an option that can be repeated. */
+export function collect(value: string, earlier: readonly string[] = []): readonly string[] {
+  return [...earlier, value];
+}
+
+/** Rejects a second value of an option. Otherwise, the first one would be ignored without a message. */
+export function once(value: string, earlier?: string): string {
+  if (earlier === undefined) return value;
+  throw new InvalidArgumentError('It cannot be repeated.');
+}
+
+const dayMs = 86_400_000;
+const unitsMs: Readonly<Record<string, number>> = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: dayMs };
+
+/**
+ * @param longestMs by default the longest time of a timer
+ * @returns milliseconds
+ * @throws CommandError that names the option
+ */
+export function durationMsOf(text: string, flag: string, longestMs = 2 ** 31 - 1): number {
+  const [, amount, unit = 's'] = /^(\d+(?:\.\d+)?)(ms|s|m|h|d)?$/.exec(text) ?? [];
+  const ms = Number(amount) * (unitsMs[unit] ?? Number.NaN);
+  if (ms >= 1 && ms <= longestMs) return ms;
+  if (ms > longestMs) {
+    throw new CommandError(`${flag} must be at most ${Math.floor(longestMs / dayMs)}d, not "${text}"`, exitCodes.usage);
+  }
+  throw new CommandError(`${flag} must be a time such as 500ms, 10s, 2m, 3h or 7d, not "${text}"`, exitCodes.usage);
+}
+
+/** @throws CommandError that names the option */
+export function wholeNumberOf(text: string, flag: string, least: number): number {
+  const number = /^\d{1,15}$/.test(text) ? Number(text) : Number.NaN;
+  if (number >= least) return number;
+  throw new CommandError(`${flag} must be a whole number, at least ${least}, not "${text}"`, exitCodes.usage);
+}
+
+/** Splits at the first `=`. @param like the expected form, for the error */
+export function pairOf(text: string, flag: string, like: string): [string, string] {
+  const at = text.indexOf('=');
+  if (at > 0) return [text.slice(0, at), text.slice(at + 1)];
+  throw new CommandError(`${flag} must be ${like}, not "${text}"`, exitCodes.usage);
+}
+
+/** Also accepts NAME/ID as one argument, because other commands print this form. */
+export function nameAndIdOf(name: string, id: string | undefined): [name: string, id: string | undefined] {
+  const [, service, instance] = /^([\w-]+)\/([\w-]+)$/.exec(name) ?? [];
+  return id === undefined && service ? [service, instance] : [name, id];
+}
+
+/** @throws CommandError if the id is missing */
+export function instanceOf(first: string, second: string | undefined): [name: string, id: string] {
+  const [name, id] = nameAndIdOf(first, second);
+  if (id) return [name, id];
+  const hint = `run "chora-manifest get ${name}" to see the ids`;
+  throw new CommandError("missing required argument 'ID'", exitCodes.usage, hint);
+}
+
+/** `--url` takes a list with commas, so users try it here, too. */
+export function withoutCommas(values: readonly string[] | undefined, flag: string): readonly string[] | undefined {
+  const list = values?.find((value) => value.includes(','));
+  if (list === undefined) return values;
+  const repeated = list.split(/ *, */).map((value) => `${flag} ${value}`);
+  throw new CommandError(`${flag} takes one value; repeat it: ${repeated.join(' ')}`, exitCodes.usage);
+}

@@ -1,0 +1,137 @@
+import type { Command } from 'commander';
+import { mergePatch } from '../../base/merge-patch.ts';
+import { parseJsonText } from '../../base/text/json-text.ts';
+import { decodeSavedText } from '../../base/text/saved-text.ts';
+import { warnFirst } from '../../client/calls/warnings.ts';
+import { readSavedFile } from '../../config/saved-file.ts';
+import type { CommandIo } from '../terminal/command-io.ts';
+import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
+import { collect, once, pairOf, withoutCommas } from './flag-values.ts';
+
+/** The options for properties that can change while an instance is registered. */
+export interface PropertyFlags {
+  readonly version?: string;
+  readonly interface?: readonly string[];
+  readonly tag?: readonly string[];
+  readonly dependency?: readonly string[];
+  readonly description?: string;
+  readonly environment?: string;
+  readonly region?: string;
+  readonly owner?: string;
+  readonly metadata?: string;
+}
+
+/** The options that describe a registration. */
+export interface RecordFlags extends PropertyFlags {
+  readonly file?: string;
+  readonly id?: string;
+  readonly heartbeatInterval?: string;
+  readonly unhealthyAfter?: string;
+  readonly removeAfter?: string;
+}
+
+export function addMetadataOptions(command: Command): Command {
+  return command
+    .option('--tag <TAG>', 'tag to find it by; can be repeated', collect)
+    .option('--dependency <SERVICE>', 'service that it needs; can be repeated', collect)
+    .option('--description <TEXT>', 'what the service does')
+    .option('--environment <NAME>', 'where it runs: development, staging or production')
+    .option('--region <NAME>', 'region where it runs')
+    .option('--owner <NAME>', 'team or person who is responsible')
+    .option('--metadata <JSON>', 'more metadata, as one JSON object', once);
+}
+
+/** The registration from the options, or from a file in which the options replace values. @throws CommandError */
+export function recordFrom(
+  name: string | undefined,
+  flags: RecordFlags,
+  io: CommandIo,
+): Readonly<Record<string, unknown>> {
+  const ttl = compact({
+    heartbeat_interval: seconds(flags.heartbeatInterval, '--heartbeat-interval'),
+    unhealthy_after: seconds(flags.unhealthyAfter, '--unhealthy-after'),
+    remove_after: seconds(flags.removeAfter, '--remove-after'),
+  });
+  const given = compact({ id: flags.id, ...propertiesFrom(flags), ttl: unlessEmpty(ttl) });
+  if (flags.file !== undefined) return mergePatch(recordIn(flags.file, name, io), given) as Record<string, unknown>;
+  if (name === undefined)
+    throw new CommandError('NAME is missing; or use --file for a registration in a JSON file', exitCodes.usage);
+  return { name, interfaces: {}, ...given };
+}
+
+/** `version`, `interfaces` and `metadata`, if they are given. @throws CommandError */
+export function propertiesFrom(flags: PropertyFlags): Record<string, unknown> {
+  const interfaces = (flags.interface ?? []).map((pair) =>
+    pairOf(pair, '--interface', 'TYPE=ADDRESS, such as REST=http://10.0.0.7:9000'),
+  );
+  if (new Set(interfaces.map(([type]) => type)).size < interfaces.length) {
+    throw new CommandError('--interface cannot be repeated for the same type', exitCodes.usage);
+  }
+  const metadata = {
+    ...(flags.metadata === undefined ? {} : metadataFrom(flags.metadata)),
+    ...compact({
+      description: flags.description,
+      environment: flags.environment,
+      region: flags.region,
+      owner: flags.owner,
+      tags: withoutCommas(flags.tag, '--tag'),
+      dependencies: withoutCommas(flags.dependency, '--dependency'),
+    }),
+  };
+  return compact({
+    version: flags.version,
+    interfaces: unlessEmpty(Object.fromEntries(interfaces)),
+    metadata: unlessEmpty(metadata),
+  });
+}
+
+/** The filters of `list` take KEY=VALUE, so users try it here, too. */
+function metadataFrom(text: string): Record<string, unknown> {
+  if (/^[\w-]+=/.test(text)) {
+    throw new CommandError(`--metadata must be a JSON object, such as '{"zone": "b"}', not "${text}"`, exitCodes.usage);
+  }
+  return parseObject(text, '--metadata');
+}
+
+function unlessEmpty(object: Readonly<Record<string, unknown>>): Readonly<Record<string, unknown>> | undefined {
+  return Object.keys(object).length > 0 ? object : undefined;
+}
+
+function seconds(text: string | undefined, flag: string): number | undefined {
+  if (text === undefined) return undefined;
+  if (/^\d+(\.\d+)?$/.test(text)) return Number(text);
+  throw new CommandError(`${flag} must be a number of seconds, not "${text}"`, exitCodes.usage);
+}
+
+/** Removes undefined values. */
+function compact(object: Readonly<Record<string, unknown>>): Record<string, unknown> {
+  return Object.fromEntries(Object.entries(object).filter(([, value]) => value !== undefined));
+}
+
+function recordIn(file: string, name: string | undefined, io: CommandIo): Record<string, unknown> {
+  if (name !== undefined)
+    throw new CommandError('use either NAME or --file: the file contains the name', exitCodes.usage);
+  let text: string;
+  try {
+    text = file === '-' ? decodeSavedText(io.readInput()) : readSavedFile(file);
+  } catch (error) {
+    throw new CommandError(`--file ${file} ${messageOf(error).replace(/^the file /, '')}`, exitCodes.usage);
+  }
+  if (text.trim() === '') throw new CommandError(`--file ${file} is empty; it must be a JSON object`, exitCodes.usage);
+  return parseObject(text, `--file ${file}`);
+}
+
+function parseObject(text: string, source: string): Record<string, unknown> {
+  let value: unknown;
+  try {
+    value = parseJsonText(text, (problem) => warnFirst(`${source}: ${problem}`, 'ManifestSettingsWarning'));
+  } catch (error) {
+    throw new CommandError(`${source} is ${messageOf(error)}`, exitCodes.usage);
+  }
+  if (typeof value === 'object' && value !== null && !Array.isArray(value)) return { ...value };
+  throw new CommandError(`${source} must be a JSON object`, exitCodes.usage);
+}
+
+function messageOf(error: unknown): string {
+  return error instanceof Error ? error.message : String(error);
+}

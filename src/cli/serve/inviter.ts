@@ -1,0 +1,233 @@
+import { networkInterfaces } from 'node:os';
+import { resolve } from 'node:path';
+import type { Logger } from 'pino';
+import { z } from 'zod';
+import type { Invitation, InvitationRequest } from '../../api/api-options.ts';
+import { isLoopback } from '../../base/loopback.ts';
+import { addressOf, isEveryInterface } from '../../config/addresses.ts';
+import { isHostAndPort, nodeName } from '../../config/option-schemas.ts';
+import { type OptionSpec, optionTable } from '../../config/option-table.ts';
+import type { MemberOptions } from '../../config/options.ts';
+import { secretFileIn } from '../../config/secret-files.ts';
+import { removeCommand } from '../../model/advice/advice-text.ts';
+import { RegistryError } from '../../model/errors.ts';
+import { sharedOptions } from '../../node/context/shared-options.ts';
+import type { Member } from '../../node/member.ts';
+import { unlessInPeers } from '../../node/membership/known-members.ts';
+import { isNewLearner, memberRoleOf } from '../../node/membership/membership-keeper.ts';
+import { isMember, memberIds } from '../../raft/membership.ts';
+import type { Membership } from '../../raft/types.ts';
+import { formatTimestamp } from '../../registry/catalog/views.ts';
+import { parseAddress } from '../../transport/address.ts';
+import type { GrpcTransport } from '../../transport/grpc/grpc-transport.ts';
+import { newSecret, writeSecretFile } from './secret-file.ts';
+
+const joinRequest = z.object({
+  /** If its operator has chosen one. */
+  nodeId: nodeName.optional(),
+  /** Where the others reach the new member. */
+  address: z.string().refine(isHostAndPort),
+});
+
+export type JoinRequest = z.infer<typeof joinRequest>;
+
+/** What a new member gets for its invitation. Members of two releases have to agree on it. */
+export interface Admission {
+  readonly nodeId: string;
+  /** The member that sends this. It is not among `peers`, because the new member knows best how to reach it. */
+  readonly inviter: string;
+  readonly peers: Readonly<Record<string, string>>;
+  /** Whether clients on other machines can reach the inviter. */
+  readonly isPublic: boolean;
+  readonly clusterSecrets: readonly string[];
+  readonly authTokens: readonly string[] | null;
+  /** Further options of `serve`, by name. */
+  readonly options: Readonly<Record<string, string | number | boolean>>;
+}
+
+/** Issues the invitations of one member, and admits those who have one. */
+export class Inviter {
+  readonly #member: Member;
+  readonly #transport: GrpcTransport;
+  readonly #logger: Logger;
+  readonly #changed: (options: MemberOptions) => void;
+  #options: MemberOptions;
+  /** For a cluster of one that has none yet. */
+  readonly #newSecret = newSecret();
+  /** Names of new members, which the cluster may not know yet. */
+  readonly #given = new Set<string>();
+
+  /** @param changed called when the member has got a cluster secret */
+  constructor(
+    member: Member,
+    transport: GrpcTransport,
+    options: MemberOptions,
+    logger: Logger,
+    changed: (options: MemberOptions) => void,
+  ) {
+    this.#member = member;
+    this.#transport = transport;
+    this.#options = options;
+    this.#logger = logger;
+    this.#changed = changed;
+  }
+
+  /** @throws RegistryError */
+  async invite(request: InvitationRequest): Promise<Invitation> {
+    // Both secrets give a valid admin token, and a new member gets both.
+    if ((this.#options.clusterSecrets?.length ?? 0) > 1) {
+      throw new RegistryError(
+        'validation_error',
+        'This member has two cluster secrets, so an invitation could give the new one to somebody who knows the old one. ' +
+          'First complete "Replace the secret" in docs/security.md, or start the new member with "serve --join true".',
+      );
+    }
+    // Without a majority nobody can be added, and this member may not know all names.
+    await this.#member.registry.level();
+    const { replaces, valid_seconds } = request;
+    const { membership } = this.#member.status();
+    if (replaces !== undefined && !isMember(membership, replaces)) {
+      const members = memberIds(membership).join(', ');
+      throw new RegistryError('not_found', `There is no member "${replaces}". The members are ${members}.`);
+    }
+    if (replaces !== undefined && isNewLearner(membership, replaces)) {
+      throw new RegistryError(
+        'validation_error',
+        `${replaces} does not vote yet, so its replacement would be one more voter. Run ${removeCommand(replaces)}. ` +
+          `Then repeat the "member invite" or "member replace" command that invited ${replaces}.`,
+        { field: 'replaces' },
+      );
+    }
+    const role = replaces === undefined ? request.role : memberRoleOf(membership, replaces);
+    if (request.role !== undefined && request.role !== role) {
+      throw new RegistryError('validation_error', `The replacement of ${replaces} is a ${role}, too.`, {
+        field: 'role',
+      });
+    }
+    const isSecretNew = this.#options.clusterSecrets === null;
+    const [secret = ''] = this.#options.clusterSecrets ?? (await this.#createSecret());
+    const name = this.#nextName();
+    const validMs = valid_seconds * 1_000;
+    const admit = (asked: unknown) => {
+      if (replaces !== undefined) refuseSecondReplacement(replaces, membership, this.#member.status().membership);
+      return this.#admit(joinRequest.parse(asked), name, { ...request, role });
+    };
+    const token = this.#transport.invitations.create(secret, this.#options.clusterId, validMs, admit, name);
+    this.#logger.info({ peer: name, ...request }, 'invited a new member');
+    return {
+      token,
+      address: reachableAddress(this.#options),
+      node: name,
+      expires_at: formatTimestamp(Date.now() + validMs),
+      ...(isSecretNew ? { secret_file: secretFileIn(resolve(this.#options.dataDir)) } : {}),
+    };
+  }
+
+  async #createSecret(): Promise<readonly string[]> {
+    const { peers, storage, dataDir } = this.#options;
+    if (peers.size > 1 || storage !== 'disk') {
+      throw new RegistryError(
+        'validation_error',
+        'New members need a cluster secret. Create one with "chora-manifest secret --file cluster-secret", and restart all members with --cluster-secret-file.',
+      );
+    }
+    const clusterSecrets = [this.#newSecret];
+    try {
+      // The port comes first: with the file, each later start needs it.
+      await this.#transport.open(clusterSecrets);
+      writeSecretFile(secretFileIn(dataDir), clusterSecrets);
+    } catch (error) {
+      throw new RegistryError('service_unavailable', `This member cannot accept others. ${(error as Error).message}`);
+    }
+    this.#options = { ...this.#options, clusterSecrets };
+    this.#changed(this.#options);
+    this.#logger.info({ file: secretFileIn(dataDir) }, 'created the cluster secret and opened the peer port');
+    return clusterSecrets;
+  }
+
+  #isUsed(name: string): boolean {
+    return this.#given.has(name) || this.#member.hasHad(name);
+  }
+
+  #nextName(): string {
+    let number = 1;
+    while (this.#isUsed(`node-${number}`) || this.#transport.invitations.reserves(`node-${number}`)) number++;
+    return `node-${number}`;
+  }
+
+  #admit({ nodeId: chosen, address }: JoinRequest, reserved: string, { replaces, role }: InvitationRequest): Admission {
+    const options = this.#options;
+    // Another member can have given the reserved name away.
+    const nodeId = chosen ?? (this.#isUsed(reserved) ? this.#nextName() : reserved);
+    if (this.#isUsed(nodeId))
+      throw new Error(`The name ${nodeId} was used before. Choose another --node-id, or omit it.`);
+    const { membership } = this.#member.status();
+    // A founder can have an entry without an address.
+    const joined = unlessInPeers(membership.joined, (id) => options.peers.has(id)).filter(({ address }) => address);
+    const addresses = new Map([...options.peers, ...joined.map(({ id, address }) => [id, address] as const)]);
+    const members = [...addresses].filter(([id]) => isMember(membership, id));
+    const [owner] = members.find(([id, taken]) => taken === address && id !== replaces) ?? [];
+    if (owner)
+      throw new Error(`${address} is the address of ${owner}. Use "member replace ${owner}", or another --peer-port.`);
+    this.#given.add(nodeId);
+    this.#logger.info({ peer: nodeId, address }, 'a new member used its invitation and got the cluster secret');
+    return {
+      nodeId,
+      inviter: options.nodeId,
+      peers: Object.fromEntries(members.filter(([id, taken]) => id !== options.nodeId && taken !== address)),
+      isPublic: !isLoopback(options.host),
+      clusterSecrets: options.clusterSecrets ?? [],
+      authTokens: options.authTokens,
+      options: { ...commonOptionsOf(options), ...(replaces && { replaces }), ...(role && { role }) },
+    };
+  }
+}
+
+/** A member that was only removed still needs its replacement. @throws Error with a message for the operator */
+function refuseSecondReplacement(old: string, whenInvited: Membership, now: Membership): void {
+  if (isMember(now, old) || memberIds(now).length < memberIds(whenInvited).length) return;
+  throw new Error(`${old} has left, and another member has joined since. To add one more, use "member invite".`);
+}
+
+/** The options that members need to have alike, except for the secret ones, and those that must not end with the last founder. */
+export const commonOptionNames: readonly string[] = [
+  'cluster-id',
+  ...sharedOptions,
+  'replace-after',
+  'rejoin',
+  'history-days',
+  'history-max-bytes',
+  'backup-dir',
+  'backup-every',
+  'backup-keep',
+  'tick-ms',
+  'raft-heartbeat-ms',
+  'election-timeout-ms',
+];
+
+export function commonOptionsOf(options: MemberOptions): Admission['options'] {
+  const specs: readonly OptionSpec[] = optionTable;
+  const common = specs.flatMap(({ name, key, secret }) =>
+    key && !secret && commonOptionNames.includes(name) && options[key] !== null && options[key] !== ''
+      ? [[name, options[key]]]
+      : [],
+  );
+  return Object.fromEntries(common);
+}
+
+/** A single member that listens on all interfaces has no configured address for other machines. */
+export function reachableAddress({ peers, nodeId, peerHost, restAddress }: MemberOptions): string {
+  const configured = peers.get(nodeId) ?? '';
+  const { host, port } = parseAddress(configured);
+  if (!isLoopback(host) || isLoopback(peerHost) || peers.size > 1) return configured;
+  if (!isEveryInterface(peerHost)) return addressOf(peerHost, port);
+  const { hostname } = new URL(restAddress);
+  if (!isLoopback(hostname)) return `${hostname}:${port}`;
+  return addressOf(publicAddress() ?? host, port);
+}
+
+/** The first address of this machine that other machines may reach. */
+export function publicAddress(): string | undefined {
+  const interfaces = Object.values(networkInterfaces()).flatMap((each) => each ?? []);
+  return interfaces.find(({ internal, family }) => !internal && family === 'IPv4')?.address;
+}

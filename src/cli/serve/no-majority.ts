@@ -1,0 +1,46 @@
+import { resolve } from 'node:path';
+import type { MemberOptions } from '../../config/options.ts';
+import { names, wasRemoved } from '../../model/advice/next-step.ts';
+import { RegistryError } from '../../model/errors.ts';
+import type { ClusterStatus } from '../../model/service.ts';
+import { flagsForMoved, movingAway, renderFlags } from './old-data.ts';
+
+/**
+ * Clients retry until there is a leader. An operator has to know when that cannot help.
+ * @param what begins a sentence, such as "A backup"
+ * @returns `error` itself if a majority runs, or if it has another cause
+ */
+export function explainNoMajority(
+  error: unknown,
+  what: string,
+  status: ClusterStatus,
+  options: MemberOptions,
+): unknown {
+  if (!(error instanceof RegistryError) || error.code !== 'service_unavailable') return error;
+  const { node, members, advice } = status;
+  const voters = members.filter(({ voter }) => voter);
+  const isAway = ({ reachable, role }: (typeof members)[number]) => !reachable || role === 'waiting';
+  const missing = voters.filter(isAway).map(({ id }) => id);
+  const takesPart = members.some((each) => each.id === node && !isAway(each)) && !advice?.includes(wasRemoved(node));
+  if (!takesPart || missing.length * 2 < voters.length) return error;
+  const [does, them, their] = missing.length === 1 ? ['does', 'it', 'its'] : ['do', 'them', 'their'];
+  const others = members.some((each) => each.id !== node && !isAway(each));
+  const compare = others ? ' Another member can have newer data: see docs/backup.md.' : '';
+  return new RegistryError(
+    'service_unavailable',
+    `${what} needs a majority of the voters, but ${names(missing)} ${does} not take part. Start ${them}, or restore the connection. ` +
+      `Only if ${their} data is lost for good, stop all members, and begin a new cluster with the data of ${node}.${compare} ` +
+      `To do so, run "${recoverCommand(options)}" on the machine of ${node}.`,
+  );
+}
+
+function recoverCommand({ dataDir, host, restPort, grpcPort, peerPort, authTokens }: MemberOptions): string {
+  const { command, target } = movingAway(dataDir);
+  // `recover` finds the files in the old directory, but not the flags of this process.
+  const own = {
+    ...{ host, 'rest-port': restPort, 'grpc-port': grpcPort, 'peer-port': peerPort },
+    ...(authTokens && { 'auth-token-file': 'FILE' }),
+  };
+  const flags = { from: target, 'data-dir': resolve(dataDir), ...(flagsForMoved(dataDir, target).config ? {} : own) };
+  return `${command} && chora-manifest recover ${renderFlags(flags)}`;
+}

@@ -1,0 +1,33 @@
+import { existsSync } from 'node:fs';
+import { join, resolve } from 'node:path';
+import { shellWord } from '../../base/text/shell-word.ts';
+import { secretFileIn } from '../../config/secret-files.ts';
+
+/** Where `join`, `snapshot restore` and `recover` keep the options of a member. */
+export const optionsFileIn = (directory: string) => resolve(directory, 'options.json');
+
+/** `path`, or `path-2` and so on if it exists. */
+export function unusedPath(path: string): string {
+  let number = 1;
+  while (existsSync(number === 1 ? path : `${path}-${number}`)) number++;
+  return number === 1 ? path : `${path}-${number}`;
+}
+
+/** The command that empties a data directory without deleting anything. The directory stays, because it can be a mount. */
+export function movingAway(dataDir: string): { readonly command: string; readonly target: string } {
+  const source = resolve(dataDir);
+  const target = unusedPath(`${source}.old`);
+  return { target, command: `mkdir -m 700 ${shellWord(target)} && mv ${shellWord(source)}/* ${shellWord(target)}` };
+}
+
+/** The flags with which a restore finds the options and secrets of `dataDir`, after its files were moved to `target`. */
+export function flagsForMoved(dataDir: string, target: string): Readonly<Record<string, string>> {
+  if (existsSync(optionsFileIn(dataDir))) return { config: optionsFileIn(target) };
+  return existsSync(secretFileIn(dataDir)) ? { 'cluster-secret-file': join(target, 'cluster-secret') } : {};
+}
+
+export function renderFlags(flags: Readonly<Record<string, string | number>>): string {
+  return Object.entries(flags)
+    .map(([name, value]) => `--${name} ${shellWord(String(value))}`)
+    .join(' ');
+}

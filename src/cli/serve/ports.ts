@@ -1,0 +1,65 @@
+import { createServer } from 'node:net';
+import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
+
+/** A port to listen on, with the option that sets it. */
+export interface ListeningPort {
+  readonly port: number;
+  readonly option: string;
+  /** If it differs from the address of the other ports. */
+  readonly host?: string;
+}
+
+/** Checks all ports before anything is started. @throws CommandError that lists all ports that are not available */
+export async function checkPorts(ports: readonly ListeningPort[], host: string): Promise<void> {
+  const looks = await Promise.all(
+    ports.map(async (each) => ({ host, ...each, code: await tryToListen(each.port, each.host ?? host) })),
+  );
+  const taken = looks.filter(({ code }) => code === 'EADDRINUSE');
+  if (taken.length > 0) throw portsInUse(taken);
+  const forbidden = looks.filter(({ code }) => code === 'EACCES');
+  if (forbidden.length > 0) throw portsForbidden(forbidden);
+  const elsewhere = looks.find(({ code }) => code === 'EADDRNOTAVAIL');
+  if (elsewhere) throw noSuchAddress(elsewhere.host, elsewhere.host === host ? '--host' : '--peer-host');
+}
+
+export function portsInUse(ports: readonly ListeningPort[]): CommandError {
+  const isOne = ports.length === 1;
+  return new CommandError(
+    `${isOne ? 'port' : 'ports'} ${numbers(ports)} ${isOne ? 'is' : 'are'} in use`,
+    exitCodes.failure,
+    `stop the process that uses ${isOne ? 'it, or choose another port' : 'them, or choose other ports'} with ${options(ports)}`,
+  );
+}
+
+export function portsForbidden(ports: readonly ListeningPort[]): CommandError {
+  return new CommandError(
+    `${ports.length === 1 ? 'port' : 'ports'} ${numbers(ports)} need${ports.length === 1 ? 's' : ''} administrator rights`,
+    exitCodes.failure,
+    `choose a port above 1023 with ${options(ports)}`,
+  );
+}
+
+export function noSuchAddress(host: string, option = '--host'): CommandError {
+  return new CommandError(
+    `this machine has no address ${host}`,
+    exitCodes.failure,
+    `set ${option} to an address of this machine, or to 0.0.0.0 for all of them`,
+  );
+}
+
+function numbers(ports: readonly ListeningPort[]): string {
+  return ports.map(({ port }) => port).join(', ');
+}
+
+function options(ports: readonly ListeningPort[]): string {
+  return [...new Set(ports.map(({ option }) => option))].join(', ');
+}
+
+/** @returns the code of the error; `null` if the port is available */
+export function tryToListen(port: number, host: string): Promise<string | null> {
+  return new Promise((resolve) => {
+    const server = createServer();
+    server.once('error', (error: NodeJS.ErrnoException) => resolve(error.code ?? error.message));
+    server.listen(port, host, () => server.close(() => resolve(null)));
+  });
+}

@@ -1,0 +1,200 @@
+import { existsSync, realpathSync } from 'node:fs';
+import { basename, dirname, join, resolve } from 'node:path';
+import { isLoopback } from '../../base/loopback.ts';
+import { shellWord } from '../../base/text/shell-word.ts';
+import { addressOf, isEveryInterface } from '../../config/addresses.ts';
+import { type GivenOption, gatherOptions } from '../../config/given-options.ts';
+import { configVariable } from '../../config/option-table.ts';
+import { peerList } from '../../config/peers.ts';
+import { readClusterSecretFile, readTokenFile } from '../../config/secret-files.ts';
+import type { MemberPlace } from '../../node/backup/backup.ts';
+import type { Backup } from '../../node/backup/backup-files.ts';
+import { givenFlags, type ServeFlags } from '../commands/cluster/serve.ts';
+import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
+import { commonOptionNames, publicAddress } from './inviter.ts';
+import { optionsFileIn } from './old-data.ts';
+import { tryToListen } from './ports.ts';
+import { writeSecretFile } from './secret-file.ts';
+
+type Stored = Record<string, string | number | boolean>;
+
+/** They describe the place of the member in the old cluster. */
+const ofOldCluster = ['peers', 'join', 'replaces', 'role', 'rejoin'];
+
+const secretFiles = [
+  { option: 'cluster-secret-file', name: 'cluster-secret', read: readClusterSecretFile },
+  { option: 'auth-token-file', name: 'auth-token', read: readTokenFile },
+] as const;
+
+/**
+ * Gives the member with a backup its options and secrets, as `join` does. It begins alone and invites the others. It keeps the
+ * name, address and secret of an old member, because old members that return find the new cluster only by these.
+ */
+export class RestoredMember {
+  readonly #dataDir: string;
+  readonly #config: string | undefined;
+  readonly #given: ReadonlyMap<string, GivenOption>;
+  /** By the name of the file in the data directory. */
+  readonly #secrets = new Map<string, readonly string[]>();
+
+  /**
+   * Reads all that the operator gave, so that mistakes are found before anything is restored.
+   * @param oldDirectory the data directory that is restored, if any
+   * @throws CommandError
+   */
+  constructor(dataDir: string, flags: ServeFlags, oldDirectory: string | null) {
+    this.#dataDir = resolve(dataDir);
+    const directories = [this.#dataDir, ...(oldDirectory === null ? [] : [oldDirectory])];
+    this.#config = flags.config ?? (process.env[configVariable] || directories.map(optionsFileIn).find(existsSync));
+    const problems: string[] = [];
+    const sources = { flags: givenFlags(flags), environment: process.env, configFile: this.#config };
+    this.#given = gatherOptions(sources, problems);
+    if (problems.length > 0) throw new CommandError(`invalid options:\n  ${problems.join('\n  ')}`, exitCodes.usage);
+    const besideConfig = this.#config && existsSync(this.#config) ? [dirname(realpathSync(this.#config))] : [];
+    for (const { option, name, read } of secretFiles) {
+      const file = this.#fileToCopy(option, name, [...besideConfig, ...directories]);
+      try {
+        if (file) this.#secrets.set(name, read(file));
+      } catch (error) {
+        throw new CommandError(`--${option} "${file}": ${(error as Error).message}`, exitCodes.usage);
+      }
+    }
+  }
+
+  /** Files that a configuration names outside the old data directory stay where they are. */
+  #fileToCopy(option: string, name: string, directories: readonly string[]): string | undefined {
+    const given = this.#given.get(option);
+    if (given?.form === 'flag') return given.text;
+    if (given && existsSync(given.text) && !existsSync(optionsFileIn(dirname(given.text)))) return undefined;
+    if (!given && (name === 'auth-token' || this.#given.has(name))) return undefined;
+    const candidates = directories.map((directory) => join(directory, given ? basename(given.text) : name));
+    return [given?.text ?? '', ...candidates].find(existsSync);
+  }
+
+  /** @returns the next steps for the operator */
+  async store(backup: Backup): Promise<string> {
+    const { origin } = backup;
+    const given = [...this.#given].filter(([name]) => !ofOldCluster.includes(name));
+    const common = Object.entries(origin?.options ?? {}).filter(
+      ([name]) => commonOptionNames.includes(name) && !ofOldCluster.includes(name),
+    );
+    const stored: Stored = {
+      ...(origin && { 'cluster-id': origin.clusterId }),
+      // A configuration is complete, also where it relies on defaults.
+      ...(this.#config ? this.#ownPeers() : { ...Object.fromEntries(common), ...(await this.#placeIn(backup)) }),
+      ...Object.fromEntries(given.map(([name, { text }]) => [name, text])),
+      'data-dir': this.#dataDir,
+    };
+    const tokenFile = join(this.#dataDir, 'auth-token');
+    // A member finds the secret in its data directory without an option.
+    if (this.#secrets.has('cluster-secret'))
+      for (const name of ['cluster-secret', 'cluster-secret-file']) delete stored[name];
+    // Without the file, the member does not start. Otherwise, anybody could write.
+    const lacksToken = origin?.hasToken && !stored['auth-token'] && !stored['auth-token-file'];
+    if (this.#secrets.has('auth-token') || lacksToken) stored['auth-token-file'] = tokenFile;
+    if (stored['auth-token-file']) delete stored['auth-token'];
+    // Later starts can have another working directory.
+    for (const name of ['backup-dir', 'auth-token-file', 'cluster-secret-file'])
+      if (stored[name]) stored[name] = resolve(String(stored[name]));
+    for (const [name, lines] of this.#secrets) writeSecretFile(join(this.#dataDir, name), lines);
+    writeSecretFile(optionsFileIn(this.#dataDir), [JSON.stringify(stored, null, 2)]);
+    return this.#nextSteps(stored, backup);
+  }
+
+  /** The address of this member can be a host name, or that of a NAT. */
+  #ownPeers(): Stored {
+    const peers = this.#given.get('peers')?.text ?? '';
+    // An operator has prepared this file for all members of the new cluster.
+    const isPrepared = this.#config === optionsFileIn(this.#dataDir) && !this.#given.has('join');
+    if (isPrepared && peers.includes(',')) return { peers };
+    const id = this.#given.get('node-id')?.text ?? 'node-1';
+    const address = peerList.safeParse(peers).data?.get(id);
+    const hasMoved = ['host', 'peer-port'].some((name) => this.#given.get(name)?.form === 'flag');
+    return address && !hasMoved ? { peers: `${id}=${address}` } : {};
+  }
+
+  /** The name and the ports of the old member on this machine, or of the first one. */
+  async #placeIn({ origin, meta }: Backup): Promise<Stored> {
+    const all: readonly MemberPlace[] =
+      origin?.members ??
+      meta.membership.voters.map((id) => ({
+        id,
+        peer: meta.membership.joined.find((each) => each.id === id)?.address,
+      }));
+    const chosen = this.#given.get('node-id')?.text;
+    const isOldName = all.some(({ id }) => id === chosen);
+    const candidates = all
+      .filter(({ id }) => !isOldName || id === chosen)
+      .sort((one, other) => Number(other.id === origin?.savedBy) - Number(one.id === origin?.savedBy));
+    const isHere = await Promise.all(candidates.map((each) => isOwnAddress(hostOf(each.peer ?? each.rest))));
+    const place = candidates[isHere.indexOf(true)] ?? candidates[0];
+    if (!place) return {};
+    const id = chosen ?? place.id;
+    const oldHost = hostOf(place.peer ?? place.rest) ?? 'localhost';
+    const host = isHere.includes(true) || isLoopback(oldHost) ? oldHost : (publicAddress() ?? 'localhost');
+    const portFor = (name: string, old: number | undefined, fallback: number) =>
+      Number(this.#given.get(name)?.text ?? old ?? fallback);
+    const restPort = portFor('rest-port', portOf(place.rest), (portOf(place.peer) ?? 8_503) - 3);
+    const grpcPort = portFor('grpc-port', portOf(place.grpc), restPort + 2);
+    const peerPort = portFor('peer-port', portOf(place.peer), restPort + 3);
+    const stored = { 'node-id': id, 'rest-port': restPort, 'grpc-port': grpcPort, 'peer-port': peerPort };
+    if (this.#given.has('host') || this.#given.has('peer-host') || ['127.0.0.1', 'localhost'].includes(host))
+      return stored;
+    const clientHost = origin?.host ?? hostOf(place.rest) ?? host;
+    // A cluster that keeps its client ports on loopback must not get a member that opens them.
+    if (isLoopback(clientHost) && !isLoopback(host)) {
+      return { ...stored, 'peer-host': host, peers: `${id}=${addressOf(host, peerPort)}` };
+    }
+    if (!isEveryInterface(clientHost)) return { ...stored, host };
+    return {
+      ...stored,
+      host: clientHost,
+      'rest-address': `http://${addressOf(host, restPort)}`,
+      'grpc-address': addressOf(host, grpcPort),
+      peers: `${id}=${addressOf(host, peerPort)}`,
+    };
+  }
+
+  #nextSteps(stored: Stored, { origin }: Backup): string {
+    const config = shellWord(optionsFileIn(this.#dataDir));
+    const tokenFile = String(stored['auth-token-file'] ?? '');
+    const notes = [
+      !this.#secrets.has('cluster-secret') &&
+        !stored['cluster-secret'] &&
+        !stored['cluster-secret-file'] &&
+        'warning: without the old cluster secret, old members that return cannot find this cluster, and both could serve clients. If you have it, repeat this command with --cluster-secret-file.',
+      !this.#config &&
+        !origin?.options &&
+        'warning: the backup does not have the options of the old cluster, such as lease times. Without a token, anybody can write. Repeat this command with the --config of the old member, or at least with --auth-token-file.',
+      tokenFile &&
+        !existsSync(tokenFile) &&
+        `warning: the old cluster had a token, and the member does not start without it. Repeat this command with --auth-token-file, or copy the token to ${tokenFile}.`,
+    ];
+    return [
+      `The backup is in ${this.#dataDir}. Now start the member ${stored['node-id'] ?? 'node-1'}, which begins the new cluster and serves clients on port ${stored['rest-port'] ?? 8_500}:\n`,
+      `  chora-manifest serve --config ${config}\n`,
+      'Then run this once for each further member, and run the command that it prints on the machine of that member:\n',
+      `  chora-manifest member invite --config ${config}\n`,
+      'Members that have the same --peers in their own configuration need no invitation: start this one as usual, and all others with empty data directories.',
+      'Do not start members with the data of the old cluster: if a majority of them runs, the old cluster continues. See docs/backup.md.',
+      ...notes.filter(Boolean),
+      '',
+    ].join('\n');
+  }
+}
+
+/** @param address a URL, or HOST:PORT */
+function hostOf(address: string | undefined): string | undefined {
+  return /^(?:\w+:\/\/)?(?:\[(.+)\]|([^:/]+))/
+    .exec(address ?? '')
+    ?.slice(1)
+    .find(Boolean);
+}
+
+function portOf(address: string | undefined): number | undefined {
+  return Number(/:(\d+)\/?$/.exec(address ?? '')?.[1]) || undefined;
+}
+
+async function isOwnAddress(host: string | undefined): Promise<boolean> {
+  return host !== undefined && (await tryToListen(0, host)) === null;
+}

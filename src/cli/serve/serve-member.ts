@@ -1,0 +1,245 @@
+import type { Logger } from 'pino';
+import { connectionLimit } from '../../api/connection-limit.ts';
+import { createGrpcServer } from '../../api/grpc/server.ts';
+import { PrometheusMetrics } from '../../api/metrics.ts';
+import { createRestGateway } from '../../api/rest/gateway.ts';
+import { oneAddressOf } from '../../api/rest/one-address.ts';
+import { isLoopback } from '../../base/loopback.ts';
+import { processBacklog } from '../../base/runtime/backlog.ts';
+import { processBudget } from '../../base/runtime/memory-budget.ts';
+import { heapLimitBytes } from '../../base/runtime/process-heap.ts';
+import { processMemoryBytes, systemClock, systemRandom } from '../../base/runtime/system-environment.ts';
+import { addressOf, hostNamesOf, isEveryInterface } from '../../config/addresses.ts';
+import type { MemberOptions } from '../../config/options.ts';
+import { EventArchive } from '../../history/archive/event-archive.ts';
+import { migrate } from '../../migration/migrate.ts';
+import { BackupSchedule } from '../../node/backup/backup-schedule.ts';
+import { restoreFileIn } from '../../node/backup/restore-file.ts';
+import type { MemberSettings } from '../../node/context/settings.ts';
+import { digestsOf } from '../../node/context/shared-options.ts';
+import { Member } from '../../node/member.ts';
+import { SelfRegistration } from '../../node/self-registration.ts';
+import { MemberAddresses } from '../../node/service/member-addresses.ts';
+import { BackgroundValue } from '../../storage/background-value.ts';
+import { DurableStorage } from '../../storage/durable-storage.ts';
+import { DiskFiles } from '../../storage/files.ts';
+import { freeBytesIn } from '../../storage/free-space.ts';
+import { memoryStorage } from '../../storage/memory-files.ts';
+import { GrpcTransport } from '../../transport/grpc/grpc-transport.ts';
+import { version } from '../terminal/version.ts';
+import { commonOptionsOf, Inviter, reachableAddress } from './inviter.ts';
+import { operationsOf } from './member-operations.ts';
+import { writeSecretFile } from './secret-file.ts';
+
+/** Writes under way through one member. */
+const maxPendingWrites = 10_000;
+
+/** Members try to connect to a missing one several times a second, and for a second each time if its machine was off. */
+const listenBeforeFoundingMs = 3_000;
+
+/** How long a member that stops waits to leave the list. */
+const leaveMs = 1_000;
+
+export interface RunningMember {
+  readonly member: Member;
+  /** Leaves the list, hands leadership over, ends what is under way. */
+  stop(): Promise<void>;
+  /** Resolves when the member cannot go on. */
+  readonly failed: Promise<Error>;
+}
+
+/** Puts one member together and starts it: store, transport, member, APIs. @throws if any of them cannot start */
+export async function serveMember(
+  options: MemberOptions,
+  logger: Logger,
+  needsDataDir = false,
+): Promise<RunningMember> {
+  const metrics = new PrometheusMetrics();
+  const historyDeleted = (reason: string) =>
+    logger.warn(
+      { reason },
+      'the stored history cannot be opened and begins anew: earlier changes are deleted, and copied from members that have them',
+    );
+  const files = options.storage === 'disk' ? new DiskFiles(options.dataDir, historyDeleted) : null;
+  const freeSpace = files && new BackgroundValue(() => freeBytesIn(options.dataDir));
+  const storage = files ? new DurableStorage(files) : memoryStorage();
+  const missingFiles = files && new BackgroundValue(() => files.missing());
+  const transport = new GrpcTransport({
+    listenAddress: addressOf(options.peerHost, options.peerPort),
+    peers: options.peers,
+    secrets: options.clusterSecrets,
+  });
+  const settings = { ...settingsOf(options), needsDataDir };
+  if (files) await migrate(options.dataDir, settings, logger);
+  let backups: BackupSchedule | null = null;
+  const member = await Member.start(settings, {
+    backlog: processBacklog,
+    clock: systemClock,
+    random: systemRandom,
+    storage,
+    archive: files
+      ? new EventArchive(
+          () => files.database,
+          logger,
+          { maxAgeMs: options.historyDays * 24 * 3_600_000, maxBytes: options.historyMaxBytes },
+          () => files.discardDatabase(),
+        )
+      : undefined,
+    transport,
+    logger,
+    metrics,
+    memoryBytes: processMemoryBytes,
+    freeDiskBytes: () => freeSpace?.value ?? null,
+    missingFiles: () => missingFiles?.value ?? [],
+    areBackupsFailing: () => backups?.cannotSave ?? false,
+  });
+  try {
+    if (files) writeSecretFile(restoreFileIn(options.dataDir), [JSON.stringify(settings.forRestore)]);
+  } catch (error) {
+    logger.warn({ err: error }, 'cannot store the options that "recover" needs: give it --config');
+  }
+  metrics.watchServices(member.cluster);
+  if (options.backupDir !== '') backups = new BackupSchedule(member, options, systemClock, logger);
+  metrics.watchMember(() => ({
+    ...gaugesOf(member),
+    disk_free_bytes: freeSpace?.value ?? Number.NaN,
+    backup_age_seconds: backups?.ageSeconds ?? Number.NaN,
+    backup_interval_seconds: backups ? options.backupEverySeconds : Number.NaN,
+  }));
+
+  const { nodeId, restAddress, grpcAddress } = options;
+  const description = {
+    nodeId,
+    version,
+    restAddress,
+    grpcAddress,
+    heartbeatIntervalMs: options.heartbeatIntervalSeconds * 1_000,
+  };
+  let self: SelfRegistration | null = null;
+  const setListed = async (isListed: boolean) => {
+    const before = self;
+    self = isListed ? (before ?? new SelfRegistration(member.registry, description, systemClock, logger)) : null;
+    if (!isListed) await before?.stop(leaveMs);
+    else if (!before) self?.start();
+  };
+  let { clusterSecrets } = options;
+  const inviter = new Inviter(member, transport, options, logger, (changed) => {
+    clusterSecrets = changed.clusterSecrets;
+    settings.optionDigests = settingsOf(changed).optionDigests;
+  });
+
+  const addresses = new MemberAddresses(member.cluster, member.registry, () => systemClock.monotonicMs());
+  const apis = {
+    registry: member.registry,
+    cluster: member.cluster,
+    authToken: options.authTokens,
+    heartbeatRejected: (client: string) => member.rejectedHeartbeats.add(client),
+    passTokenOn: false,
+    allowedHosts: hostNamesOf(options),
+    memberAddresses: () => addresses.list(),
+    operations: operationsOf({
+      options,
+      listensOnOneAddress: !isEveryInterface(options.host),
+      member,
+      inviter,
+      clusterSecrets: () => clusterSecrets,
+      setListed,
+    }),
+    logger,
+    metrics,
+    limits: { connections: connectionLimit() },
+  };
+  const rest = createRestGateway(apis);
+  const grpc = createGrpcServer(apis);
+  try {
+    await rest.listen({ host: await oneAddressOf(options.host), port: options.restPort });
+    await grpc.listen({ host: options.host, port: options.grpcPort });
+  } catch (error) {
+    await Promise.allSettled([rest.close(), grpc.close(0)]);
+    await member.stop();
+    throw error;
+  }
+  await setListed(true);
+  backups?.start();
+  return {
+    member,
+    failed: member.failed,
+    async stop() {
+      member.stopLeaseClock();
+      // It can be waiting for a leader, until the member stops.
+      const backupEnded = backups?.stop();
+      await setListed(false);
+      await Promise.all([rest.close(), grpc.close()]);
+      await member.stop();
+      await backupEnded;
+    },
+  };
+}
+
+/** Not without a secret. Members that only this machine reaches are for development, and start at once. */
+function canHaveBeenJoined({ clusterSecrets, peerHost }: MemberOptions): boolean {
+  return clusterSecrets !== null && !isLoopback(peerHost);
+}
+
+export function settingsOf(options: MemberOptions): MemberSettings {
+  const peerAddress = reachableAddress(options);
+  return {
+    ...options,
+    // The log gets these addresses. The default for a single member can be loopback.
+    peers: new Map([...options.peers, [options.nodeId, peerAddress]]),
+    initialVoters: [...options.peers.keys()].sort(),
+    peerAddress,
+    listenMs: canHaveBeenJoined(options) ? listenBeforeFoundingMs : 0,
+    ttlPolicy: {
+      heartbeatIntervalSeconds: options.heartbeatIntervalSeconds,
+      unhealthyAfterSeconds: options.unhealthyAfterSeconds,
+      removeAfterSeconds: options.removeAfterSeconds,
+      minimumSeconds: options.ttlMinSeconds,
+      maximumSeconds: options.ttlMaxSeconds,
+    },
+    replaceAfterMs: options.replaceAfterSeconds * 1_000,
+    maxPendingWrites,
+    heapLimitBytes,
+    snapshotEveryBytes: Math.min(options.snapshotEveryBytes, processBudget.log),
+    version,
+    forRestore: { host: options.host, options: commonOptionsOf(options), hasToken: options.authTokens !== null },
+    optionDigests: digestsOf({
+      'auth-token': options.authTokens?.toSorted(),
+      'heartbeat-interval': options.heartbeatIntervalSeconds,
+      'unhealthy-after': options.unhealthyAfterSeconds,
+      'remove-after': options.removeAfterSeconds,
+      'ttl-min': options.ttlMinSeconds,
+      'ttl-max': options.ttlMaxSeconds,
+      'validate-dependencies': options.validateDependencies,
+      'max-instances': options.maxInstances,
+      'max-state-bytes': options.maxStateBytes,
+      // Not sorted: a member that still uses the old secret for its certificate is cut off when the others remove it.
+      'cluster-secret': options.clusterSecrets,
+    }),
+  };
+}
+
+function gaugesOf(member: Member): Record<string, number> {
+  const raft = member.status();
+  const { speed, slowSinceMs, heldSinceMs } = member.cluster.leaseClock;
+  return {
+    raft_term: raft.term,
+    raft_commit_index: raft.commitIndex,
+    raft_applied_index: raft.appliedIndex,
+    raft_last_index: raft.lastIndex,
+    raft_snapshot_index: raft.snapshotIndex,
+    raft_is_leader: raft.role === 'leader' ? 1 : 0,
+    raft_has_leader: raft.leaderId === null ? 0 : 1,
+    feature_level: member.featureLevel,
+    needs_attention: member.needsAttention ? 1 : 0,
+    lease_clock_speed: speed,
+    lease_clock_slow_since_seconds: slowSinceMs / 1_000,
+    expiry_held_since_seconds: heldSinceMs / 1_000,
+    watchers: member.watchers,
+    clock_offset_seconds: member.cluster.clockOffsetMs / 1_000,
+    registered_instances: member.quotas.used.instances,
+    registered_bytes: member.quotas.used.bytes,
+    max_instances: member.quotas.limit.instances,
+    max_state_bytes: member.quotas.limit.bytes,
+  };
+}

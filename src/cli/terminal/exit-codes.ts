@@ -1,0 +1,104 @@
+import { isLoopback } from '../../base/loopback.ts';
+import { printable } from '../../base/text/printable.ts';
+import { isForeign, noMemberResponded } from '../../client/calls/call-errors.ts';
+import type { RegistryError } from '../../model/errors.ts';
+
+/** Scripts use these to see why a command failed. */
+export const exitCodes = {
+  ok: 0,
+  failure: 1,
+  usage: 2,
+  notFound: 3,
+  unavailable: 4,
+  unauthorized: 5,
+  timedOut: 6,
+} as const;
+
+export type ExitCode = (typeof exitCodes)[keyof typeof exitCodes];
+
+export const exitCodesHelp = `
+Exit codes:
+  0 success   1 error   2 invalid options or input   3 not found
+  4 registry unavailable, no leader, or quota reached
+  5 missing or wrong token, or request not allowed   6 timed out (wait)`;
+
+/** Ends the command with a message and an exit code. */
+export class CommandError extends Error {
+  override readonly name = 'CommandError';
+  readonly exitCode: ExitCode;
+  /** How to fix it. */
+  readonly hint: string | null;
+
+  constructor(message: string, exitCode: ExitCode = exitCodes.failure, hint: string | null = null) {
+    super(message);
+    this.exitCode = exitCode;
+    this.hint = hint;
+  }
+}
+
+/** Ends the command with the exit code of a child process, without a message. */
+export class CommandEnded extends Error {
+  override readonly name = 'CommandEnded';
+  readonly exitCode: number;
+
+  constructor(exitCode: number) {
+    super(`the child process ended with exit code ${exitCode}`);
+    this.exitCode = exitCode;
+  }
+}
+
+const { failure, usage, notFound, unavailable, unauthorized } = exitCodes;
+
+const notRegistry = 'set --url to the REST address of a member, such as http://localhost:8500';
+const setToken = 'set the token with MANIFEST_AUTH_TOKEN or --token-file';
+const passProxy = 'give the token that the proxy expects with --token-file, or set --url to a member itself';
+
+type Outcome = readonly [exitCode: ExitCode, hint?: string];
+
+/** Exit code and hint for each error of the client. @param at the option `--url` as it was given, for the next command */
+const outcomes = (at: string): Readonly<Record<RegistryError['code'], Outcome>> => ({
+  validation_error: [usage],
+  invalid_parameter: [usage],
+  invalid_version: [usage],
+  payload_too_large: [usage],
+  dependency_not_found: [usage, 'register the missing services first'],
+  dependencies_not_ready: [notFound],
+  unauthorized: [unauthorized, setToken],
+  forbidden: [unauthorized],
+  service_not_found: [notFound],
+  service_gone: [notFound],
+  not_found: [failure, notRegistry],
+  method_not_allowed: [failure, notRegistry],
+  unsupported_media_type: [failure, notRegistry],
+  lease_mismatch: [failure],
+  internal_error: [failure],
+  client_closed: [failure],
+  rate_limit_exceeded: [unavailable],
+  service_unavailable: [unavailable, `run "chora-manifest status${at}" to see the members`],
+  outcome_unknown: [unavailable, `run "chora-manifest list${at}" to see whether the change was made`],
+});
+
+/** An error of the registry as the command line reports it. @param isGiven whether `url` is from the command line */
+export function commandErrorOf(error: RegistryError, url: string, isGiven: boolean): CommandError {
+  const { code, message, details } = error;
+  // A registration that is repeated without its generated id is a second instance.
+  const id = code === 'outcome_unknown' && details?.instance_id ? ` The id is ${details.instance_id}.` : '';
+  const [exitCode, usual = null] = outcomes(isGiven ? ` --url ${url}` : '')[code];
+  // A member with --host does not listen at the default address, so "status" would fail in the same way.
+  const isUnreached = !isGiven && message.startsWith(`${url} cannot be reached`);
+  const known = exitCode === unauthorized && isForeign(error) ? passProxy : usual;
+  const hint = isUnreached ? 'set --url to the REST address of a member that runs: its --host and --rest-port' : known;
+  return new CommandError(
+    // The name of a field is the user's text, in which a line break must not begin another message.
+    `${error.field === undefined ? message : printable(message)}${id} [${code}]`,
+    exitCode,
+    // A member that has no leader runs: a second registry does not help.
+    message.startsWith(noMemberResponded) ? hint + orStart(url) : hint,
+  );
+}
+
+/** The end of a hint. If the members are on other machines, a new registry on this one does not help. */
+export function orStart(url: string): string {
+  const isHere = (address: string) => URL.canParse(address) && isLoopback(new URL(address).hostname);
+  return url.split(',').every(isHere) ? ', or run "chora-manifest dev" to start a registry on this machine' : '';
+}

@@ -1,0 +1,134 @@
+import type { DependencyGraph, ServiceHealth } from '../../model/dependencies.ts';
+import { paint, printable } from './output.ts';
+import { colourOfStatus } from './records.ts';
+
+type Direction = 'dependencies' | 'dependents';
+
+/** One service with all its direct and indirect dependencies, or dependents. */
+export function partOf(graph: DependencyGraph, name: string, direction: Direction): DependencyGraph {
+  const next = neighbours(graph, direction);
+  const inside = new Set([name]);
+  for (const each of inside) for (const to of next.get(each) ?? []) inside.add(to);
+  const within = (names: readonly string[]) => names.filter((each) => inside.has(each));
+  return {
+    services: graph.services.filter((service) => inside.has(service.name)),
+    edges: graph.edges.filter(({ from, to }) => inside.has(from) && inside.has(to)),
+    missing: graph.missing
+      .filter((missing) => inside.has(missing.name))
+      .map((missing) => ({ name: missing.name, required_by: within(missing.required_by) })),
+    cycles: graph.cycles.filter((cycle) => cycle.every((each) => inside.has(each))),
+    startup_order: graph.startup_order.map(within).filter((level) => level.length > 0),
+  };
+}
+
+/**
+ * A tree for a terminal. Each subtree is shown once; further occurrences refer to it.
+ * @param root the service at the top; `null` for all services without dependents
+ */
+export function renderTree(graph: DependencyGraph, root: string | null, direction: Direction, colour: boolean): string {
+  const next = neighbours(graph, direction);
+  const status = statusOf(graph);
+  const shown = new Set<string>();
+  const lines: string[] = [];
+  const label = (name: string, more: string) => {
+    const health = status(name);
+    return `${printable(name)} ${paint(printable(health), colourOfStatus(health), colour)}${paint(more, 'dim', colour)}`;
+  };
+  // Without recursion, because a long chain of dependencies would overflow the stack.
+  const show = (start: string) => {
+    const open = [{ name: start, lead: '', indent: '', above: [] as readonly string[] }];
+    for (let step = open.pop(); step; step = open.pop()) {
+      const { name, lead, indent, above } = step;
+      const children = next.get(name) ?? [];
+      const isCycle = above.includes(name);
+      const isKnown = !isCycle && shown.has(name) && children.length > 0;
+      lines.push(`${lead}${label(name, isCycle ? ' (a cycle)' : isKnown ? ' (see above)' : '')}`);
+      if (isCycle || isKnown) continue;
+      shown.add(name);
+      const below = children.map((child, i) => {
+        const isLast = i === children.length - 1;
+        return {
+          name: child,
+          lead: `${indent}${isLast ? '└── ' : '├── '}`,
+          indent: `${indent}${isLast ? '    ' : '│   '}`,
+          above: [...above, name],
+        };
+      });
+      open.push(...below.reverse());
+    }
+  };
+  if (root !== null) show(root);
+  else {
+    const names = graph.services.map(({ name }) => name);
+    const pointedTo = new Set([...next.values()].flat());
+    for (const name of names) if (!pointedTo.has(name)) show(name);
+    // The others are part of a cycle, or only a cycle depends on them.
+    for (const name of names) if (!shown.has(name)) show(name);
+  }
+  return `${[...lines, ...problems(graph, colour)].join('\n')}\n`;
+}
+
+function problems(graph: DependencyGraph, colour: boolean): string[] {
+  const lines = [
+    // Nothing in the graph requires a missing service that is its root.
+    ...graph.missing
+      .filter(({ required_by }) => required_by.length > 0)
+      .map(({ name, required_by }) => `missing: ${name}, required by ${required_by.join(', ')}`),
+    ...graph.cycles.map((cycle) => `cycle: ${[...cycle, cycle[0]].join(' → ')}`),
+  ].map((line) => paint(printable(line), 'red', colour));
+  return lines.length === 0 ? [] : ['', ...lines];
+}
+
+/** For Graphviz. */
+export function renderDot(graph: DependencyGraph): string {
+  const quoted = (text: string) => JSON.stringify(text);
+  const nodes = nodesOf(graph).map(
+    ([name, health]) =>
+      `  ${quoted(name)} [label=${quoted(`${name}\n${health}`)}, color=${dotColours[health] ?? 'gray'}];`,
+  );
+  const edges = graph.edges.map(({ from, to }) => `  ${quoted(from)} -> ${quoted(to)};`);
+  return `${['digraph services {', '  rankdir=LR;', '  node [shape=box];', ...nodes, ...edges, '}'].join('\n')}\n`;
+}
+
+const dotColours: Readonly<Record<ServiceHealth, string>> = {
+  up: 'green',
+  unhealthy: 'red',
+  unknown: 'orange',
+  missing: 'red, style=dashed',
+};
+
+/** For diagrams in Markdown. Nodes have numbers as ids, because names such as `end` are keywords in Mermaid. */
+export function renderMermaid(graph: DependencyGraph): string {
+  const nodes = nodesOf(graph);
+  const ids = new Map(nodes.map(([name], i) => [name, `s${i}`]));
+  const boxes = nodes.map(([name, health]) => `  ${ids.get(name)}["${name}<br/>${health}"]:::${health}`);
+  const arrows = graph.edges.map(({ from, to }) => `  ${ids.get(from)} --> ${ids.get(to)}`);
+  const classes = [
+    'classDef up stroke:#2da44e',
+    'classDef unhealthy stroke:#cf222e',
+    'classDef unknown stroke:#bf8700',
+    'classDef missing stroke:#cf222e,stroke-dasharray:4',
+  ].map((line) => `  ${line}`);
+  return `${['graph LR', ...boxes, ...arrows, ...classes].join('\n')}\n`;
+}
+
+function nodesOf(graph: DependencyGraph): readonly (readonly [string, ServiceHealth])[] {
+  return [
+    ...graph.services.map(({ name, status }) => [name, status] as const),
+    ...graph.missing.map(({ name }) => [name, 'missing'] as const),
+  ];
+}
+
+function statusOf({ services }: DependencyGraph): (name: string) => ServiceHealth {
+  const known = new Map(services.map(({ name, status }) => [name, status]));
+  return (name) => known.get(name) ?? 'missing';
+}
+
+function neighbours({ edges }: DependencyGraph, direction: Direction): Map<string, string[]> {
+  const next = new Map<string, string[]>();
+  for (const { from, to } of edges) {
+    const [here, there] = direction === 'dependencies' ? [from, to] : [to, from];
+    next.set(here, [...(next.get(here) ?? []), there]);
+  }
+  return next;
+}

@@ -1,0 +1,88 @@
+import { Option } from 'commander';
+import { printable } from '../../base/text/printable.ts';
+
+export { printable };
+
+export type OutputFormat = 'table' | 'wide' | 'json' | 'yaml' | 'name' | 'tree' | 'dot' | 'mermaid' | 'lines';
+
+export type Colour = 'green' | 'yellow' | 'red' | 'bold' | 'dim';
+
+/** Select Graphic Rendition, on and off again (ECMA-48, section 8.3.117). */
+const renditions: Readonly<Record<Colour, readonly [number, number]>> = {
+  green: [32, 39],
+  yellow: [33, 39],
+  red: [31, 39],
+  bold: [1, 22],
+  dim: [2, 22],
+};
+
+/** @param formats the first one is the default */
+export function outputOption(formats: readonly OutputFormat[]): Option {
+  return new Option('-o, --output <FORMAT>', 'output format').choices(formats).default(formats[0]);
+}
+
+export interface Column<T> {
+  readonly title: string;
+  readonly value: (row: T) => string;
+  readonly colour?: (row: T) => Colour | null;
+}
+
+/** A line of titles and a line for each row. Columns are as wide as their widest value. */
+export function renderTable<T>(columns: readonly Column<T>[], rows: readonly T[], colour = false): string {
+  const table = columns.map((column, position) => {
+    const values = rows.map((row) => printable(column.value(row)));
+    const isLast = position === columns.length - 1;
+    const width = isLast ? 0 : [column.title, ...values].reduce((most, value) => Math.max(most, [...value].length), 0);
+    return { ...column, values, width };
+  });
+  const heading = table.map(({ title, width }) => paint(pad(title, width), 'bold', colour));
+  const body = rows.map((row, i) =>
+    table.map(({ values, width, colour: colourOf }) =>
+      paint(pad(values[i] ?? '', width), colourOf?.(row) ?? null, colour),
+    ),
+  );
+  return [heading, ...body].map((line) => line.join('  ').trimEnd()).join('\n');
+}
+
+export function paint(text: string, colour: Colour | null, enabled: boolean): string {
+  if (colour === null || !enabled) return text;
+  const [on, off] = renditions[colour];
+  return `\u001b[${on}m${text}\u001b[${off}m`;
+}
+
+/** As `JSON.stringify`, with all control characters escaped. */
+export function toJson(value: unknown, indent?: number): string {
+  return escaped(JSON.stringify(value, null, indent));
+}
+
+/** What `JSON.stringify` and `yaml` do not escape. */
+const unescaped = /[\u{7F}-\u{9F}\p{Bidi_Control}]/gu;
+
+/** @param text in which these characters occur only inside double quotes */
+function escaped(text: string): string {
+  return text.replace(unescaped, (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`);
+}
+
+/** @returns `null` for a format other than JSON and YAML */
+export async function renderData(value: unknown, format: OutputFormat): Promise<string | null> {
+  if (format === 'json') return `${toJson(value, 2)}\n`;
+  if (format !== 'yaml') return null;
+  const { stringify } = await import('yaml');
+  // Without anchors, which not every YAML parser supports. Many read YAML 1.1, where an unquoted `no` is false.
+  const options = { aliasDuplicateObjects: false, lineWidth: 0, compat: 'yaml-1.1' };
+  const text = stringify(value, options);
+  if (text.search(unescaped) < 0) return text;
+  return escaped(stringify(value, { ...options, defaultStringType: 'QUOTE_DOUBLE' }));
+}
+
+/** `2h03m`, `4m10s`, `7s`. */
+export function renderDuration(seconds: number): string {
+  const whole = Math.floor(seconds);
+  const [hours, minutes, rest] = [Math.floor(whole / 3600), Math.floor((whole % 3600) / 60), whole % 60];
+  if (hours > 0) return `${hours}h${String(minutes).padStart(2, '0')}m`;
+  return minutes > 0 ? `${minutes}m${String(rest).padStart(2, '0')}s` : `${rest}s`;
+}
+
+function pad(text: string, width: number): string {
+  return text + ' '.repeat(Math.max(0, width - [...text].length));
+}

@@ -1,0 +1,69 @@
+import { defaultWeight } from '../../model/maintenance.ts';
+import type { InstanceRecord } from '../../model/records.ts';
+import { type Colour, type Column, type OutputFormat, printable, renderData, renderTable } from './output.ts';
+
+/** The first one is the default. */
+export const recordFormats: readonly OutputFormat[] = ['table', 'wide', 'json', 'yaml', 'name'];
+
+const statusColours = new Map<string, Colour>([
+  ['up', 'green'],
+  ['unhealthy', 'red'],
+  ['unknown', 'yellow'],
+  ['missing', 'red'],
+  ['down', 'dim'],
+]);
+
+/** @returns `null` for a status that this version does not know */
+export function colourOfStatus(status: string): Colour | null {
+  return statusColours.get(status) ?? null;
+}
+
+const columns: readonly Column<InstanceRecord>[] = [
+  { title: 'NAME', value: ({ name }) => name },
+  { title: 'ID', value: ({ id }) => id },
+  {
+    title: 'STATUS',
+    value: ({ status, draining }) => (draining ? `${status},draining` : status),
+    colour: ({ status, draining }) => (draining && status === 'up' ? 'yellow' : colourOfStatus(status)),
+  },
+  { title: 'VERSION', value: ({ version }) => version },
+  { title: 'INTERFACES', value: ({ interfaces }) => interfacesIn(interfaces) },
+  { title: 'TAGS', value: ({ metadata }) => listed(metadata?.tags) },
+];
+
+const wideColumns: readonly Column<InstanceRecord>[] = [
+  ...columns,
+  { title: 'ENVIRONMENT', value: ({ metadata }) => metadata?.environment ?? '' },
+  { title: 'REGION', value: ({ metadata }) => metadata?.region ?? '' },
+  { title: 'OWNER', value: ({ metadata }) => metadata?.owner ?? '' },
+  { title: 'DEPENDENCIES', value: ({ metadata }) => listed(metadata?.dependencies) },
+  { title: 'REGISTERED', value: ({ registered_at }) => registered_at },
+  { title: 'HEARTBEAT', value: ({ last_heartbeat }) => last_heartbeat },
+  { title: 'LEASE', value: ({ lease_id }) => String(lease_id) },
+  { title: 'WEIGHT', value: ({ weight = defaultWeight }) => String(weight) },
+  { title: 'REVISION', value: ({ revision }) => String(revision) },
+];
+
+export function interfacesIn(interfaces: InstanceRecord['interfaces']): string {
+  return Object.entries(interfaces)
+    .map(([type, address]) => `${type}=${address}`)
+    .join(' ');
+}
+
+function listed(names: readonly string[] | undefined): string {
+  return (names ?? []).join(',');
+}
+
+/** @param data what JSON and YAML contain: the records, or a single one */
+export async function renderRecords(
+  records: readonly InstanceRecord[],
+  format: OutputFormat,
+  colour: boolean,
+  data: unknown = records,
+): Promise<string> {
+  const rendered = await renderData(data, format);
+  if (rendered !== null) return rendered;
+  if (records.length === 0) return '';
+  if (format === 'name') return records.map(({ name, id }) => `${printable(`${name}/${id}`)}\n`).join('');
+  return `${renderTable(format === 'wide' ? wideColumns : columns, records, colour)}\n`;
+}

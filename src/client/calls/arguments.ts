@@ -1,0 +1,133 @@
+import { RegistryError } from '../../model/errors.ts';
+import type { HeartbeatTarget } from '../../model/records.ts';
+import type { InstanceFilter } from '../../model/service.ts';
+import type { Environment } from './environment.ts';
+import { jsonCopy } from './json-copy.ts';
+
+const examples = {
+  registration: '{ name: "billing", version: "1.0.0", interfaces: { REST: "http://10.0.0.7:9000" } }',
+  instance: '{ name: "billing", id: "billing-1" }',
+} as const;
+
+/** @throws RegistryError if a program passes the name alone, as it does in Python */
+export function checkObject(parameter: keyof typeof examples, value: unknown): void {
+  if (typeof value !== 'string') return;
+  const message = `The ${parameter} must be an object such as ${examples[parameter]}.`;
+  throw new RegistryError('validation_error', message, { value });
+}
+
+/** @throws RegistryError if a program passes the settings as its first argument */
+export function checkAddresses(addresses: readonly unknown[]): void {
+  if (!addresses.some((address) => Object.prototype.toString.call(address) === '[object Object]')) return;
+  const message =
+    'The first argument must be the address of a member, or a list of addresses. Settings are the second one.';
+  throw new RegistryError('invalid_parameter', message, { field: 'members' });
+}
+
+/** Names that these options have in Python and on the command line. */
+const optionMeant = [
+  ['timeout', 'timeoutMs'],
+  ['token', 'authToken'],
+  ['auth_token', 'authToken'],
+  ['keep_trying', 'keepTrying'],
+] as const;
+
+/** JavaScript would ignore such an option, and use the default. @throws RegistryError `invalid_parameter` */
+export function checkOptionNames(options: object): void {
+  // The error omits the value, which can be a token.
+  if (typeof options !== 'object') {
+    throw new RegistryError('invalid_parameter', 'The options must be an object such as { timeoutMs: 5000 }.');
+  }
+  for (const [field, meant] of optionMeant) {
+    if (!Object.hasOwn(options, field)) continue;
+    throw new RegistryError('invalid_parameter', `"${field}" is not an option. Use "${meant}".`, { field });
+  }
+  // A write without its lease would also change the instance of another process.
+  const field = ['lease_id', 'leaseId'].find((each) => Object.hasOwn(options, each));
+  if (field === undefined) return;
+  const message = `"${field}" is not an option. Put "lease_id" beside "name" and "id" in the first argument.`;
+  throw new RegistryError('invalid_parameter', message, { field });
+}
+
+/** In Python, these parts of a registration are keyword arguments. @throws RegistryError `invalid_parameter` */
+export function checkRegistrationOptions(options: object = {}): void {
+  checkOptionNames(options);
+  const field = ['id', 'instance_id', 'metadata', 'ttl'].find((each) => Object.hasOwn(options, each));
+  if (field === undefined) return;
+  const message = `"${field}" is not an option. Put "${field === 'instance_id' ? 'id' : field}" in the registration.`;
+  throw new RegistryError('invalid_parameter', message, { field });
+}
+
+/** @throws RegistryError `invalid_parameter` for anything but a number from `least` on */
+export function atLeast(least: number, field: string, value: number): number {
+  if (typeof value === 'number' && value >= least) return value;
+  throw new RegistryError('invalid_parameter', `${field} must be a number, ${least} or more.`, { field, value });
+}
+
+/** In a URL, `undefined` would become the name of a service. @throws RegistryError */
+export function checkText(field: string, value: unknown): void {
+  if (typeof value === 'string') return;
+  throw new RegistryError('validation_error', `${field} must be a string.`, { field, value });
+}
+
+/** Protobuf would omit `null` and 0, and the write would ignore who has the instance. @throws RegistryError */
+export function checkLeaseId(input: unknown): void {
+  const { lease_id: value } = Object(input) as Readonly<Record<string, unknown>>;
+  if (value === undefined || (Number.isSafeInteger(value) && Number(value) > 0)) return;
+  const message = 'lease_id must be the lease_id from the response to the registration.';
+  throw new RegistryError('validation_error', message, { field: 'lease_id', value });
+}
+
+/** @throws RegistryError if the name or the id of the instance is no string, or as `checkLeaseId` */
+export function checkInstance(target: unknown): void {
+  const { name, id } = Object(target) as Readonly<Record<string, unknown>>;
+  checkText('name', name);
+  checkText('id', id);
+  checkLeaseId(target);
+}
+
+/**
+ * Only what names an instance. Programs also pass the result of `register`, a record or a `KeptRegistration`.
+ * @throws RegistryError as `checkObject` and `checkInstance`
+ */
+export function targetIn(instance: HeartbeatTarget): HeartbeatTarget {
+  checkObject('instance', instance);
+  checkInstance(instance);
+  const { name, id, leaseId, lease_id = leaseId }: HeartbeatTarget & { readonly leaseId?: number } = instance;
+  return { name, id, lease_id };
+}
+
+/** Queries are read later, and again for each page or member. The caller may have changed its object by then. */
+export function queryCopy<Query extends object>(query: Query): Query {
+  const copyOf = (value: unknown) => {
+    if (Array.isArray(value)) return [...value];
+    // Values of a wrong type stay as they are, for the error.
+    return typeof value !== 'object' || value === null || Symbol.iterator in value ? value : { ...value };
+  };
+  return Object.fromEntries(Object.entries(query ?? {}).map(([field, value]) => [field, copyOf(value)])) as Query;
+}
+
+/** An empty list of services matches nothing. The protocols cannot express it: without a name, they select all services. */
+export function selectsNothing({ services }: InstanceFilter): boolean {
+  return services?.length === 0;
+}
+
+/** A copy with an id. One that exists before the request is sent makes it safe to repeat. @throws as `jsonCopy` */
+export function withId<T>(input: T, { random }: Environment): T & { readonly id: string } {
+  const given = jsonCopy(input) as T & { readonly id: string };
+  if (typeof given !== 'object' || given === null) return given;
+  const { name, id } = given as { readonly name?: unknown; readonly id?: unknown };
+  if (id !== undefined || typeof name !== 'string') return given;
+  return { ...given, id: `${name}-${randomDigits(random)}` };
+}
+
+/** For the attempts at one write. */
+export function newIdempotencyKey({ random }: Environment): string {
+  return randomDigits(random) + randomDigits(random);
+}
+
+function randomDigits(random: () => number): string {
+  return Math.floor(random() * 2 ** 32)
+    .toString(16)
+    .padStart(8, '0');
+}

@@ -1,0 +1,258 @@
+import { RegistryError } from '../../model/errors.ts';
+import type { CallOptions } from '../../model/service.ts';
+import { atLeast, checkOptionNames } from './arguments.ts';
+import { asRegistryError, busyError, closedError, isForeign, isWorthAnother, verdict } from './call-errors.ts';
+import { allowManyListeners, Ending, onAbort } from './ending.ts';
+import { type Environment, sleep, systemEnvironment } from './environment.ts';
+import type { Member, Transport } from './member.ts';
+import { type KnownMember, Members } from './members.ts';
+import { RequestLimit } from './request-limit.ts';
+import { RetryBudget } from './retry-budget.ts';
+import { bearerToken, type TokenSource } from './token.ts';
+
+const defaultTimeoutMs = 10_000;
+
+/** How often a call tries all members again before it fails. */
+const defaultRetries = 3;
+
+/** Sending thousands of requests at once takes longer than an attempt may take: all would fail, and be repeated at once. */
+const defaultMaxRequests = 100;
+
+const defaultDiscoverEveryMs = 60_000;
+
+/**
+ * A member that does not respond gets at most this share of the time that is left. The rest is for another member, or for
+ * another connection: a load balancer may have dropped an idle one without closing it.
+ */
+const attemptShare = 0.5;
+export const leastAttemptMs = 250;
+
+export interface CallSettings {
+  /** Bearer token for writes. A function is called for each request, so the token can change. Reads go on without it. */
+  readonly authToken?: TokenSource;
+  /** Milliseconds for a whole call with all its attempts; 10 s by default. */
+  readonly timeoutMs?: number | undefined;
+  /** How often a call tries all members again before it fails; 3 by default. */
+  readonly retries?: number | undefined;
+  /** How many requests are sent at the same time; 100 by default. The others wait, within the time of their call. */
+  readonly maxRequests?: number | undefined;
+  /** Find the other members through those that are given; true by default. */
+  readonly discover?: boolean | undefined;
+  /** Milliseconds between two looks for other members; a minute by default. @internal */
+  readonly discoverEveryMs?: number | undefined;
+  readonly environment?: Environment | undefined;
+}
+
+/** What may be done when an attempt fails. */
+export interface Rules<Result> {
+  readonly isWrite: boolean;
+  /** Does not wait for other requests of this client, and does not delay them. */
+  readonly isUnlimited?: boolean;
+  /** Milliseconds for which the member may delay its response, in addition to all time limits. */
+  readonly waitMs?: number;
+  /** Reads an error as success if an earlier attempt may have succeeded unseen. */
+  doneAlready?(error: RegistryError): Result | null;
+}
+
+export const read: Rules<never> = { isWrite: false };
+
+/**
+ * Repeats each call at one member after another until one responds. All calls are safe to repeat, because a registration
+ * gets its id before it is sent. `docs/client-behaviour.md` has the rules.
+ */
+export class Attempts {
+  readonly timeoutMs: number;
+  readonly environment: Environment;
+  readonly members: Members;
+  readonly #authToken: CallSettings['authToken'];
+  readonly #retries: number;
+  readonly #budget = new RetryBudget();
+  readonly #limit: RequestLimit;
+  /** One for each call, to end it by. Thousands of listeners of one signal would take quadratic time. */
+  readonly #underWay = new Set<AbortController>();
+  readonly #closing = new AbortController();
+  #hasWorked = false;
+
+  /** Connects with the first call. @throws RegistryError `invalid_parameter` */
+  constructor(transport: Transport, addresses: readonly string[], settings: CallSettings = {}) {
+    checkOptionNames(settings);
+    this.environment = settings.environment ?? systemEnvironment;
+    this.timeoutMs = atLeast(1, 'timeoutMs', settings.timeoutMs ?? defaultTimeoutMs);
+    this.#retries = atLeast(0, 'retries', settings.retries ?? defaultRetries);
+    this.#authToken = settings.authToken;
+    const maxRequests = atLeast(1, 'maxRequests', settings.maxRequests ?? defaultMaxRequests);
+    this.#limit = new RequestLimit(maxRequests, this.environment);
+    const tokenForReads = (limitMs: number) => this.tokenFor({}, read, limitMs, this.#closing.signal);
+    const discoverEveryMs = settings.discover === false ? null : (settings.discoverEveryMs ?? defaultDiscoverEveryMs);
+    this.members = new Members(transport, addresses, discoverEveryMs, tokenForReads, this.environment);
+    allowManyListeners(this.#closing.signal);
+  }
+
+  /** Aborted when this client is closed. */
+  get closing(): AbortSignal {
+    return this.#closing.signal;
+  }
+
+  /** Ends the connections. Calls in progress fail. */
+  close(): void {
+    this.#closing.abort();
+    for (const stop of this.#underWay) stop.abort();
+    this.members.close();
+  }
+
+  /**
+   * @throws RegistryError the registry's own, `service_unavailable` or `outcome_unknown` if no member responded, or `client_closed`
+   * @throws the reason of `options.signal`, once that is aborted
+   */
+  async call<Result>(
+    options: CallOptions,
+    rules: Rules<Result>,
+    attempt: (member: Member, options: CallOptions) => Promise<Result>,
+  ): Promise<Result> {
+    checkOptionNames(options);
+    const { signal } = options;
+    signal?.throwIfAborted();
+    const { stop, end } = this.begin(signal);
+    try {
+      return await this.#attempts(options, rules, attempt, stop.signal);
+    } catch (error) {
+      signal?.throwIfAborted();
+      throw error;
+    } finally {
+      end();
+    }
+  }
+
+  /** Something that ends with `signal`, or when this client is closed. */
+  begin(signal: AbortSignal | undefined): { readonly stop: AbortController; readonly end: () => void } {
+    const stop = new AbortController();
+    const release = onAbort(signal, () => stop.abort());
+    this.#underWay.add(stop);
+    const end = () => {
+      this.#underWay.delete(stop);
+      release();
+    };
+    return { stop, end };
+  }
+
+  async #attempts<Result>(
+    options: CallOptions,
+    rules: Rules<Result>,
+    attempt: (member: Member, options: CallOptions) => Promise<Result>,
+    stop: AbortSignal,
+  ): Promise<Result> {
+    const { waitMs = 0, isUnlimited = false } = rules;
+    const timeoutMs = atLeast(0, 'timeoutMs', options.timeoutMs ?? this.timeoutMs);
+    const deadlineMs = this.nowMs() + timeoutMs + waitMs;
+    // A read can go on without a token, and needs time for that.
+    const tokenMs = rules.isWrite ? timeoutMs : this.attemptMs(timeoutMs);
+    const authToken = await this.tokenFor(options, rules, tokenMs, stop);
+    if (stop.aborted) throw closedError();
+    const common = { requestId: sendable(options.requestId), authToken, signal: stop };
+    let mayHaveHappened = false;
+    let last: RegistryError | null = null;
+    const reasons = new Map<string, string>();
+    for (let failures = 0; failures < (this.#retries + 1) * this.members.count; failures++) {
+      if (failures > 0 && !(await this.#mayRetry(last, deadlineMs, stop))) break;
+      if (this.#closing.signal.aborted) throw closedError();
+      // A write that is sent in the last moment would only have an unknown outcome.
+      const mayWaitMs = Math.max(0, deadlineMs - this.nowMs() - leastAttemptMs);
+      if (!isUnlimited && !(await this.#limit.enter(mayWaitMs, stop))) {
+        if (last === null && !stop.aborted) throw busyError();
+        break;
+      }
+      const known = failures === 0 ? this.members.chooseFirst() : this.members.choose(reasons);
+      const sentAtMs = this.nowMs();
+      const leftMs = Math.max(1, deadlineMs - sentAtMs);
+      try {
+        // Nobody needs what the last attempt leaves.
+        const isLast = failures + 1 === (this.#retries + 1) * this.members.count;
+        const timeoutMs = Math.ceil(isLast ? leftMs : Math.min(leftMs, waitMs + this.attemptMs(leftMs - waitMs)));
+        const proofMs = known.isProven ? 0 : await this.members.prove(known, { timeoutMs, signal: stop });
+        const result = await attempt(known.member, { ...common, timeoutMs: Math.max(1, timeoutMs - proofMs) });
+        this.#worked(known);
+        return result;
+      } catch (thrown) {
+        last = asRegistryError(thrown);
+        reasons.set(known.address, last.message);
+      } finally {
+        if (!isUnlimited) this.#limit.leave();
+      }
+      const doneAlready = mayHaveHappened ? (rules.doneAlready?.(last) ?? null) : null;
+      if (doneAlready !== null) return doneAlready;
+      // A proxy may not know this member, or only this member has an old token.
+      const isMembersFault = isForeign(last) || last.code === 'unauthorized';
+      if (!isWorthAnother(last) && !(isMembersFault && failures + 1 < this.members.count)) {
+        this.members.worked(known);
+        // These rejections say nothing about an earlier attempt.
+        if (mayHaveHappened && (isMembersFault || last.code === 'rate_limit_exceeded')) break;
+        throw last;
+      }
+      if (rules.isWrite && last.code === 'outcome_unknown') mayHaveHappened = true;
+      if (stop.aborted) break;
+      this.members.failed(known, sentAtMs, last);
+    }
+    if (this.#closing.signal.aborted && !mayHaveHappened) throw closedError();
+    throw verdict(last, reasons, mayHaveHappened);
+  }
+
+  /**
+   * Waits until a member may get another attempt. Choose the member afterwards: discovery can remove one during the wait.
+   * @returns false if the call should fail instead
+   */
+  async #mayRetry(last: RegistryError | null, deadlineMs: number, stop: AbortSignal): Promise<boolean> {
+    const known = this.members.choose();
+    // No member works. One that names a time to wait is overloaded or has no leader: retries must not add to its load.
+    if (known.failures > 0 && last?.retryAfterSeconds !== undefined && !this.#budget.take()) return false;
+    const restMs = this.members.restMs(known);
+    if (this.nowMs() + restMs >= deadlineMs) return false;
+    if (restMs > 0) await sleep(this.environment, restMs, stop);
+    return !stop.aborted;
+  }
+
+  /** How long one attempt may take if a call has `leftMs` left. */
+  attemptMs(leftMs: number): number {
+    return Math.min(leftMs, Math.max(leastAttemptMs, leftMs * attemptShare));
+  }
+
+  #worked(known: KnownMember): void {
+    this.members.worked(known);
+    this.#budget.succeeded();
+    // A program that makes one call needs no other members.
+    if (this.#hasWorked) void this.members.discover(known);
+    this.#hasWorked = true;
+  }
+
+  /** @throws RegistryError `service_unavailable` if a write gets no token within `limitMs` */
+  async tokenFor(
+    { authToken }: CallOptions,
+    { isWrite }: Rules<unknown>,
+    limitMs: number,
+    stop: AbortSignal,
+  ): Promise<string | undefined> {
+    const ending = new Ending([stop], limitMs, this.environment);
+    const tooLate = new Promise<never>((_, reject) => {
+      const message = `The function authToken returned no token within ${Math.round(limitMs)} ms.`;
+      const error = () => (stop.aborted ? closedError() : new RegistryError('service_unavailable', message));
+      onAbort(ending.signal, () => reject(error()));
+    });
+    try {
+      return await Promise.race([bearerToken(authToken ?? this.#authToken), tooLate]);
+    } catch (error) {
+      if (isWrite) throw error;
+      // The registry needs no token for reads.
+      return undefined;
+    } finally {
+      ending.release();
+    }
+  }
+
+  nowMs(): number {
+    return this.environment.monotonicMs();
+  }
+}
+
+/** The registry replaces other request ids, and a header cannot contain all of them. */
+export function sendable(requestId: string | undefined): string | undefined {
+  return /^[\x21-\x7e]+$/.test(requestId ?? '') ? requestId : undefined;
+}

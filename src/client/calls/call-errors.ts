@@ -1,0 +1,75 @@
+import { RegistryError } from '../../model/errors.ts';
+
+/** Whether another member may serve it. */
+export function isWorthAnother({ code }: RegistryError): boolean {
+  return code === 'service_unavailable' || code === 'outcome_unknown';
+}
+
+/** Whether something else than a member rejected the request, such as a proxy. Another address may lead to a member. */
+export function isForeign({ code, details, retryable }: RegistryError): boolean {
+  return code === 'not_found' || (!retryable && details?.url !== undefined);
+}
+
+/** Whether a member serves no more watches. Each member has its own limit. */
+export function isFull({ code }: RegistryError): boolean {
+  return code === 'rate_limit_exceeded';
+}
+
+/** Whether the registry rejects the query of a watch. Everything else that ends a stream can pass. */
+export function isWrongQuery({ code }: RegistryError): boolean {
+  return code === 'validation_error' || code === 'invalid_parameter' || code === 'payload_too_large';
+}
+
+/** Whether the request may have been carried out. */
+export function isUnknown(error: unknown): boolean {
+  return !(error instanceof RegistryError) || error.code === 'outcome_unknown';
+}
+
+/** Whether the registry does not list the instance. */
+export function isLost(error: unknown): boolean {
+  return error instanceof RegistryError && (error.code === 'service_not_found' || error.code === 'service_gone');
+}
+
+/** Whether the instance has another lease. */
+export function isMismatch(error: unknown): error is RegistryError {
+  return error instanceof RegistryError && error.code === 'lease_mismatch';
+}
+
+export function asRegistryError(thrown: unknown): RegistryError {
+  if (thrown instanceof RegistryError) return thrown;
+  return new RegistryError('internal_error', thrown instanceof Error ? thrown.message : String(thrown));
+}
+
+export function closedError(): RegistryError {
+  return new RegistryError('client_closed', 'This client is closed.');
+}
+
+export function busyError(): RegistryError {
+  const message =
+    'This client has too many requests in progress. Make fewer calls at the same time, or increase maxRequests.';
+  return new RegistryError('service_unavailable', message, { retryAfterSeconds: 1 });
+}
+
+export const noMemberResponded = 'No member of the registry responded.';
+
+/** The error of a call that no member could serve. @param reasons the latest error of each member */
+export function verdict(
+  last: RegistryError | null,
+  reasons: ReadonlyMap<string, string>,
+  mayHaveHappened: boolean,
+): RegistryError {
+  const texts = [...reasons].map(([address, reason]) => (reason.includes(address) ? reason : `${address}: ${reason}`));
+  const why = texts.map((text) => ` ${text}`).join('');
+  if (mayHaveHappened) {
+    return new RegistryError(
+      'outcome_unknown',
+      `No member confirmed the write in time; it may have been carried out. Sending the same name and id again is safe.${why}`,
+    );
+  }
+  const retryAfterSeconds = last?.retryAfterSeconds;
+  const isCommon = new Set(reasons.values()).size === 1;
+  if (last?.code === 'service_unavailable' && retryAfterSeconds !== undefined && isCommon) return last;
+  return new RegistryError('service_unavailable', `${noMemberResponded}${why}`, {
+    retryAfterSeconds: retryAfterSeconds ?? 1,
+  });
+}

@@ -1,0 +1,26 @@
+import type { ClusterService, MemberStatus, RegistryService } from '../../model/service.ts';
+
+/**
+ * One member of the registry over one protocol. Each call is a single attempt within `timeoutMs`; `RegistryCalls` repeats
+ * it at another member. A call fails with a `RegistryError`:
+ *
+ * - the member's own error
+ * - `service_unavailable` if the request cannot have been carried out
+ * - `outcome_unknown` if the request was sent and no response came back
+ */
+export interface Member extends RegistryService, ClusterService {
+  /** Ends its connections. */
+  close(): void;
+}
+
+/** A protocol that members speak. */
+export interface Transport {
+  /** Connects with the first call. @throws RegistryError `invalid_parameter` */
+  connect(address: string): Member;
+  /** The address at which a member serves this protocol; empty if unknown. */
+  addressOf(member: MemberStatus): string;
+  /** Whether the address means the machine on which it is used, such as `localhost`. */
+  isLocal(address: string): boolean;
+  /** Whether the connection to `discovered` is encrypted if the one to `address` is. */
+  isAsSafe(address: string, discovered: string): boolean;
+}

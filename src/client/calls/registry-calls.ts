@@ -1,0 +1,308 @@
+import type { DependencyGraph } from '../../model/dependencies.ts';
+import { RegistryError } from '../../model/errors.ts';
+import type { FigureHistory } from '../../model/figures.ts';
+import type { HistoryPage, HistoryQuery } from '../../model/history.ts';
+import type { Overview, SearchHit, SearchQuery, WatcherRecord } from '../../model/overview.ts';
+import { checkFilters } from '../../model/queries/query-parameters.ts';
+import type {
+  DeregistrationResult,
+  HeartbeatResult,
+  HeartbeatsResult,
+  HeartbeatTarget,
+  InstanceRecord,
+  MaintenanceResult,
+  RegistrationResult,
+  WatchEvent,
+} from '../../model/records.ts';
+import type {
+  CallOptions,
+  CatalogPage,
+  CatalogQuery,
+  ClusterService,
+  ClusterStatus,
+  HealthReport,
+  InstanceFilter,
+  InstancePage,
+  ListQuery,
+  ReadOptions,
+  ReadResponse,
+  RegistryService,
+  StatusOptions,
+  WatchQuery,
+} from '../../model/service.ts';
+import { checkInstance, checkLeaseId, checkText, newIdempotencyKey, selectsNothing, withId } from './arguments.ts';
+import { Attempts, type CallSettings, leastAttemptMs, type Rules, read } from './attempts.ts';
+import { isWorthAnother } from './call-errors.ts';
+import type { Environment } from './environment.ts';
+import { jsonCopy } from './json-copy.ts';
+import type { Member, Transport } from './member.ts';
+import type { KnownMember } from './members.ts';
+import { warnOnce } from './warnings.ts';
+import { type WatchCallOptions, Watches } from './watches.ts';
+
+/** A member ends a long poll a little late, so that many of them do not return at once. */
+const shareOfWait = 1.1;
+
+/** A member that hangs delays the responses of all others by this time. */
+const eachMemberMs = 2_000;
+
+/** @internal */
+export interface WatchersAtMembers {
+  readonly watchers: readonly WatcherRecord[];
+  readonly members: number;
+}
+
+const write: Rules<never> = { isWrite: true };
+/** The heartbeats of all instances that a client keeps. */
+const heartbeats: Rules<never> = { isWrite: true, isUnlimited: true };
+
+/** The registry as a whole: every call and watch goes to the members that work. */
+export class RegistryCalls implements RegistryService, ClusterService {
+  readonly #attempts: Attempts;
+  readonly #watches: Watches;
+
+  /** Connects with the first call. @throws RegistryError `invalid_parameter` */
+  constructor(transport: Transport, addresses: readonly string[], settings: CallSettings = {}) {
+    this.#attempts = new Attempts(transport, addresses, settings);
+    this.#watches = new Watches(this.#attempts);
+  }
+
+  get environment(): Environment {
+    return this.#attempts.environment;
+  }
+
+  get timeoutMs(): number {
+    return this.#attempts.timeoutMs;
+  }
+
+  /** Aborted when this client is closed. */
+  get closing(): AbortSignal {
+    return this.#attempts.closing;
+  }
+
+  /**
+   * The members whose last attempt did not fail. The one in use comes first.
+   * @internal
+   */
+  get workingMembers(): readonly Pick<KnownMember, 'address' | 'node' | 'isGiven'>[] {
+    return this.#attempts.members.working;
+  }
+
+  /** See `Members.clusterChanges`. @internal */
+  get clusterChanges(): number {
+    return this.#attempts.members.clusterChanges;
+  }
+
+  /** Ends the connections. Calls in progress fail. */
+  close(): void {
+    this.#attempts.close();
+  }
+
+  /** Finds the other members in the background, for programs that need the registry for longer. */
+  discover(): void {
+    void this.#attempts.members.discover(this.#attempts.members.choose());
+  }
+
+  /** @throws RegistryError `outcome_unknown` has the id in `details.instance_id`: the caller may not know it yet */
+  async register(input: unknown, options: CallOptions = {}): Promise<RegistrationResult> {
+    const registration = withId(input, this.environment);
+    checkLeaseId(registration);
+    try {
+      return await this.#write(options, write, (member, attempt) => member.register(registration, attempt));
+    } catch (error) {
+      if (!(error instanceof RegistryError) || error.code !== 'outcome_unknown') throw error;
+      const details = { ...error.details, instance_id: registration.id };
+      throw new RegistryError(error.code, error.message, { details, retryAfterSeconds: error.retryAfterSeconds });
+    }
+  }
+
+  /** An attempt that arrives late must not undo a newer write. */
+  #write<Result>(
+    options: CallOptions,
+    rules: Rules<Result>,
+    send: (member: Member, attempt: CallOptions) => Promise<Result>,
+  ): Promise<Result> {
+    const { idempotencyKey = newIdempotencyKey(this.environment) } = options;
+    return this.#attempts.call(options, rules, (member, attempt) => send(member, { ...attempt, idempotencyKey }));
+  }
+
+  heartbeat(target: unknown, options: CallOptions = {}): Promise<HeartbeatResult> {
+    return this.#attempts.call(options, write, (member, attempt) => member.heartbeat(target, attempt));
+  }
+
+  heartbeats(targets: readonly unknown[], options: CallOptions = {}): Promise<HeartbeatsResult> {
+    return this.#attempts.call(options, heartbeats, (member, attempt) => member.heartbeats(targets, attempt));
+  }
+
+  /**
+   * After one that found no member, the next ones are tried only once: a program that ends may have many instances, and their
+   * leases expire anyway.
+   * @param maxMs limit for the client's default timeout
+   */
+  async deregister(target: unknown, options: CallOptions = {}, maxMs = Infinity): Promise<DeregistrationResult> {
+    checkInstance(target);
+    const { members } = this.#attempts;
+    const defaultMs = members.isOutage ? leastAttemptMs : Math.min(this.timeoutMs, maxMs);
+    const timeoutMs = options.timeoutMs ?? defaultMs;
+    const rules: Rules<DeregistrationResult> = {
+      isWrite: true,
+      doneAlready: (error) => deregisteredBefore(error, target as HeartbeatTarget),
+    };
+    try {
+      return await this.#write({ ...options, timeoutMs }, rules, (member, attempt) =>
+        member.deregister(target, attempt),
+      );
+    } catch (error) {
+      if (error instanceof RegistryError && isWorthAnother(error)) members.noteOutage();
+      throw error;
+    }
+  }
+
+  async update(update: unknown, options: CallOptions = {}): Promise<InstanceRecord> {
+    const changes = jsonCopy(update);
+    checkInstance(changes);
+    const { warnings, ...record }: InstanceRecord & Pick<RegistrationResult, 'warnings'> = await this.#write(
+      options,
+      write,
+      (member, attempt) => member.update(changes, attempt),
+    );
+    warnOnce({ name: record.name, warnings });
+    return record;
+  }
+
+  async setMaintenance(update: unknown, options: CallOptions = {}): Promise<MaintenanceResult> {
+    const changes = jsonCopy(update);
+    checkInstance(changes);
+    return this.#write(options, write, (member, attempt) => member.setMaintenance(changes, attempt));
+  }
+
+  async getInstances(
+    name: string,
+    filter: InstanceFilter = {},
+    options: ReadOptions = {},
+  ): Promise<ReadResponse<readonly InstanceRecord[]>> {
+    checkText('name', name);
+    if (selectsNothing(filter)) return withoutRequest([]);
+    return this.#read(options, (member, attempt) => member.getInstances(name, filter, attempt));
+  }
+
+  list(query: ListQuery = {}, options: ReadOptions = {}): Promise<ReadResponse<InstancePage>> {
+    if (selectsNothing(query)) return Promise.resolve(withoutRequest({ instances: [], total: 0, next: null }));
+    return this.#read(options, (member, attempt) => member.list(query, attempt));
+  }
+
+  catalog(query: CatalogQuery = {}, options: ReadOptions = {}): Promise<ReadResponse<CatalogPage>> {
+    if (selectsNothing(query)) return Promise.resolve(withoutRequest({ services: [], total: 0, next: null }));
+    return this.#read(options, (member, attempt) => member.catalog(query, attempt));
+  }
+
+  history(query: HistoryQuery = {}, options: ReadOptions = {}): Promise<ReadResponse<HistoryPage>> {
+    if (selectsNothing(query)) return Promise.resolve(withoutRequest(emptyHistory));
+    return this.#read(options, (member, attempt) => member.history(query, attempt));
+  }
+
+  async search(query: SearchQuery, options: ReadOptions = {}): Promise<ReadResponse<readonly SearchHit[]>> {
+    checkText('text', query.text);
+    checkFilters({ limit: query.limit });
+    return this.#read(options, (member, attempt) => member.search(query, attempt));
+  }
+
+  dependencies(options: ReadOptions = {}): Promise<ReadResponse<DependencyGraph>> {
+    return this.#read(options, (member, attempt) => member.dependencies(attempt));
+  }
+
+  overview(options: ReadOptions = {}): Promise<ReadResponse<Overview>> {
+    return this.#read(options, (member, attempt) => member.overview(attempt));
+  }
+
+  status(options: StatusOptions = {}): Promise<ClusterStatus> {
+    return this.#attempts.call(options, read, (member, attempt) => member.status({ ...options, ...attempt }));
+  }
+
+  health(options: CallOptions = {}): Promise<HealthReport> {
+    return this.#attempts.call(options, read, (member, attempt) => member.health(attempt));
+  }
+
+  async watchers(service: string, options: CallOptions = {}): Promise<readonly WatcherRecord[]> {
+    checkText('service', service);
+    return this.#attempts.call(options, read, (member, attempt) => member.watchers(service, attempt));
+  }
+
+  /**
+   * Asks each member once, because each knows only its own watchers.
+   * @returns also the number of members that responded
+   * @internal
+   */
+  async watchersAtMembers(service: string): Promise<WatchersAtMembers> {
+    // Two addresses can lead to the same member.
+    const members = new Map(this.#attempts.members.working.map(({ node, member }) => [node, member]));
+    const responses = await Promise.allSettled(
+      [...members.values()].map((member) => member.watchers(service, { timeoutMs: eachMemberMs })),
+    );
+    const lists = responses.flatMap((response) => (response.status === 'fulfilled' ? [response.value] : []));
+    if (lists.length === 0) lists.push(await this.watchers(service));
+    // So can the address of a load balancer.
+    const byMember = new Map(lists.map((list, i) => [list[0]?.member ?? i, list]));
+    return { watchers: [...byMember.values()].flat(), members: byMember.size };
+  }
+
+  figures(options: CallOptions = {}): Promise<FigureHistory> {
+    return this.#attempts.call(options, read, (member, attempt) => member.figures(attempt));
+  }
+
+  /** See `Watches.watch`. */
+  watch(query: WatchQuery, options: WatchCallOptions = {}): AsyncGenerator<WatchEvent, void> {
+    return this.#watches.watch(query, options);
+  }
+
+  async #read<Result>(
+    options: ReadOptions,
+    attempt: (member: Member, options: ReadOptions) => Promise<Result>,
+  ): Promise<Result> {
+    const { hold, consistency } = options;
+    if (!hold) return this.#attempts.call(options, read, (member, given) => attempt(member, { ...given, consistency }));
+    const rules = { isWrite: false, isUnlimited: true, waitMs: hold.waitMs * shareOfWait };
+    const signal = options.signal ?? hold.signal;
+    const untilMs = this.#attempts.nowMs() + hold.waitMs;
+    try {
+      return await this.#attempts.call({ ...options, signal }, rules, (member, given) => {
+        const waitMs = Math.max(0, Math.round(untilMs - this.#attempts.nowMs()));
+        return attempt(member, { ...given, consistency, hold: { after: hold.after, waitMs } });
+      });
+    } catch (error) {
+      if (!hold.signal?.aborted) throw error;
+      throw new RegistryError('service_unavailable', 'The wait for a change was ended. Send the query again.', {
+        retryAfterSeconds: 1,
+      });
+    }
+  }
+}
+
+const emptyHistory: HistoryPage = {
+  changes: [],
+  total: 0,
+  failures: 0,
+  begins_after: 0,
+  begins_at: new Date(0).toISOString(),
+  next: null,
+  searched_back_to: new Date(0).toISOString(),
+  intervals: [],
+  interval_seconds: 1,
+};
+
+function withoutRequest<T>(value: T): ReadResponse<T> {
+  return { value, revision: 0, leader: null, staleness_ms: null };
+}
+
+/** An instance that an earlier attempt may have deregistered is deregistered now, as requested. */
+function deregisteredBefore(
+  { code, details }: RegistryError,
+  { name, id }: HeartbeatTarget,
+): DeregistrationResult | null {
+  if (code !== 'service_not_found') return null;
+  const reported = details?.deregistered_at;
+  return {
+    message: `Instance '${id}' of service '${name}' is deregistered.`,
+    deregistered_at: typeof reported === 'string' ? reported : new Date().toISOString(),
+  };
+}

@@ -1,0 +1,158 @@
+import { RegistryError } from '../../model/errors.ts';
+import type { WatchEvent } from '../../model/records.ts';
+import type { WatchOptions, WatchQuery } from '../../model/service.ts';
+import { atLeast, selectsNothing } from './arguments.ts';
+import { type Attempts, read, sendable } from './attempts.ts';
+import {
+  asRegistryError,
+  closedError,
+  isForeign,
+  isFull,
+  isWorthAnother,
+  isWrongQuery,
+  verdict,
+} from './call-errors.ts';
+import { onAbort } from './ending.ts';
+import { type Environment, sleep } from './environment.ts';
+import type { KnownMember, Members } from './members.ts';
+import { WatchPosition } from './watch-position.ts';
+
+/** Members send an event at least this often. */
+export const progressMs = 15_000;
+
+/** A watch that receives nothing for this long goes on at another member. */
+export const silenceMs = 20_000;
+
+export interface WatchCallOptions extends WatchOptions {
+  /** Called when the watch breaks, before it goes on elsewhere, and again for each member that cannot serve it. */
+  readonly onInterrupted?: ((error: RegistryError) => void) | undefined;
+}
+
+/** Continues each watch at another member when one fails. */
+export class Watches {
+  readonly #attempts: Attempts;
+  readonly #members: Members;
+  readonly #environment: Environment;
+
+  constructor(attempts: Attempts) {
+    this.#attempts = attempts;
+    this.#members = attempts.members;
+    this.#environment = attempts.environment;
+  }
+
+  /**
+   * Changes in order, each once. When a member fails, another one continues; only the first member must respond within
+   * `timeoutMs`. Ends when the signal is aborted or the client is closed.
+   * @throws RegistryError the registry's own, or `service_unavailable` if no member could begin the watch
+   */
+  async *watch(query: WatchQuery, options: WatchCallOptions): AsyncGenerator<WatchEvent, void> {
+    const { signal } = options;
+    if (this.#attempts.closing.aborted) throw closedError();
+    const { stop, end } = this.#attempts.begin(signal);
+    try {
+      if (selectsNothing(query)) yield* this.#watchNothing(query, stop.signal);
+      else yield* this.#streams(new WatchPosition(query), options, stop.signal);
+    } finally {
+      stop.abort();
+      end();
+    }
+  }
+
+  /** Begins as the watch of a member does, and reports progress as well: a silent view would count as out of date. */
+  async *#watchNothing({ initial, from = 0 }: WatchQuery, stop: AbortSignal): AsyncGenerator<WatchEvent, void> {
+    yield { type: initial ? 'synced' : 'progress', revision: from };
+    for (;;) {
+      await sleep(this.#environment, progressMs, stop);
+      if (stop.aborted) return;
+      yield { type: 'progress', revision: from };
+    }
+  }
+
+  async *#streams(
+    position: WatchPosition,
+    options: WatchCallOptions,
+    stop: AbortSignal,
+  ): AsyncGenerator<WatchEvent, void> {
+    const patienceMs = atLeast(0, 'timeoutMs', options.timeoutMs ?? this.#attempts.timeoutMs);
+    const deadlineMs = this.#attempts.nowMs() + patienceMs;
+    let hasBegun = false;
+    let last: RegistryError | null = null;
+    const reasons = new Map<string, string>();
+    const foreign = new Set<KnownMember>();
+    while (!stop.aborted) {
+      // Like a call, a new watch tries once at once: the member may work again since an earlier call failed.
+      if (last !== null) {
+        const leftMs = hasBegun ? Number.POSITIVE_INFINITY : deadlineMs - this.#attempts.nowMs();
+        const restMs = this.#members.restMs(this.#members.choose());
+        if (leftMs > 0) await sleep(this.#environment, Math.min(leftMs, restMs), stop);
+        if (stop.aborted) return;
+        if (leftMs <= restMs) throw verdict(last, reasons, false);
+      }
+      // Discovery can have removed a member during the wait.
+      const known = this.#members.choose();
+      const sentAtMs = this.#attempts.nowMs();
+      last = new RegistryError('service_unavailable', `${known.address} ended the watch, or did not respond.`);
+      try {
+        for await (const event of this.#stream(known, position, options, stop)) {
+          // A program that only watches needs the new addresses of members, too.
+          void this.#members.discover(known);
+          // One part of a response can have many events.
+          if (stop.aborted) return;
+          hasBegun = true;
+          yield event;
+        }
+      } catch (thrown) {
+        if (stop.aborted) return;
+        last = asRegistryError(thrown);
+        if (isForeign(last)) foreign.add(known);
+        // A member behind a proxy that does not know it: another one may be reachable.
+        const hasOther = isForeign(last) && foreign.size < this.#members.count;
+        const mayBegin = isWorthAnother(last) || isFull(last) || hasOther;
+        if (hasBegun ? isWrongQuery(last) : !mayBegin) throw last;
+      }
+      if (stop.aborted) return;
+      reasons.set(known.address, last.message);
+      this.#members.failed(known, sentAtMs, last);
+      if (!hasBegun && isFull(last)) {
+        // For the next call, if this is the only member known so far.
+        void this.#members.discover(known);
+        if (this.#members.choose().failures > 0) throw last;
+      }
+      options.onInterrupted?.(last);
+    }
+  }
+
+  /** The events of one member, which must send the first one soon and may not be silent for long afterwards. */
+  async *#stream(
+    known: KnownMember,
+    position: WatchPosition,
+    options: WatchCallOptions,
+    stop: AbortSignal,
+  ): AsyncGenerator<WatchEvent, void> {
+    const attemptMs = this.#attempts.attemptMs(options.timeoutMs ?? this.#attempts.timeoutMs);
+    const authToken = await this.#attempts.tokenFor(options, read, attemptMs, stop);
+    const end = new AbortController();
+    const abort = () => end.abort();
+    const release = onAbort(stop, abort);
+    let cancelTimer = this.#environment.after(attemptMs, abort);
+    let isFirst = true;
+    try {
+      if (!known.isProven) await this.#members.prove(known, { timeoutMs: attemptMs, signal: end.signal });
+      const { consistency } = options;
+      const common = { requestId: sendable(options.requestId), authToken, signal: end.signal };
+      const events = known.member.watch(position.query, { consistency, ...common });
+      for await (const event of events) {
+        cancelTimer();
+        if (isFirst) this.#members.worked(known);
+        const delivered = position.take(event, isFirst);
+        isFirst = false;
+        yield* delivered;
+        cancelTimer = this.#environment.after(silenceMs, abort);
+      }
+    } finally {
+      cancelTimer();
+      release();
+      end.abort();
+    }
+  }
+}

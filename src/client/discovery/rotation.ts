@@ -1,0 +1,62 @@
+import { defaultWeight } from '../../model/maintenance.ts';
+import type { InstanceRecord, Status } from '../../model/records.ts';
+
+interface Usable {
+  readonly usable: readonly InstanceRecord[];
+  readonly haveSameWeight: boolean;
+}
+
+/** Chooses instances in turn, for each service by itself; at random where they have different weights. */
+export class Rotation {
+  readonly #turns = new Map<string, number>();
+  /** By list: a view returns the same one until it changes. */
+  readonly #usable = new WeakMap<readonly InstanceRecord[], Usable>();
+  readonly #random: () => number;
+
+  /** @param random from 0 up to 1 */
+  constructor(random: () => number = Math.random) {
+    this.#random = random;
+  }
+
+  /**
+   * One of the instances with the best status, one after another. Draining ones are the last of each status.
+   * @param instances of one service
+   * @returns `null` if there is none
+   */
+  choose(instances: readonly InstanceRecord[]): InstanceRecord | null {
+    let found = this.#usable.get(instances);
+    if (!found) {
+      found = usableOf(instances);
+      this.#usable.set(instances, found);
+    }
+    const { usable, haveSameWeight } = found;
+    const [first] = usable;
+    if (!first) return null;
+    if (!haveSameWeight) return this.#byWeight(usable);
+    const turn = this.#turns.get(first.name) ?? Math.floor(this.#random() * usable.length);
+    this.#turns.set(first.name, turn + 1);
+    return usable[turn % usable.length] ?? first;
+  }
+
+  /** In proportion to the weights. */
+  #byWeight(instances: readonly InstanceRecord[]): InstanceRecord | null {
+    const total = instances.reduce((sum, { weight = defaultWeight }) => sum + weight, 0);
+    let left = this.#random() * total;
+    for (const instance of instances) {
+      left -= instance.weight ?? defaultWeight;
+      if (left < 0) return instance;
+    }
+    return instances[0] ?? null;
+  }
+}
+
+/** After a cold start of the registry all instances are `unknown` until their next heartbeat, and most of them are healthy. */
+const bestFirst: readonly Status[] = ['up', 'unknown', 'unhealthy'];
+
+function usableOf(instances: readonly InstanceRecord[]): Usable {
+  const best = bestFirst.find((each) => instances.some(({ status }) => status === each));
+  const all = instances.filter(({ status }) => status === best);
+  const serving = all.filter(({ draining }) => !draining);
+  const usable = serving.length > 0 ? serving : all;
+  return { usable, haveSameWeight: usable.every(({ weight }) => weight === usable[0]?.weight) };
+}

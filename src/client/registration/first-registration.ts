@@ -1,0 +1,74 @@
+import { RegistryError } from '../../model/errors.ts';
+import type { RegistrationBody } from '../../model/records.ts';
+import { newIdempotencyKey, withId } from '../calls/arguments.ts';
+import { isLost, isMismatch, isUnknown } from '../calls/call-errors.ts';
+import { Ending } from '../calls/ending.ts';
+import { sleep } from '../calls/environment.ts';
+import { askedMs } from '../calls/members.ts';
+import { warnOnce } from '../calls/warnings.ts';
+import { HeartbeatSchedule } from './heartbeat-schedule.ts';
+import { type KeepOptions, reportFailure, reportRecovery } from './keep-options.ts';
+import { type Keeping, KeptRegistration } from './kept-registration.ts';
+import { deregisterAtStop, noLeaseId, type OwnInstance } from './own-deregistration.ts';
+
+/** Between two attempts that wait longer each time. */
+const maxTryMs = 10_000;
+
+const maxIntervalMs = 86_400_000;
+
+/**
+ * Registers an instance, and keeps it registered.
+ * @throws RegistryError for a registration that is refused, or that no member takes in time
+ */
+export async function keepRegistered(
+  keeping: Keeping,
+  registration: RegistrationBody,
+  options: KeepOptions,
+): Promise<KeptRegistration> {
+  const { signal, keepTrying = false, intervalMs } = options;
+  if (intervalMs !== undefined && !(intervalMs >= 1 && intervalMs <= maxIntervalMs)) {
+    throw new RegistryError('invalid_parameter', `intervalMs must be milliseconds from 1 to ${maxIntervalMs}.`, {
+      field: 'intervalMs',
+      value: intervalMs,
+    });
+  }
+  const { calls } = keeping;
+  const body = withId(registration, calls.environment);
+  const schedule = new HeartbeatSchedule(calls.environment.random);
+  const idempotencyKey = newIdempotencyKey(calls.environment);
+  /** What to deregister if the signal is aborted: without a response, the instance may be listed. */
+  let listed: OwnInstance | null = null;
+  for (let failures = 1; ; failures++) {
+    if (signal?.aborted && listed) await deregisterAtStop(calls, listed, options).catch(throwUnlessGone);
+    signal?.throwIfAborted();
+    try {
+      // Without the signal: a request that was sent can be carried out, and then the instance must be deregistered.
+      const result = await calls.register(body, { idempotencyKey });
+      if (signal?.aborted) {
+        listed = { name: result.name, id: result.id, leaseId: result.lease_id, unconfirmed: null };
+        continue;
+      }
+      warnOnce(result);
+      // The program learns it from the result, so the hook is only for heartbeats.
+      reportRecovery(body, { onFailure: options.onFailure }, failures - 1);
+      const kept = new KeptRegistration(keeping, body, result, options);
+      // The only known member may have stopped when the first heartbeat is due.
+      calls.discover();
+      return kept;
+    } catch (error) {
+      if (isUnknown(error))
+        listed = { name: body.name, id: body.id, leaseId: noLeaseId, unconfirmed: { body, idempotencyKey } };
+      if (signal?.aborted) continue;
+      const mayPass = error instanceof RegistryError && error.retryable && !calls.closing.aborted;
+      if (!keepTrying || !mayPass) throw error;
+      reportFailure(body, options, error, failures);
+      const ending = new Ending([signal, calls.closing]);
+      await sleep(calls.environment, askedMs(error) + schedule.nextMs(maxTryMs, failures), ending.signal);
+      ending.release();
+    }
+  }
+}
+
+function throwUnlessGone(error: unknown): void {
+  if (!isLost(error) && !isMismatch(error)) throw error;
+}

@@ -1,0 +1,378 @@
+import { RegistryError } from '../../model/errors.ts';
+import type {
+  DeregistrationResult,
+  HeartbeatTarget,
+  InstanceRecord,
+  InstanceUpdate,
+  RegistrationBody,
+  RegistrationResult,
+} from '../../model/records.ts';
+import type { CallOptions } from '../../model/service.ts';
+import { newIdempotencyKey, withId } from '../calls/arguments.ts';
+import { isLost, isMismatch, isUnknown } from '../calls/call-errors.ts';
+import { onAbort } from '../calls/ending.ts';
+import { jsonCopy } from '../calls/json-copy.ts';
+import type { RegistryCalls } from '../calls/registry-calls.ts';
+import { warnOnce } from '../calls/warnings.ts';
+import { HeartbeatSchedule } from './heartbeat-schedule.ts';
+import {
+  callHook,
+  type KeepOptions,
+  labelOf,
+  reportFailure,
+  reportRecovery,
+  reportSuperseded,
+} from './keep-options.ts';
+import { deregisterAtStop, deregisterOwn, type OwnInstance, type Unconfirmed } from './own-deregistration.ts';
+
+/** The shortest time that one heartbeat may take; otherwise it is the interval or the client's own, whichever is less. */
+const leastBeatMs = 1_000;
+
+/** Used if the response to the registration has no valid interval. */
+const defaultIntervalMs = 10_000;
+
+/**
+ * - `kept`: heartbeats are being sent
+ * - `superseded`: another process registered the same name and id. Registers the instance again when that one has ended
+ * - `stopped`: by `stop`, by the signal, by a `deregister` of the client, or because the client was closed
+ */
+export type KeptState = 'kept' | 'superseded' | 'stopped';
+
+/**
+ * How it ended: `not_listed` when the registry had lost the instance anyhow, `superseded` when it is another process's,
+ * `left` when it was to stay or its client was closed first, `failed` when no member could be told, so that the lease runs out
+ * by itself.
+ */
+export interface StopReport {
+  readonly outcome: 'deregistered' | 'not_listed' | 'superseded' | 'left' | 'failed';
+  /** Why it failed. */
+  readonly error: unknown;
+}
+
+type Body = RegistrationBody & { readonly id: string };
+
+/** What a kept registration needs of its client. */
+export interface Keeping {
+  readonly calls: RegistryCalls;
+  renew(target: HeartbeatTarget, timeoutMs: number): Promise<void>;
+  /** It sends nothing more. */
+  ended(kept: KeptRegistration): void;
+}
+
+/**
+ * One instance that is registered and stays so, whatever happens to the registry, until `stop`. Nothing that goes wrong
+ * in the background is thrown: it is counted, and told to the hooks.
+ *
+ * Its timers and its stream keep the process alive, as a server does: end it with `stop`, or declare it with `await using`.
+ */
+export class KeptRegistration implements AsyncDisposable {
+  readonly #keeping: Keeping;
+  readonly #options: KeepOptions;
+  readonly #schedule: HeartbeatSchedule;
+  #body: Body;
+  #result: RegistrationResult;
+  #isStopped = false;
+  #isSuperseded = false;
+  #cancelTimer = () => {};
+  #removeStopNow = () => {};
+  /** Settles after the latest write other than a heartbeat. */
+  #lastWrite: Promise<unknown> = Promise.resolve();
+  #stopping: Promise<StopReport> | null = null;
+  /** The latest registration, if its response was lost. */
+  #unconfirmed: Unconfirmed | null = null;
+  /** `clusterChanges` at the first update with this lease; `null` if there was none. */
+  #updatedIn: number | null = null;
+  #heartbeats = 0;
+  #failures = 0;
+  #failuresInARow = 0;
+  #reregistrations = 0;
+  #lastError: unknown = null;
+
+  /** Sends heartbeats from now on. @internal */
+  constructor(keeping: Keeping, body: Body, result: RegistrationResult, options: KeepOptions) {
+    this.#keeping = keeping;
+    this.#options = options;
+    this.#schedule = new HeartbeatSchedule(keeping.calls.environment.random);
+    this.#body = body;
+    this.#result = result;
+    this.#beatAfter(this.#schedule.firstMs(this.intervalMs));
+    this.#removeStopNow = onAbort(options.signal, () => void this.stop());
+  }
+
+  #beatAfter(delayMs: number): void {
+    this.#cancelTimer();
+    this.#cancelTimer = this.#environment.after(delayMs, () => void this.#beat());
+  }
+
+  get #environment() {
+    return this.#keeping.calls.environment;
+  }
+
+  get name(): string {
+    return this.#result.name;
+  }
+
+  get id(): string {
+    return this.#result.id;
+  }
+
+  /** Fencing token: grows with each registration of the instance. */
+  get leaseId(): number {
+    return this.#result.lease_id;
+  }
+
+  /** The response to the latest registration. */
+  get registration(): RegistrationResult {
+    return this.#result;
+  }
+
+  get state(): KeptState {
+    if (this.#isStopped) return 'stopped';
+    return this.#isSuperseded ? 'superseded' : 'kept';
+  }
+
+  /** Milliseconds between heartbeats while all is well; each wait is up to a tenth shorter. */
+  get intervalMs(): number {
+    const requestedMs = this.#result.heartbeat_interval * 1_000;
+    const registryMs = requestedMs > 0 ? requestedMs : defaultIntervalMs;
+    return Math.min(registryMs, this.#options.intervalMs ?? Number.POSITIVE_INFINITY);
+  }
+
+  /** Heartbeats that succeeded. */
+  get heartbeats(): number {
+    return this.#heartbeats;
+  }
+
+  /** Heartbeats that failed, in all. */
+  get failures(): number {
+    return this.#failures;
+  }
+
+  /** Heartbeats that failed since the last one that succeeded. */
+  get failuresInARow(): number {
+    return this.#failuresInARow;
+  }
+
+  /** How often the registry had lost the instance. */
+  get reregistrations(): number {
+    return this.#reregistrations;
+  }
+
+  /** Why a heartbeat failed most recently, also after it succeeded again. `null` where none did. */
+  get lastError(): unknown {
+    return this.#lastError;
+  }
+
+  /**
+   * Changes the version, interfaces or metadata, such as the tags. The instance keeps its lease.
+   * @param changes a JSON merge patch: `null` removes an interface or a key of the metadata
+   * @throws RegistryError if the registry rejects the changes, or has just lost the instance
+   */
+  async update(changes: Omit<InstanceUpdate, 'name' | 'id'>, options?: CallOptions): Promise<InstanceRecord> {
+    const given = jsonCopy(changes);
+    return this.#inTurn(async () => {
+      if (this.#isStopped) {
+        throw new RegistryError('service_gone', `${labelOf(this)} is no longer kept registered: register it again.`);
+      }
+      const { lease_id = this.leaseId } = given;
+      const update = { ...given, lease_id, name: this.name, id: this.id };
+      const { clusterChanges } = this.#keeping.calls;
+      const record = await this.#keeping.calls.update(update, options);
+      const { version, interfaces, metadata } = jsonCopy(record);
+      // With the lease of another process, the record has the addresses of that process.
+      if (record.lease_id !== this.leaseId) return record;
+      this.#body = { ...this.#body, version, interfaces, metadata };
+      this.#updatedIn ??= clusterChanges;
+      // The lease is unchanged, so a registration without response had no effect. It must not undo this update.
+      this.#unconfirmed = null;
+      return record;
+    });
+  }
+
+  /**
+   * Registers the instance anew for `ManifestClient.register`. The heartbeats continue with the new lease.
+   * @internal
+   */
+  async replace(registration: RegistrationBody, options: CallOptions | undefined): Promise<RegistrationResult> {
+    const body = withId(registration, this.#environment);
+    return this.#inTurn(async () => {
+      // Nothing is sent then, so it must not count as a registration without response.
+      options?.signal?.throwIfAborted();
+      const { intervalMs } = this;
+      const result = await this.#register(body, options);
+      // The new lease could expire before the heartbeat that is planned.
+      if (this.intervalMs < intervalMs && !this.#isStopped) this.#beatAfter(0);
+      return result;
+    });
+  }
+
+  /** @param last its last lease, so that it is not taken from another process, and its dependencies are not checked again */
+  async #register(
+    body: Body,
+    options?: CallOptions,
+    last?: Pick<RegistrationResult, 'lease_id'>,
+  ): Promise<RegistrationResult> {
+    const earlier = this.#unconfirmed;
+    const isRepeated = earlier !== null && JSON.stringify(earlier.body) === JSON.stringify(body);
+    const sent = isRepeated ? earlier : { body, idempotencyKey: newIdempotencyKey(this.#environment) };
+    const { idempotencyKey } = sent;
+    try {
+      this.#result = await this.#keeping.calls.register({ ...body, ...last }, { ...options, idempotencyKey });
+    } catch (error) {
+      if (isUnknown(error)) this.#unconfirmed = sent;
+      // The registry would return this error again for the same key.
+      else if (!(error as RegistryError).retryable) this.#unconfirmed = null;
+      throw error;
+    }
+    this.#body = body;
+    this.#unconfirmed = null;
+    this.#updatedIn = null;
+    this.#isSuperseded = false;
+    return this.#result;
+  }
+
+  /**
+   * Runs updates, registrations and deregistrations one after another. Otherwise a registration could undo an update, or list
+   * an instance that was deregistered.
+   */
+  #inTurn<Result>(write: () => Promise<Result>): Promise<Result> {
+    const written = this.#lastWrite.then(write);
+    this.#lastWrite = written.catch(() => {});
+    return written;
+  }
+
+  /**
+   * Ends the heartbeats and deregisters. It does not throw, may be called more than once, and takes at most 3 s after
+   * the registrations and updates that are in progress. An instance that belongs to somebody else by now is left alone.
+   * @param options.deregister false to leave the instance listed until its lease runs out
+   */
+  stop({ deregister = true }: { readonly deregister?: boolean } = {}): Promise<StopReport> {
+    this.#stopping ??= this.#stop(deregister);
+    return this.#stopping;
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.stop();
+  }
+
+  /**
+   * Deregisters the instance for `ManifestClient.deregister`, by default with its lease: it may belong to another process. If
+   * the registry rejects another lease, the instance stays registered.
+   * @internal
+   */
+  deregister(target: HeartbeatTarget, options: CallOptions | undefined): Promise<DeregistrationResult> {
+    const hasLatestLease = target.lease_id === undefined || target.lease_id === this.leaseId;
+    return this.#inTurn(async () => {
+      // Nothing is sent then, so the heartbeats must continue.
+      options?.signal?.throwIfAborted();
+      try {
+        // It may have been registered again while this waited.
+        const { calls } = this.#keeping;
+        const result = await (hasLatestLease
+          ? deregisterOwn(calls, this.#own, options)
+          : calls.deregister(target, options));
+        this.letGo();
+        return result;
+      } catch (error) {
+        const isGone = isLost(error) || (hasLatestLease && isMismatch(error));
+        const isRejected = error instanceof RegistryError && !error.retryable && !isGone;
+        if (!isRejected) this.letGo();
+        throw error;
+      }
+    });
+  }
+
+  get #own(): OwnInstance {
+    const { name, id, leaseId } = this;
+    return { name, id, leaseId, unconfirmed: this.#unconfirmed };
+  }
+
+  /** The instance was deregistered, or this client keeps it by a later registration. @internal */
+  letGo(): void {
+    if (this.#isStopped) return;
+    this.#isStopped = true;
+    this.#cancelTimer();
+    this.#removeStopNow();
+    this.#keeping.ended(this);
+  }
+
+  async #stop(deregister: boolean): Promise<StopReport> {
+    const wasStopped = this.#isStopped;
+    this.letGo();
+    await this.#lastWrite;
+    if (wasStopped) return { outcome: 'not_listed', error: null };
+    if (this.#isSuperseded && this.#unconfirmed === null) return { outcome: 'superseded', error: null };
+    if (!deregister) return { outcome: 'left', error: null };
+    try {
+      await deregisterAtStop(this.#keeping.calls, this.#own, this.#options);
+      return { outcome: 'deregistered', error: null };
+    } catch (error) {
+      if (isLost(error)) return { outcome: 'not_listed', error: null };
+      if (isMismatch(error)) return { outcome: 'superseded', error: null };
+      return { outcome: 'failed', error };
+    }
+  }
+
+  /** Never rejects. */
+  async #beat(): Promise<void> {
+    try {
+      if (this.#isSuperseded) await this.#inTurn(() => this.#registerAgain());
+      else await this.#renew();
+      this.#noteSuccess();
+    } catch (error) {
+      this.#noteFailure(error);
+    }
+    if (!this.#isStopped) this.#beatAfter(this.#schedule.nextMs(this.intervalMs, this.#failuresInARow));
+  }
+
+  async #renew(): Promise<void> {
+    const { leaseId } = this;
+    try {
+      const limitMs = Math.min(this.#keeping.calls.timeoutMs, Math.max(leastBeatMs, this.intervalMs));
+      await this.#keeping.renew({ name: this.name, id: this.id, lease_id: leaseId }, limitMs);
+      // A restored backup can have this lease, but not its updates.
+      if (this.#updatedIn === null || this.#updatedIn === this.#keeping.calls.clusterChanges) return;
+    } catch (error) {
+      if (!isLost(error) && !isMismatch(error)) throw error;
+    }
+    await this.#inTurn(async () => {
+      // The program may have registered it anew in the meantime.
+      if (this.leaseId === leaseId) await this.#registerAgain();
+    });
+  }
+
+  /** Unless the instance belongs to another process, which has a newer lease. */
+  async #registerAgain(): Promise<void> {
+    if (this.#isStopped) return;
+    try {
+      await this.#register(this.#unconfirmed?.body ?? this.#body, {}, { lease_id: this.leaseId });
+    } catch (error) {
+      if (!isMismatch(error)) throw error;
+      if (!this.#isSuperseded) reportSuperseded(this, this.#options, error);
+      this.#isSuperseded = true;
+      this.#failuresInARow = 0;
+      return;
+    }
+    warnOnce(this.#result);
+    this.#reregistrations++;
+    callHook(this, this.#options.onReregistered, this.#result);
+  }
+
+  #noteSuccess(): void {
+    if (this.state !== 'kept') return;
+    this.#heartbeats++;
+    const failuresBefore = this.#failuresInARow;
+    this.#failuresInARow = 0;
+    if (failuresBefore > 0) reportRecovery(this, this.#options, failuresBefore);
+  }
+
+  /** While another process has the instance, nothing is missing. */
+  #noteFailure(error: unknown): void {
+    if (this.state !== 'kept') return;
+    this.#failures++;
+    this.#failuresInARow++;
+    const errorBefore = this.#lastError;
+    this.#lastError = error;
+    reportFailure(this, this.#options, error, this.#failuresInARow, errorBefore);
+  }
+}

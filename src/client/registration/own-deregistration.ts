@@ -1,0 +1,78 @@
+import { RegistryError } from '../../model/errors.ts';
+import type { DeregistrationResult, RegistrationBody } from '../../model/records.ts';
+import type { CallOptions } from '../../model/service.ts';
+import { leastAttemptMs } from '../calls/attempts.ts';
+import { isMismatch, isWorthAnother } from '../calls/call-errors.ts';
+import { sleep } from '../calls/environment.ts';
+import { askedMs } from '../calls/members.ts';
+import type { RegistryCalls } from '../calls/registry-calls.ts';
+import type { KeepOptions } from './keep-options.ts';
+
+/** Programs that end have little time, and the lease of the instance ends by itself. */
+const maxStopMs = 3_000;
+
+/** Between two attempts with `keepDeregistering`. */
+const pauseMs = 500;
+
+/** Older than all leases that a registry issues, so it matches no instance. */
+export const noLeaseId = 1;
+
+/** A registration whose response was lost. Repeated with the same key, it returns the same lease. */
+export interface Unconfirmed {
+  readonly body: RegistrationBody & { readonly id: string };
+  readonly idempotencyKey: string;
+}
+
+/** What a client knows about an instance that it has registered. */
+export interface OwnInstance {
+  readonly name: string;
+  readonly id: string;
+  /** From the latest response, or `noLeaseId`. */
+  readonly leaseId: number;
+  readonly unconfirmed: Unconfirmed | null;
+}
+
+/**
+ * Deregisters an instance only if this client has registered it.
+ * @param maxMs limit for the client's default timeout
+ * @throws RegistryError `lease_mismatch` if it belongs to another process
+ */
+export async function deregisterOwn(
+  calls: RegistryCalls,
+  { name, id, leaseId, unconfirmed }: OwnInstance,
+  options: CallOptions = {},
+  maxMs = Infinity,
+): Promise<DeregistrationResult> {
+  const deadlineMs = calls.environment.monotonicMs() + (options.timeoutMs ?? Math.min(calls.timeoutMs, maxMs));
+  const inTime = () => ({
+    ...options,
+    timeoutMs: Math.max(leastAttemptMs, deadlineMs - calls.environment.monotonicMs()),
+  });
+  try {
+    return await calls.deregister({ name, id, lease_id: leaseId }, options, maxMs);
+  } catch (error) {
+    if (unconfirmed === null || !isMismatch(error)) throw error;
+    // The newer lease may be in the lost response. If that registration never arrived, the old lease makes this one fail.
+    const { body, idempotencyKey } = unconfirmed;
+    const { lease_id } = await calls.register({ ...body, lease_id: leaseId }, { ...inTime(), idempotencyKey });
+    return calls.deregister({ name, id, lease_id }, inTime());
+  }
+}
+
+/** `deregisterOwn` for a program that ends. */
+export async function deregisterAtStop(
+  calls: RegistryCalls,
+  own: OwnInstance,
+  { keepDeregistering = false }: KeepOptions,
+): Promise<DeregistrationResult> {
+  if (!keepDeregistering) return deregisterOwn(calls, own, {}, maxStopMs);
+  for (;;) {
+    try {
+      return await deregisterOwn(calls, own, { timeoutMs: Math.min(calls.timeoutMs, maxStopMs) });
+    } catch (error) {
+      if (!(error instanceof RegistryError && isWorthAnother(error))) throw error;
+      await sleep(calls.environment, Math.max(pauseMs, askedMs(error)), calls.closing);
+      if (calls.closing.aborted) throw error;
+    }
+  }
+}

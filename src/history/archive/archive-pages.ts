@@ -1,0 +1,107 @@
+import { open, readdir } from 'node:fs/promises';
+import { join } from 'node:path';
+import type { Level } from 'level';
+import { checksum } from '../../codec/checksum.ts';
+import type { RegistryEvent } from '../../model/machine.ts';
+import { memoryOf } from '../../registry/catalog/logged-registration.ts';
+import { encodeIndexRow } from '../event-index.ts';
+import { encodeEvents } from '../event-page.ts';
+
+/** Most events stored under one key, and with one write. */
+export const eventsPerPage = 100;
+/** Estimated heap of a page that was read, so that long registrations make shorter pages. */
+export const maxPageBytes = 256 * 1024;
+
+export type Events = readonly RegistryEvent[];
+
+export type Database = Level<string, Buffer>;
+
+/** What LevelDB can do in Node, and not in browsers. */
+interface SizedDatabase {
+  readonly location: string;
+  approximateSize(from: string, to: string): Promise<number>;
+  compactRange(from: string, to: string): Promise<void>;
+}
+
+export const sized = (database: Database) => database as unknown as SizedDatabase;
+
+/** In the order of the revisions. */
+export const keyOf = (revision: number) => String(revision).padStart(16, '0');
+
+/** The row of the index for the page that begins with this revision. All rows come before all pages. */
+export const indexKeyOf = (revision: number) => `!${keyOf(revision)}`;
+
+export function pagesOf(events: Events): Events[] {
+  const pages: RegistryEvent[][] = [];
+  // So that the first event begins a page.
+  let bytes = maxPageBytes;
+  for (const event of events) {
+    bytes += memoryOfEvent(event);
+    if (bytes > maxPageBytes) {
+      pages.push([]);
+      bytes = memoryOfEvent(event);
+    }
+    pages.at(-1)?.push(event);
+  }
+  return pages;
+}
+
+export function putsOf(page: Events) {
+  const revision = page[0]?.revision ?? 0;
+  return [
+    { type: 'put', key: keyOf(revision), value: sealed(Buffer.from(encodeEvents(page))) } as const,
+    { type: 'put', key: indexKeyOf(revision), value: sealed(encodeIndexRow(page)) } as const,
+  ];
+}
+
+/** Deletes the page that begins with the first of these events. */
+export function deletionsOf([first]: Events) {
+  return [keyOf, indexKeyOf].map((key) => ({ type: 'del', key: key(first?.revision ?? 0) }) as const);
+}
+
+/** Deletes the pages that begin before a revision, and frees their space. */
+export async function deleteBefore(database: Database, revision: number): Promise<void> {
+  for (const key of [keyOf, indexKeyOf]) {
+    await database.clear({ gte: key(0), lt: key(revision) });
+    await sized(database).compactRange(key(0), key(revision));
+  }
+}
+
+/** Makes all writes so far durable. A synced write does not: LevelDB closes a full log without syncing it. */
+export async function syncLogs(database: Database): Promise<void> {
+  const { location } = sized(database);
+  const logs = (await readdir(location)).filter((name) => name.endsWith('.log'));
+  for (const name of logs) {
+    try {
+      const file = await open(join(location, name), 'r+');
+      await file.datasync().finally(() => file.close());
+    } catch (error) {
+      // LevelDB deletes a log when a synced table has its content.
+      if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error;
+    }
+  }
+}
+
+/** Estimated heap of events that were read from the archive. */
+export function memoryOfEvents(events: Events): number {
+  return events.reduce((sum, event) => sum + memoryOfEvent(event), 0);
+}
+
+function memoryOfEvent({ instance, previous }: RegistryEvent): number {
+  return memoryOf(instance.registration) + (previous && previous !== instance ? memoryOf(previous.registration) : 0);
+}
+
+/** The bytes with their checksum in front: LevelDB does not always report damage. */
+function sealed(bytes: Buffer): Buffer {
+  const value = Buffer.concat([Buffer.alloc(4), bytes]);
+  value.writeUInt32LE(checksum(bytes));
+  return value;
+}
+
+/** @throws Error if the value is damaged */
+export function unsealed(value: Buffer): Buffer {
+  if (value.length < 4 || checksum(value.subarray(4)) !== value.readUInt32LE()) {
+    throw new Error('A page of the history fails its checksum.');
+  }
+  return value.subarray(4);
+}

@@ -1,0 +1,131 @@
+import type { RegistryEvent } from '../model/machine.ts';
+import { memoryOf } from '../registry/catalog/logged-registration.ts';
+import type { RegistryState } from '../registry/registry-state.ts';
+
+export type HistoryStart = Pick<RegistryState, 'revision' | 'wallMs'>;
+
+/**
+ * The latest events, for watchers that come back. Every revision after `startRevision` has exactly one event, so a
+ * revision tells a position.
+ *
+ * Invariant: the events are dense and ascending from `startRevision + 1` on.
+ */
+export class EventHistory {
+  readonly #maxEvents: number;
+  readonly #maxBytes: number;
+  /** Estimated memory of the registrations that the events refer to. */
+  #bytes = 0;
+  #startRevision: number;
+  #startMs: number;
+  #events: (RegistryEvent | null)[] = [];
+  /** Of each event: revision of the previous one of the same service. */
+  #previous: number[] = [];
+  /** Revision of the latest event of each service. */
+  readonly #latestOf = new Map<string, number>();
+  /** Events at the front that were forgotten and not yet cut off. */
+  #forgotten = 0;
+
+  /** @param start the state before the first event */
+  constructor(start: HistoryStart, maxEvents: number, maxBytes: number) {
+    this.#startRevision = start.revision;
+    this.#startMs = start.wallMs;
+    this.#maxEvents = maxEvents;
+    this.#maxBytes = maxBytes;
+  }
+
+  /** The history knows everything that happened after this revision. */
+  get startRevision(): number {
+    return this.#startRevision;
+  }
+
+  /** When that revision was made, by the leader's wall clock. */
+  get startMs(): number {
+    return this.#startMs;
+  }
+
+  get lastRevision(): number {
+    return this.#startRevision + this.#events.length - this.#forgotten;
+  }
+
+  /** @throws Error when a revision is missing: a watcher would miss it, too */
+  add(event: RegistryEvent): void {
+    if (event.revision !== this.lastRevision + 1) {
+      throw new Error(`The event of revision ${event.revision} came after that of revision ${this.lastRevision}.`);
+    }
+    this.#events.push(event);
+    const { name } = event.instance.registration;
+    this.#previous.push(this.#latestOf.get(name) ?? 0);
+    this.#latestOf.set(name, event.revision);
+    this.#bytes += bytesOf(event);
+    while (this.#isFull()) this.#forgetOldest();
+    if (this.#forgotten <= this.#events.length / 2) return;
+    this.#events = this.#events.slice(this.#forgotten);
+    this.#previous = this.#previous.slice(this.#forgotten);
+    this.#forgotten = 0;
+  }
+
+  #isFull(): boolean {
+    const count = this.#events.length - this.#forgotten;
+    return count > this.#maxEvents || (count > 1 && this.#bytes > this.#maxBytes);
+  }
+
+  #forgetOldest(): void {
+    const oldest = this.#events[this.#forgotten];
+    if (oldest) {
+      this.#bytes -= bytesOf(oldest);
+      this.#startMs = oldest.atMs;
+      const { name } = oldest.instance.registration;
+      if (this.#latestOf.get(name) === oldest.revision) this.#latestOf.delete(name);
+    }
+    this.#events[this.#forgotten] = null;
+    this.#forgotten++;
+    this.#startRevision++;
+  }
+
+  /** Events of one service, latest first. Ends where the history ends by then. */
+  *ofService(name: string): Iterable<RegistryEvent> {
+    for (let revision = this.#latestOf.get(name) ?? 0; revision > this.#startRevision; ) {
+      const position = this.#forgotten + revision - this.#startRevision - 1;
+      const event = this.#events[position];
+      if (!event) return;
+      revision = this.#previous[position] ?? 0;
+      yield event;
+    }
+  }
+
+  /** Whether nothing that happened after `revision` is missing here. */
+  reachesBackTo(revision: number): boolean {
+    return revision >= this.#startRevision && revision <= this.lastRevision;
+  }
+
+  /** @throws RangeError if the history does not have the revision */
+  at(revision: number): RegistryEvent {
+    const event = this.#events[this.#forgotten + revision - this.#startRevision - 1];
+    if (!event) throw new RangeError(`The history does not have revision ${revision}.`);
+    return event;
+  }
+
+  /** At most `limit` events after `revision`, in order. @throws RangeError where the history does not reach back */
+  after(revision: number, limit: number): readonly RegistryEvent[] {
+    if (!this.reachesBackTo(revision)) throw new RangeError(`The history does not reach back to revision ${revision}.`);
+    const from = this.#forgotten + revision - this.#startRevision;
+    return this.#events.slice(from, from + limit).filter((event) => event !== null);
+  }
+}
+
+/** An event that changes only the status refers to a registration that an earlier event or the state keeps anyway. */
+function bytesOf({ type, instance, previous }: RegistryEvent): number {
+  if (type === 'status') return 0;
+  const replaced = type === 'updated' && previous ? memoryOf(previous.registration) : 0;
+  return memoryOf(instance.registration) + replaced;
+}
+
+/** Estimated memory of the registration that the state no longer has after this event. */
+export function memoryReplacedBy({ type, previous }: RegistryEvent): number {
+  return previous && type !== 'status' ? memoryOf(previous.registration) : 0;
+}
+
+/** Whether an instance became unhealthy or expired. */
+export function isFailure({ type, instance }: RegistryEvent): boolean {
+  return type === 'expired' || (type === 'status' && instance.status === 'unhealthy');
+}

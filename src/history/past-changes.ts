@@ -1,0 +1,181 @@
+import { Pace, type Sliced } from '../base/slices.ts';
+import { lowerBound } from '../base/sorted-keys.ts';
+import type { ChangesInInterval, HistoryPage, HistoryQuery, PastChange } from '../model/history.ts';
+import type { RegistryEvent } from '../model/machine.ts';
+import { matchingCost } from '../model/queries/filters.ts';
+import type { InstanceFilter } from '../model/service.ts';
+import { formatTimestamp } from '../registry/catalog/views.ts';
+import { type EventHistory, isFailure } from './event-history.ts';
+import { timesOf } from './event-index.ts';
+import { comparingCost, groupingChanges, toPastChange } from './grouped-changes.ts';
+import { concerns } from './watching.ts';
+
+/** Events checked in one go. */
+const sliceEvents = 1_000;
+
+/** Events counted in one go. */
+const sliceCounted = 10_000;
+
+/** Changes of small registrations made into records in one go. */
+const sliceChanges = 100;
+
+/** A page with groups ends after this many changes, however few groups they make. */
+const maxGroupedChanges = 10_000;
+
+export const defaultHistoryLimit = 100;
+
+const maxIntervals = 240;
+const secondsPerDay = 86_400;
+/** Lengths that are easy to read on a chart. */
+const intervalLengths = [
+  ...[1, 2, 5, 10, 15, 30],
+  ...[60, 120, 300, 600, 900, 1_800],
+  ...[3_600, 7_200, 10_800, 21_600, 43_200, secondsPerDay],
+];
+
+/** The changes in the history that match a filter. Each event is checked only once, however many pages are read. */
+export class PastChanges {
+  readonly #history: () => EventHistory;
+  readonly #isWanted: (event: RegistryEvent) => boolean;
+  readonly #filter: InstanceFilter;
+  #checkedThrough = 0;
+  /** Revisions of the events that match, ascending. */
+  #matches: number[] = [];
+
+  /** @param history it can be replaced when the state is, by one with higher revisions */
+  constructor(history: () => EventHistory, query: HistoryQuery) {
+    this.#history = history;
+    this.#isWanted = wantedBy(query);
+    this.#filter = instanceFilterOf(query);
+  }
+
+  /** Reads a page in slices. It shows the latest state at some time after the first step. Several can be read at the same time. */
+  *reading({ before, grouped = false, limit = defaultHistoryLimit }: PageOfHistory): Sliced<ReadPage> {
+    yield* this.#checking();
+    // What the page shows is taken without a pause.
+    const history = this.#history();
+    const matching = this.#matches.map((revision) => history.at(revision));
+    const end = before === undefined ? matching.length : lowerBound(this.#matches, before);
+    const { startRevision, startMs, lastRevision: revision } = history;
+    const lastMs = revision > startRevision ? history.at(revision).atMs : startMs;
+    const events = matching.slice(Math.max(0, end - (grouped ? maxGroupedChanges : limit)), end).reverse();
+    const { changes, taken } = yield* describingChanges(events, this.#filter, grouped, limit);
+    const next = taken < end ? (events[taken - 1]?.revision ?? null) : null;
+    const counts = yield* counting(matching, startMs, lastMs);
+    const begin = { begins_after: startRevision, begins_at: formatTimestamp(startMs) };
+    const searched_back_to = (next !== null && changes.at(-1)?.first_at) || begin.begins_at;
+    return { revision, page: { changes, total: matching.length, next, searched_back_to, ...begin, ...counts } };
+  }
+
+  /** Finds new events that match, and drops those that the history no longer has. */
+  *#checking(): Sliced<void> {
+    const pace = new Pace(sliceEvents);
+    const cost = matchingCost(this.#filter);
+    for (;;) {
+      // Others may have checked some of them during a pause.
+      const history = this.#history();
+      this.#checkedThrough = Math.max(this.#checkedThrough, history.startRevision);
+      if (this.#checkedThrough === history.lastRevision) break;
+      const event = history.at(++this.#checkedThrough);
+      if (this.#isWanted(event)) this.#matches.push(event.revision);
+      if (pace.isOver(cost(event.instance))) yield;
+    }
+    this.#matches.splice(0, lowerBound(this.#matches, this.#history().startRevision + 1));
+  }
+}
+
+export function instanceFilterOf(query: HistoryQuery): InstanceFilter {
+  const {
+    types: _types,
+    since: _since,
+    until: _until,
+    before: _before,
+    grouped: _grouped,
+    limit: _limit,
+    ...filter
+  } = query;
+  return filter;
+}
+
+/** Whether an event matches, on whichever page. */
+export function wantedBy(query: HistoryQuery): (event: RegistryEvent) => boolean {
+  const { types } = query;
+  const filter = instanceFilterOf(query);
+  const [sinceMs, untilMs] = timesOf(query);
+  return (event) =>
+    sinceMs <= event.atMs && event.atMs < untilMs && (!types || types.includes(event.type)) && concerns(event, filter);
+}
+
+/**
+ * @param events that match, latest first
+ * @returns up to `limit` changes, and the number of events that they stand for
+ */
+export function* describingChanges(
+  events: readonly RegistryEvent[],
+  filter: InstanceFilter,
+  grouped: boolean,
+  limit: number,
+): Sliced<{ readonly changes: readonly PastChange[]; readonly taken: number }> {
+  const groups = yield* groupingChanges(events, grouped, limit);
+  const changes: PastChange[] = [];
+  const pace = new Pace(sliceChanges);
+  for (const group of groups) {
+    if (pace.isOver(comparingCost(group.latest))) yield;
+    changes.push(toPastChange(group, filter));
+  }
+  return { changes, taken: groups.reduce((sum, { count }) => sum + count, 0) };
+}
+
+/** Counts events, also by time. The clock of a leader can be wrong, so times are not always in order. */
+function* counting(
+  events: readonly RegistryEvent[],
+  startMs: number,
+  lastMs: number,
+): Sliced<Pick<HistoryPage, 'failures' | 'intervals' | 'interval_seconds'>> {
+  const [fromMs, toMs] = [Math.min(startMs, lastMs), Math.max(startMs, lastMs)];
+  const interval_seconds = lengthOfInterval(toMs - fromMs);
+  const intervals = new Map<number, Counts>();
+  const pace = new Pace(sliceCounted);
+  let failures = 0;
+  /** Leases that became unhealthy among these events. Their expiry is the same failure. */
+  const unhealthy = new Set<number>();
+  for (const event of events) {
+    if (pace.isOver()) yield;
+    const number = Math.floor(Math.min(toMs, Math.max(fromMs, event.atMs)) / 1_000 / interval_seconds);
+    let counts = intervals.get(number);
+    if (!counts) {
+      counts = { changes: 0, failures: 0 };
+      intervals.set(number, counts);
+    }
+    counts.changes++;
+    if (!isFailure(event)) continue;
+    if (event.type !== 'expired') unhealthy.add(event.instance.leaseId);
+    else if (unhealthy.delete(event.instance.leaseId) && event.previous?.status === 'unhealthy') continue;
+    counts.failures++;
+    failures++;
+  }
+  return {
+    failures,
+    intervals: [...intervals]
+      .sort(([a], [b]) => a - b)
+      .map(([number, counts]) => ({ at: formatTimestamp(number * interval_seconds * 1_000), ...counts })),
+    interval_seconds,
+  };
+}
+
+/** Which of the matching changes to return. */
+export type PageOfHistory = Pick<HistoryQuery, 'before' | 'grouped' | 'limit'>;
+
+export interface ReadPage {
+  readonly page: HistoryPage;
+  /** Of the state that the page shows. */
+  readonly revision: number;
+}
+
+type Counts = { -readonly [K in Exclude<keyof ChangesInInterval, 'at'>]: number };
+
+/** A time can begin and end within an interval, so it touches one more than fit into it. */
+function lengthOfInterval(durationMs: number): number {
+  const least = durationMs / 1_000 / (maxIntervals - 1);
+  return intervalLengths.find((length) => length >= least) ?? Math.ceil(least / secondsPerDay) * secondsPerDay;
+}

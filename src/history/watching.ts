@@ -1,0 +1,79 @@
+import { madeOnce } from '../base/made-once.ts';
+import type { Instance, RegistryEvent } from '../model/machine.ts';
+import { inService } from '../model/maintenance.ts';
+import { matchesAs } from '../model/queries/filters.ts';
+import type { ChangeEvent, WatchedRecord } from '../model/records.ts';
+import type { InstanceFilter } from '../model/service.ts';
+import { sortedJson } from '../model/validation/json-values.ts';
+import { toRecord } from '../registry/catalog/views.ts';
+
+/**
+ * Whether an event is of interest to whoever watches by `filter`: the instance met the conditions after the change, or
+ * before it. The latter tells a watcher that an instance left its selection.
+ */
+export function concerns({ type, instance, previous }: RegistryEvent, filter: InstanceFilter): boolean {
+  const gone = type === 'deregistered' || type === 'expired';
+  if (matchesAs(instance.registration, gone ? 'down' : instance.status, filter)) return true;
+  return previous !== null && matchesAs(previous.registration, previous.status, filter);
+}
+
+/** Everybody who watches is woken by topics: an event wakes those of its own topics and nobody else (watch fan-out). */
+export type Topic = string;
+
+/** The narrowest topics that together have every event that `filter` can match. No event belongs to two of them. */
+export function topicsFor({ services, dependency, tags }: InstanceFilter): readonly Topic[] {
+  if (services !== undefined) return services.map((service) => `service ${service}`);
+  if (dependency !== undefined) return [`dependency ${dependency}`];
+  const tag = tags?.[0];
+  return [tag === undefined ? 'all' : `tag ${tag}`];
+}
+
+/** Each topic once. */
+export function topicsOf({ instance, previous }: RegistryEvent): ReadonlySet<Topic> {
+  const topics = new Set<Topic>(['all', `service ${instance.registration.name}`]);
+  for (const side of [instance, previous]) {
+    for (const tag of side?.registration.metadata.tags ?? []) topics.add(`tag ${tag}`);
+    for (const dependency of side?.registration.metadata.dependencies ?? []) topics.add(`dependency ${dependency}`);
+  }
+  return topics;
+}
+
+/** The event for a watcher by `filter`. Watchers share the object, so that it is encoded only once. */
+export function toChangeEvent(event: RegistryEvent, filter: InstanceFilter): ChangeEvent {
+  const change = changeOf(event);
+  const { registration, status } = event.instance;
+  return change.record.status === 'down' || matchesAs(registration, status, filter) ? change : leftOf(change);
+}
+
+const leftOf = madeOnce(new WeakMap<ChangeEvent, ChangeEvent>(), (change: ChangeEvent): ChangeEvent => {
+  return { ...change, record: { ...change.record, matches: false } };
+});
+
+const changeOf = madeOnce(
+  new WeakMap<RegistryEvent, ChangeEvent>(),
+  (event: RegistryEvent): ChangeEvent => ({
+    type: event.type,
+    revision: event.revision,
+    record: watchedRecord(event),
+  }),
+);
+
+function watchedRecord({ type, revision, instance, previous }: RegistryEvent): WatchedRecord {
+  const gone = type === 'deregistered' || type === 'expired';
+  const record = { ...toRecord(instance), ...(gone ? { status: 'down' as const, revision } : {}) };
+  return previous === null ? record : { ...record, changed: changedFields(instance, previous, gone) };
+}
+
+/** Names the parts of the record that a reader sees differ; times and numbers that change with every step are left out. */
+function changedFields(instance: Instance, previous: Instance, gone: boolean): readonly string[] {
+  const changed: string[] = [];
+  if (gone || instance.status !== previous.status) changed.push('status');
+  if (instance.leaseId !== previous.leaseId) changed.push('lease_id');
+  const [after, before] = [instance.registration, previous.registration];
+  for (const field of ['version', 'interfaces', 'metadata', 'ttl'] as const) {
+    if (after[field] !== before[field] && sortedJson(after[field]) !== sortedJson(before[field])) changed.push(field);
+  }
+  const [now, then] = [instance.maintenance ?? inService, previous.maintenance ?? inService];
+  for (const field of ['draining', 'weight'] as const) if (now[field] !== then[field]) changed.push(field);
+  return changed;
+}

@@ -1,0 +1,211 @@
+import semver from 'semver';
+import { z } from 'zod';
+import type { ErrorCode } from '../errors.ts';
+import { checkInterface } from '../interfaces.ts';
+import { maxWeight } from '../maintenance.ts';
+import type { RegistrationBody } from '../records.ts';
+
+/** Parts of a record that was read, and of an answer to a registration: a record may be sent back as it is. */
+const readOnlyFields = [
+  'status',
+  'last_heartbeat',
+  'registered_at',
+  'revision',
+  'heartbeat_interval',
+  'heartbeat_timeout',
+  'warnings',
+  'draining',
+  'weight',
+] as const;
+
+const namePattern = /^[a-z0-9-]+$/;
+export const maxNameCharacters = 64;
+const idPattern = /^[a-zA-Z0-9-]+$/;
+export const maxIdCharacters = 128;
+const tagPattern = /^[a-z0-9-]+$/;
+export const maxDescriptionCharacters = 500;
+export const environments = ['development', 'staging', 'production'] as const;
+
+export const serviceName = z
+  .string({ error: 'must be a string such as "orchestrator"' })
+  .min(1, 'must not be empty')
+  .max(maxNameCharacters, `must have at most ${maxNameCharacters} characters`)
+  .regex(namePattern, 'can contain only lowercase letters, digits and hyphens, such as "my-service"');
+
+export const instanceId = z
+  .string({ error: 'must be a string such as "orchestrator-a1b2c3d4"' })
+  .min(1, 'must not be empty')
+  .max(maxIdCharacters, `must have at most ${maxIdCharacters} characters`)
+  .regex(idPattern, 'can contain only letters, digits and hyphens, such as "orchestrator-a1b2c3d4"');
+
+/** For the API description. */
+const semanticVersion = String.raw`^\d+\.\d+\.\d+(-[0-9A-Za-z.-]+)?(\+[0-9A-Za-z.-]+)?$`;
+
+const version = z
+  .string({ error: 'must be a string such as "1.0.0"' })
+  .max(256, 'must have at most 256 characters')
+  // semver forgives spaces around a version and a "v" before it; a version that is compared and shown has neither.
+  .refine((text) => /^\d\S*$/.test(text) && semver.parse(text) !== null, {
+    error: 'must be a semantic version such as "1.0.0" or "2.1.0-rc.1" (semver.org)',
+    params: { code: 'invalid_version' satisfies ErrorCode },
+  })
+  .meta({ pattern: semanticVersion });
+
+const interfaces = z
+  .record(z.string(), z.string({ error: 'must be a string' }).min(1, 'must not be empty'), {
+    error: 'must be an object from interface type to address, such as {"REST": "http://10.0.0.1:9000"}',
+  })
+  .superRefine((map, context) => {
+    const types = Object.keys(map);
+    if (types.length === 0) {
+      context.addIssue({ code: 'custom', message: 'must have at least one interface, such as REST, gRPC, CLI or MCP' });
+    }
+    for (const [type, address] of Object.entries(map)) {
+      if (type === '') context.addIssue({ code: 'custom', message: 'must not have an empty interface type' });
+      const problem = checkInterface(type, address);
+      if (problem !== null) context.addIssue({ code: 'custom', path: [type], message: problem, input: address });
+    }
+  })
+  .meta({ minProperties: 1 });
+
+const tag = z
+  .string({ error: 'must be a string' })
+  .regex(tagPattern, 'can contain only lowercase letters, digits and hyphens, such as "core"');
+
+export const metadata = z
+  .looseObject(
+    {
+      description: z
+        .string({ error: 'must be a string' })
+        .max(maxDescriptionCharacters, `must have at most ${maxDescriptionCharacters} characters`)
+        .optional(),
+      dependencies: z
+        .array(serviceName, { error: 'must be an array of service names' })
+        .optional()
+        .describe('Names of the services that this service needs. At most 256.'),
+      tags: z.array(tag, { error: 'must be an array of tags such as ["core"]' }).optional().describe('At most 256.'),
+      environment: z
+        .enum(environments, {
+          error: 'must be "development", "staging" or "production"',
+        })
+        .optional()
+        .describe('Where the instance runs. For other names, use a tag.'),
+      region: z.string({ error: 'must be a string' }).optional(),
+      owner: z.string({ error: 'must be a string' }).optional(),
+    },
+    { error: 'must be a JSON object' },
+  )
+  .describe('Any JSON. The registry uses and validates the following keys.');
+
+const seconds = z.number({ error: 'must be a number of seconds' });
+
+const ttl = z
+  .strictObject(
+    {
+      heartbeat_interval: seconds.optional().describe('Interval between heartbeats.'),
+      unhealthy_after: seconds.optional().describe('Time without a heartbeat until the instance is unhealthy.'),
+      remove_after: seconds.optional().describe('Time without a heartbeat until the instance is removed.'),
+    },
+    {
+      error: objectError(
+        'must be an object such as {"heartbeat_interval": 10, "unhealthy_after": 30, "remove_after": 60}',
+      ),
+    },
+  )
+  .describe("Lease times in seconds, within the operator's limits. Default: those of the cluster.");
+
+const readOnly = z
+  .unknown()
+  .optional()
+  .meta({ readOnly: true, description: 'Ignored, so that you can send back a record that you have read.' });
+
+export const leaseId = z
+  .int({ error: 'must be the lease_id from the response to the registration' })
+  .positive('must be the lease_id from the response to the registration');
+
+export const registrationBody = z.strictObject(
+  {
+    name: serviceName.describe('Name of the service.'),
+    id: instanceId
+      .optional()
+      .describe(
+        'Id of the instance. If you omit it, the registry generates one, and a repeated request registers a second instance.',
+      ),
+    version: version.describe('A semantic version.'),
+    interfaces: interfaces.describe(
+      'Address by interface type, such as REST, gRPC, CLI or MCP. REST and gRPC must be URIs. At most 256.',
+    ),
+    metadata: metadata.optional(),
+    ttl: ttl.optional(),
+    lease_id: leaseId
+      .optional()
+      .describe(
+        'Optional. The last lease of the instance, to register it again. The request fails if the instance has a newer lease. Dependencies are not checked then.',
+      ),
+    ...Object.fromEntries(readOnlyFields.map((field) => [field, readOnly])),
+  },
+  { error: objectError('must be a JSON object') },
+) as unknown as z.ZodType<RegistrationBody>;
+
+export const targetBody = z.strictObject(
+  {
+    name: serviceName,
+    id: instanceId,
+    lease_id: leaseId.optional().describe('Optional. The request fails if the instance has a newer lease.'),
+  },
+  { error: objectError('must be a JSON object') },
+);
+
+export const updateBody = z.strictObject(
+  {
+    ...Object.fromEntries(['ttl', ...readOnlyFields].map((field) => [field, readOnly])),
+    ...targetBody.shape,
+    version: version.optional(),
+    interfaces: z
+      .record(z.string(), z.string({ error: 'must be a string or null' }).nullable(), {
+        error: 'must be an object from interface type to address or null',
+      })
+      .optional()
+      .describe('Interfaces to add or change. null removes an interface.'),
+    metadata: z
+      .record(z.string(), z.unknown(), { error: 'must be a JSON object' })
+      .nullish()
+      .describe('Keys to add or change. null removes a key. null in place of the object removes all keys.'),
+  },
+  { error: objectError('must be a JSON object') },
+);
+
+export const maintenanceBody = z.strictObject(
+  {
+    name: serviceName,
+    id: instanceId,
+    draining: z
+      .boolean({ error: 'must be true or false' })
+      .optional()
+      .describe('Whether clients should use another instance while one is up.'),
+    weight: z
+      .int({ error: 'must be a whole number' })
+      .min(1, 'must be at least 1. To send no requests to the instance, drain it')
+      .max(maxWeight, `must be at most ${maxWeight}`)
+      .optional()
+      .describe('Share of the requests, relative to the other instances of the service. Default: 100.'),
+  },
+  { error: objectError('must be a JSON object such as {"draining": true}') },
+);
+
+/** An object schema's own complaint is about its type; one about unknown keys is worded by `parseWith`. */
+function objectError(text: string) {
+  return (issue: { readonly code: string }) => (issue.code === 'unrecognized_keys' ? undefined : text);
+}
+
+export function isName(value: unknown): value is string {
+  return typeof value === 'string' && value.length <= maxNameCharacters && namePattern.test(value);
+}
+
+export function isInstanceId(value: unknown): value is string {
+  return typeof value === 'string' && value.length <= maxIdCharacters && idPattern.test(value);
+}
+
+export function isTag(value: unknown): boolean {
+  return typeof value === 'string' && tagPattern.test(value);
+}

@@ -1,0 +1,31 @@
+import semver from 'semver';
+import { checkInterface } from '../interfaces.ts';
+import { isInstanceId, isName, isTag } from './registration-schemas.ts';
+
+/** Longer values get no suggestion. */
+const maxCharacters = 256;
+
+/** A valid value that was probably meant in place of a rejected one. @param field such as `metadata.tags.0` */
+export function suggestionFor(field: string, value: unknown): string | undefined {
+  if (typeof value !== 'string' || value.length > maxCharacters) return undefined;
+  return candidatesFor(field, value.trim()).find((candidate) => candidate !== value);
+}
+
+function candidatesFor(field: string, text: string): readonly string[] {
+  // Letters outside ASCII have no obvious replacement.
+  const hyphenated = text.replace(/[\s_.:/]+/g, '-').replace(/^-|-$/g, '');
+  if (/^(name|metadata\.dependencies\.\d+)$/.test(field)) return [hyphenated.toLowerCase()].filter(isName);
+  if (/^metadata\.tags\.\d+$/.test(field)) return [hyphenated.toLowerCase()].filter(isTag);
+  if (field === 'id') return [hyphenated].filter(isInstanceId);
+  if (field === 'version') {
+    const [, major, minor = 0, patch = 0, rest = ''] = /^v?(\d+)(?:\.(\d+))?(?:\.(\d+))?([-+].*)?$/i.exec(text) ?? [];
+    return [`${[major, minor, patch].map(Number).join('.')}${rest}`].filter((each) => semver.parse(each) !== null);
+  }
+  const type = /^interfaces\.(REST|gRPC)$/.exec(field)?.[1];
+  if (type === undefined) return [];
+  const hasScheme = text.includes('://');
+  const url = type === 'REST' && !hasScheme && /:\d+(\/|$)/.test(text) ? `http://${text}` : text;
+  const withPort = url.replace(/(^|\/\/)([\da-f]*:[\da-f]*:[\da-f:.]*):(\d{2,5})(?=\/|$)/i, '$1[$2]:$3');
+  const withoutPort = url.replace(/(\/\/)([\da-f]*:[\da-f]*:[\da-f:.]*)(?=\/|$)/i, '$1[$2]');
+  return [url, withPort, withoutPort].filter((each) => checkInterface(type, each) === null);
+}

@@ -1,0 +1,324 @@
+import type { z } from 'zod';
+import { mergePatch } from '../../base/merge-patch.ts';
+import { objectOf } from '../../base/sparse-objects.ts';
+import { withText } from '../../registry/catalog/logged-registration.ts';
+import { type ErrorCode, RegistryError } from '../errors.ts';
+import { checkInterface } from '../interfaces.ts';
+import { completeTtl, longestTtlSeconds, type TtlPolicy } from '../lease-times.ts';
+import type {
+  HeartbeatFailure,
+  HeartbeatTarget,
+  InstanceUpdate,
+  MaintenanceUpdate,
+  Metadata,
+  Registration,
+  RegistrationBody,
+  Ttl,
+} from '../records.ts';
+import { checkJson, shortened } from './json-values.ts';
+import {
+  environments,
+  instanceId,
+  isInstanceId,
+  isName,
+  isTag,
+  maintenanceBody,
+  maxDescriptionCharacters,
+  registrationBody,
+  serviceName,
+  targetBody,
+  updateBody,
+} from './registration-schemas.ts';
+import { suggestionFor } from './suggestions.ts';
+
+/** A whole record as JSON, in UTF-8. */
+export const maxRecordBytes = 10 * 1024;
+
+/**
+ * Interfaces, tags or dependencies of a registration. Each has its own index entry, and a registration changes all of them in one
+ * go. Longer lists from earlier releases still apply.
+ */
+export const maxIndexedValues = 256;
+
+/** @throws RegistryError `validation_error` with the field */
+export function parseMaintenance(input: unknown): MaintenanceUpdate {
+  checkJson(input);
+  const update = parseWith(maintenanceBody, input, 'validation_error');
+  if (update.draining !== undefined || update.weight !== undefined) return update;
+  throw new RegistryError('validation_error', 'Set draining, weight or both, such as {"draining": true}.', {
+    field: 'draining',
+  });
+}
+
+/**
+ * Checks and completes what a service says of itself.
+ * @param makeId makes an instance id for a registration without one
+ * @throws RegistryError `validation_error`, `invalid_version` or `payload_too_large`, with the field
+ */
+export function parseRegistration(input: unknown, policy: TtlPolicy, makeId: (name: string) => string): Registration {
+  const body = readRegistrationBody(input);
+  return completed(body, body.id ?? makeId(body.name), completeTtl(body.ttl ?? {}, policy));
+}
+
+/** Fields of a record that are changed in other ways. */
+const changedElsewhere = {
+  ttl: 'To change it, register the instance again.',
+  draining: 'Change the maintenance of the instance instead.',
+  weight: 'Change the maintenance of the instance instead.',
+} as const;
+
+/** @throws RegistryError `validation_error` with the field */
+export function parseUpdate(input: unknown): InstanceUpdate {
+  checkJson(input);
+  const update = parseWith(updateBody, input, 'validation_error');
+  // A record that was read has a revision, and these fields only because they were read.
+  for (const [field, advice] of 'revision' in update ? [] : Object.entries(changedElsewhere)) {
+    if (!(field in update)) continue;
+    throw new RegistryError('validation_error', `${field} cannot be updated. ${advice}`, { field });
+  }
+  // Not the copies of the schema, which are no sparse objects.
+  const { name, id, lease_id, version, interfaces, metadata } = input as InstanceUpdate;
+  return { name, id, lease_id, version, interfaces, metadata };
+}
+
+/** @throws RegistryError if the result is not a valid registration */
+export function updated(
+  { ttl, ...before }: Registration,
+  { version, interfaces, metadata }: InstanceUpdate,
+): Registration {
+  const patch = Object.entries({ version, interfaces, metadata }).filter(([, value]) => value !== undefined);
+  const body = readRegistrationBody(mergePatch(before, Object.fromEntries(patch)));
+  return completed(body, before.id, ttl);
+}
+
+function completed(body: RegistrationBody, id: string, ttl: Ttl): Registration {
+  checkCount('interfaces', Object.keys(body.interfaces));
+  checkCount('metadata.tags', body.metadata?.tags);
+  checkCount('metadata.dependencies', body.metadata?.dependencies);
+  const registration: Registration = {
+    name: body.name,
+    id,
+    version: body.version,
+    // Sorted, so that equal registrations are equal bytes.
+    interfaces: objectOf(Object.entries(body.interfaces).sort(([a], [b]) => (a < b ? -1 : 1))),
+    metadata: withoutRepeats(body.metadata ?? {}),
+    ttl,
+  };
+  const json = JSON.stringify(registration);
+  checkSize(json);
+  return withText(registration, json);
+}
+
+/**
+ * Checks a complete registration that another member parsed, and its text, which is kept for snapshots. Lease times may
+ * lie outside this member's own policy.
+ * @throws RegistryError naming the field, if `parseRegistration` could not have made it under any policy
+ */
+export function checkRegistration(registration: Registration, json: string): void {
+  const { name, id, version, interfaces, metadata, ttl } = registration;
+  // Also refuses what JSON.parse hides: unknown fields, fields that stand twice, numbers that lose digits.
+  if (json !== JSON.stringify({ name, id, version, interfaces, metadata, ttl })) {
+    throw new RegistryError('validation_error', 'The registration has unknown fields or another order of fields.');
+  }
+  checkSize(json);
+  readRegistrationBody(registration);
+  const { heartbeat_interval, unhealthy_after, remove_after } = ttl;
+  if (
+    !(0 < heartbeat_interval && heartbeat_interval < unhealthy_after && unhealthy_after < remove_after) ||
+    remove_after > longestTtlSeconds
+  ) {
+    throw new RegistryError('validation_error', 'ttl must have three ascending lease times.', { field: 'ttl' });
+  }
+}
+
+function checkCount(field: string, { length }: readonly string[] = []): void {
+  if (length <= maxIndexedValues) return;
+  throw new RegistryError('validation_error', `${field} has ${length} values. Use at most ${maxIndexedValues}.`, {
+    field,
+  });
+}
+
+function checkSize(json: string, limitBytes = maxRecordBytes): void {
+  const sizeBytes = Buffer.byteLength(json);
+  if (sizeBytes <= limitBytes) return;
+  throw new RegistryError(
+    'payload_too_large',
+    `The record has ${sizeBytes} bytes as JSON. The limit is ${maxRecordBytes}. Shorten its metadata.`,
+    { field: 'metadata', details: { size_bytes: sizeBytes, limit_bytes: maxRecordBytes } },
+  );
+}
+
+/** As `parseRegistrationBody`, but may return `input` itself. */
+function readRegistrationBody(input: unknown): RegistrationBody {
+  checkJson(input);
+  if (isPlainRegistration(input)) return input;
+  // The schema finds all mistakes, not only the first: those of a long list took more than 100 ms. Records that were read
+  // have more fields than the registry stores.
+  checkSize(JSON.stringify(input) ?? '', 2 * maxRecordBytes);
+  return parseWith(registrationBody, input, 'validation_error');
+}
+
+/** Whether `registrationBody` would accept this: most registrations need no schema, which takes several times as long. */
+function isPlainRegistration(input: unknown): input is RegistrationBody {
+  if (typeof input !== 'object' || input === null) return false;
+  for (const key of Object.keys(input)) if (!registrationFields.has(key)) return false;
+  const body = input as Partial<Record<keyof RegistrationBody, unknown>>;
+  const { name, id, version, interfaces, metadata, ttl, lease_id } = body;
+  return (
+    isName(name) &&
+    (id === undefined || isInstanceId(id)) &&
+    (lease_id === undefined || isLeaseId(lease_id)) &&
+    typeof version === 'string' &&
+    plainVersion.test(version) &&
+    (metadata === undefined || hasOnly(metadata, isPlainMetadata)) &&
+    (ttl === undefined || hasOnly(ttl, isPlainTime)) &&
+    hasOnly(interfaces, isPlainInterface) &&
+    Object.keys(interfaces).length > 0
+  );
+}
+
+const registrationFields: ReadonlySet<string> = new Set([
+  'name',
+  'id',
+  'version',
+  'interfaces',
+  'metadata',
+  'ttl',
+  'lease_id',
+] satisfies (keyof RegistrationBody)[]);
+
+/** Without a pre-release or a build, and with numbers that semver accepts. */
+const plainVersion = /^(0|[1-9]\d{0,14})\.(0|[1-9]\d{0,14})\.(0|[1-9]\d{0,14})$/;
+
+function hasOnly(value: unknown, isPlain: (key: string, value: unknown) => boolean): value is object {
+  if (typeof value !== 'object' || value === null || Object.getPrototypeOf(value) !== Object.prototype) return false;
+  const fields = value as Record<string, unknown>;
+  for (const key of Object.keys(fields)) if (!isPlain(key, fields[key])) return false;
+  return true;
+}
+
+function isPlainInterface(type: string, address: unknown): boolean {
+  return type !== '' && typeof address === 'string' && address !== '' && checkInterface(type, address) === null;
+}
+
+function isPlainMetadata(key: string, value: unknown): boolean {
+  switch (key) {
+    case 'description':
+      return typeof value === 'string' && value.length <= maxDescriptionCharacters;
+    case 'dependencies':
+      return Array.isArray(value) && value.every(isName);
+    case 'tags':
+      return Array.isArray(value) && value.every(isTag);
+    case 'environment':
+      return environments.some((environment) => environment === value);
+    case 'region':
+    case 'owner':
+      return typeof value === 'string';
+    default:
+      return true;
+  }
+}
+
+function isPlainTime(key: string, value: unknown): boolean {
+  return (
+    (key === 'heartbeat_interval' || key === 'unhealthy_after' || key === 'remove_after') && Number.isFinite(value)
+  );
+}
+
+/**
+ * Checks what a service says of itself without completing it: for a client, which does not know the cluster's lease times.
+ * @throws RegistryError `validation_error` or `invalid_version`, with the field
+ */
+export function parseRegistrationBody(input: unknown): RegistrationBody {
+  checkJson(input);
+  return parseWith(registrationBody, input, 'validation_error');
+}
+
+/** @throws RegistryError `validation_error` with the field */
+export function parseHeartbeatTarget(input: unknown): HeartbeatTarget {
+  if (isPlainTarget(input)) return input;
+  checkJson(input);
+  return parseWith(targetBody, input, 'validation_error');
+}
+
+/**
+ * Whether `targetBody` would take this as it is. Heartbeats outnumber every other request by far, and nearly all of them
+ * are sound: what is seen here at a glance needs no schema, which is there to say what is wrong.
+ */
+function isPlainTarget(input: unknown): input is HeartbeatTarget {
+  if (typeof input !== 'object' || input === null) return false;
+  const { name, id, lease_id } = input as Partial<Record<keyof HeartbeatTarget, unknown>>;
+  if (!isName(name) || !isInstanceId(id)) return false;
+  if (Object.keys(input).length !== ('lease_id' in input ? 3 : 2)) return false;
+  return lease_id === undefined || isLeaseId(lease_id);
+}
+
+function isLeaseId(value: unknown): boolean {
+  return Number.isSafeInteger(value) && (value as number) > 0;
+}
+
+/**
+ * Separates the valid heartbeats of a batch from the malformed ones, which must not keep the others from being renewed.
+ * All mistakes have one message, because the schema takes 0.2 s to explain thousands.
+ */
+export function parseHeartbeatTargets(inputs: readonly unknown[]) {
+  const targets: HeartbeatTarget[] = [];
+  const malformed: HeartbeatFailure[] = [];
+  inputs.forEach((input, position) => {
+    if (isPlainTarget(input)) targets.push(input);
+    else malformed.push(malformedHeartbeat(input, position));
+  });
+  return { targets, malformed };
+}
+
+function malformedHeartbeat(input: unknown, position: number): HeartbeatFailure {
+  const { name, id } = (input ?? {}) as Record<string, unknown>;
+  const message = `instances[${position}] must have a valid name and id. It can have a lease_id, and no other fields.`;
+  const textOf = (value: unknown) => (typeof value === 'string' ? value : '');
+  return { name: textOf(name), id: textOf(id), error: 'validation_error', message };
+}
+
+/** @throws RegistryError `validation_error` naming `field` */
+export function parseName(value: unknown, field = 'name'): string {
+  return isName(value) ? value : parseWith(serviceName, value, 'validation_error', field);
+}
+
+/** @throws RegistryError `validation_error` naming `field` */
+export function parseInstanceId(value: unknown, field = 'id'): string {
+  return isInstanceId(value) ? value : parseWith(instanceId, value, 'validation_error', field);
+}
+
+/** Runs a schema and turns its first complaint into the registry's error. */
+export function parseWith<T>(schema: z.ZodType<T>, input: unknown, code: ErrorCode, root = ''): T {
+  const parsed = schema.safeParse(input, { reportInput: true });
+  if (parsed.success) return parsed.data;
+  const [issue] = parsed.error.issues;
+  if (!issue) throw new RegistryError(code, 'The request is not valid.');
+  const unknownKey = issue.code === 'unrecognized_keys' ? issue.keys[0] : undefined;
+  const path = [...(root ? [root] : []), ...issue.path.map(String), ...(unknownKey === undefined ? [] : [unknownKey])];
+  const field = path.join('.');
+  const special = issue.code === 'custom' ? (issue.params?.code as ErrorCode | undefined) : undefined;
+  const missing = issue.input === undefined && unknownKey === undefined && issue.code === 'invalid_type';
+  const acceptsMetadata = issue.path.length === 0 && 'shape' in schema && 'metadata' in Object(schema.shape);
+  const problem =
+    unknownKey !== undefined
+      ? `is not a known field; omit it, or ${acceptsMetadata ? 'put it under metadata' : 'check its spelling'}`
+      : missing
+        ? `is required: it ${issue.message}`
+        : issue.message;
+  // In a query, `name` and `version` have other rules.
+  const meant = code === 'validation_error' ? suggestionFor(field, issue.input) : undefined;
+  const question = meant === undefined ? '' : ` Did you mean "${meant}"?`;
+  throw new RegistryError(special ?? code, `${field || 'The body'} ${problem}.${question}`, {
+    field: field || undefined,
+    value: unknownKey === undefined ? shortened(issue.input) : undefined,
+  });
+}
+
+/** A tag or dependency said twice is said once. */
+function withoutRepeats(given: Metadata): Metadata {
+  const metadata = objectOf(Object.entries(given));
+  if (given.tags) metadata.tags = [...new Set(given.tags)];
+  if (given.dependencies) metadata.dependencies = [...new Set(given.dependencies)];
+  return metadata as Metadata;
+}

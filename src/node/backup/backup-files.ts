@@ -1,0 +1,229 @@
+import { randomBytes } from 'node:crypto';
+import { once } from 'node:events';
+import { statSync } from 'node:fs';
+import { open, rm, writeFile } from 'node:fs/promises';
+import { basename, dirname, join } from 'node:path';
+import { systemClock } from '../../base/runtime/system-environment.ts';
+import { decodeMembership } from '../../raft/membership.ts';
+import { revisionAtFounding } from '../../registry/command-executor.ts';
+import { headerOf, type SnapshotHeader, withHeader } from '../../registry/snapshot.ts';
+import { DurableStorage } from '../../storage/durable-storage.ts';
+import { DamagedDirectoryError } from '../../storage/failures.ts';
+import { type DataFile, DiskFiles, type Files } from '../../storage/files.ts';
+import { memberPath } from '../../storage/member-file.ts';
+import { ReadOnlyFiles } from '../../storage/read-only-files.ts';
+import {
+  type Description,
+  listSnapshots,
+  readSnapshotFile,
+  StagedSnapshot,
+  snapshotPath,
+} from '../../storage/snapshot-file.ts';
+import { StorageDamagedError } from '../../storage/storage.ts';
+import { readSnapshot } from '../log/snapshot-keeper.ts';
+import { identityOf } from '../membership/founding.ts';
+import { type BackupOrigin, encodeBackup } from './backup.ts';
+import { forRestoreIn } from './restore-file.ts';
+
+/** Says what is wrong with a backup or a data directory, and what to do. */
+export class BackupError extends Error {
+  override readonly name = 'BackupError';
+}
+
+/** The directory into which a backup is to be restored has data of a member. */
+export class UsedDirectoryError extends BackupError {
+  /** `null` if the data is too damaged to tell. */
+  readonly owner: string | null;
+
+  constructor(finding: string, owner: string | null) {
+    super(`${finding} Move it away, or choose an empty directory with --data-dir.`);
+    this.owner = owner;
+  }
+}
+
+export interface Backup extends Description {
+  readonly header: SnapshotHeader;
+  readonly origin?: BackupOrigin;
+}
+
+/** An open backup. */
+export interface BackupFile extends Pick<DataFile, 'read'> {
+  readonly path: string;
+}
+
+async function withFile<T>(path: string, use: (file: BackupFile) => Promise<T>): Promise<T> {
+  const handle = await open(path, 'r').catch((error: Error) => {
+    throw new BackupError(`The backup cannot be opened: ${error.message}`);
+  });
+  const read = async (offset: number, sizeBytes: number) => {
+    const { buffer, bytesRead } = await handle.read(Buffer.allocUnsafe(sizeBytes), 0, sizeBytes, offset);
+    return buffer.subarray(0, bytesRead);
+  };
+  try {
+    return await use({ path, read });
+  } finally {
+    await handle.close();
+  }
+}
+
+/** Reads and verifies a whole backup. @throws BackupError */
+export function readBackup(path: string): Promise<Backup> {
+  return withFile(path, readBackupFile);
+}
+
+/** Also true for a backup that is cut short, or from another release: each begins with its header. */
+export function beginsLikeBackup(path: string): Promise<boolean> {
+  return withFile(path, async ({ read }) => Buffer.from(await read(0, 32)).includes('{"format":', 1));
+}
+
+/** @param take gets each chunk @throws BackupError */
+export async function readBackupFile(
+  file: BackupFile,
+  take?: (chunk: Buffer) => Promise<void> | void,
+): Promise<Backup> {
+  const headers: SnapshotHeader[] = [];
+  try {
+    const description = await readSnapshotFile(file, file.path, async (chunk) => {
+      if (headers.length === 0) headers.push(headerOf(chunk));
+      await take?.(chunk);
+    });
+    const [header] = headers;
+    if (!header) throw new StorageDamagedError(`${file.path} has no content`);
+    return { ...description, header };
+  } catch (error) {
+    if (!(error instanceof StorageDamagedError)) throw error;
+    throw new BackupError(
+      `This is not a complete backup: ${error.message}. The file is cut short, was changed, or is something else. Unpack it if it is compressed, copy it again from where it was saved, or use another backup.`,
+    );
+  }
+}
+
+/** The file gets its name when it is complete and verified. @throws the reason of `signal` as soon as it aborts */
+export async function saveBackup(
+  file: string,
+  parts: AsyncIterable<Uint8Array>,
+  signal: AbortSignal = new AbortController().signal,
+  beforeNaming?: (backup: Backup) => Promise<void>,
+): Promise<Backup> {
+  const draft = `${file}.${randomBytes(6).toString('hex')}`;
+  const handle = await open(draft, 'wx', 0o600);
+  const write = async () => {
+    await writeFile(handle, parts);
+    await handle.sync();
+    const backup = await readBackup(draft);
+    await beforeNaming?.(backup);
+    await new DiskFiles(dirname(file)).rename(basename(draft), basename(file));
+    return backup;
+  };
+  const ended = new AbortController();
+  // `parts` can wait forever for a member that is suspended.
+  const aborted = async (): Promise<never> => {
+    if (!signal.aborted) await once(signal, 'abort', { signal: ended.signal });
+    throw signal.reason;
+  };
+  try {
+    return await Promise.race([write(), aborted()]);
+  } catch (error) {
+    // Node.js names no file in the errors of these calls, such as those of a full disk.
+    const { syscall = '', message } = error as NodeJS.ErrnoException;
+    throw ['write', 'fsync'].includes(syscall) ? new BackupError(`cannot write ${file}: ${message}`) : error;
+  } finally {
+    ended.abort();
+    await handle.close().finally(() => rm(draft, { force: true }));
+  }
+}
+
+/** More than the old cluster can have given after its backup. */
+const numbersAfterBackup = 2 ** 40;
+
+/** As in every new cluster, numbers begin at its founding time. They must not be used twice, even if a clock is or was wrong. */
+function revisionAfter({ revision, nextLeaseId }: SnapshotHeader, wallMs: number): number {
+  const next = revisionAtFounding(wallMs);
+  const last = Math.max(revision, nextLeaseId);
+  // The time still counts, because the same backup can be restored again.
+  return next > last ? next : last + numbersAfterBackup + (next % numbersAfterBackup);
+}
+
+/**
+ * Puts a backup into an empty data directory. The member that starts with it gives it to the other members of a new cluster.
+ * @throws BackupError, or what is wrong with the directory
+ */
+export function restoreBackup(path: string, directory: string, wallMs: number): Promise<Backup> {
+  return withFile(path, async (file) => {
+    // Opening it for writing would add files of this user, often root, with which the member could not start.
+    await (await openUnused(new ReadOnlyFiles(directory))).close();
+    return restoreInto(new DiskFiles(directory), file, wallMs);
+  });
+}
+
+/** @throws BackupError if a member has used the directory */
+async function openUnused(files: Files): Promise<DurableStorage> {
+  const storage = new DurableStorage(files);
+  const opened = await storage.open().catch((error: unknown) => {
+    throw error instanceof DamagedDirectoryError ? new UsedDirectoryError(error.finding, null) : error;
+  });
+  if (!opened) return storage;
+  await storage.close();
+  const { nodeId } = opened.identity;
+  throw new UsedDirectoryError(`${files.place} has the data of ${nodeId}.`, nodeId);
+}
+
+export async function restoreInto(files: Files, file: BackupFile, wallMs: number): Promise<Backup> {
+  const backup = await readBackupFile(file);
+  const revision = revisionAfter(backup.header, wallMs);
+  const numbers = { term: 0, revision, foundingRevision: revision, nextLeaseId: revision + 1 };
+  const storage = await openUnused(files);
+  try {
+    for (const earlier of await listSnapshots(files)) await files.remove(snapshotPath(earlier));
+    const staged = await StagedSnapshot.create(files, (work) => work(), { ...backup.meta, term: 0 }, 1);
+    await readBackupFile(file, (chunk) => staged.append(staged.chunkCount === 0 ? withHeader(chunk, numbers) : chunk));
+    (await staged.finish(backup.meta.index)).release();
+    return backup;
+  } finally {
+    await storage.close();
+  }
+}
+
+/** A backup of all that a stopped member has in its data directory. @throws BackupError, or what is wrong with the directory */
+export async function backUpDirectory(directory: string): Promise<AsyncIterable<Uint8Array>> {
+  const files = new ReadOnlyFiles(directory);
+  if (!statSync(join(directory, memberPath), { throwIfNoEntry: false })) {
+    // Such as a directory into which a backup was restored.
+    const [snapshot] = await listSnapshots(files);
+    throw new BackupError(
+      snapshot
+        ? `${directory} has no file ${memberPath}, but it has a snapshot. To use it, name this file instead: ${join(directory, snapshotPath(snapshot))}`
+        : `There is no data of a cluster in ${directory}: it has no file ${memberPath}. If it contains backups, name one of them.`,
+    );
+  }
+  const storage = new DurableStorage(files);
+  try {
+    const opened = await storage.open();
+    const state = await readSnapshot(storage, systemClock);
+    let membership = opened?.restored.snapshot.membership;
+    // The last ones may have been acknowledged, even if this member does not know that they are committed.
+    for (const { index, kind, data } of opened?.restored.entries ?? []) {
+      if (index <= state.appliedIndex) continue;
+      if (kind === 'membership') {
+        membership = decodeMembership(data);
+        state.skip(index);
+      } else state.apply(index, data);
+    }
+    // A member that has taken part in no cluster has nothing to begin a new one with.
+    if (!opened || !membership || state.appliedIndex === 0) {
+      throw new BackupError(`There is no data of a cluster in ${directory}.`);
+    }
+    const { clusterId, nodeId } = opened.identity;
+    const clusterIdentity = identityOf(clusterId, opened.founders);
+    const origin = { ...forRestoreIn(directory), clusterId, clusterIdentity, savedBy: nodeId };
+    return await encodeBackup(state, systemClock, membership, origin);
+  } catch (error) {
+    if (!(error instanceof DamagedDirectoryError)) throw error;
+    throw new BackupError(
+      `${error.finding} Keep the directory. Use a backup, the directory of another member, or a file from a folder "snapshots": ` +
+        'see "Restore a backup" in docs/backup.md.',
+    );
+  } finally {
+    await storage.close();
+  }
+}

@@ -1,0 +1,54 @@
+import { Turns } from '../../base/runtime/turns.ts';
+import { memberIds } from '../../raft/membership.ts';
+import type { Membership, NodeId } from '../../raft/types.ts';
+import type { RegistryState } from '../../registry/registry-state.ts';
+import { encodeCapture } from '../../registry/snapshot.ts';
+import { encodeSnapshotFile, type Origin } from '../../storage/snapshot-file.ts';
+import type { Clock } from '../context/environment.ts';
+import { memberInstance } from '../context/members-service.ts';
+
+/** The addresses of a member, as far as they are known. */
+export interface MemberPlace {
+  readonly id: NodeId;
+  readonly peer?: string | undefined;
+  readonly rest?: string | undefined;
+  readonly grpc?: string | undefined;
+}
+
+/** What a restore needs to start a member like an old one. It has no secrets. Backups of earlier releases lack these fields. */
+export interface BackupOrigin extends Origin {
+  readonly savedBy?: NodeId;
+  /** Where that member listens for clients. */
+  readonly host?: string | undefined;
+  readonly members?: readonly MemberPlace[];
+  /** Those that an invitation passes on, by name. */
+  readonly options?: Readonly<Record<string, string | number | boolean>> | undefined;
+  /** Whether writes need a token. */
+  readonly hasToken?: boolean | undefined;
+}
+
+/** The bytes of a backup: the state at one revision, whatever is applied while the bytes are read. */
+export async function encodeBackup(
+  state: RegistryState,
+  clock: Clock,
+  membership: Membership,
+  origin: BackupOrigin,
+  peers?: ReadonlyMap<NodeId, string>,
+): Promise<AsyncIterable<Uint8Array>> {
+  const turns = new Turns(clock);
+  const capture = await turns.inSlices(state.capturing());
+  const { appliedIndex: index, term } = capture.header;
+  const members = memberIds(membership).map((id): MemberPlace => {
+    const instance = memberInstance(id);
+    const { REST: rest, gRPC: grpc } = state.registrationOf(instance.name, instance.id)?.interfaces ?? {};
+    return { id, peer: membership.joined.find((each) => each.id === id)?.address || peers?.get(id), rest, grpc };
+  });
+  const described: BackupOrigin = { ...origin, members };
+  const parts = encodeSnapshotFile({ index, term, membership }, encodeCapture(capture), described);
+  return (async function* () {
+    for (const part of parts) {
+      yield part;
+      await turns.next();
+    }
+  })();
+}

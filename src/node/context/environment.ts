@@ -1,0 +1,45 @@
+import type { Logger } from 'pino';
+import type { Backlog } from '../../base/runtime/backlog.ts';
+import type { EventArchive } from '../../history/archive/event-archive.ts';
+import type { Storage } from '../../storage/storage.ts';
+import type { Transport } from '../../transport/transport.ts';
+import type { MemberMetrics } from './member-metrics.ts';
+
+/** The outside world as a member sees it. The simulator hands in its own; production uses the system's. */
+
+export interface Clock {
+  /** Milliseconds on a clock that never goes back and does not follow the wall. */
+  monotonicMs(): number;
+  /** Milliseconds since the Unix epoch. Only ever shown to people, never compared across machines. */
+  wallMs(): number;
+  /** Calls `callback` once after `delayMs`; returns a function that cancels it. */
+  after(delayMs: number, callback: () => void): () => void;
+}
+
+export interface Random {
+  /** An integer in `[0, bound)`. */
+  integer(bound: number): number;
+  /** Lowercase hexadecimal digits. */
+  hex(digits: number): string;
+}
+
+export interface MemberEnvironment {
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly storage: Storage;
+  readonly transport: Transport;
+  readonly logger: Logger;
+  readonly metrics: MemberMetrics;
+  /** Shared with the APIs, which queue heartbeats before the member sees them. If absent, the member has its own. */
+  readonly backlog?: Backlog | undefined;
+  /** Events beyond those in memory; none if absent. */
+  readonly archive?: EventArchive | undefined;
+  /** Memory that this process uses; `null` if unknown. */
+  readonly memoryBytes?: (() => number | null) | undefined;
+  /** Free space under the data directory; `null` if unknown. */
+  readonly freeDiskBytes?: (() => number | null) | undefined;
+  /** Files that were deleted from the data directory, and that the next start needs. */
+  readonly missingFiles?: (() => readonly string[]) | undefined;
+  /** Whether scheduled backups fail. */
+  readonly areBackupsFailing?: (() => boolean) | undefined;
+}

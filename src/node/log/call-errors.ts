@@ -1,0 +1,36 @@
+import { isErrorCode, RegistryError } from '../../model/errors.ts';
+import type { ForwardedError } from '../../transport/transport.ts';
+
+export function errorFrom({ code, message, field, retryAfterSeconds }: ForwardedError): RegistryError {
+  return new RegistryError(isErrorCode(code) ? code : 'internal_error', message, {
+    field: field || undefined,
+    retryAfterSeconds: retryAfterSeconds || undefined,
+  });
+}
+
+/** The certain failure: the call reached no leader. */
+export function noLeader(hasLeft: boolean): RegistryError {
+  return new RegistryError(
+    'service_unavailable',
+    hasLeft
+      ? 'This member was removed from the cluster. Use the address of another member.'
+      : 'No leader could be reached. A majority of the members must be running and connected. Retry in a moment.',
+    { retryAfterSeconds: 1 },
+  );
+}
+
+export function unconfirmed(): RegistryError {
+  return new RegistryError(
+    'service_unavailable',
+    'This member could not confirm in time that its data is up to date. It may be starting, or the cluster is overloaded. Retry in a moment.',
+    { retryAfterSeconds: 1 },
+  );
+}
+
+export function outcomeUnknown(): RegistryError {
+  return new RegistryError(
+    'outcome_unknown',
+    'No confirmation arrived in time, so the write may or may not have happened. Sending it again with the same Idempotency-Key is safe.',
+    { retryAfterSeconds: 1 },
+  );
+}

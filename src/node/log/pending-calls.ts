@@ -1,0 +1,468 @@
+import type { Backlog } from '../../base/runtime/backlog.ts';
+import { FairQueue } from '../../base/runtime/fair-queue.ts';
+import type { RegistryError } from '../../model/errors.ts';
+import type { Command, CommandResult, RenewedLease } from '../../model/machine.ts';
+import type { NodeId, ReadState } from '../../raft/types.ts';
+import { type ClientCommand, encodeCommand, maxLeasesPerCommand } from '../../registry/commands.ts';
+import type { ForwardCommands, ForwardRejected } from '../../transport/transport.ts';
+import type { Clock, Random } from '../context/environment.ts';
+import { errorFrom, noLeader, outcomeUnknown, unconfirmed } from './call-errors.ts';
+import { maxEntriesMissed, overloaded, shareOf } from './proposals.ts';
+import { memoryOfCommand } from './quotas.ts';
+import { type AppliedWrite, isUpToDate, upToDateMs } from './replicated-log.ts';
+
+/** Of one message to the leader, unless it has only one command. The leader proposes a message as one block. */
+const maxCommandsPerMessage = 256;
+const maxBytesPerMessage = 64 * 1024;
+
+/** Commands with heartbeats in progress. Meanwhile the next one collects heartbeats, so they grow with the load. */
+const maxHeartbeatRows = 2;
+
+/** Of one client, before the next client's turn. A client can be a gateway with thousands of instances. */
+const leasesPerTurn = 256;
+
+/** As a client sends it. */
+const bytesPerHeartbeat = 64;
+
+/** Without being up to date. */
+const failedAfterMs = 15_000;
+
+export interface CallLimits {
+  readonly maxPendingWrites: number;
+  /** Estimated memory of the writes. Past it, registrations are rejected: other writes are small. */
+  readonly maxPendingBytes: number;
+  readonly requestTimeoutMs: number;
+  readonly leaderWaitMs: number;
+}
+
+/** What this member knows at the moment. */
+export interface Position {
+  readonly leaderId: NodeId | null;
+  readonly term: number;
+  readonly appliedIndex: number;
+  /** Whether this member was removed from the cluster. */
+  readonly hasLeft: boolean;
+}
+
+interface Caller<Result> {
+  resolve(result: Result): void;
+  fail(error: RegistryError): void;
+}
+
+interface Reader extends Caller<void> {
+  /** Until then it waits for a leader, and for a member that is not up to date. */
+  readonly patientUntilMs: number;
+  readonly deadlineMs: number;
+}
+
+interface Renewer extends Caller<readonly (RenewedLease | null)[]> {
+  readonly leaseIds: readonly number[];
+  /** Gives its ticket back. */
+  leave(): void;
+}
+
+/** A command on its way into the log. Its id is the request id. */
+interface WriteRow {
+  readonly kind: 'write';
+  readonly id: string;
+  readonly callers: Caller<CommandResult>[];
+  readonly command: ClientCommand;
+  readonly bytes: Uint8Array;
+  readonly memoryBytes: number;
+  readonly submittedMs: number;
+  readonly deadlineMs: number;
+  isSent: boolean;
+  /** Since when it waits for a leader; `null` while one has it. */
+  leaderlessSinceMs: number | null;
+  /** Copies that may still reach the log. While there is one, only the entry can tell what became of the write. */
+  copiesOut: number;
+  /** What this member had applied when it sent the first of them. */
+  sentAtIndex: number;
+}
+
+/** The reads of one turn, which share a read index (dissertation, section 6.4). Its id is the context of the request. */
+interface ReadRow {
+  readonly kind: 'read';
+  readonly id: number;
+  callers: Reader[];
+  /** All of its reads had begun then, and the request had not left: the state is at least as new as this. */
+  readonly askedMs: number;
+  isSent: boolean;
+  /** Confirmed by a quorum; `null` until then. */
+  index: number | null;
+}
+
+/**
+ * The table of all writes, heartbeats and reads that wait for consensus. It sends nothing itself: `Replica` takes what is
+ * to be sent in each turn, and reports what happened.
+ *
+ * A row is sent to the leader, and ends when this member has applied its entry or its read index. If it is lost or sent back,
+ * it is sent again at the next tick; a write keeps its request id. Every caller gets a result or an error in time.
+ */
+export class PendingCalls {
+  readonly #position: Position;
+  readonly #limits: CallLimits;
+  readonly #clock: Clock;
+  readonly #backlog: Backlog;
+  /** In the order of arrival. */
+  readonly #rows = new Map<string | number, WriteRow | ReadRow>();
+  /** Rows to be sent in this turn. */
+  readonly #outgoing = new Set<WriteRow>();
+  /** Rows that wait for the state machine. */
+  readonly #confirmed = new Set<ReadRow>();
+  /** Callers that get their row in this turn. Thousands of large requests of one client must not let the leases of others expire. */
+  readonly #renewers = new FairQueue<Renewer>();
+  #readers: Reader[] = [];
+  /** Of this turn. Further reads with the same timeouts share it. */
+  #lastRead: { readonly timeoutMs: number; readonly leaderWaitMs: number; readonly done: Promise<void> } | null = null;
+  /** Of the write rows. */
+  readonly #used = { rows: 0, heartbeatRows: 0, bytes: 0 };
+  /** Who has the rows that are sent. */
+  #leader: Pick<Position, 'leaderId' | 'term'> = { leaderId: null, term: 0 };
+  #nextContext: number;
+  readonly #bootId: string;
+  #requests = 0;
+  #levelAtMs: number | null = null;
+  #closed: RegistryError | null = null;
+
+  constructor(position: Position, limits: CallLimits, clock: Clock, random: Random, backlog: Backlog) {
+    this.#backlog = backlog;
+    this.#position = position;
+    this.#limits = limits;
+    this.#clock = clock;
+    // At random, so that no response to an earlier process under this name can match (read context reuse).
+    this.#nextContext = random.integer(2 ** 20) * 2 ** 32;
+    this.#bootId = random.hex(16);
+  }
+
+  get levelAtMs(): number | null {
+    return this.#levelAtMs;
+  }
+
+  /** Whether this member is at most overloaded. Otherwise it has failed, and its heartbeats do not delay the lease clock. */
+  get isKeepingUp(): boolean {
+    return this.#levelAtMs !== null && this.#clock.monotonicMs() - this.#levelAtMs <= failedAfterMs;
+  }
+
+  /** Whether the next turn has something to do. */
+  get hasCallers(): boolean {
+    return this.#readers.length > 0 || this.#mayAddHeartbeats;
+  }
+
+  // Calls arrive. `ReplicatedLog` describes them.
+
+  write(command: ClientCommand, timeoutMs: number, requestId?: string): Promise<CommandResult> {
+    return new Promise((resolve, fail) => this.#add(command, timeoutMs, { resolve, fail }, requestId));
+  }
+
+  renew(leaseIds: readonly number[], client: string): Promise<readonly (RenewedLease | null)[]> {
+    if (this.#closed) return Promise.reject(this.#closed);
+    const leave = this.#backlog.enter(client, leaseIds.length * bytesPerHeartbeat);
+    return new Promise((resolve, fail) => this.#renewers.push(client, { leaseIds, leave, resolve, fail }));
+  }
+
+  read(timeoutMs: number, leaderWaitMs: number): Promise<void> {
+    if (this.#closed) return Promise.reject(this.#closed);
+    const last = this.#lastRead;
+    if (last?.timeoutMs === timeoutMs && last.leaderWaitMs === leaderWaitMs) return last.done;
+    const nowMs = this.#clock.monotonicMs();
+    const patientUntilMs = nowMs + Math.min(leaderWaitMs, timeoutMs);
+    const done = new Promise<void>((resolve, fail) => {
+      this.#readers.push({ resolve, fail, patientUntilMs, deadlineMs: nowMs + timeoutMs });
+    });
+    this.#lastRead = { timeoutMs, leaderWaitMs, done };
+    return done;
+  }
+
+  /** A read of the member itself. With a shorter timeout, one that applies entries late would never count as up to date. */
+  confirm(): Promise<void> {
+    return this.read(upToDateMs, upToDateMs);
+  }
+
+  #add(command: ClientCommand, timeoutMs: number, caller: Caller<CommandResult>, requestId?: string): void {
+    const id = requestId ?? `${this.#bootId}-${(this.#requests++).toString(36)}`;
+    const memoryBytes = memoryOfCommand(command);
+    // A client repeated its request while the first one is in progress.
+    const earlier = this.#writeRow(id);
+    const refusal = this.#closed ?? (earlier || this.#hasRoom(command, memoryBytes) ? null : overloaded());
+    if (refusal) caller.fail(refusal);
+    else if (earlier) earlier.callers.push(caller);
+    if (refusal || earlier) return;
+    const nowMs = this.#clock.monotonicMs();
+    const row: WriteRow = {
+      kind: 'write',
+      id,
+      callers: [caller],
+      command,
+      bytes: encodeCommand(id, command),
+      memoryBytes,
+      submittedMs: nowMs,
+      deadlineMs: nowMs + timeoutMs,
+      isSent: false,
+      leaderlessSinceMs: nowMs,
+      copiesOut: 0,
+      sentAtIndex: 0,
+    };
+    this.#rows.set(id, row);
+    this.#outgoing.add(row);
+    this.#count(row, 1);
+  }
+
+  #hasRoom({ type }: ClientCommand, memoryBytes: number): boolean {
+    const { rows, bytes } = this.#used;
+    if (rows >= this.#limits.maxPendingWrites * shareOf[type]) return false;
+    return type !== 'register' || rows === 0 || bytes + memoryBytes <= this.#limits.maxPendingBytes;
+  }
+
+  get #mayAddHeartbeats(): boolean {
+    return !this.#renewers.isEmpty && this.#used.heartbeatRows < maxHeartbeatRows;
+  }
+
+  /** One command for many callers: a heartbeat costs a few bytes in the log. */
+  #addHeartbeats(): void {
+    const renewers = takeRenewers(this.#renewers);
+    const leaseIds = [...new Set(renewers.flatMap((renewer) => renewer.leaseIds))].sort((a, b) => a - b);
+    const leave = this.#backlog.enter(null);
+    this.#add({ type: 'heartbeats', leaseIds }, this.#limits.requestTimeoutMs, {
+      resolve(result) {
+        leave();
+        const leases = result.type === 'heartbeats' ? result.leases : [];
+        const renewed = new Map(leaseIds.map((leaseId, position) => [leaseId, leases[position]]));
+        for (const each of renewers) each.resolve(each.leaseIds.map((leaseId) => renewed.get(leaseId) ?? null));
+      },
+      fail: (error) => {
+        leave();
+        // Without a leader, or at a member that has failed, the cause is not the load.
+        if (this.#position.leaderId !== null && this.isKeepingUp) this.#backlog.lost();
+        for (const each of renewers) each.fail(error);
+      },
+    });
+  }
+
+  // Rows leave.
+
+  /** Messages to the leader, if there is one: the types of commands with the largest share first. */
+  takeWrites(): ForwardCommands[] {
+    while (this.#mayAddHeartbeats) this.#addHeartbeats();
+    const { leaderId, term, appliedIndex } = this.#position;
+    if (leaderId !== this.#leader.leaderId || term !== this.#leader.term) this.#takeBack();
+    this.#leader = { leaderId, term };
+    if (leaderId === null || this.#outgoing.size === 0) return [];
+    // After a pause, this may run before the next tick.
+    const nowMs = this.#clock.monotonicMs();
+    for (const row of this.#outgoing) this.#endIfOverdue(row, nowMs);
+    const rows = [...this.#outgoing].sort((left, right) => shareOf[right.command.type] - shareOf[left.command.type]);
+    this.#outgoing.clear();
+    for (const row of rows) {
+      row.isSent = true;
+      row.leaderlessSinceMs = null;
+      if (row.copiesOut++ === 0) row.sentAtIndex = appliedIndex;
+    }
+    return messagesOf(rows, appliedIndex);
+  }
+
+  #takeBack(): void {
+    for (const row of this.#writeRows()) {
+      if (!row.isSent) continue;
+      row.isSent = false;
+      row.leaderlessSinceMs = this.#clock.monotonicMs();
+      this.#outgoing.add(row);
+    }
+  }
+
+  /** @returns the context under which to ask for a read index; `null` if no read has arrived */
+  takeRead(): number | null {
+    if (this.#readers.length === 0) return null;
+    const id = this.#nextContext++;
+    const askedMs = this.#clock.monotonicMs();
+    this.#rows.set(id, { kind: 'read', id, callers: this.#takeReaders(), askedMs, isSent: true, index: null });
+    return id;
+  }
+
+  /** Later reads must not share a read index that was requested before they began. */
+  #takeReaders(): Reader[] {
+    const readers = this.#readers;
+    this.#readers = [];
+    this.#lastRead = null;
+    return readers;
+  }
+
+  // Responses arrive.
+
+  /** The leader did not take these through the message that it answers; an earlier copy of one may still be in its log. */
+  rejected({ requestIds, appliedIndex, error }: ForwardRejected): void {
+    for (const requestId of requestIds) {
+      const row = this.#writeRow(requestId);
+      // A message from before the first copy had an earlier attempt with the same idempotency key.
+      if (!row?.isSent || appliedIndex < row.sentAtIndex) continue;
+      // It waits for the next tick rather than for the next turn, so that two members do not pass it to and fro.
+      row.isSent = false;
+      row.copiesOut--;
+      row.leaderlessSinceMs ??= this.#clock.monotonicMs();
+      if (error) this.#fail(row, errorFrom(error));
+    }
+  }
+
+  /** Messages to or from `peer` were lost, maybe a write or its rejection. */
+  unreachable(peer: NodeId): void {
+    if (peer === this.#leader.leaderId) for (const row of this.#writeRows()) row.isSent = false;
+  }
+
+  /**
+   * A snapshot replaced entries that were not applied here, maybe those of writes that wait. They are sent again, unless the registry
+   * may have forgotten them and would apply them twice.
+   */
+  restored(): void {
+    for (const row of this.#writeRows()) {
+      row.isSent = false;
+      const isForgotten = row.copiesOut > 0 && this.#position.appliedIndex - row.sentAtIndex > maxEntriesMissed;
+      if (isForgotten && row.command.type !== 'heartbeats') this.#fail(row, outcomeUnknown());
+    }
+  }
+
+  confirmed({ context, index }: ReadState): void {
+    const row = this.#rows.get(context);
+    if (row?.kind !== 'read' || !row.isSent || row.index !== null) return;
+    row.index = index;
+    if (index === null) row.isSent = false;
+    else this.#confirmed.add(row);
+  }
+
+  // Rows end.
+
+  /** @returns how long the write took; `null` if no caller of this member has its result now */
+  applied({ requestId, command, result }: AppliedWrite): number | null {
+    const row = this.#writeRow(requestId);
+    if (!row) return null;
+    if (result.type === 'done' && isOtherAttempt(command, row.command)) {
+      // This attempt can still succeed. It is sent again, because the leader may have skipped it as a copy.
+      row.isSent = false;
+      return null;
+    }
+    this.#remove(row);
+    for (const caller of row.callers) caller.resolve(result);
+    return this.#clock.monotonicMs() - row.submittedMs;
+  }
+
+  /** Ends the reads whose index this member has applied. */
+  endReads(): void {
+    for (const row of this.#confirmed) {
+      if ((row.index ?? 0) > this.#position.appliedIndex) continue;
+      this.#levelAtMs = Math.max(this.#levelAtMs ?? row.askedMs, row.askedMs);
+      this.#remove(row);
+      for (const reader of row.callers) reader.resolve();
+    }
+  }
+
+  /** Ends what waited too long; sends again what may have been lost. */
+  tick(): void {
+    const nowMs = this.#clock.monotonicMs();
+    this.#readers = this.#inTime(this.#takeReaders(), nowMs);
+    for (const row of this.#rows.values()) {
+      if (row.kind === 'write') {
+        if (!row.isSent) this.#outgoing.add(row);
+        this.#endIfOverdue(row, nowMs);
+        continue;
+      }
+      row.callers = this.#inTime(row.callers, nowMs);
+      // They get a new row, because no context is used twice.
+      if (!row.isSent) this.#readers = this.#readers.concat(row.callers);
+      if (!row.isSent || row.callers.length === 0) this.#remove(row);
+    }
+  }
+
+  #endIfOverdue(row: WriteRow, nowMs: number): void {
+    const isLeaderless = row.leaderlessSinceMs !== null && nowMs - row.leaderlessSinceMs >= this.#limits.leaderWaitMs;
+    if (isLeaderless || nowMs >= row.deadlineMs) this.#fail(row, noLeader(this.#position.hasLeft));
+  }
+
+  /** Fails the others. */
+  #inTime(readers: readonly Reader[], nowMs: number): Reader[] {
+    const isLeaderless = this.#position.leaderId === null;
+    const isFollowing = !isLeaderless && isUpToDate(this.#levelAtMs, nowMs);
+    return readers.filter(({ fail, patientUntilMs, deadlineMs }) => {
+      if (nowMs < (isFollowing ? deadlineMs : patientUntilMs)) return true;
+      fail(isLeaderless ? noLeader(this.#position.hasLeft) : unconfirmed());
+      return false;
+    });
+  }
+
+  /** Ends everything, now and from now on. */
+  close(error: RegistryError): void {
+    this.#closed = error;
+    while (!this.#renewers.isEmpty) for (const each of takeRenewers(this.#renewers)) each.fail(error);
+    for (const reader of this.#takeReaders()) reader.fail(error);
+    for (const row of this.#rows.values()) this.#fail(row, error);
+  }
+
+  /** With `certain`, unless a copy of a write may be in a log. */
+  #fail(row: WriteRow | ReadRow, certain: RegistryError): void {
+    this.#remove(row);
+    const error = row.kind === 'write' && row.copiesOut > 0 ? outcomeUnknown() : certain;
+    for (const caller of row.callers) caller.fail(error);
+  }
+
+  #remove(row: WriteRow | ReadRow): void {
+    this.#rows.delete(row.id);
+    if (row.kind === 'read') {
+      this.#confirmed.delete(row);
+    } else {
+      this.#outgoing.delete(row);
+      this.#count(row, -1);
+    }
+  }
+
+  #count({ command, memoryBytes }: WriteRow, sign: 1 | -1): void {
+    this.#used.rows += sign;
+    this.#used.bytes += sign * memoryBytes;
+    if (command.type === 'heartbeats') this.#used.heartbeatRows += sign;
+  }
+
+  #writeRow(requestId: string): WriteRow | undefined {
+    const row = this.#rows.get(requestId);
+    return row?.kind === 'write' ? row : undefined;
+  }
+
+  #writeRows(): WriteRow[] {
+    return [...this.#rows.values()].filter((row) => row.kind === 'write');
+  }
+}
+
+/** The first, and as many more as fit into one command. */
+function takeRenewers(waiting: FairQueue<Renewer>): Renewer[] {
+  const renewers: Renewer[] = [];
+  let leases = 0;
+  let leasesInTurn = 0;
+  for (let next = waiting.first; next; next = waiting.first) {
+    leases += next.leaseIds.length;
+    if (renewers.length > 0 && leases > maxLeasesPerCommand) break;
+    renewers.push(next);
+    next.leave();
+    leasesInTurn += next.leaseIds.length;
+    const keepsTurn = leasesInTurn < leasesPerTurn;
+    waiting.shift(keepsTurn);
+    if (!keepsTurn) leasesInTurn = 0;
+  }
+  return renewers;
+}
+
+function messagesOf(rows: readonly WriteRow[], appliedIndex: number): ForwardCommands[] {
+  const messages: ForwardCommands[] = [];
+  let commands: { requestId: string; command: Uint8Array }[] = [];
+  let sizeBytes = Number.POSITIVE_INFINITY;
+  for (const { id, bytes } of rows) {
+    if (commands.length === maxCommandsPerMessage || sizeBytes + bytes.length > maxBytesPerMessage) {
+      commands = [];
+      sizeBytes = 0;
+      messages.push({ type: 'forward-commands', appliedIndex, commands });
+    }
+    commands.push({ requestId: id, command: bytes });
+    sizeBytes += bytes.length;
+  }
+  return messages;
+}
+
+/** All attempts of an update with an idempotency key have the same request id. Each is based on another revision. */
+function isOtherAttempt(applied: Command, own: ClientCommand): boolean {
+  return applied.type === 'register' && own.type === 'register' && applied.updatesRevision !== own.updatesRevision;
+}

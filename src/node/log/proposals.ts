@@ -1,0 +1,333 @@
+import { RegistryError } from '../../model/errors.ts';
+import type { Command, RegistryEvent, Stamp } from '../../model/machine.ts';
+import type { Registration } from '../../model/records.ts';
+import type { Entry, NodeId, RaftCore, TermOpening } from '../../raft/types.ts';
+import {
+  type ClientCommand,
+  type DecodedCommand,
+  decodeClientCommand,
+  decodeCommand,
+  encodeCommand,
+  requestIdOf,
+  stamping,
+} from '../../registry/commands.ts';
+import { defaultRegistryLimits } from '../../registry/memories.ts';
+import { rebuildAdvice } from '../../storage/failures.ts';
+import type { ForwardCommands, ForwardedCommand, ForwardedError, ForwardRejected } from '../../transport/transport.ts';
+import type { LevelKeeper } from '../membership/level-keeper.ts';
+import { type Amount, memoryOfCommand, nothing, type Quotas, sizeOfRegistration, sum } from './quotas.ts';
+
+/** Commands of one member that wait to be proposed: twice the writes that it can have in progress. */
+const maxWaitingCommands = 20_000;
+
+/**
+ * The registry recognises a repeated write only among the latest ones. A member that repeats one may have missed this many entries
+ * before it restored a snapshot, and as many afterwards.
+ */
+export const maxEntriesMissed = defaultRegistryLimits.requestMemoryMax / 2;
+
+/**
+ * Share of each limit that writes of a type may use. What remains is for the types above it: a lost heartbeat can remove
+ * a healthy instance, and a deregistration frees memory.
+ */
+export const shareOf: Readonly<Record<ClientCommand['type'], number>> = {
+  heartbeats: 1,
+  deregister: 0.9,
+  'set-maintenance': 0.9,
+  register: 0.8,
+};
+
+export interface ProposalsHost {
+  nowMs(): number;
+  /** Sends back what was not proposed. */
+  reject(to: NodeId, rejected: ForwardRejected): void;
+  core(): Pick<RaftCore, 'standing' | 'propose' | 'refusalOf' | 'unapplied'>;
+  stamp(): Stamp;
+  readonly levels: Pick<LevelKeeper, 'next' | 'check'>;
+  readonly quotas: Pick<Quotas, 'check' | 'checkPace' | 'proposed'>;
+  /** Estimated memory of the decoded commands that are kept. Further ones are decoded again when they are applied. */
+  readonly maxKeptBytes: number;
+}
+
+/** A client's command that is in this leader's log and not applied here. */
+interface InLog {
+  /** Infinite until its block is appended. */
+  index: number;
+  /** What a registration may add to the state. */
+  size: Amount;
+  /** Of a registration that replaces an instance. */
+  readonly replaces: { readonly key: string; readonly wholeSize: Amount } | null;
+}
+
+interface Kept {
+  readonly decoded: DecodedCommand;
+  /** Estimated memory. */
+  readonly bytes: number;
+}
+
+/** A command that has passed all checks, and waits for the rest of its block. */
+interface Accepted {
+  readonly data: Uint8Array;
+  readonly decoded: DecodedCommand;
+  readonly inLog: InLog;
+}
+
+/**
+ * Everything that this member puts into the log while it leads. Each client's command is decoded and checked, whichever
+ * member it came from, so that every member can apply what the log holds.
+ */
+export class Proposals {
+  readonly #host: ProposalsHost;
+  /** The maps below belong to this term. */
+  #term = 0;
+  /** By request id. */
+  #inLog = new Map<string, InLog>();
+  /** The latest one in `#inLog` for each instance. */
+  readonly #replacing = new Map<string, InLog>();
+  /** The sizes of all in `#inLog`. */
+  #reserved = nothing;
+  /** What this leader's own entries hold, by log index. */
+  #kept = new Map<number, Kept>();
+  #keptBytes = 0;
+  /** Of the latest entry that this member proposed, applied, or found in its log. */
+  #lastIndex = 0;
+  /** Of the last command that this leader found in its log; 0 once it is applied. */
+  #inheritedIndex = 0;
+  /** Received and not yet proposed. */
+  readonly #received: { readonly from: NodeId; readonly message: ForwardCommands }[] = [];
+  /** Number of commands in `#received`, by sender. */
+  readonly #waiting = new Map<NodeId, number>();
+
+  constructor(host: ProposalsHost) {
+    this.#host = host;
+  }
+
+  /** The payload of a new leader's first entry. */
+  openTerm({ term, vouched }: TermOpening): Uint8Array {
+    const featureLevel = this.#host.levels.next;
+    return encodeCommand('', { type: 'open-term', term, coldStart: !vouched, featureLevel }, this.#host.stamp());
+  }
+
+  /** Proposes a command of the leader itself. The core may refuse it: the lease keeper proposes it again later. */
+  proposeOwn(command: Command): void {
+    this.#host.core().propose([encodeCommand('', command, this.#host.stamp())]);
+  }
+
+  /** Takes clients' commands, which `flush` proposes. */
+  receive(from: NodeId, message: ForwardCommands): void {
+    if (message.commands.length === 0) return;
+    const waiting = (this.#waiting.get(from) ?? 0) + message.commands.length;
+    // A faulty member can send them faster than they are checked.
+    if (waiting > maxWaitingCommands) {
+      this.#host.reject(from, rejection(message.commands, message.appliedIndex, null));
+      return;
+    }
+    this.#waiting.set(from, waiting);
+    this.#received.push({ from, message });
+  }
+
+  /**
+   * Proposes what was received, for a limited time. Decoding a large command takes up to a millisecond.
+   * @returns whether something is left for the next turn
+   */
+  flush(untilMs: number): boolean {
+    for (let next = this.#received.shift(); next; next = this.#received.shift()) {
+      this.#waiting.set(next.from, (this.#waiting.get(next.from) ?? 0) - next.message.commands.length);
+      for (const rejected of this.propose(next.message)) this.#host.reject(next.from, rejected);
+      if (this.#received.length > 0 && this.#host.nowMs() >= untilMs) return true;
+    }
+    return false;
+  }
+
+  /**
+   * Proposes clients' commands as one block. Skips those whose entry is in the log already and still has to reach the sender.
+   * @returns what was not proposed, and why
+   */
+  propose({ commands, appliedIndex }: Omit<ForwardCommands, 'type'>): readonly ForwardRejected[] {
+    const { role, term } = this.#host.core().standing();
+    if (role !== 'leader') return [rejection(commands, appliedIndex, null)];
+    if (term > this.#term) this.#beginTerm(term, this.#host.core().unapplied());
+
+    const stamp = this.#host.stamp();
+    const stamped = stamping(stamp);
+    const block: Accepted[] = [];
+    let blockBytes = 0;
+    const rejections: ForwardRejected[] = [];
+    const tooMany: ForwardedCommand[] = [];
+    const sentBack: ForwardedCommand[] = [];
+    for (const forwarded of commands) {
+      const { requestId } = forwarded;
+      if ((this.#inLog.get(requestId)?.index ?? 0) > appliedIndex) continue;
+      try {
+        const [command, size] = this.#check(forwarded);
+        const data = stamped(forwarded.command);
+        // Each type has its own share: a heartbeat must not be refused because of the registrations around it.
+        const refusal = this.#mustWait(command, size, this.#lastIndex + block.length - appliedIndex)
+          ? 'later'
+          : this.#host.core().refusalOf(blockBytes + data.length, shareOf[command.type]);
+        if (refusal !== null) {
+          (refusal === 'too-much-uncommitted' ? tooMany : sentBack).push(forwarded);
+          continue;
+        }
+        block.push({ data, decoded: { requestId, stamp, command }, inLog: this.#reserve(requestId, command, size) });
+        blockBytes += data.length;
+      } catch (error) {
+        rejections.push(rejection([forwarded], appliedIndex, errorFor(error)));
+      }
+    }
+    if (block.length > 0) this.#append(block);
+    if (tooMany.length > 0) rejections.push(rejection(tooMany, appliedIndex, errorFor(overloaded())));
+    if (sentBack.length > 0) rejections.push(rejection(sentBack, appliedIndex, null));
+    return rejections;
+  }
+
+  /**
+   * Every check that a client's command has to pass before it enters the log.
+   * @returns the command, and what it adds to the state
+   * @throws RegistryError for the client; any other error when no member of this release can have sent the command
+   */
+  #check(forwarded: ForwardedCommand): readonly [ClientCommand, size: Amount] {
+    const command = decodeClientCommand(forwarded.requestId, forwarded.command);
+    this.#host.levels.check(command);
+    const isRegistration = command.type === 'register';
+    const size = isRegistration ? this.#host.quotas.check(command.registration, this.#reserved) : nothing;
+    this.#host.quotas.checkPace(command, size);
+    return [command, size];
+  }
+
+  /** @param missed entries that the sender has not applied */
+  #mustWait(command: ClientCommand, size: Amount, missed: number): boolean {
+    // The registry may have applied and forgotten this write. The sender knows when it has caught up.
+    if (missed > maxEntriesMissed && command.type !== 'heartbeats') return true;
+    // The quotas do not know yet what the inherited commands add.
+    return this.#inheritedIndex > 0 && size.bytes > 0;
+  }
+
+  /** From now on, the command counts for the checks of the next ones. */
+  #reserve(requestId: string, command: ClientCommand, size: Amount): InLog {
+    this.#host.quotas.proposed(command, size);
+    const isReplacement = command.type === 'register' && size.instances === 0;
+    const replaces = isReplacement
+      ? { key: keyOf(command.registration), wholeSize: sizeOfRegistration(command.registration) }
+      : null;
+    const inLog = { index: Number.POSITIVE_INFINITY, size, replaces };
+    this.#enter(requestId, inLog);
+    return inLog;
+  }
+
+  #append(block: readonly Accepted[]): void {
+    const proposed = this.#host.core().propose(block.map(({ data }) => data));
+    if (!proposed.ok) throw new Error(`The log refused commands for which it had room: ${proposed.reason}.`);
+    this.#lastIndex = proposed.firstIndex - 1;
+    for (const { decoded, inLog } of block) {
+      inLog.index = ++this.#lastIndex;
+      const bytes = memoryOfCommand(decoded.command);
+      if (this.#keptBytes + bytes > this.#host.maxKeptBytes) continue;
+      this.#kept.set(inLog.index, { decoded, bytes });
+      this.#keptBytes += bytes;
+    }
+  }
+
+  /**
+   * Decodes a committed entry, unless this member proposed it and still knows what it holds.
+   * @throws Error when this release cannot apply the entry
+   */
+  decode({ index, term, data }: Entry): DecodedCommand {
+    // Once an entry of a later term is committed, nothing older is left that could still be applied.
+    if (term > this.#term) this.#beginTerm(term, []);
+    this.#lastIndex = Math.max(this.#lastIndex, index);
+    if (index >= this.#inheritedIndex) this.#inheritedIndex = 0;
+    const kept = this.#kept.get(index);
+    // A later leader can have replaced the entry by one of an earlier term.
+    const decoded = kept && term === this.#term ? kept.decoded : decodeEntry(index, data);
+    if (this.#kept.delete(index)) this.#keptBytes -= kept?.bytes ?? 0;
+    if (decoded.requestId !== null && this.#inLog.get(decoded.requestId)?.index === index) {
+      this.#leave(decoded.requestId);
+    }
+    return decoded;
+  }
+
+  /** An instance changed or was removed. A registration in the log that replaces it may now add more to the state. */
+  changed({ type, instance }: RegistryEvent): void {
+    if (type === 'status' || this.#replacing.size === 0) return;
+    const entry = this.#replacing.get(keyOf(instance.registration));
+    if (!entry?.replaces) return;
+    this.#reserved = sum(sum(this.#reserved, entry.size, -1), entry.replaces.wholeSize);
+    entry.size = entry.replaces.wholeSize;
+  }
+
+  #enter(requestId: string, entry: InLog): void {
+    this.#leave(requestId);
+    this.#inLog.set(requestId, entry);
+    if (entry.replaces) this.#replacing.set(entry.replaces.key, entry);
+    this.#reserved = sum(this.#reserved, entry.size);
+  }
+
+  #leave(requestId: string): void {
+    const entry = this.#inLog.get(requestId);
+    if (!entry) return;
+    this.#inLog.delete(requestId);
+    if (entry.replaces && this.#replacing.get(entry.replaces.key) === entry) this.#replacing.delete(entry.replaces.key);
+    this.#reserved = sum(this.#reserved, entry.size, -1);
+  }
+
+  #beginTerm(term: number, unapplied: readonly Entry[]): void {
+    this.#term = term;
+    this.#kept = new Map();
+    this.#keptBytes = 0;
+    this.#inLog = new Map();
+    this.#replacing.clear();
+    this.#reserved = nothing;
+    for (const { index, kind, data } of unapplied) {
+      // To decode all of them would block the new leader. Their sizes count as soon as they are applied.
+      if (kind === 'command') this.#enter(requestIdOf(data), { index, size: nothing, replaces: null });
+    }
+    this.#inheritedIndex = unapplied.findLast(({ kind }) => kind === 'command')?.index ?? 0;
+    this.#lastIndex = unapplied.at(-1)?.index ?? 0;
+  }
+}
+
+function keyOf({ name, id }: Registration): string {
+  return `${name}/${id}`;
+}
+
+function decodeEntry(index: number, data: Uint8Array): DecodedCommand {
+  try {
+    return decodeCommand(data);
+  } catch (error) {
+    throw new Error(
+      `This release cannot apply entry ${index} of the log: ${messageOf(error)} ` +
+        `If other members run a later release, install it here too. Otherwise, ${rebuildAdvice}`,
+      { cause: error },
+    );
+  }
+}
+
+function rejection(
+  commands: readonly Pick<ForwardedCommand, 'requestId'>[],
+  appliedIndex: number,
+  error: ForwardedError | null,
+): ForwardRejected {
+  return { type: 'forward-rejected', appliedIndex, requestIds: commands.map(({ requestId }) => requestId), error };
+}
+
+function errorFor(error: unknown): ForwardedError {
+  const { code, message, field, retryAfterSeconds } =
+    error instanceof RegistryError
+      ? error
+      : new RegistryError(
+          'internal_error',
+          `The leader cannot read this write: ${messageOf(error)} Check that all members run the same release.`,
+        );
+  return { code, message, field: field ?? '', retryAfterSeconds: retryAfterSeconds ?? 0 };
+}
+
+function messageOf(error: unknown): string {
+  return error instanceof Error ? error.message : String(error);
+}
+
+export function overloaded(): RegistryError {
+  return new RegistryError('service_unavailable', 'Too many writes are in progress. Retry in a moment.', {
+    retryAfterSeconds: 1,
+  });
+}

@@ -1,0 +1,220 @@
+import { memoryBudget } from '../../base/runtime/memory-budget.ts';
+import { type ErrorCode, RegistryError } from '../../model/errors.ts';
+import type { Command } from '../../model/machine.ts';
+import { membersService } from '../../model/members-service.ts';
+import type { Registration } from '../../model/records.ts';
+import { memoryOf } from '../../registry/catalog/logged-registration.ts';
+import {
+  bytesPerIndexedValue,
+  estimateIndexMemory,
+  estimateNewIndexMemory,
+} from '../../registry/catalog/memory-estimate.ts';
+import type { RegistryState } from '../../registry/registry-state.ts';
+
+/** Share of `max-state-bytes` that is reserved for listed instances, so that services can update while the registry is full. */
+const shareForUpdates = 1 / 8;
+
+/** @param stateBytes `max-state-bytes` */
+export function roomForNewInstances(stateBytes: number): number {
+  return stateBytes * (1 - shareForUpdates);
+}
+
+const retryAfterSeconds = 10;
+
+/** After this time without another rejection, the problem is solved. */
+const quietMs = 60_000;
+
+/** Without what it is about. */
+const bytesPerCommand = 500;
+
+/** An amount of registered instances: how many, and their estimated memory. */
+export interface Amount {
+  readonly instances: number;
+  readonly bytes: number;
+}
+
+export interface QuotaSettings {
+  readonly maxInstances: number;
+  /** `null`: a share of the smallest heap in the cluster. */
+  readonly maxStateBytes: number | null;
+}
+
+export interface QuotasHost {
+  nowMs(): number;
+  state(): Pick<
+    RegistryState,
+    'counts' | 'memoryBytes' | 'rememberedBytes' | 'registrationOf' | 'leaseIdOf' | 'tombstone'
+  >;
+  /** Of all members, as far as they reported it: all of them hold the whole state. */
+  smallestHeapBytes(): number;
+}
+
+/** Limits what all registrations together take, so that no member runs out of memory. */
+export class Quotas {
+  readonly #host: QuotasHost;
+  readonly #settings: QuotaSettings;
+  /** Instances that have registered again since the results of writes began to take too much memory. */
+  readonly #registeredAgain = new Set<string>();
+  #lastRejection: { readonly advice: string; readonly atMs: number } | null = null;
+
+  constructor(host: QuotasHost, settings: QuotaSettings) {
+    this.#host = host;
+    this.#settings = settings;
+  }
+
+  get limit(): Amount {
+    const { maxInstances, maxStateBytes } = this.#settings;
+    return { instances: maxInstances, bytes: maxStateBytes ?? memoryBudget(this.#host.smallestHeapBytes()).state };
+  }
+
+  get used(): Amount {
+    const state = this.#host.state();
+    return { instances: state.counts().total, bytes: state.memoryBytes };
+  }
+
+  /**
+   * A registration that adds nothing always passes.
+   * @param reserved for registrations that are in progress
+   * @param holder what one client holds. Once half of a quota is used, it must not be more than what is left for all others. Records
+   *   of listed instances can grow until three quarters are used: a gateway stands for many services, which must be able to update.
+   * @returns what the registration adds to the state, at most
+   * @throws RegistryError `rate_limit_exceeded` when there is no room for this registration
+   */
+  check(registration: Registration, reserved: Amount, holder?: Amount): Amount {
+    const listed = this.#host.state().registrationOf(registration.name, registration.id);
+    const added = listed ? growthOf(registration, listed) : sizeOfRegistration(registration);
+    // Only members write it. They are found also while the registry is full.
+    if (registration.name === membersService) return added;
+    const { limit, used } = this;
+    const forUpdates = { instances: 0, bytes: limit.bytes * shareForUpdates };
+    // An instance has one version at a time, so a client cannot fill the registry with new ones.
+    const isNewVersion = listed && listed.version !== registration.version && added.bytes <= bytesPerIndexedValue;
+    for (const unit of ['instances', 'bytes'] as const) {
+      if (added[unit] === 0) continue;
+      const left = limit[unit] - used[unit] - reserved[unit];
+      if (added[unit] > left - (listed ? 0 : forUpdates[unit])) throw this.#rejecting(unit, full);
+      if (!holder || left - added[unit] >= limit[unit] / (listed ? 4 : 2)) continue;
+      if (holder[unit] + added[unit] > left && !isNewVersion) throw this.#rejecting(unit, tooMuchForOne);
+    }
+    return added;
+  }
+
+  /**
+   * All members remember the same writes and removals, whatever their heap. So a small heap limits how fast these may come.
+   * @param added by the command
+   * @throws RegistryError when the write has to wait until earlier ones are forgotten
+   */
+  checkPace(command: Command, added: Amount): void {
+    if (command.type === 'heartbeats') return;
+    const state = this.#host.state();
+    if (command.type === 'deregister') {
+      // It frees more memory than it takes, and a stopped service must not stay listed.
+      const listed = state.leaseIdOf(command.name, command.id);
+      if (listed !== null && (command.leaseId ?? listed) === listed) return;
+    }
+    const { requests, tombstones } = state.rememberedBytes;
+    const limit = this.#rememberedLimit;
+    if (requests <= limit && this.#registeredAgain.size > 0) this.#registeredAgain.clear();
+    if (requests > limit && !this.#mayRegisterAgain(command, added)) {
+      throw this.#tooFast('service_unavailable', 'writes in the last minute');
+    }
+    if (command.type !== 'register' || added.instances === 0 || tombstones <= limit) return;
+    const { name, id } = command.registration;
+    // An instance that returns replaces its own tombstone.
+    if (name === membersService || state.tombstone(name, id)) return;
+    throw this.#tooFast('rate_limit_exceeded', 'removed instances in the last 10 min');
+  }
+
+  /** A service that restarts must get its lease. Once for each listed instance, so that the quotas limit the memory of the results. */
+  #mayRegisterAgain(command: Command, added: Amount): boolean {
+    const key = registeredAgainBy(command, added);
+    return key !== null && !this.#registeredAgain.has(key);
+  }
+
+  /** A command has passed `checkPace` and entered the log. One that the leader sends back does not count. */
+  proposed(command: Command, added: Amount): void {
+    const key = registeredAgainBy(command, added);
+    if (key !== null && this.#host.state().rememberedBytes.requests > this.#rememberedLimit) {
+      this.#registeredAgain.add(key);
+    }
+  }
+
+  get #rememberedLimit(): number {
+    return memoryBudget(this.#host.smallestHeapBytes()).remembered;
+  }
+
+  #tooFast(code: ErrorCode, what: string): RegistryError {
+    const problem = `There were too many ${what} for the memory of the members.`;
+    const remedy = 'give all members more memory (--max-old-space-size).';
+    this.#rejected(`This member rejected writes in the last minute. ${problem} Send fewer writes, or ${remedy}`);
+    return new RegistryError(code, `${problem} Retry later, or ${remedy}`, { retryAfterSeconds });
+  }
+
+  #rejecting(unit: keyof Amount, problem: string): RegistryError {
+    const option = optionOf[unit];
+    const share = problem === full ? '' : ': one client address has as much of it as is left for all others';
+    const advice = `Heartbeats and deregistrations still succeed. Deregister instances that are not needed, or ${this.#remedy(unit)}`;
+    this.#rejected(
+      `This member rejected registrations with 429 in the last minute, because of ${option}${share}. ${advice}`,
+    );
+    return new RegistryError('rate_limit_exceeded', `${problem}: ${option} is ${this.limit[unit]}. ${advice}`, {
+      retryAfterSeconds,
+    });
+  }
+
+  /** `max-state-bytes` overrides the limit that protects the heap, so raising it alone can crash all members at once. */
+  #remedy(unit: keyof Amount): string {
+    const raise = `raise ${optionOf[unit]} on all members.`;
+    if (unit === 'instances') return raise;
+    if (this.#settings.maxStateBytes === null) {
+      return 'give all members more memory (--max-old-space-size). If you only raise max-state-bytes, they can run out of memory.';
+    }
+    const safeBytes = memoryBudget(this.#host.smallestHeapBytes()).state;
+    return `${raise} Above ${safeBytes}, give them more memory first (--max-old-space-size).`;
+  }
+
+  #rejected(advice: string): void {
+    this.#lastRejection = { advice, atMs: this.#host.nowMs() };
+  }
+
+  /** `null` if no write was rejected in the last minute. */
+  get advice(): string | null {
+    const last = this.#lastRejection;
+    return last && this.#host.nowMs() - last.atMs < quietMs ? last.advice : null;
+  }
+}
+
+/** Name and id of the listed instance that gets a new lease; `null` for other commands. */
+function registeredAgainBy(command: Command, added: Amount): string | null {
+  if (command.type !== 'register' || added.instances > 0 || command.updatesRevision !== undefined) return null;
+  return `${command.registration.name}/${command.registration.id}`;
+}
+
+function growthOf(registration: Registration, listed: Registration): Amount {
+  const bytes = memoryOf(registration) - memoryOf(listed) + estimateNewIndexMemory(registration, listed);
+  return { instances: 0, bytes: Math.max(0, bytes) };
+}
+
+/** The most that a registration can add to the state. */
+export function sizeOfRegistration(registration: Registration): Amount {
+  return { instances: 1, bytes: memoryOf(registration) + estimateIndexMemory(registration) };
+}
+
+/** Estimated heap that a command takes before it is applied. */
+export function memoryOfCommand(command: Command): number {
+  const leaseBytes = command.type === 'heartbeats' ? 8 * command.leaseIds.length : 0;
+  return bytesPerCommand + leaseBytes + (command.type === 'register' ? memoryOf(command.registration) : 0);
+}
+
+export function sum(a: Amount, b: Amount, sign: 1 | -1 = 1): Amount {
+  return { instances: a.instances + sign * b.instances, bytes: a.bytes + sign * b.bytes };
+}
+
+export const nothing: Amount = { instances: 0, bytes: 0 };
+
+const optionOf = { instances: 'max-instances', bytes: 'max-state-bytes' } as const;
+
+const full = 'The registry is full';
+
+const tooMuchForOne =
+  'The registry is more than half full, and this client address already has as much of it as is left for all others';

@@ -1,0 +1,57 @@
+import type { Sliced } from '../../base/slices.ts';
+import type { Command, CommandResult, RenewedLease } from '../../model/machine.ts';
+import type { Entry } from '../../raft/types.ts';
+import type { ClientCommand } from '../../registry/commands.ts';
+
+/**
+ * All that the registry's calls need of consensus. `Replica` provides it with Raft.
+ * Calls fail with `service_unavailable` if they certainly had no effect, and otherwise with `outcome_unknown`.
+ */
+export interface ReplicatedLog {
+  /**
+   * Resolves when the command is committed, and applied on this member.
+   * @param requestId the same for all copies of a write; a new one by default
+   */
+  write(command: ClientCommand, timeoutMs: number, requestId?: string): Promise<CommandResult>;
+  /**
+   * As `write`, for heartbeats, which share log entries. Clients take turns.
+   * @returns the leases in the same order; `null` for one that is not listed any more
+   */
+  renew(leaseIds: readonly number[], client: string): Promise<readonly (RenewedLease | null)[]>;
+  /**
+   * Resolves when this member has applied all writes that were acknowledged before the call.
+   * @param leaderWaitMs without a leader, or while this member catches up after an absence, the read fails sooner: other
+   *   members can respond
+   */
+  read(timeoutMs: number, leaderWaitMs: number): Promise<void>;
+  /**
+   * A time on the monotonic clock at which this member's state was as new as that of the cluster; `null` if no read has
+   * shown this since the process started (reads before catch-up).
+   */
+  readonly levelAtMs: number | null;
+}
+
+/** All that consensus needs of the registry. */
+export interface StateMachine {
+  readonly appliedIndex: number;
+  /** While it is false, committed entries wait for a later tick. */
+  readonly mayApply: boolean;
+  /** Applies the next committed entry, in slices. @returns `null` unless a client asked for it */
+  applying(entry: Entry): Sliced<AppliedWrite | null>;
+  /** Replaces the state by the current snapshot. */
+  restore(): Promise<void>;
+}
+
+export interface AppliedWrite {
+  readonly requestId: string;
+  readonly command: Command;
+  readonly result: CommandResult;
+}
+
+/** How long a confirmed read shows that a member is up to date. */
+export const upToDateMs = 4_000;
+
+/** A member that is not up to date is unhealthy, and ends its watches and long polls. */
+export function isUpToDate(levelAtMs: number | null, nowMs: number): boolean {
+  return levelAtMs !== null && nowMs - levelAtMs <= upToDateMs;
+}

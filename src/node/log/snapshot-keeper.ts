@@ -1,0 +1,417 @@
+import { Turns } from '../../base/runtime/turns.ts';
+import { checksum } from '../../codec/checksum.ts';
+import { memberIds } from '../../raft/membership.ts';
+import { type ChunkVerdict, SnapshotReceiver, SnapshotSender } from '../../raft/snapshot-transfer.ts';
+import type { Entry, NodeId, RaftCore, SnapshotMeta } from '../../raft/types.ts';
+import { latestLevel, UnsupportedLevelError } from '../../registry/levels.ts';
+import { RegistryState } from '../../registry/registry-state.ts';
+import { CaptureDecoder, encodeCapture } from '../../registry/snapshot.ts';
+import type { SnapshotReader, SnapshotWriter, Storage } from '../../storage/storage.ts';
+import type { PeerMessage, SnapshotAck, SnapshotChunk } from '../../transport/transport.ts';
+import type { Clock, MemberEnvironment } from '../context/environment.ts';
+import type { MemberSettings } from '../context/settings.ts';
+import { SnapshotPace } from './snapshot-pace.ts';
+
+/** Chunks of about 256 KiB under way to one follower. */
+const windowChunks = 8;
+const maxStalls = 5;
+const stallMs = 1_000;
+
+export interface SnapshotHost {
+  readonly settings: MemberSettings;
+  readonly environment: MemberEnvironment;
+  readonly raft: RaftCore;
+  state(): RegistryState;
+  /** The state when no entry is applied only in part, as `capturing` needs it. */
+  wholeState(): Promise<RegistryState>;
+  term(): number;
+  send(to: NodeId, message: PeerMessage): void;
+  /** Logs a message that no correct member sends. */
+  dropped(peer: NodeId, reason: string): void;
+  wake(): void;
+  failed(error: unknown): void;
+}
+
+interface Transfer {
+  readonly reader: SnapshotReader;
+  readonly meta: SnapshotMeta;
+  readonly sender: SnapshotSender;
+  readonly term: number;
+}
+
+interface Reception {
+  readonly from: NodeId;
+  readonly index: number;
+  readonly writer: SnapshotWriter;
+  readonly decoder: CaptureDecoder;
+}
+
+/**
+ * Takes this member's snapshots, sends them to followers that fell behind the log, and receives the leader's.
+ *
+ * The store stages one snapshot at a time, so work on it is done one piece after another (`#inTurn`). A member takes no
+ * snapshot while it receives one, and postpones it while a follower needs the current one (docs/architecture.md).
+ */
+export class SnapshotKeeper {
+  readonly #host: SnapshotHost;
+  readonly #storage: Storage;
+  readonly #transfers = new Map<NodeId, Transfer>();
+  readonly #receiver = new SnapshotReceiver(checksum);
+  #reception: Reception | null = null;
+  readonly #pace: SnapshotPace;
+  /** Time of the last entry in the current snapshot. */
+  #currentWallMs: number;
+  /** Index of a snapshot that could not be read. */
+  #unreadableIndex: number | null = null;
+  #waitingChunks = 0;
+  #taking = false;
+  #closed = false;
+  #queue: Promise<void> = Promise.resolve();
+
+  constructor(host: SnapshotHost) {
+    this.#host = host;
+    this.#storage = host.environment.storage;
+    this.#currentWallMs = host.state().wallMs;
+    this.#pace = new SnapshotPace(host.settings, host.state().counts().total, host.environment.random);
+  }
+
+  /** The snapshot that a restart would begin with. */
+  get current(): { readonly index: number; readonly sizeBytes: number; readonly wallMs: number } | null {
+    const stored = this.#storage.currentSnapshot();
+    return stored && { index: stored.meta.index, sizeBytes: stored.sizeBytes, wallMs: this.#currentWallMs };
+  }
+
+  /** An entry was applied. */
+  applied(entry: Entry): void {
+    this.#pace.applied(entry.data.length);
+  }
+
+  takeIfDue(): void {
+    if (this.#taking || this.#closed || this.#isReceiving()) return;
+    if (!this.#mayBegin()) return;
+    if (this.#transfers.size > 0 && this.#unreadableIndex !== this.current?.index) {
+      this.#host.environment.logger.warn(
+        { peers: [...this.#transfers.keys()] },
+        'the log grew too long during a snapshot transfer, which has to be repeated; if this continues, use a faster link, or raise snapshot-every-entries and snapshot-every-bytes',
+      );
+    }
+    this.#taking = true;
+    this.#pace.begin(this.#host.state().counts().total);
+    this.#inTurn(async () => {
+      try {
+        await this.#take();
+      } finally {
+        this.#taking = false;
+      }
+    });
+  }
+
+  #mayBegin(): boolean {
+    const { environment, raft } = this.#host;
+    const index = this.#unreadableIndex;
+    if (index !== null && index === this.current?.index) return this.#host.state().appliedIndex > index;
+    const now = () => ({
+      members: memberIds(raft.status().membership).length,
+      instances: this.#host.state().counts().total,
+    });
+    const snapshotBytes = () => this.#storage.currentSnapshot()?.sizeBytes ?? 0;
+    if (!this.#pace.mayBegin(environment.clock.monotonicMs(), now, snapshotBytes)) return false;
+    return !this.#isNeeded() || this.#pace.isOverdue(snapshotBytes);
+  }
+
+  /** Whether a follower still needs the current snapshot or log entries that the next snapshot would delete. */
+  #isNeeded(): boolean {
+    if (this.#transfers.size > 0) return true;
+    const { progress, appliedIndex } = this.#host.raft.status();
+    const keepAfterIndex = appliedIndex - this.#host.settings.keepEntries;
+    return progress.some(({ recentlyActive, matchIndex }) => recentlyActive && matchIndex < keepAfterIndex);
+  }
+
+  /** An interrupted transfer ends when the log has passed its snapshot, or another member leads. */
+  #isReceiving(): boolean {
+    if (this.#reception && this.#isObsolete(this.#reception)) this.#reception = null;
+    return this.#reception !== null;
+  }
+
+  #isObsolete({ from, index }: Reception): boolean {
+    return index <= this.#host.raft.status().commitIndex || !this.#mayLead(from);
+  }
+
+  /** On a slow link, heartbeats wait behind the chunks, so this member may know no leader for a while. */
+  #mayLead(peer: NodeId): boolean {
+    return (this.#host.raft.standing().leaderId ?? peer) === peer;
+  }
+
+  async #take(): Promise<void> {
+    const { environment, raft, settings } = this.#host;
+    // A transfer may have begun since this snapshot was due.
+    if (this.#isReceiving()) return;
+    const { clock, logger, metrics } = environment;
+    const state = await this.#host.wholeState();
+    const startedMs = clock.monotonicMs();
+    const capture = await new Turns(clock).inSlices(state.capturing());
+    // The events before the snapshot cannot be made again from the log.
+    await environment.archive?.store({ sync: true });
+    const index = capture.header.appliedIndex;
+    const term = raft.termAt(index);
+    if (term === null || index <= raft.status().snapshotIndex) return;
+    const meta: SnapshotMeta = { index, term, membership: raft.membershipAt(index) };
+    const writer = await this.#storage.stageSnapshot(meta);
+    for (const chunk of encodeCapture(capture, settings.snapshotChunkBytes)) {
+      await writer.append(chunk);
+      // A slice at a time: requests and heartbeats come in between.
+      await new Promise<void>((resolve) => clock.after(0, resolve));
+      if (this.#closed || raft.status().snapshotIndex >= index) return writer.abort();
+    }
+    const keepAfterIndex = Math.max(raft.status().logStart.index, index - settings.keepEntries);
+    const stored = await this.#storage.commitSnapshot(writer, keepAfterIndex);
+    this.#currentWallMs = capture.header.wallMs;
+    raft.compact(meta, keepAfterIndex);
+    metrics.snapshotTaken(clock.monotonicMs() - startedMs, stored.sizeBytes);
+    logger.info({ index, sizeBytes: stored.sizeBytes, chunks: stored.chunkCount }, 'took a snapshot');
+    this.#host.wake();
+  }
+
+  /** The core asks for these followers to get a snapshot. */
+  wanted(peers: readonly NodeId[]): void {
+    for (const peer of peers) {
+      const reader = this.#storage.openSnapshot();
+      if (!reader) {
+        // Cannot be: the log begins at a snapshot or at the very beginning. Let the core probe again.
+        this.#host.raft.snapshotFinished(peer, 'failed', 0);
+        continue;
+      }
+      const { checksum: whole, chunkCount } = reader.snapshot;
+      const { index, term } = reader.snapshot.meta;
+      // A backup has the members of the old cluster.
+      const meta = { index, term, membership: this.#host.raft.membershipAt(index) };
+      const sender = new SnapshotSender({
+        identity: { index, term, checksum: whole },
+        chunkCount,
+        windowChunks,
+        stallTicks: Math.ceil(stallMs / this.#host.settings.tickMs),
+        maxStalls,
+      });
+      this.#endTransfer(peer);
+      this.#transfers.set(peer, { reader, meta, sender, term: this.#host.term() });
+      this.#host.environment.logger.info({ peer, index, chunks: chunkCount }, 'sending a snapshot');
+      this.#pump(peer);
+    }
+  }
+
+  receiveAck(from: NodeId, ack: SnapshotAck): void {
+    this.#transfers.get(from)?.sender.onAck(ack);
+    this.#pump(from);
+  }
+
+  unreachable(peer: NodeId): void {
+    // The acknowledged position stays: once the peer is back, the stalled transfer resumes there.
+    this.#pump(peer);
+  }
+
+  tick(): void {
+    for (const [peer, { sender }] of this.#transfers) {
+      // Chunks that still wait for a slow link are not lost. Further copies would delay the next ones even more.
+      if (this.#host.environment.transport.queuedBytes(peer, 'snapshots') === 0) sender.tick();
+      this.#pump(peer);
+    }
+  }
+
+  #pump(peer: NodeId): void {
+    const transfer = this.#transfers.get(peer);
+    if (!transfer) return;
+    if (transfer.term !== this.#host.term()) {
+      this.#endTransfer(peer);
+      return;
+    }
+    const { sender, reader } = transfer;
+    for (let chunk = sender.takeNextChunk(); chunk !== null; chunk = sender.takeNextChunk()) {
+      void this.#sendChunk(peer, transfer, chunk);
+    }
+    if (sender.outcome === 'sending') return;
+    this.#endTransfer(peer);
+    const { index } = reader.snapshot.meta;
+    const outcome = sender.outcome === 'done' ? 'completed' : 'failed';
+    this.#host.environment.logger.info({ peer, index, outcome }, 'sent a snapshot');
+    this.#host.raft.snapshotFinished(peer, outcome, index);
+    this.#host.wake();
+  }
+
+  #endTransfer(peer: NodeId): void {
+    this.#transfers.get(peer)?.reader.close();
+    this.#transfers.delete(peer);
+  }
+
+  async #sendChunk(peer: NodeId, { reader, meta, term }: Transfer, chunkIndex: number): Promise<void> {
+    const { chunkCount, sizeBytes, checksum: whole } = reader.snapshot;
+    try {
+      const data = await reader.chunk(chunkIndex);
+      this.#host.send(peer, {
+        type: 'snapshot-chunk',
+        term,
+        snapshot: meta,
+        chunkCount,
+        sizeBytes,
+        checksum: whole,
+        chunkIndex,
+        chunkChecksum: checksum(data),
+        data,
+      });
+    } catch (error) {
+      if (!this.#closed) this.#unreadable(meta.index, error);
+    }
+  }
+
+  /**
+   * The state is in memory, so a new snapshot repairs the file. The transfer stalls, and the next one sends the new snapshot.
+   * Stopping could cost the majority: a follower that needs a snapshot cannot replace this member.
+   */
+  #unreadable(index: number, error: unknown): void {
+    if (this.#unreadableIndex === null) {
+      this.#unreadableIndex = index;
+      this.#host.environment.logger.error(
+        { index },
+        'the snapshot cannot be read, so a new one is taken; check the disk',
+      );
+    }
+    // A disk that damages one snapshot after another would keep the follower waiting for ever.
+    if (index > this.#unreadableIndex) this.#host.failed(error);
+  }
+
+  receiveChunk(from: NodeId, chunk: SnapshotChunk): void {
+    // While the disk hangs, the leader sends the same chunks again and again.
+    if (this.#waitingChunks >= 2 * windowChunks) return;
+    this.#waitingChunks++;
+    // A leader sends a snapshot only to a member that has responded in its term.
+    const isOfLeader = chunk.term === this.#host.raft.standing().term && this.#mayLead(from);
+    this.#inTurn(() => {
+      this.#waitingChunks--;
+      return this.#receive(from, chunk, isOfLeader);
+    });
+  }
+
+  async #receive(from: NodeId, chunk: SnapshotChunk, isOfLeader: boolean): Promise<void> {
+    const { raft } = this.#host;
+    const verdict: ChunkVerdict = isOfLeader
+      ? this.#receiver.receive(chunk, raft.status().commitIndex)
+      : { action: 'refuse', reason: 'old' };
+    const answer = (nextChunkIndex: number, rejected: boolean) =>
+      this.#host.send(from, {
+        type: 'snapshot-ack',
+        term: chunk.term,
+        snapshotIndex: chunk.snapshot.index,
+        snapshotTerm: chunk.snapshot.term,
+        checksum: chunk.checksum,
+        chunkIndex: chunk.chunkIndex,
+        nextChunkIndex,
+        rejected,
+      });
+    if (verdict.action === 'refuse') {
+      // The chunk may belong to another transfer than the one in progress, which goes on.
+      answer(0, true);
+      return;
+    }
+    if (verdict.action === 'acknowledge') {
+      answer(verdict.nextChunkIndex, false);
+      return;
+    }
+    if (verdict.startsOver) {
+      const writer = await this.#storage.stageSnapshot(chunk.snapshot);
+      const decoder = new CaptureDecoder(this.#host.settings.featureLevel);
+      this.#reception = { from, index: chunk.snapshot.index, writer, decoder };
+    }
+    const reception = this.#reception;
+    if (!reception) {
+      this.#receiver.reset();
+      return;
+    }
+    if (!(await this.#isReadable(reception, chunk.data, verdict.completes))) {
+      this.#receiver.reset();
+      this.#reception = null;
+      answer(0, true);
+      return;
+    }
+    await reception.writer.append(chunk.data);
+    answer(verdict.nextChunkIndex, false);
+    if (!verdict.completes) return;
+    this.#reception = null;
+    const { nodeId } = this.#host.settings;
+    raft.step({ type: 'snapshot-received', from, to: nodeId, term: chunk.term, snapshot: chunk.snapshot });
+    this.#host.wake();
+    // The staged chunks wait for the core's write; nothing else may be staged before it.
+    await this.#installed(chunk.snapshot.index);
+  }
+
+  /** A snapshot replaces the data of this member. With one that it cannot read, it could never start again. */
+  async #isReadable({ from, index, decoder, writer }: Reception, data: Uint8Array, isLast: boolean): Promise<boolean> {
+    try {
+      await new Turns(this.#host.environment.clock).inSlices(decoder.pushing(data));
+      if (isLast && decoder.finish().header.appliedIndex !== index) throw new Error('The snapshot has another index.');
+      return true;
+    } catch (error) {
+      await writer.abort();
+      // This member needs an upgrade, and stops with that advice.
+      if (error instanceof UnsupportedLevelError && from === this.#host.raft.standing().leaderId) throw error;
+      this.#host.dropped(from, (error as Error).message);
+      return false;
+    }
+  }
+
+  /**
+   * Waits until the core has written the received snapshot. Where it had no use for it, because the leader's term passed
+   * or another snapshot is being restored, there is nothing to wait for: the leader sends again what is needed then.
+   */
+  async #installed(index: number): Promise<void> {
+    const { clock } = this.#host.environment;
+    while (!this.#closed && (this.#storage.currentSnapshot()?.meta.index ?? 0) < index && this.#isInstalling(index)) {
+      await new Promise<void>((resolve) => clock.after(this.#host.settings.tickMs, resolve));
+    }
+  }
+
+  #isInstalling(index: number): boolean {
+    const { snapshotIndex, appliedIndex } = this.#host.raft.status();
+    return snapshotIndex >= index && appliedIndex < index;
+  }
+
+  /** The state that the current snapshot holds, after one that was received became current. */
+  async restored(): Promise<RegistryState> {
+    const { environment, settings } = this.#host;
+    const state = await readSnapshot(this.#storage, environment.clock, settings.featureLevel);
+    this.#currentWallMs = state.wallMs;
+    this.#pace.begin(state.counts().total);
+    return state;
+  }
+
+  #inTurn(work: () => Promise<void>): void {
+    this.#queue = this.#queue.then(work).catch((error) => {
+      if (!this.#closed) this.#host.failed(error);
+    });
+  }
+
+  async close(): Promise<void> {
+    this.#closed = true;
+    for (const peer of this.#transfers.keys()) this.#endTransfer(peer);
+    await this.#queue;
+  }
+}
+
+/** Reads the whole current snapshot, in slices. */
+export async function readSnapshot(
+  storage: Storage,
+  clock: Clock,
+  supportedLevel = latestLevel,
+): Promise<RegistryState> {
+  const reader = storage.openSnapshot();
+  if (!reader) return new RegistryState({}, supportedLevel);
+  const turns = new Turns(clock);
+  const decoder = new CaptureDecoder(supportedLevel);
+  try {
+    for (let chunk = 0; chunk < reader.snapshot.chunkCount; chunk++) {
+      await turns.inSlices(decoder.pushing(await reader.chunk(chunk)));
+      await turns.next();
+    }
+  } finally {
+    reader.close();
+  }
+  return turns.inSlices(RegistryState.restoring(decoder.finish(), {}, supportedLevel));
+}

@@ -1,0 +1,314 @@
+import type { Logger } from 'pino';
+import type { Founder, JoinedMember, Membership, NodeId } from '../../raft/types.ts';
+import { latestLevel } from '../../registry/levels.ts';
+import type { OpenedStorage, Storage } from '../../storage/storage.ts';
+import type { ConnectionProblem, Introduction, PeerMessage } from '../../transport/transport.ts';
+import type { MemberSettings } from '../context/settings.ts';
+import { Founding } from './founding.ts';
+import { directoriesOf } from './known-members.ts';
+
+/** How often a founded member looks for members that do not belong to its cluster. */
+const lookEveryMs = 1_000;
+
+/** A peer that is starting, or slow, sends messages before it accepts connections. After this time its address is wrong. */
+const misaddressedAfterMs = 30_000;
+
+/** A peer counts as running for this many introduction intervals after its last introduction, and for this time at least. */
+const recentIntervals = 30;
+const recentMs = 3 * lookEveryMs;
+
+const countedResponses = new Set<PeerMessage['type']>([
+  'pre-vote-response',
+  'vote-response',
+  'append-response',
+  'heartbeat-response',
+]);
+
+export interface FoundingHost {
+  nowMs(): number;
+  /** By which the core counts at this moment. */
+  membership(): Membership;
+  send(to: NodeId, message: Introduction): void;
+  connect(to: NodeId, address: string): void;
+  disconnect(from: NodeId): void;
+  /** Why this member cannot send to `peer`. */
+  problemWith(peer: NodeId): ConnectionProblem | null;
+  /** Whether messages of a founded `peer` arrive. */
+  hears(peer: NodeId): boolean;
+  /** Whether this member knows a leader. */
+  isLed(): boolean;
+  failed(error: unknown): void;
+  /** The founders are stored. They are the first voters. */
+  founding(founders: readonly NodeId[]): void;
+  /** From now on this member takes part in consensus. */
+  founded(): void;
+  /** `peer` asks to be added to the cluster, or to be reached at another address. */
+  joins(peer: JoinedMember, lostDirectory: string | undefined): void;
+}
+
+/** Carries out what `Founding` decides: introduces this member to its peers and stores the founders. */
+export class FoundingDriver {
+  readonly #founding: Founding;
+  readonly #host: FoundingHost;
+  readonly #storage: Storage;
+  readonly #logger: Logger;
+  readonly #clusterId: string;
+  readonly #featureLevel: number;
+  readonly #introduceEveryMs: number;
+  /** Last introduction to each known peer. */
+  readonly #introducedAtMs = new Map<NodeId, number>();
+  /** Peers for which `connect` was called. */
+  readonly #connectedTo = new Set<NodeId>();
+  #lookAtMs = Number.NEGATIVE_INFINITY;
+  #isStoring = false;
+  #generation: number;
+  /** What is wrong with the files that stay in the data directory until this member has rejoined. */
+  readonly #damage: string | undefined;
+  /** Since when messages of a peer arrive although this member cannot connect to it. */
+  readonly #oneWaySinceMs = new Map<NodeId, number>();
+  /** Since when no messages of a peer arrive although this member can connect to it. */
+  readonly #silentSinceMs = new Map<NodeId, number>();
+
+  constructor(host: FoundingHost, settings: MemberSettings, opened: OpenedStorage, storage: Storage, logger: Logger) {
+    const {
+      nodeId,
+      clusterId,
+      initialVoters,
+      raftHeartbeatMs,
+      electionTimeoutMs,
+      peerAddress,
+      joins,
+      listenMs = 0,
+    } = settings;
+    this.#host = host;
+    this.#storage = storage;
+    this.#logger = logger;
+    this.#clusterId = clusterId;
+    this.#featureLevel = settings.featureLevel ?? latestLevel;
+    this.#introduceEveryMs = raftHeartbeatMs;
+    this.#generation = opened.generation ?? 0;
+    this.#damage = opened.damage;
+    this.#founding = new Founding(
+      {
+        self: {
+          id: nodeId,
+          incarnation: opened.identity.incarnation,
+          restored: opened.snapshot?.meta.term === 0,
+          migratedIndex: opened.identity.migratedIndex,
+        },
+        configured: initialVoters,
+        address: peerAddress,
+        peers: settings.peers,
+        needsDataDir: settings.needsDataDir,
+        // Otherwise, members with damaged data would found an empty cluster.
+        joins: joins || opened.damage !== undefined,
+        role: settings.role === 'voter' ? undefined : settings.role,
+        rejoins: settings.rejoins,
+        isInMemory: storage.backend === 'memory',
+        recentMs: Math.max(recentMs, recentIntervals * raftHeartbeatMs),
+        listensUntilMs: host.nowMs() + listenMs,
+        // The timeout is random and up to twice as long. A member that continues after a pause may be slow.
+        leaderLossMs: 4 * electionTimeoutMs,
+      },
+      opened.founders,
+      opened.restored.hardState.term > 0,
+      opened.displacedBy,
+    );
+  }
+
+  get isFounded(): boolean {
+    return this.#founding.isFounded;
+  }
+
+  /** Whether clients may use the data of this member. */
+  get isServing(): boolean {
+    return this.#founding.isServing(this.#host.nowMs());
+  }
+
+  /** Whether the cluster began with a backup. */
+  get isRestored(): boolean {
+    return this.#founding.isRestored;
+  }
+
+  /** See `Founding.firstIndex`. */
+  get firstIndex(): number {
+    return this.#founding.firstIndex;
+  }
+
+  get founders(): readonly Founder[] {
+    return this.#founding.founders;
+  }
+
+  /** How often the cluster had replaced the data directory of this member when it added this one. */
+  get generation(): number {
+    return this.#generation;
+  }
+
+  /** The core counts by name. A member that rejoined must not vote or acknowledge in place of its lost directory (node id reuse). */
+  wouldBeMiscounted(from: NodeId, incarnation: string, { type }: PeerMessage): boolean {
+    return countedResponses.has(type) && this.isSuccessor(from, incarnation);
+  }
+
+  /** Whether this data directory took the place of the one that this member's log has under that name. */
+  isSuccessor(from: NodeId, incarnation: string): boolean {
+    const directories = directoriesOf(this.founders, this.#host.membership());
+    return directories.some((each) => each.id === from && each.incarnation !== incarnation);
+  }
+
+  /** Whether `peer` runs and waits until it can take part in a cluster. */
+  isWaiting(peer: NodeId): boolean {
+    return this.#founding.isWaiting(peer, this.#host.nowMs());
+  }
+
+  /** The greatest feature level that a member supports; `null` if it has not introduced itself lately. */
+  featureLevelOf(id: NodeId): number | null {
+    return this.#founding.featureLevelOf(id, this.#host.nowMs());
+  }
+
+  /** What an operator has to do; `null` when nothing is wrong. */
+  get advice(): string | null {
+    const nowMs = this.#host.nowMs();
+    const unconnected = this.#founding.peers.flatMap((id) => {
+      const problem = this.#host.problemWith(id);
+      const isMisaddressed = nowMs - (this.#oneWaySinceMs.get(id) ?? nowMs) >= misaddressedAfterMs;
+      return problem === null ? [] : [[id, { ...problem, isMisaddressed }] as const];
+    });
+    const silent = this.#founding.peers.filter(
+      (id) => nowMs - (this.#silentSinceMs.get(id) ?? nowMs) >= misaddressedAfterMs,
+    );
+    const active = this.#founding.peers.filter((id) => this.#host.hears(id));
+    if (this.#damage !== undefined && !this.isFounded) {
+      return `This member has damaged data, and rejoins when a majority of the members works without it. Until then, its files stay as they are. ${this.#damage}`;
+    }
+    return this.#founding.advice(nowMs, new Map(unconnected), silent, active, this.#generation);
+  }
+
+  /** What an operator has to do at the next start of this member; `null` if nothing. */
+  get reminder(): string | null {
+    return this.#founding.reminder(this.#host.nowMs());
+  }
+
+  /** Random, and equal on all members of the cluster; `null` until this member takes part in one. */
+  get clusterIdentity(): string | null {
+    return this.#founding.identity(this.#clusterId);
+  }
+
+  /** Whether a message other than an introduction counts. Its sender learns why when it does not. */
+  admits(from: NodeId, incarnation: string): boolean {
+    if (this.#founding.admits(from, incarnation)) return true;
+    this.#introduceTo(from);
+    return false;
+  }
+
+  /** This member's log says so, after the entry at `appliedIndex`. */
+  applied(appliedIndex: number, membership: Membership): void {
+    this.#founding.applied(appliedIndex, membership);
+    this.#connectToUnconfigured();
+  }
+
+  #connectToUnconfigured(): void {
+    // A faulty peer can name other members in each introduction.
+    for (const id of this.#connectedTo) {
+      if (this.#founding.knows(id)) continue;
+      this.#connectedTo.delete(id);
+      this.#introducedAtMs.delete(id);
+      this.#host.disconnect(id);
+    }
+    for (const { id, address } of this.#founding.unconfigured(this.#host.nowMs())) {
+      this.#connectedTo.add(id);
+      this.#host.connect(id, address);
+    }
+  }
+
+  hasLeft(id: NodeId): boolean {
+    return this.#founding.hasLeft(id);
+  }
+
+  /** A peer that was away may not know this member, or have lost its data. */
+  connected(peer: NodeId): void {
+    if (this.isFounded) this.#host.send(peer, this.#introduction);
+  }
+
+  receive(from: NodeId, incarnation: string, introduction: Introduction, machine: string): void {
+    const wasFounded = this.isFounded;
+    const wasDisplaced = this.#founding.displacedBy.length > 0;
+    this.#founding.heard(from, incarnation, introduction, this.#host.nowMs(), machine);
+    const { displacedBy } = this.#founding;
+    if (!wasDisplaced && displacedBy.length > 0) this.#storage.displace(displacedBy).catch(this.#host.failed);
+    this.#connectToUnconfigured();
+    if (this.isServing && this.#founding.isJoining({ id: from, incarnation }, introduction))
+      this.#host.joins(
+        { id: from, incarnation, address: introduction.address, role: introduction.role },
+        introduction.lostDirectory,
+      );
+    if (!wasFounded) this.#advance();
+    // A founded peer that is behind may not know members that joined meanwhile, and would reject them.
+    else if (!introduction.founded || introduction.appliedIndex < this.#founding.appliedIndex) {
+      this.#introduceTo(from);
+    }
+  }
+
+  tick(): void {
+    const nowMs = this.#host.nowMs();
+    if (nowMs < this.#lookAtMs) return;
+    this.#lookAtMs = nowMs + (this.isFounded ? lookEveryMs : this.#introduceEveryMs);
+    if (!this.isFounded) {
+      this.#advance();
+      for (const peer of this.#founding.peers) this.#introduceTo(peer);
+    }
+    for (const peer of this.#founding.peers) {
+      const isConnected = this.#host.problemWith(peer) === null;
+      const isHeard = this.#host.hears(peer);
+      noteSince(this.#oneWaySinceMs, peer, !isConnected && isHeard, nowMs);
+      noteSince(this.#silentSinceMs, peer, isConnected && !isHeard, nowMs);
+      if (this.isFounded && (!isHeard || this.#founding.wantsToJoin)) this.#introduceTo(peer);
+    }
+  }
+
+  /** Peers learn of each step at once. */
+  #advance(): void {
+    if (this.isFounded) {
+      const message = this.#founding.isFounderDirectory ? 'the cluster is founded' : 'joining an existing cluster';
+      this.#logger.info({ identity: this.clusterIdentity }, message);
+      this.#introduceToAll();
+      this.#silentSinceMs.clear();
+      this.#host.founded();
+      return;
+    }
+    const founders = this.#isStoring ? null : this.#founding.proposal(this.#host.nowMs());
+    if (!founders) return;
+    this.#isStoring = true;
+    this.#generation = this.#founding.grantedGeneration;
+    this.#storage.found(founders, this.#generation).then(() => {
+      if (this.#damage !== undefined)
+        this.#logger.warn('moved the damaged data to a folder damaged-… in the data directory');
+      this.#founding.stored(founders);
+      this.#host.founding(founders.map(({ id }) => id));
+      if (this.isFounded) this.#advance();
+      else this.#introduceToAll();
+    }, this.#host.failed);
+  }
+
+  #introduceToAll(): void {
+    this.#introducedAtMs.clear();
+    for (const peer of this.#founding.peers) this.#introduceTo(peer);
+  }
+
+  get #introduction(): Introduction {
+    const introduction = this.#founding.introduction(this.#host.nowMs());
+    return { ...introduction, led: this.#host.isLed(), featureLevel: this.#featureLevel };
+  }
+
+  #introduceTo(peer: NodeId): void {
+    const nowMs = this.#host.nowMs();
+    const lastMs = this.#introducedAtMs.get(peer) ?? Number.NEGATIVE_INFINITY;
+    if (nowMs - lastMs < this.#introduceEveryMs || !this.#founding.knows(peer)) return;
+    this.#introducedAtMs.set(peer, nowMs);
+    this.#host.send(peer, this.#introduction);
+  }
+}
+
+function noteSince(since: Map<NodeId, number>, peer: NodeId, holds: boolean, nowMs: number): void {
+  if (!holds) since.delete(peer);
+  else if (!since.has(peer)) since.set(peer, nowMs);
+}

@@ -1,0 +1,419 @@
+import type { Logger } from 'pino';
+import { removeCommand } from '../../model/advice/advice-text.ts';
+import type { MemberRole } from '../../model/member-role.ts';
+import { generationOf, isJoint, isMember, learnerRoleOf, memberIds } from '../../raft/membership.ts';
+import type {
+  Founder,
+  JoinedMember,
+  Membership,
+  NextMembership,
+  NodeId,
+  RaftCore,
+  RaftStatus,
+} from '../../raft/types.ts';
+import { isAddress } from '../../transport/address.ts';
+import { RepeatedReasons } from '../../transport/grpc/repeated-reasons.ts';
+import type { OperatorRequest } from '../../transport/transport.ts';
+import { directoriesOf } from './known-members.ts';
+
+/** A learner with fewer missing entries than this can vote without delaying writes. */
+const maxMissingEntries = 1_000;
+
+/** A data directory that responded this recently is not lost: another process uses its name. */
+const lostAfterMs = 3_000;
+
+const tickMs = 1_000;
+
+export interface MembershipHost {
+  readonly core: Pick<RaftCore, 'changeMembership' | 'transferLeadership' | 'status'>;
+  /** Until a standby replaces a voter that does not respond; never if absent. */
+  readonly replaceAfterMs?: number | undefined;
+  /** The addresses in `--peers`. */
+  readonly peers?: ReadonlyMap<NodeId, string> | undefined;
+  founders(): readonly Founder[];
+  /** Whether all members understand roles and generations. */
+  hasRoles(): boolean;
+  /** Otherwise the member stops as soon as it has the log. */
+  canApplyLog(id: NodeId): boolean;
+  /** The member whose place this one takes; empty for none, and `null` until it has reported. */
+  replacedBy(id: NodeId): NodeId | null;
+  isDrained(id: NodeId): boolean;
+  /** Adds an entry to the log that changes nothing. */
+  writeEntry(): void;
+}
+
+/**
+ * Changes who takes part, while this member leads. Members that join first receive the log without a vote, so that a slow or
+ * wrongly configured one cannot stop the others.
+ */
+export class MembershipKeeper {
+  readonly #host: MembershipHost;
+  readonly #logger: Logger;
+  /** A refused member asks again and again, and may use any number of names. */
+  readonly #refusals = new RepeatedReasons();
+  /** Commit indexes at the last two ticks, which are a second apart. */
+  #committed = { earlier: 0, last: 0 };
+
+  /** Counts ticks of one term, so that neither a pause of this member nor time without a leader is held against the others. */
+  #silentMs = new Map<string, number>();
+
+  /** For each voter, the first entry after an operator asked to remove it. It counts for at most 3 seconds. */
+  readonly #probes = new Map<string, { readonly index: number; ticks: number }>();
+
+  constructor(host: MembershipHost, logger: Logger) {
+    this.#host = host;
+    this.#logger = logger;
+  }
+
+  /**
+   * Adds a member, or takes on its new address. Repeated until the member has learned of it.
+   * @param lostDirectory the incarnation that it had before
+   */
+  join(peer: JoinedMember, lostDirectory?: string): void {
+    const status = this.#host.core.status();
+    const { membership } = status;
+    if (status.role !== 'leader' || isJoint(membership)) return;
+    const { id, incarnation, address } = peer;
+    const known = membership.joined.find((each) => each.id === id);
+    const earlier = directoriesOf(this.#host.founders(), membership).find((each) => each.id === id)?.incarnation;
+    // A late request names an earlier directory, and must not replace the successor of that one.
+    const rejoins = earlier !== undefined && earlier === lostDirectory;
+    const isNew = earlier === undefined;
+    const isUsed = !isNew && (!isMember(membership, id) || (earlier !== incarnation && !rejoins));
+    const isFounder = !isNew && !known;
+    const reason = isUsed ? 'its name was used before' : this.#problemWith(peer, rejoins || isFounder);
+    if (reason !== null) {
+      if (this.#refusals.isDue(reason)) this.#logger.warn({ peer: id, address, reason }, 'refused a new member');
+      return;
+    }
+    if (rejoins) {
+      this.#rejoin(peer, status);
+      return;
+    }
+    if (known?.address === address && !known.isConfigured) return;
+    const change = isNew ? { incarnation, address, role: peer.role } : { address, isConfigured: undefined };
+    const joined = this.#joinedWith({ joined: this.#joinedWithFounders(membership) }, id, change);
+    const learners = isNew ? [...membership.learners, id] : membership.learners;
+    this.#change(membership, { learners, joined }, `${isNew ? 'adding' : 'new address of'} ${id} at ${address}`);
+  }
+
+  /** @param needsRoles older releases know no second data directory of a member, and no entry for a founder */
+  #problemWith({ id, address, role }: JoinedMember, needsRoles: boolean): string | null {
+    if (id === '') return 'it has no name';
+    if (!isAddress(address)) return 'its address in its --peers is not a HOST:PORT';
+    if (role !== undefined && role !== 'standby' && role !== 'replica') return 'its role is unknown';
+    return (needsRoles || role) && !this.#host.hasRoles()
+      ? 'not all members have run a release with this feature yet'
+      : null;
+  }
+
+  /**
+   * First the lost directory gives up its vote, and then the new one gets the name. Each step needs a majority without either of
+   * them. So no membership counts the votes of both, and the new one has all committed entries before it votes.
+   */
+  #rejoin({ id, incarnation, address }: JoinedMember, status: RaftStatus): void {
+    const { membership } = status;
+    if (!this.#isSilent(id, lostAfterMs, status) || !this.#isSafeWithout(id, status)) return;
+    if (membership.voters.includes(id)) {
+      const joined = this.#joinedWith(membership, id, { role: 'returning' });
+      const next = { voters: without(membership.voters, id), learners: [...membership.learners, id], joined };
+      this.#change(membership, next, `${id} lost its data and does not vote`);
+      return;
+    }
+    const generation = generationOf(membership, id) + 1;
+    const joined = this.#joinedWith(membership, id, { incarnation, address, generation, isConfigured: undefined });
+    this.#change(membership, { joined }, `${id} rejoins with a new data directory`);
+  }
+
+  /** A founder that is away now does not learn of new members. Later, they may be the only ones that can tell it. */
+  #joinedWithFounders(membership: Membership): readonly JoinedMember[] {
+    let { joined } = membership;
+    for (const { id } of this.#host.hasRoles() ? this.#host.founders() : []) {
+      const address = this.#host.peers?.get(id);
+      if (!address || !isMember(membership, id) || joined.some((each) => each.id === id && each.address)) continue;
+      joined = this.#joinedWith({ joined }, id, { address, isConfigured: true });
+    }
+    return joined;
+  }
+
+  /** A founder gets an entry with its first change. */
+  #joinedWith(
+    { joined }: Pick<Membership, 'joined'>,
+    id: NodeId,
+    change: Partial<JoinedMember>,
+  ): readonly JoinedMember[] {
+    const incarnation = this.#host.founders().find((each) => each.id === id)?.incarnation ?? '';
+    const before = joined.find((each) => each.id === id) ?? { id, incarnation, address: '' };
+    const others = joined.filter((each) => each !== before);
+    return [...others, { ...before, ...change }].sort((one, other) => (one.id < other.id ? -1 : 1));
+  }
+
+  #isSilent(id: NodeId, forMs: number, status: RaftStatus): boolean {
+    const responds = status.progress.some((peer) => peer.id === id && peer.recentlyActive);
+    return !responds && (this.#silentMs.get(keyOf(id, status)) ?? -1) >= forMs;
+  }
+
+  /** Lets learners vote that have received almost the whole log, and standbys replace lost voters. Called once a second. */
+  tick(): void {
+    const status = this.#host.core.status();
+    const { membership, progress, commitIndex } = status;
+    this.#committed = { earlier: this.#committed.last, last: commitIndex };
+    for (const [key, probe] of this.#probes) if (++probe.ticks >= 3) this.#probes.delete(key);
+    const silent = progress.flatMap(({ id, recentlyActive }) => (recentlyActive ? [] : keyOf(id, status)));
+    this.#silentMs = new Map(silent.map((key) => [key, (this.#silentMs.get(key) ?? -tickMs) + tickMs]));
+    if (status.role !== 'leader' || membership.learners.length === 0 || isJoint(membership)) return;
+    // In a quiet cluster, a learner with a hanging disk misses few entries for a long time.
+    const working = this.#working(membership.learners, status);
+    const caughtUp = progress.flatMap(({ id, mode, matchIndex }) => {
+      const isUpToDate = mode === 'replicate' && status.lastIndex - matchIndex < maxMissingEntries;
+      return isUpToDate && working.includes(id) && this.#host.canApplyLog(id) ? [id] : [];
+    });
+    const ready: NodeId[] = [];
+    for (const id of caughtUp) {
+      const old = this.#host.replacedBy(id);
+      if (old === null) continue;
+      if (isMember(membership, old)) {
+        if (this.#replace(old, id, status)) return;
+      } else if (votesSoon(membership, id) && this.#mayVote(id, old, ready, membership)) {
+        // A member that left without a vote has none to pass on.
+        const hadNoVote = isNewLearner(membership, id) && memberRoleOf(membership, old) !== 'voter';
+        if (hadNoVote && this.#replace(old, id, status)) return;
+        ready.push(id);
+      }
+    }
+    const [standby] = caughtUp.filter((id) => learnerRoleOf(membership, id) === 'standby');
+    if (ready.length > 0 && canLoseNewVoter(membership.voters, this.#working(membership.voters, status), ready))
+      this.#promote(ready, membership);
+    else if (standby !== undefined) this.#replaceLostVoter(standby, status);
+  }
+
+  /** @param ready those that get their vote in the same change */
+  #mayVote(id: NodeId, old: NodeId, ready: readonly NodeId[], membership: Membership): boolean {
+    const advice = adviceOnReplacement(id, membership, this.#host.founders(), this.#host);
+    if (advice !== null && this.#refusals.isDue('replaces')) this.#logger.warn({ peer: id }, advice);
+    return advice === null && (old === '' || !ready.some((other) => this.#host.replacedBy(other) === old));
+  }
+
+  #promote(ready: readonly NodeId[], membership: Membership): void {
+    const joined = membership.joined.map((each) => (ready.includes(each.id) ? { ...each, role: undefined } : each));
+    const learners = membership.learners.filter((id) => !ready.includes(id));
+    const verb = ready.length === 1 ? 'votes' : 'vote';
+    const voters = [...membership.voters, ...ready];
+    this.#change(membership, { learners, voters, joined }, `${ready.join(' and ')} ${verb} from now on`);
+  }
+
+  /** The two swap their roles in one change, so the cluster keeps its size. */
+  #replaceLostVoter(standby: NodeId, status: RaftStatus): void {
+    const { membership } = status;
+    const { replaceAfterMs = Number.POSITIVE_INFINITY } = this.#host;
+    const returning = membership.learners.filter((id) => learnerRoleOf(membership, id) === 'returning');
+    const lost = [...returning, ...membership.voters].find((id) => this.#isSilent(id, replaceAfterMs, status));
+    if (lost === undefined) return;
+    const voters = [...without(membership.voters, lost), standby];
+    // The standby can fail at once, too.
+    if (this.#working(without(voters, standby), status).length * 2 <= voters.length) return;
+    const learners = [...without(without(membership.learners, standby), lost), lost];
+    const demoted = { joined: this.#joinedWith(membership, lost, { role: 'standby' }) };
+    const joined = this.#joinedWith(demoted, standby, { role: undefined });
+    this.#change(
+      membership,
+      { voters, learners, joined },
+      `the standby ${standby} replaces ${lost}, which does not respond`,
+    );
+  }
+
+  /** Swaps two members in one change, so that the number of voters stays the same. @returns whether it began something */
+  #replace(old: NodeId, id: NodeId, status: RaftStatus): boolean {
+    const { membership } = status;
+    // Use the current role of the old member: a standby can have taken its vote since the invitation.
+    const role = memberRoleOf(membership, old);
+    const isReplica = memberRoleOf(membership, id) === 'replica';
+    if (role !== 'voter') {
+      const joined = this.#joinedWith(membership, id, isReplica ? {} : { role });
+      this.#change(membership, { learners: without(membership.learners, old), joined }, `${id} replaces ${old}`);
+      return true;
+    }
+    if (isReplica || isNewLearner(membership, old)) return false;
+    const others = without(membership.voters, old);
+    if (!canLoseReplacement(others, this.#working(others, status))) return false;
+    const successor = old === status.id ? successorOf(status, this.#host) : null;
+    if (successor !== null) this.#host.core.transferLeadership(successor);
+    else {
+      const learners = without(without(membership.learners, id), old);
+      const joined = this.#joinedWith(membership, id, { role: undefined });
+      this.#change(membership, { learners, voters: [...others, id], joined }, `${id} replaces ${old}`);
+    }
+    return true;
+  }
+
+  /** Does what an operator asks for, if it is possible now. The operator's member asks again until it is done. */
+  request({ remove, lead, join, lostDirectory }: OperatorRequest): void {
+    if (join) {
+      this.join(join, lostDirectory);
+      return;
+    }
+    const status = this.#host.core.status();
+    if (status.role !== 'leader') return;
+    if (remove && !isMember(status.membership, remove)) this.#host.writeEntry();
+    if (problemWith({ remove, lead }, status.membership) !== null) return;
+    if (lead) {
+      // Nothing can be written until it leads, so it has to run and to have the latest entries.
+      const isReady = status.progress.some((p) => p.id === lead && p.recentlyActive && p.mode === 'replicate');
+      if (isReady && this.#working([lead], status).length > 0) this.#host.core.transferLeadership(lead);
+    } else if (this.#isSafeWithout(remove, status)) {
+      const successor = remove === status.id ? successorOf(status, this.#host) : null;
+      // Without a leader, writes would wait for an election timeout. The successor is asked next.
+      if (successor !== null) this.#handOver(successor, status);
+      else if (this.#othersRunNow(remove, status)) this.#remove(remove, status.membership);
+    }
+  }
+
+  /**
+   * If the successor is to be removed, too, it would hand the leadership back. So this leader waits until its own removal is
+   * requested again, and first finishes those that were requested meanwhile.
+   */
+  #handOver(successor: NodeId, status: RaftStatus): void {
+    const requested = memberIds(status.membership).filter((id) => this.#probes.has(keyOf(id, status)));
+    if (!requested.includes(status.id)) this.#othersRunNow(status.id, status);
+    else if (requested.length === 1) this.#host.core.transferLeadership(successor);
+  }
+
+  /**
+   * A voter that has just failed still seems active, and a removal cannot be undone without it. So a majority of the remaining
+   * voters first has to store an entry that is newer than the request.
+   */
+  #othersRunNow(id: NodeId, status: RaftStatus): boolean {
+    const { membership, progress, lastIndex } = status;
+    if (!membership.voters.includes(id)) return true;
+    const key = keyOf(id, status);
+    const index = this.#probes.get(key)?.index ?? lastIndex + 1;
+    if (!this.#probes.has(key)) {
+      this.#probes.set(key, { index, ticks: 0 });
+      this.#host.writeEntry();
+    }
+    const others = without(membership.voters, id);
+    const stored = [...progress, { id: status.id, matchIndex: status.stableIndex }];
+    const behind = stored.filter((each) => others.includes(each.id) && each.matchIndex < index);
+    return behind.length * 2 < others.length;
+  }
+
+  /** Whether a majority of the other voters works, so that the cluster continues without this one. */
+  #isSafeWithout(id: NodeId, status: RaftStatus): boolean {
+    const others = status.membership.voters.filter((each) => each !== id);
+    return this.#working(others, status).length * 2 > others.length;
+  }
+
+  /** Those that respond and store entries. A member whose disk hangs still responds to heartbeats, and leads for some seconds. */
+  #working(ids: readonly NodeId[], { id: self, stableIndex, progress }: RaftStatus): readonly NodeId[] {
+    const working = progress.filter((peer) => peer.recentlyActive && peer.matchIndex >= this.#committed.earlier);
+    const isStoring = stableIndex >= this.#committed.earlier;
+    return ids.filter((id) => (id === self ? isStoring : working.some((peer) => peer.id === id)));
+  }
+
+  #remove(id: NodeId, membership: Membership): void {
+    const next = { voters: without(membership.voters, id), learners: without(membership.learners, id) };
+    this.#change(membership, next, `removing ${id}`);
+  }
+
+  #change({ voters, learners, joined }: Membership, change: Partial<NextMembership>, what: string): void {
+    const result = this.#host.core.changeMembership({ voters, learners, joined, ...change });
+    if (result === 'begun') this.#logger.info(`changing the members of the cluster: ${what}`);
+  }
+}
+
+const without = (ids: readonly NodeId[], id: NodeId) => ids.filter((each) => each !== id);
+
+const keyOf = (id: NodeId, { term, membership }: RaftStatus) => `${term} ${id} ${generationOf(membership, id)}`;
+
+/** As operators see it. A learner that votes when it has caught up counts as a voter. */
+export function memberRoleOf(membership: Membership, id: NodeId): MemberRole {
+  const role = learnerRoleOf(membership, id);
+  return role === 'standby' || role === 'replica' ? role : 'voter';
+}
+
+export function votesSoon(membership: Membership, id: NodeId): boolean {
+  return membership.learners.includes(id) && memberRoleOf(membership, id) === 'voter';
+}
+
+/** Whether this member waits for its first vote. One that lost its data still has its place. */
+export function isNewLearner(membership: Membership, id: NodeId): boolean {
+  return membership.learners.includes(id) && !learnerRoleOf(membership, id);
+}
+
+/** Why this learner has no place to take, and would be one more voter; `null` if it may vote. */
+export function adviceOnReplacement(
+  id: NodeId,
+  membership: Membership,
+  founders: readonly Founder[],
+  host: Pick<MembershipHost, 'replacedBy'>,
+): string | null {
+  const old = isNewLearner(membership, id) ? host.replacedBy(id) : null;
+  if (old && isNewLearner(membership, old)) {
+    return `${id} gets no vote, because its --replaces names ${old}, which does not vote yet. If ${old} is lost, first restart ${id} with the --replaces that ${old} had. Then run ${removeCommand(old)}.`;
+  }
+  if (!old || isMember(membership, old)) return null;
+  const otherwise = `To add ${id} as one more voter, restart it without "replaces" in its options.`;
+  if (!directoriesOf(founders, membership).some((each) => each.id === old)) {
+    return `${id} gets no vote, because its --replaces names "${old}", which was never a member. Restart it with the correct name. ${otherwise}`;
+  }
+  // A member that was only removed still needs its replacement.
+  const first = memberIds(membership).find((each) => !isNewLearner(membership, each) && host.replacedBy(each) === old);
+  if (first === undefined) return null;
+  return `${id} gets no vote, because ${first} has already replaced ${old}. Run ${removeCommand(id)}. ${otherwise}`;
+}
+
+/** Whether this member lost its data, and the cluster still depends on all the others as if it were away. */
+export function isRejoining(membership: Membership, id: NodeId): boolean {
+  if (membership.learners.includes(id)) return learnerRoleOf(membership, id) === 'returning';
+  return generationOf(membership, id) > 0 && isJoint(membership) && !membership.votersOutgoing.includes(id);
+}
+
+/**
+ * Who can lead in place of this leader; `null` if this member does not lead, or nobody else can. Drained members come last,
+ * because they may stop soon.
+ */
+export function successorOf({ role, progress }: RaftStatus, host: Pick<MembershipHost, 'isDrained'>): NodeId | null {
+  if (role !== 'leader') return null;
+  const ready = progress.filter((peer) => peer.recentlyActive && peer.mode === 'replicate' && !peer.learner);
+  ready.sort((one, other) => other.matchIndex - one.matchIndex);
+  return (ready.find(({ id }) => !host.isDrained(id)) ?? ready[0])?.id ?? null;
+}
+
+/**
+ * Whether the cluster still works if one of the new voters fails at once, for example because it has no volume. If a voter is
+ * missing already, one more could leave too few to remove either of them. A member that is alone has to take the risk.
+ */
+export function canLoseNewVoter(
+  voters: readonly NodeId[],
+  active: readonly NodeId[],
+  added: readonly NodeId[],
+): boolean {
+  return voters.length === 1 || (active.length + added.length - 1) * 2 > voters.length + added.length;
+}
+
+/**
+ * As for any new voter: while another one is missing, the majority must not depend on the new member.
+ * @param others the voters without the member that is replaced
+ */
+export function canLoseReplacement(others: readonly NodeId[], active: readonly NodeId[]): boolean {
+  return active.length === others.length || active.length * 2 > others.length + 1;
+}
+
+/** Why a request cannot be carried out with these members; `null` if it can. */
+export function problemWith(
+  { remove, lead }: Pick<OperatorRequest, 'remove' | 'lead'>,
+  membership: Membership,
+): string | null {
+  const id = remove || lead;
+  if (!isMember(membership, id)) {
+    return `There is no member "${id}". The members are ${memberIds(membership).join(', ')}.`;
+  }
+  if (lead && memberRoleOf(membership, lead) !== 'voter')
+    return `${lead} cannot lead, because it is a ${memberRoleOf(membership, lead)}.`;
+  if (lead && !membership.voters.includes(lead))
+    return `${lead} cannot lead, because it does not vote yet. Try again later.`;
+  if (remove && membership.voters.every((each) => each === remove)) {
+    return `${remove} is the only voting member. To end the cluster, stop it.`;
+  }
+  return null;
+}

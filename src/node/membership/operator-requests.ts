@@ -1,0 +1,164 @@
+import { names } from '../../model/advice/advice-text.ts';
+import { canCommit, keepsUp } from '../../model/advice/commit-ability.ts';
+import { useRecover } from '../../model/advice/next-step.ts';
+import { RegistryError } from '../../model/errors.ts';
+import type { ClusterStatus, MemberStatus } from '../../model/service.ts';
+import { isMember } from '../../raft/membership.ts';
+import type { NodeId, RaftStatus } from '../../raft/types.ts';
+import type { OperatorRequest } from '../../transport/transport.ts';
+import type { Clock } from '../context/environment.ts';
+import type { LocalCluster } from '../status/local-cluster.ts';
+import { problemWith } from './membership-keeper.ts';
+
+const askEveryMs = 200;
+
+/** Enough for a report to reach another member, and for that member's report to come back. */
+const exchangeOfReportsMs = 500;
+
+/** What an operator wants: a member removed, or another leader. */
+export type Wish = { readonly remove: NodeId } | { readonly lead: NodeId };
+
+export interface OperatorHost {
+  readonly clock: Clock;
+  readonly timeoutMs: number;
+  status(): RaftStatus;
+  /** Resolves when this member has what the cluster had committed. @throws RegistryError */
+  level(): Promise<void>;
+  members(): Promise<readonly MemberStatus[]>;
+  /** Sends to the leader, which may be this member, if there is one. */
+  ask(request: OperatorRequest): void;
+}
+
+/**
+ * Asks the leader until the wish has come true, whoever leads meanwhile.
+ * @throws RegistryError if it is impossible, dangerous, or takes too long
+ */
+export async function carryOut(wish: Wish, host: OperatorHost): Promise<void> {
+  const request = { type: 'operator-request', remove: '', lead: '', join: null, ...wish } as const;
+  const { remove, lead } = request;
+  const members = await host.members();
+  // A member that has just started may not have heard from all others yet. Then the leader decides.
+  // It also decides about members that do not keep up, because they can catch up in time, such as after an election.
+  if (remove && members.every(({ reachable, version }) => reachable || version))
+    refuseLossOfQuorum(remove, members, canCommit);
+  // While this member joins, it has an earlier membership, in which those that joined later seem to be removed.
+  await host.level();
+  const { membership: current } = host.status();
+  const problem = problemWith(request, current);
+  if (problem !== null) throw new RegistryError(isMember(current, remove) ? 'validation_error' : 'not_found', problem);
+  if (remove === host.status().id) {
+    throw new RegistryError('validation_error', `${remove} cannot confirm that it was removed. Ask another member.`);
+  }
+  const untilMs = host.clock.monotonicMs() + host.timeoutMs;
+  let leftAtIndex = Number.POSITIVE_INFINITY;
+  while (host.clock.monotonicMs() < untilMs) {
+    const { membership, leaderId, appliedIndex, lastIndex } = host.status();
+    // A majority does not need its vote when it has stored that the removal is committed. This comes with entries that the leader
+    // adds afterwards, and not with those that were in the log before.
+    if (lead ? leaderId === lead : appliedIndex > leftAtIndex) return;
+    if (remove && !isMember(membership, remove)) leftAtIndex = Math.min(leftAtIndex, lastIndex);
+    host.ask(request);
+    await new Promise<void>((resolve) => host.clock.after(askEveryMs, resolve));
+  }
+  const within = `within ${host.timeoutMs / 1_000} s`;
+  // The removal can be in the leader's log, so this is no refusal, whatever the reason.
+  const failed = lead
+    ? `${lead} did not become the leader ${within}.`
+    : `The removal of ${remove} was not confirmed ${within}, and may still happen.`;
+  const reason = remove ? lossOfQuorum(remove, await host.members(), keepsUp) : null;
+  throw new RegistryError('outcome_unknown', `${failed} ${reason ?? 'See "chora-manifest status", and try again.'}`);
+}
+
+export interface DrainHost {
+  readonly clock: Clock;
+  readonly cluster: Pick<LocalCluster, 'drained' | 'status' | 'successor'>;
+  /** Sends this member's report to the others. */
+  report(): void;
+  carryOut(wish: Wish): Promise<void>;
+}
+
+/** Drains this member, or ends that. @throws RegistryError; the member is then as it was before */
+export async function drain(isDrained: boolean, { clock, cluster, report, carryOut }: DrainHost): Promise<void> {
+  const set = (drained: boolean) => {
+    cluster.drained = drained;
+    // At once: the operator can drain the next member before the next regular report.
+    report();
+  };
+  if (!isDrained) return set(false);
+  const earlier = refuseNeededMember(await cluster.status(), () => true);
+  const { drained: before } = cluster;
+  set(true);
+  try {
+    // A tool can drain all members at the same time. Then those with the first names go first.
+    await new Promise<void>((resolve) => clock.after(exchangeOfReportsMs, resolve));
+    const status = await cluster.status();
+    refuseNeededMember(status, (id) => id < status.node || earlier.includes(id));
+    const { successor } = cluster;
+    if (successor !== null) await carryOut({ lead: successor });
+  } catch (error) {
+    set(before);
+    throw error;
+  }
+}
+
+/**
+ * A drained member still votes, but its operator was told that it can be stopped.
+ * @returns the other drained voters that go first
+ * @throws RegistryError
+ */
+function refuseNeededMember(status: ClusterStatus, goesFirst: (id: NodeId) => boolean): readonly NodeId[] {
+  const { node, members, failures_tolerated } = status;
+  const voters = members.filter(({ voter }) => voter);
+  const others = voters.filter((each) => each.id !== node && each.drained && canCommit(each));
+  const drained = others.map(({ id }) => id).filter(goesFirst);
+  const isVoter = voters.some(({ id }) => id === node);
+  if (isVoter && voters.length === 1) {
+    throw new RegistryError(
+      'validation_error',
+      `${node} is the only voting member, so no other one can take over. To add one, run "chora-manifest member invite".`,
+    );
+  }
+  if (!isVoter || drained.length === 0 || drained.length < failures_tolerated) return drained;
+  throw new RegistryError(
+    'validation_error',
+    `The cluster needs ${node}, because ${names(drained)} ${drained.length === 1 ? 'is' : 'are'} drained. ` +
+      `Finish the maintenance there, or end it with "chora-manifest member drain ${drained[0]} --undo".`,
+  );
+}
+
+/** @throws RegistryError if too few voters would run with or without this member */
+export function refuseLossOfQuorum(remove: NodeId, members: readonly MemberStatus[], counts = keepsUp): void {
+  const reason = lossOfQuorum(remove, members, counts);
+  if (reason !== null)
+    throw new RegistryError(isMajorityStopped(members) ? 'service_unavailable' : 'validation_error', reason);
+}
+
+function isMajorityStopped(members: readonly MemberStatus[]): boolean {
+  const voters = members.filter(({ voter }) => voter);
+  const takingPart = voters.filter(({ reachable, role }) => reachable && role !== 'waiting');
+  return voters.length > 0 && takingPart.length * 2 <= voters.length;
+}
+
+function lossOfQuorum(remove: NodeId, members: readonly MemberStatus[], counts: typeof keepsUp): string | null {
+  const voters = members.filter(({ voter }) => voter);
+  const stopped = voters.filter(({ reachable }) => !reachable);
+  if (isMajorityStopped(members)) {
+    if (voters.some(({ role }) => role === 'waiting')) {
+      return 'Fewer than a majority of the members take part, so none can be removed. Follow the advice of "chora-manifest status".';
+    }
+    return (
+      `Fewer than a majority of the members are running, so none can be removed. Start ${names(stopped.map(({ id }) => id))}. ` +
+      `If they are lost for good, ${useRecover}.`
+    );
+  }
+  const others = voters.filter(({ id }) => id !== remove);
+  const missing = others.filter((member) => !counts(member));
+  if (others.length === 0 || missing.length * 2 < others.length) return null;
+  const remedy = missing.some(({ reachable }) => reachable)
+    ? 'follow the advice of "chora-manifest status" for'
+    : 'start';
+  return (
+    `Without ${remove}, fewer than a majority of the members would take part, and the cluster would stop. First ${remedy} ` +
+    `${names(missing.map(({ id }) => id))}, or remove ${missing.length === 1 ? 'it' : 'one of them'}.`
+  );
+}

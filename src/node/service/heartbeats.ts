@@ -1,0 +1,241 @@
+import type { Backlog } from '../../base/runtime/backlog.ts';
+import { processBudget } from '../../base/runtime/memory-budget.ts';
+import { SharedLimit } from '../../base/runtime/shared-limit.ts';
+import type { Turns } from '../../base/runtime/turns.ts';
+import { RegistryError } from '../../model/errors.ts';
+import type { Instance, RenewedLease } from '../../model/machine.ts';
+import type { HeartbeatFailure, HeartbeatResult, HeartbeatsResult, HeartbeatTarget } from '../../model/records.ts';
+import { parseHeartbeatTarget, parseHeartbeatTargets } from '../../model/validation/validation.ts';
+import { formatTimestamp } from '../../registry/catalog/views.ts';
+import type { RegistryState } from '../../registry/registry-state.ts';
+import { checkWriter, mayWrite, type WriteOptions } from '../context/members-service.ts';
+import type { ReplicatedLog } from '../log/replicated-log.ts';
+import type { Readiness } from './readiness.ts';
+
+/**
+ * A lease can be replaced while its heartbeat is under way. The heartbeat then renews the new one, unless this happens again and
+ * again.
+ */
+const maxLookups = 4;
+
+/** Failed heartbeats of one batch that are looked up before sockets and timers get their turn. */
+const lookupsPerTurn = 200;
+
+/** Finds the leases that heartbeats renew, and explains why others cannot be renewed. */
+export class Heartbeats {
+  readonly #state: () => RegistryState;
+  readonly #log: ReplicatedLog;
+  readonly #readiness: Readiness;
+  readonly #turns: Turns;
+  readonly #backlog: Backlog;
+  readonly #inBatches: SharedLimit;
+  /** Leases whose renewal is in progress beyond the limits. Each has at most one. */
+  readonly #overLimit = new Set<number>();
+
+  constructor(
+    state: () => RegistryState,
+    log: ReplicatedLog,
+    readiness: Readiness,
+    turns: Turns,
+    backlog: Backlog,
+    mostInBatches = processBudget.heartbeats,
+  ) {
+    this.#inBatches = new SharedLimit(mostInBatches);
+    this.#state = state;
+    this.#log = log;
+    this.#readiness = readiness;
+    this.#turns = turns;
+    this.#backlog = backlog;
+  }
+
+  async renew(input: unknown, options: WriteOptions = {}): Promise<HeartbeatResult> {
+    const target = parseHeartbeatTarget(input);
+    const { overLimit } = options;
+    const [renewed] = overLimit
+      ? await this.#renewOverLimit([target], overLimit, options)
+      : [await this.#renewOne(target, options)];
+    if (!renewed) throw overLimit;
+    return {
+      status: renewed.status,
+      last_heartbeat: formatTimestamp(renewed.lastHeartbeatMs),
+      lease_renewed: true,
+      ttl_remaining: renewed.ttl.unhealthy_after,
+    };
+  }
+
+  /** Those in progress are limited: a batch of 40 KB can take 6 MB. */
+  async renewAll(inputs: readonly unknown[], options: WriteOptions = {}): Promise<HeartbeatsResult> {
+    const { client = '' } = options;
+    const isFull = this.#inBatches.taken > 0 && !this.#inBatches.hasRoom(client, inputs.length);
+    const overLimit = options.overLimit ?? (isFull ? tooManyHeartbeats() : null);
+    if (overLimit) {
+      const { targets } = parseHeartbeatTargets(inputs);
+      const renewed = await this.#renewOverLimit(targets, overLimit, options, inputs.length);
+      if (renewed.includes(null)) throw overLimit;
+      return { renewed: renewed.length, failed: [] };
+    }
+    const leave = this.#inBatches.take(client, inputs.length);
+    try {
+      return await this.#renewBatch(inputs, options);
+    } finally {
+      leave();
+    }
+  }
+
+  /**
+   * Renews the known leases whatever the load. Heartbeats of one lease merge, so the number of instances bounds their memory.
+   * @param length of the request, including malformed heartbeats
+   * @throws `refusal` at once if the request has anything else; its known leases are still renewed
+   */
+  #renewOverLimit(
+    targets: readonly HeartbeatTarget[],
+    refusal: Error,
+    options: WriteOptions,
+    length = targets.length,
+  ): Promise<readonly (RenewedLease | null)[]> {
+    const leaseIds: number[] = [];
+    for (const target of targets) {
+      const leaseId = mayWrite(target.name, options) ? this.#leaseOf(target) : null;
+      if (leaseId === null || this.#overLimit.has(leaseId)) continue;
+      this.#overLimit.add(leaseId);
+      leaseIds.push(leaseId);
+    }
+    if (leaseIds.length === 0) throw refusal;
+    const end = () => {
+      for (const leaseId of leaseIds) this.#overLimit.delete(leaseId);
+    };
+    const renewed = this.#renewInLog(leaseIds, { client: options.client });
+    renewed.then(end, end);
+    if (leaseIds.length < length) throw refusal;
+    return renewed;
+  }
+
+  /** Renews all leases that this member knows together, and looks up the others one by one. */
+  async #renewBatch(inputs: readonly unknown[], options: WriteOptions): Promise<HeartbeatsResult> {
+    const { targets, malformed } = parseHeartbeatTargets(inputs);
+    const found = targets.map((target) => (mayWrite(target.name, options) ? this.#leaseOf(target) : null));
+    const known = found.filter((leaseId) => leaseId !== null);
+    const renewed = known.length > 0 ? await this.#renewInLog(known, options) : [];
+    if (renewed.length === inputs.length && !renewed.includes(null)) return { renewed: inputs.length, failed: [] };
+    let next = 0;
+    const level = this.#levelInTurns(options);
+    const failures = targets.map((target, position) => {
+      if (found[position] === null) return this.#renewOrFail(target, options, level);
+      return renewed[next++] ? null : this.#renewOrFail(target, options, level);
+    });
+    const failed = (await Promise.all(failures.filter((failure) => failure !== null))).filter((each) => each !== null);
+    return { renewed: targets.length - failed.length, failed: [...malformed, ...failed] };
+  }
+
+  /** @returns `level` for thousands of callers: they continue in several turns of the event loop */
+  #levelInTurns(options: WriteOptions): () => Promise<void> {
+    let asked = 0;
+    let turn: Promise<void> | null = null;
+    return () => {
+      if (turn === null || asked % lookupsPerTurn === 0) {
+        turn = (turn ?? this.#readiness.level(options)).then(() => this.#turns.next({ client: options.client }));
+      }
+      asked++;
+      return turn;
+    };
+  }
+
+  async #renewOrFail(
+    target: HeartbeatTarget,
+    options: WriteOptions,
+    level: () => Promise<void>,
+  ): Promise<HeartbeatFailure | null> {
+    try {
+      await this.#renewOne(target, options, level);
+      return null;
+    } catch (error) {
+      // If this member has no leader, the client has to send all of them to another one.
+      if (!(error instanceof RegistryError) || error.retryable) throw error;
+      return failureOf(target, error);
+    }
+  }
+
+  /**
+   * Renews the lease that an instance has now. This member may lag behind, so it catches up with the leader before it rejects
+   * a heartbeat.
+   */
+  async #renewOne(
+    target: HeartbeatTarget,
+    options: WriteOptions,
+    level = () => this.#readiness.level(options),
+  ): Promise<RenewedLease> {
+    checkWriter(target.name, options);
+    let isUpToDate = false;
+    for (let lookup = 0; lookup < maxLookups; lookup++) {
+      const leaseId = this.#leaseOf(target);
+      if (leaseId !== null) {
+        const [renewed] = await this.#renewInLog([leaseId], options);
+        if (renewed) return renewed;
+        // Its entry was applied here, so this member's state already says why the lease is gone.
+        continue;
+      }
+      if (isUpToDate) break;
+      await level();
+      isUpToDate = true;
+    }
+    throw this.notRenewable(target, this.#state().find(target.name, target.id));
+  }
+
+  /**
+   * Unlike other writes, heartbeats that waited during a pause are accepted: otherwise running instances could be removed before
+   * their next one. An instance that ended meanwhile stays listed for one more lease (docs/consistency.md).
+   */
+  #renewInLog(leaseIds: readonly number[], options: WriteOptions): Promise<readonly (RenewedLease | null)[]> {
+    const { client = '' } = options;
+    for (const leaseId of leaseIds) this.#backlog.renewed(leaseId, client);
+    if (this.#readiness.isServing) return this.#log.renew(leaseIds, client);
+    return this.#readiness.untilServing(options).then(() => this.#log.renew(leaseIds, client));
+  }
+
+  /** The lease that a heartbeat for `target` renews; `null` if this member knows none. */
+  #leaseOf({ name, id, lease_id }: HeartbeatTarget): number | null {
+    const leaseId = this.#state().leaseIdOf(name, id);
+    return lease_id === undefined || lease_id === leaseId ? leaseId : null;
+  }
+
+  notRenewable({ name, id, lease_id }: HeartbeatTarget, instance: Instance | undefined): RegistryError {
+    if (lease_id !== undefined && instance && this.#state().isLeaseOfLostData(lease_id, instance)) {
+      return new RegistryError(
+        'service_not_found',
+        `Instance '${id}' of service '${name}' was registered with other data than this registry has, for example after its backup. Register it again.`,
+      );
+    }
+    if (instance) {
+      return new RegistryError(
+        'lease_mismatch',
+        `Instance '${id}' of service '${name}' was registered again and has another lease now. If this process is not the one that registered it last, stop its heartbeats.`,
+        { field: 'lease_id', value: lease_id, details: { current_lease_id: instance.leaseId } },
+      );
+    }
+    const tombstone = this.#state().tombstone(name, id);
+    if (tombstone) {
+      const deregistered_at = formatTimestamp(tombstone.atWallMs);
+      return new RegistryError(
+        'service_gone',
+        `Instance '${id}' of service '${name}' is no longer registered: it ${tombstone.cause === 'expired' ? 'expired' : 'was deregistered'} at ${deregistered_at}. Register it again.`,
+        { details: { deregistered_at, cause: tombstone.cause } },
+      );
+    }
+    return new RegistryError(
+      'service_not_found',
+      `No instance '${id}' of service '${name}' is registered. Register it first.`,
+    );
+  }
+}
+
+function tooManyHeartbeats(): RegistryError {
+  return new RegistryError(
+    'service_unavailable',
+    'Too many heartbeats are in progress. Retry in a moment, or use another member.',
+    { retryAfterSeconds: 1 },
+  );
+}
+
+function failureOf({ name, id }: HeartbeatTarget, { code, message }: RegistryError): HeartbeatFailure {
+  return { name, id, error: code, message };
+}

@@ -1,0 +1,283 @@
+import { createHash } from 'node:crypto';
+import type { Backlog } from '../../base/runtime/backlog.ts';
+import { Turns } from '../../base/runtime/turns.ts';
+import { RegistryError } from '../../model/errors.ts';
+import type { TtlPolicy } from '../../model/lease-times.ts';
+import type {
+  CommandResult,
+  DeregisterCommand,
+  RegisterCommand,
+  RegistryEvent,
+  SetMaintenanceCommand,
+} from '../../model/machine.ts';
+import type {
+  DeregistrationResult,
+  HeartbeatResult,
+  HeartbeatsResult,
+  InstanceRecord,
+  InstanceUpdate,
+  MaintenanceResult,
+  Registration,
+  RegistrationBody,
+  RegistrationResult,
+} from '../../model/records.ts';
+import type { InstanceKey, RegistryService, ServedOptions } from '../../model/service.ts';
+import { sortedJson } from '../../model/validation/json-values.ts';
+import {
+  parseHeartbeatTarget,
+  parseMaintenance,
+  parseRegistration,
+  parseUpdate,
+} from '../../model/validation/validation.ts';
+import { formatTimestamp } from '../../registry/catalog/views.ts';
+import { maxActorCharacters } from '../../registry/commands.ts';
+import type { Clock, Random } from '../context/environment.ts';
+import { checkWriter, type WriteOptions } from '../context/members-service.ts';
+import type { Quotas } from '../log/quotas.ts';
+import type { ReplicatedLog } from '../log/replicated-log.ts';
+import { ClientShares, type EndRegistration } from './client-shares.ts';
+import { Heartbeats } from './heartbeats.ts';
+import { LocalReads, type ReadsHost } from './local-reads.ts';
+import { type FoundingState, Readiness, type ReadinessSettings } from './readiness.ts';
+import { Updates } from './updates.ts';
+import type { WatchHub } from './watch-hub.ts';
+
+/** Draws of an instance id before this member takes one that is in use after all. */
+const maxIdDraws = 8;
+
+type RequestedCommand = RegisterCommand | DeregisterCommand | SetMaintenanceCommand;
+
+export interface LocalRegistryHost extends ReadsHost {
+  founding(): FoundingState;
+  /**
+   * @param arrivedMs now by default
+   * @throws RegistryError when a write that arrived then may have waited while this process was paused
+   */
+  rejectOldWrite(arrivedMs: number | undefined): void;
+  /** @throws RegistryError for a command that a member may not know yet */
+  checkLevel(command: RequestedCommand): void;
+  readonly backlog: Backlog;
+}
+
+export interface LocalRegistrySettings extends ReadinessSettings {
+  readonly nodeId: string;
+  readonly ttlPolicy: TtlPolicy;
+  readonly validateDependencies: boolean;
+}
+
+/** The registry as this member offers it: writes go through the log, and `LocalReads` reads its own state. */
+export class LocalRegistry extends LocalReads implements RegistryService {
+  readonly #host: LocalRegistryHost;
+  readonly #settings: LocalRegistrySettings;
+  readonly #log: ReplicatedLog;
+  readonly #readiness: Readiness;
+  readonly #random: Random;
+  readonly #quotas: Quotas;
+  readonly #shares = new ClientShares();
+  readonly #heartbeats: Heartbeats;
+  readonly #updates: Updates;
+  readonly #clock: Clock;
+
+  constructor(
+    host: LocalRegistryHost,
+    settings: LocalRegistrySettings,
+    log: ReplicatedLog,
+    watches: WatchHub,
+    quotas: Quotas,
+    clock: Clock,
+    random: Random,
+  ) {
+    const turns = new Turns(clock);
+    const readiness = new Readiness(() => host.founding(), settings, log, clock, turns);
+    super(host, readiness, turns, watches, quotas, clock, random);
+    this.#host = host;
+    this.#settings = settings;
+    this.#log = log;
+    this.#readiness = readiness;
+    this.#clock = clock;
+    this.#random = random;
+    this.#quotas = quotas;
+    this.#heartbeats = new Heartbeats(() => host.state(), log, readiness, turns, host.backlog);
+    this.#updates = new Updates(
+      {
+        state: () => host.state(),
+        nowMs: () => host.nowMs(),
+        notUpdatable: (update, instance) => this.#heartbeats.notRenewable(update, instance),
+        submit: (command, update, options) => this.#submitUpdate(command, update, options),
+      },
+      settings.validateDependencies,
+    );
+  }
+
+  async register(input: unknown, options: WriteOptions = {}): Promise<RegistrationResult> {
+    const registration = parseRegistration(input, this.#settings.ttlPolicy, (name) => this.#makeId(name));
+    checkWriter(registration.name, options);
+    let end: EndRegistration;
+    try {
+      end = this.#beginRegistration(registration, options);
+    } catch (error) {
+      if (this.#readiness.isUpToDate) throw error;
+      // An old state can be full although the registry is not, and clients do not try another member after 429.
+      await this.#readiness.level(options);
+      end = this.#beginRegistration(registration, options);
+    }
+    const endWithLease = () => end(this.#host.state().find(registration.name, registration.id));
+    try {
+      const { lease_id: leaseId } = input as RegistrationBody;
+      // After a loss of data, services that need each other could otherwise never register again.
+      const validateDependencies = this.#settings.validateDependencies && leaseId === undefined;
+      const command = { type: 'register', registration, validateDependencies, leaseId } as const;
+      // Members can have another setting, and a repeated registration can have a lease.
+      const result = await this.#submit(command, options, { type: 'register', registration });
+      if (result.type !== 'registered') throw refusal(result, registration);
+      endWithLease();
+      // A repeated registration is not carried out again, and the instance can have been removed since.
+      const isListed = this.#host.state().leaseIdOf(registration.name, registration.id) !== null;
+      return isListed ? result.result : { ...result.result, status: 'down' };
+    } catch (error) {
+      // Otherwise a client that never waits for responses could fill the registry.
+      if (error instanceof RegistryError && error.code === 'outcome_unknown')
+        this.#clock.after(this.#settings.requestTimeoutMs, endWithLease);
+      else end();
+      throw error;
+    }
+  }
+
+  /** @returns as `ClientShares.begin`. @throws RegistryError when a quota is reached */
+  #beginRegistration(registration: Registration, { client }: ServedOptions): EndRegistration {
+    const holder = client === undefined ? undefined : this.#shares.of(client);
+    // The leader checks the quotas again, with the registrations of all members.
+    const added = this.#quotas.check(registration, this.#shares.inProgress, holder);
+    return client === undefined ? () => {} : this.#shares.begin(client, registration, added);
+  }
+
+  /** Events that were applied to the state of this member. */
+  applied({ type, instance, previous }: RegistryEvent): void {
+    if (type === 'updated' && previous?.leaseId === instance.leaseId) {
+      this.#shares.updated(instance, previous);
+      return;
+    }
+    const ended = type === 'updated' ? previous : type === 'deregistered' || type === 'expired' ? instance : null;
+    if (!ended) return;
+    this.#shares.ended(ended);
+    this.#host.backlog.ended(ended.leaseId);
+  }
+
+  /** The state was replaced by a snapshot. */
+  restored(): void {
+    this.#shares.clear();
+    this.#host.backlog.forgetLeases();
+  }
+
+  /**
+   * Eight digits are few for a big service, and a registration under an id in use would push a running instance off the
+   * list; so an id that is listed, or still gets 410, is drawn again.
+   */
+  #makeId(name: string): string {
+    const state = this.#host.state();
+    let id = '';
+    for (let draw = 0; draw < maxIdDraws; draw++) {
+      id = `${name}-${this.#random.hex(8)}`;
+      if (!state.find(name, id) && !state.tombstone(name, id)) break;
+    }
+    return id;
+  }
+
+  async deregister(input: unknown, options: WriteOptions = {}): Promise<DeregistrationResult> {
+    const { name, id, lease_id } = parseHeartbeatTarget(input);
+    checkWriter(name, options);
+    const result = await this.#submit({ type: 'deregister', name, id, leaseId: lease_id ?? null }, options);
+    if (result.type !== 'deregistered') throw refusal(result, { name, id });
+    return {
+      message: `Instance '${id}' of service '${name}' is deregistered.`,
+      deregistered_at: formatTimestamp(result.deregisteredAtMs),
+    };
+  }
+
+  async update(input: unknown, options: WriteOptions = {}): Promise<InstanceRecord> {
+    const update = parseUpdate(input);
+    checkWriter(update.name, options);
+    const untilMs = this.#host.nowMs() + this.#readiness.timeoutMs(options);
+    await this.#readiness.level(options);
+    return this.#updates.update(update, options, untilMs);
+  }
+
+  async #submitUpdate(command: RegisterCommand, update: InstanceUpdate, options: WriteOptions): Promise<CommandResult> {
+    const end = this.#beginRegistration(command.registration, options);
+    // The instance stays counted for the client that registered it.
+    const result = await this.#submit(command, options, { type: 'update', update }).finally(() => end());
+    if (result.type === 'refused') throw refusal(result, update);
+    return result;
+  }
+
+  async setMaintenance(input: unknown, options: WriteOptions = {}): Promise<MaintenanceResult> {
+    const update = parseMaintenance(input);
+    const { name, id } = update;
+    checkWriter(name, options);
+    const command = { type: 'set-maintenance', ...update } as const;
+    // An older leader could not say which members to upgrade.
+    await this.#readiness.level(options);
+    this.#host.checkLevel(command);
+    const result = await this.#submit(command, options);
+    if (result.type !== 'maintenance') throw refusal(result, update);
+    const { draining, weight, revision } = result;
+    return { name, id, draining, weight, revision };
+  }
+
+  heartbeat(input: unknown, options: WriteOptions = {}): Promise<HeartbeatResult> {
+    return this.#heartbeats.renew(input, options);
+  }
+
+  heartbeats(inputs: readonly unknown[], options: WriteOptions = {}): Promise<HeartbeatsResult> {
+    return this.#heartbeats.renewAll(inputs, options);
+  }
+
+  /** @param write what the client asked for: another copy with the same idempotency key changes nothing */
+  async #submit(command: RequestedCommand, options: WriteOptions, write: unknown = command): Promise<CommandResult> {
+    this.#host.rejectOldWrite(options.arrivedMs);
+    if (!this.#readiness.isServing) {
+      return this.#readiness.untilServing(options).then(() => this.#submit(command, options, write));
+    }
+    const { idempotencyKey } = options;
+    const requestId = idempotencyKey === undefined ? undefined : requestIdOf(write, idempotencyKey);
+    const actor = options.isMember ? `member ${this.#settings.nodeId}` : options.client;
+    return this.#log.write(
+      { ...command, actor: actor?.slice(0, maxActorCharacters) },
+      this.#readiness.timeoutMs(options),
+      requestId,
+    );
+  }
+}
+
+/** The same for the same write with the same key, at every member. */
+function requestIdOf(write: unknown, idempotencyKey: string): string {
+  return createHash('sha256')
+    .update(sortedJson([idempotencyKey, write]))
+    .digest('base64url')
+    .slice(0, 22);
+}
+
+/** Explains why the state machine did not carry out a command. */
+function refusal(result: CommandResult, { name, id }: InstanceKey): RegistryError {
+  if (result.type !== 'refused') {
+    throw new Error(`A command was answered with '${result.type}', which is another command's result.`);
+  }
+  switch (result.code) {
+    case 'service_not_found':
+      return new RegistryError(result.code, `No instance '${id}' of service '${name}' is registered.`);
+    case 'lease_mismatch':
+      return new RegistryError(
+        result.code,
+        `Instance '${id}' of service '${name}' was registered again and has another lease now. Leave it to the process that registered it last.`,
+        { field: 'lease_id', details: result.details },
+      );
+    case 'dependency_not_found': {
+      const missing = result.details.missing_dependencies.join(', ') + (result.more ? ` and ${result.more} more` : '');
+      return new RegistryError(
+        result.code,
+        `These dependencies are not registered: ${missing}. Start them first, or register without declaring them.`,
+        { field: 'metadata.dependencies', details: result.details },
+      );
+    }
+  }
+}

@@ -1,0 +1,95 @@
+import type { Turns } from '../../base/runtime/turns.ts';
+import { RegistryError } from '../../model/errors.ts';
+import type { CallOptions, ServedOptions } from '../../model/service.ts';
+import type { Clock } from '../context/environment.ts';
+import { isUpToDate, type ReplicatedLog } from '../log/replicated-log.ts';
+
+/** Between two checks whether the cluster is founded. */
+const checkEveryMs = 20;
+
+export interface ReadinessSettings {
+  readonly requestTimeoutMs: number;
+  readonly leaderWaitMs: number;
+}
+
+/** What a member has to know of its founding before it serves a client. */
+export interface FoundingState {
+  readonly isServing: boolean;
+  /** What an operator has to do; `null` if nothing is wrong. */
+  readonly advice: string | null;
+}
+
+/** Lets requests wait until this member may serve them. */
+export class Readiness {
+  readonly #founding: () => FoundingState;
+  readonly #settings: ReadinessSettings;
+  readonly #log: ReplicatedLog;
+  readonly #clock: Clock;
+  readonly #turns: Turns;
+
+  constructor(
+    founding: () => FoundingState,
+    settings: ReadinessSettings,
+    log: ReplicatedLog,
+    clock: Clock,
+    turns: Turns,
+  ) {
+    this.#founding = founding;
+    this.#settings = settings;
+    this.#log = log;
+    this.#clock = clock;
+    this.#turns = turns;
+  }
+
+  get isServing(): boolean {
+    return this.#founding().isServing;
+  }
+
+  get isUpToDate(): boolean {
+    return isUpToDate(this.#log.levelAtMs, this.#clock.monotonicMs());
+  }
+
+  /** @throws RegistryError with what an operator has to do, if this member still belongs to no cluster */
+  async untilServing(options: CallOptions): Promise<void> {
+    const untilMs = this.#clock.monotonicMs() + Math.min(this.timeoutMs(options), this.#settings.leaderWaitMs);
+    while (!this.isServing) {
+      if (this.#clock.monotonicMs() >= untilMs) {
+        const reason = this.#founding().advice ?? 'The cluster is not founded yet.';
+        throw new RegistryError('service_unavailable', reason, { retryAfterSeconds: 1 });
+      }
+      await new Promise<void>((resolve) => this.#clock.after(checkEveryMs, resolve));
+    }
+  }
+
+  /** Resolves when this member has applied all writes that were acknowledged before. */
+  async level(options: CallOptions): Promise<void> {
+    if (!this.isServing) await this.untilServing(options);
+    await this.#log.read(this.timeoutMs(options), this.#settings.leaderWaitMs);
+  }
+
+  /**
+   * Waits until this member may respond. @returns the greatest age of the response in milliseconds; `null` if it is linearizable
+   */
+  async ready(options: ServedOptions): Promise<number | null> {
+    if (!this.isServing) await this.untilServing(options);
+    if ((options.consistency ?? 'linearizable') === 'linearizable') {
+      await this.level(options);
+      return null;
+    }
+    // Linearizable reads gather in their round to the leader.
+    await this.#turns.end();
+    const { levelAtMs } = this.#log;
+    if (levelAtMs === null) {
+      throw new RegistryError(
+        'service_unavailable',
+        'This member has not caught up with a leader since it started, so the age of its state is unknown. Retry in a moment or ask another member.',
+        { retryAfterSeconds: 1 },
+      );
+    }
+    return Math.ceil(this.#clock.monotonicMs() - levelAtMs);
+  }
+
+  timeoutMs({ timeoutMs = this.#settings.requestTimeoutMs }: CallOptions): number {
+    return Math.min(timeoutMs, this.#settings.requestTimeoutMs);
+  }
+}

@@ -1,0 +1,29 @@
+import type { DependencyGraph } from '../../model/dependencies.ts';
+import type { Overview } from '../../model/overview.ts';
+import { maxDetailedProblems } from '../../views/overview-maker.ts';
+
+/** A search that pauses keeps two references for each service. */
+export const bytesPerSearchedService = 16;
+
+/** Estimated memory of a service in a page of the catalog. */
+export const bytesPerSummary = 512;
+
+/** Estimated memory of a service or a dependency in a response. */
+const bytesPerDependency = 256;
+
+/** Estimated memory of a problem in an overview, and of one with details. */
+const bytesPerProblem = 512;
+const bytesPerDetailedProblem = 4_096;
+
+export function memoryOfGraph({ services, edges }: DependencyGraph): number {
+  return bytesPerDependency * (services.length + edges.length);
+}
+
+export function memoryOfOverview({ problems: { length } }: Overview): number {
+  return bytesPerProblem * length + bytesPerDetailedProblem * Math.min(length, maxDetailedProblems);
+}
+
+/** Of records of the average size, and about as much again for their JSON. @param used by all instances */
+export function memoryOfRecords(count: number, used: { readonly bytes: number; readonly instances: number }): number {
+  return (2 * count * used.bytes) / Math.max(1, used.instances);
+}

@@ -1,0 +1,63 @@
+import { SharedWork } from '../../base/runtime/shared-work.ts';
+import type { Turns } from '../../base/runtime/turns.ts';
+import type { Sliced } from '../../base/slices.ts';
+import type { RegistryState } from '../../registry/registry-state.ts';
+import type { Clock } from '../context/environment.ts';
+
+export interface Made<T> {
+  readonly value: T;
+  readonly revision: number;
+}
+
+export interface SharedReadHost {
+  state(): RegistryState;
+  nowMs(): number;
+}
+
+/** A result that takes a while to make: made once for each revision, for all who ask for it. */
+export class SharedRead<T> {
+  readonly #host: SharedReadHost;
+  readonly #clock: Clock;
+  readonly #work: SharedWork<Made<T> & { readonly atMs: number }>;
+  readonly #maxAgeMs: number;
+  #latest: (Made<T> & { readonly madeMs: number }) | null = null;
+
+  /** @param maxAgeMs after which it is made again for the same revision: time alone can change it */
+  constructor(
+    host: SharedReadHost,
+    making: (state: RegistryState) => Sliced<Made<T>>,
+    turns: Turns,
+    clock: Clock,
+    maxAgeMs = Number.POSITIVE_INFINITY,
+  ) {
+    this.#host = host;
+    this.#clock = clock;
+    this.#maxAgeMs = maxAgeMs;
+    this.#work = new SharedWork(
+      async () => {
+        const atMs = host.nowMs();
+        const isCurrent = this.#latest?.revision === host.state().revision && this.#ageMs() < maxAgeMs;
+        if (!this.#latest || !isCurrent) {
+          this.#latest = { ...(await turns.inSlices(making(host.state()))), madeMs: atMs };
+        }
+        return { value: this.#latest.value, revision: this.#latest.revision, atMs };
+      },
+      () => turns.end(),
+    );
+  }
+
+  /** @returns with the time at which it was up to date */
+  result(): Promise<Made<T> & { readonly atMs: number }> {
+    return this.#work.result();
+  }
+
+  /** Waits until the latest result is as old as it may become: for long polls, of which each change would end many. */
+  async untilOld(): Promise<void> {
+    const leftMs = this.#maxAgeMs - this.#ageMs();
+    if (leftMs > 0) await new Promise<void>((resolve) => this.#clock.after(leftMs, resolve));
+  }
+
+  #ageMs(): number {
+    return this.#latest ? this.#host.nowMs() - this.#latest.madeMs : Number.POSITIVE_INFINITY;
+  }
+}

@@ -1,0 +1,72 @@
+import { byFigure, type FigureHistory, type Load, type LoadFigure, loadFigures } from '../../model/figures.ts';
+import type { NodeId } from '../../raft/types.ts';
+import { formatTimestamp } from '../../registry/catalog/views.ts';
+
+/** In the order of `loadFigures`; `NaN` where unknown. */
+export type LoadValues = readonly number[];
+
+const keptSeconds = 120;
+
+/** Keeps the load of all members for two minutes, one value a second. */
+export class FigureKeeper {
+  /** Oldest first. */
+  #seconds: readonly ReadonlyMap<NodeId, LoadValues>[] = [];
+  #latest: number | null = null;
+  #latestWallMs = 0;
+
+  /** Whether a second has begun since the last `add`. */
+  isDue(nowMs: number): boolean {
+    return Math.floor(nowMs / 1_000) !== this.#latest;
+  }
+
+  /** @param wallMs shown as the time of the values */
+  add(nowMs: number, wallMs: number, members: ReadonlyMap<NodeId, LoadValues>): void {
+    const second = Math.floor(nowMs / 1_000);
+    // While this process was paused, nobody kept them.
+    const missed = Math.min(keptSeconds, second - (this.#latest ?? second) - 1);
+    const gap = Array.from({ length: Math.max(0, missed) }, () => new Map());
+    this.#seconds = [...this.#seconds, ...gap, members].slice(-keptSeconds);
+    this.#latest = second;
+    this.#latestWallMs = wallMs;
+  }
+
+  /** The last values of a member; `null` if they are unknown. */
+  latestOf(id: NodeId): Load | null {
+    const values = this.#seconds.at(-1)?.get(id) ?? [];
+    return values.length === 0 ? null : byFigure((_, position) => knownValue(values[position]));
+  }
+
+  /** Whether a figure of a member had at least this value in each of the last seconds. */
+  wasAtLeast(limit: number, name: LoadFigure, id: NodeId, seconds: number): boolean {
+    const position = loadFigures.indexOf(name);
+    const values = this.#seconds.slice(-seconds).map((figures) => figures.get(id)?.[position] ?? Number.NaN);
+    return values.length === seconds && values.every((value) => value >= limit);
+  }
+
+  /** @param members those to show */
+  history(members: readonly NodeId[]): FigureHistory {
+    const before = Array.from({ length: keptSeconds - this.#seconds.length }, () => new Map<NodeId, LoadValues>());
+    const seconds = [...before, ...this.#seconds];
+    const valuesOf = (id: NodeId) => (_: LoadFigure, position: number) =>
+      seconds.map((values) => knownValue(values.get(id)?.[position]));
+    const histories = members.map((id) => [id, byFigure(valuesOf(id))] as const);
+    const sumOf = (name: LoadFigure) =>
+      seconds.map((_, second) => {
+        const known = histories.flatMap(([, history]) => history[name][second] ?? []);
+        // The others may have served all clients while this member was cut off.
+        if (known.length === 0 || known.length * 2 < members.length) return null;
+        return Number(known.reduce((sum, value) => sum + value, 0).toFixed(1));
+      });
+    return {
+      interval_seconds: 1,
+      to: formatTimestamp(Math.floor(this.#latestWallMs)),
+      heartbeats_per_second: sumOf('heartbeats_per_second'),
+      writes_per_second: sumOf('writes_per_second'),
+      members: Object.fromEntries(histories),
+    };
+  }
+}
+
+function knownValue(value = Number.NaN): number | null {
+  return Number.isNaN(value) ? null : value;
+}

@@ -1,0 +1,505 @@
+import { inOneGo, Pace, type Sliced } from '../../base/slices.ts';
+import { lowerBound, SortedKeys } from '../../base/sorted-keys.ts';
+import type { ServiceNode } from '../../model/dependencies.ts';
+import type { Instance } from '../../model/machine.ts';
+import { HealthyFirst } from '../../model/maintenance.ts';
+import type { SearchHit } from '../../model/overview.ts';
+import { matches, matchingCost } from '../../model/queries/filters.ts';
+import type { QueryableStatus } from '../../model/records.ts';
+import type {
+  CatalogConditions,
+  CatalogQuery,
+  InstanceFilter,
+  InstanceKey,
+  ServiceSummary,
+} from '../../model/service.ts';
+import { TextSearch } from '../../views/search.ts';
+import { Dependents } from './dependents.ts';
+import { LeaseTable } from './lease-table.ts';
+import { type Entry, handOut, ListedService } from './listed-service.ts';
+import { memoryOf } from './logged-registration.ts';
+import { estimateCatalogMemory } from './memory-estimate.ts';
+import { Page, type Selection } from './page.ts';
+import { Postings } from './postings.ts';
+import type { Renewal } from './renewal.ts';
+import { type TakenService, takenFrom } from './taken-services.ts';
+import { ValueIndexes } from './value-indexes.ts';
+
+/** Instances looked at in one go: what takes more of them is done in slices, so that nothing else waits for it. */
+const defaultSliceLooks = 2_000;
+
+/** Time to look for a text in an instance, relative to a look. */
+const searchCost = 4;
+
+/** Time to make the summary of a service, relative to a look. */
+const summaryCost = 20;
+
+/** Index entries that are restored in the time of one look. */
+const valuesPerLook = 10;
+
+/** Slices' worth of candidates that an index may name: with more, looking at everybody in order is as good. */
+const maxCandidateSlices = 2;
+
+export interface StatusCounts {
+  readonly total: number;
+  readonly up: number;
+  readonly unhealthy: number;
+  readonly unknown: number;
+}
+
+/** A page of services. */
+export interface ServicesSelection {
+  readonly services: readonly ServiceSummary[];
+  /** All that match. */
+  readonly total: number;
+  readonly hasMore: boolean;
+}
+
+/**
+ * The listed instances and the indexes over them.
+ *
+ * A page is found in one of two ways: few matches are taken from the narrowest index and sorted; else the instances are
+ * looked at in order, up to the end of the page where the number of matches is known from the indexes. Both go in
+ * slices. Instances, and the services' lists of them, never change once they were handed out, so what is taken before
+ * the first pause is one state, whatever happens in the pauses.
+ */
+export class Catalog {
+  readonly #byLease = new LeaseTable();
+  readonly #services = new Map<string, ListedService>();
+  readonly #names = new SortedKeys();
+  /** Lists of the indexes whose members are to be found again. */
+  readonly #incomplete = new Set<object>();
+  readonly dependents = new Dependents((name) => this.has(name), this.#incomplete);
+  readonly #unhealthy = new Set<ListedService>();
+  /** Those whose lists may have to be put in order before they are read. */
+  readonly #untidy = new Set<ListedService>();
+  readonly #byStatus: Readonly<Record<QueryableStatus, Postings<number>>>;
+  readonly #byValue: ValueIndexes;
+  /** Estimated, without index entries. */
+  #registrationBytes = 0;
+  readonly #ofServices = { values: 0 };
+  readonly #sliceLooks: number;
+  readonly #maxCandidates: number;
+
+  constructor(sliceLooks = defaultSliceLooks) {
+    this.#sliceLooks = sliceLooks;
+    this.#maxCandidates = maxCandidateSlices * sliceLooks;
+    const newPostings = () => new Postings<number>(this.#maxCandidates, this.#incomplete);
+    this.#byStatus = { up: newPostings(), unhealthy: newPostings(), unknown: newPostings(), down: newPostings() };
+    this.#byValue = new ValueIndexes(newPostings);
+  }
+
+  get size(): number {
+    return this.#byLease.size;
+  }
+
+  /** Estimated heap that the instances and their indexes take. The same for equal states. */
+  get memoryBytes(): number {
+    return this.#registrationBytes + estimateCatalogMemory(this.services, this.#byValue.size, this.#ofServices.values);
+  }
+
+  counts(): StatusCounts {
+    const { up, unhealthy, unknown } = this.#byStatus;
+    return { total: this.#byLease.size, up: up.size, unhealthy: unhealthy.size, unknown: unknown.size };
+  }
+
+  /** Number of instances in a region. */
+  countIn(region: string): number {
+    return this.#byValue.countOf({ metadata: { region } }) ?? 0;
+  }
+
+  /** Number of instances in each region. May be read on after a change. */
+  countsOfRegions(): Iterable<number> {
+    return this.#byValue.countsOf('region');
+  }
+
+  /** By ascending lease id. */
+  *all(): Iterable<Instance> {
+    for (const entry of this.#byLease.values()) yield handOut(entry);
+  }
+
+  /** As `all`, in slices: the instances as of the first step. */
+  reading(): Sliced<Instance[]> {
+    return this.#byLease.reading(this.#sliceLooks);
+  }
+
+  /** As `reading`, in one go. */
+  everybody(): readonly Instance[] {
+    return inOneGo(this.reading());
+  }
+
+  byLease(leaseId: number): Instance | undefined {
+    const entry = this.entryOfLease(leaseId);
+    return entry && handOut(entry);
+  }
+
+  find(name: string, id: string): Instance | undefined {
+    const entry = this.entry(name, id);
+    return entry && handOut(entry);
+  }
+
+  /** To be looked at only. */
+  entryOfLease(leaseId: number): Readonly<Entry> | undefined {
+    return this.#byLease.get(leaseId);
+  }
+
+  /** To be looked at only. */
+  entry(name: string, id: string): Readonly<Entry> | undefined {
+    return this.#services.get(name)?.find(id);
+  }
+
+  /** In one go. */
+  instancesOf(name: string, filter: InstanceFilter = {}): Instance[] {
+    return inOneGo(this.selectingOf(name, filter));
+  }
+
+  /** In one go. */
+  select(filter: InstanceFilter, limit: number, offset: number, after?: InstanceKey): Selection {
+    return inOneGo(this.selecting(filter, limit, offset, after));
+  }
+
+  has(name: string): boolean {
+    return this.#services.has(name);
+  }
+
+  /** Number of listed services. */
+  get services(): number {
+    return this.#services.size;
+  }
+
+  service(name: string): ListedService | undefined {
+    return this.#services.get(name);
+  }
+
+  /** In no order. May be read on after a change. */
+  allServices(): Iterable<ListedService> {
+    return this.#services.values();
+  }
+
+  /** Services with an unhealthy instance. May be read on after a change: new ones come last. */
+  get unhealthy(): ReadonlySet<ListedService> {
+    return this.#unhealthy;
+  }
+
+  /** What each service is as a whole, by name; the same object for as long as it says the same. */
+  nodes(): readonly ServiceNode[] {
+    return [...this.#inOrder({})].map((service) => service.node());
+  }
+
+  /**
+   * A page of services by name, each with its counts, in slices: the state as of the last step.
+   * @param after name of the last service of the previous page
+   */
+  *summaries(query: CatalogQuery, limit: number, after: string): Sliced<ServicesSelection> {
+    const pace = new Pace(this.#sliceLooks);
+    // Services keep their summaries until they change, so the last step has to make only a few.
+    for (const service of this.#pageOfServices(query, limit, after).services) {
+      service.summaryIn(query.environment);
+      if (pace.isOver(summaryCost + (query.environment === undefined ? 0 : service.size))) yield;
+    }
+    const { services, total, hasMore } = this.#pageOfServices(query, limit, after);
+    return { services: services.map((service) => service.summaryIn(query.environment)), total, hasMore };
+  }
+
+  #pageOfServices({ services, name: prefix = '', ...conditions }: CatalogQuery, limit: number, after: string) {
+    const all =
+      services === undefined
+        ? this.#names.all()
+        : [...new Set(services)].sort().filter((name) => this.#services.has(name));
+    const named = all.slice(lowerBound(all, prefix), lowerBound(all, `${prefix}~`));
+    const matching = hasConditions(conditions)
+      ? named.filter((name) => this.#services.get(name)?.meets(conditions))
+      : named;
+    const begin = lowerBound(matching, `${after}\0`);
+    const page = matching.slice(begin, begin + limit);
+    return {
+      services: page.flatMap((name) => this.#services.get(name) ?? []),
+      total: matching.length,
+      hasMore: begin + limit < matching.length,
+    };
+  }
+
+  /** Lists a new lease. Any earlier one of the same instance must have been removed. */
+  add(instance: Instance): void {
+    const { name } = instance.registration;
+    let service = this.#services.get(name);
+    if (!service) {
+      service = new ListedService(name, this.dependents, this.#ofServices);
+      this.#services.set(name, service);
+      this.#names.add(name);
+      this.dependents.listingChanged(name);
+    }
+    const entry = service.add(instance);
+    this.#untidy.add(service);
+    this.#noteHealth(service);
+    this.#byLease.add(instance.leaseId, entry);
+    this.#byStatus[instance.status].add(instance.leaseId);
+    this.#byValue.add(instance.registration, instance.leaseId);
+    this.#registrationBytes += memoryOf(instance.registration);
+  }
+
+  /** Renews a lease; its status stays. */
+  renew(entry: Readonly<Entry>, renewal: Renewal): void {
+    this.#byLease.beforeChange(entry.instance.leaseId);
+    entry.service.renew(entry, renewal);
+  }
+
+  /** Replaces an instance by its next version under the same lease. */
+  replace(before: Instance, after: Instance): void {
+    const entry = this.#byLease.get(after.leaseId);
+    if (!entry) throw new Error(`Lease ${after.leaseId} is not listed.`);
+    this.#byLease.beforeChange(after.leaseId);
+    entry.service.replace(entry, after);
+    if (before.registration !== after.registration) {
+      this.#untidy.add(entry.service);
+      this.#byValue.remove(before.registration, after.leaseId);
+      this.#byValue.add(after.registration, after.leaseId);
+      this.#registrationBytes += memoryOf(after.registration) - memoryOf(before.registration);
+    }
+    if (before.status === after.status) return;
+    this.#noteHealth(entry.service);
+    this.#byStatus[before.status].remove(after.leaseId);
+    this.#byStatus[after.status].add(after.leaseId);
+  }
+
+  #noteHealth(service: ListedService): void {
+    if (service.counts.unhealthy > 0) this.#unhealthy.add(service);
+    else this.#unhealthy.delete(service);
+  }
+
+  remove({ leaseId, registration, status }: Instance): void {
+    const entry = this.#services.get(registration.name)?.find(registration.id);
+    // A removal that finds nothing would put the counts wrong for good.
+    if (entry?.instance.leaseId !== leaseId) throw new Error(`Lease ${leaseId} is not listed.`);
+    const { service } = entry;
+    service.remove(entry);
+    this.#untidy.add(service);
+    this.#noteHealth(service);
+    if (service.size === 0) {
+      this.#services.delete(service.name);
+      this.#names.delete(service.name);
+      this.#untidy.delete(service);
+      this.dependents.listingChanged(service.name);
+    }
+    this.#byLease.delete(leaseId);
+    this.#byStatus[status].remove(leaseId);
+    this.#byValue.remove(registration, leaseId);
+    this.#registrationBytes -= memoryOf(registration);
+  }
+
+  /**
+   * Puts the lists that changed in order, in slices, so that a search that follows begins at once: after a start, all of
+   * them are to be sorted. What changes meanwhile is left to the search.
+   */
+  *tidying(): Sliced<void> {
+    const pace = new Pace(this.#sliceLooks);
+    for (const service of [...this.#untidy]) {
+      this.#untidy.delete(service);
+      if (!service.isInOrder && pace.isOver(service.putInOrder())) yield;
+    }
+  }
+
+  get isTidy(): boolean {
+    return this.#untidy.size === 0;
+  }
+
+  /** Whether the members of all values that few have are known. Searches for the others go in order. */
+  get isComplete(): boolean {
+    return this.#incomplete.size === 0;
+  }
+
+  /**
+   * Finds the members of the values that have become few, in slices. Goes round everybody who is listed once at most, so
+   * that it ends, however many come meanwhile.
+   */
+  *completing(): Sliced<void> {
+    const pace = new Pace(this.#sliceLooks);
+    let left = this.size;
+    // A map's iterator goes on with what is in the map after a pause: it comes upon nobody who is gone.
+    for (const { instance } of this.#byLease.values()) {
+      if (this.#incomplete.size === 0 || left-- === 0) return;
+      const { leaseId, registration, status } = instance;
+      this.#byStatus[status].restore(leaseId);
+      this.dependents.restore(registration);
+      const values = this.#byValue.restore(registration, leaseId);
+      if (pace.isOver(Math.ceil(values / valuesPerLook))) yield;
+    }
+  }
+
+  /**
+   * Instances of one service that match, healthy ones first and draining ones last, then by id, in slices. What it finds is the
+   * state as of the call of the first `next`.
+   */
+  *selectingOf(name: string, filter: InstanceFilter): Sliced<Instance[]> {
+    const found = new HealthyFirst<Instance>();
+    const service = this.#services.get(name);
+    const pace = new Pace(this.#sliceLooks);
+    const cost = matchingCost(filter);
+    for (const instance of service ? instancesOf(service, filter) : []) {
+      if (pace.isOver(cost(instance))) yield;
+      if (matches(instance, filter)) found.add(instance, instance.status, instance.maintenance?.draining);
+    }
+    return found.all();
+  }
+
+  /**
+   * A page of all that match, by name and id, in slices: it yields where the caller may do something else. What it finds
+   * is the state as of the call of the first `next`.
+   */
+  *selecting(filter: InstanceFilter, limit: number, offset: number, after?: InstanceKey): Sliced<Selection> {
+    const total = this.#knownTotal(filter);
+    if (total !== null && after === undefined && offset >= total) return { instances: [], total, hasMore: false };
+    const page = new Page(limit, offset, after);
+    // In order, a page of evenly spread matches takes about so many looks; among candidates, one look at each.
+    const looksInOrder = total === null ? this.size : ((offset + limit + 1) / total) * this.size;
+    const few = this.#fewCandidates(filter, looksInOrder);
+    if (few) yield* this.#searchFew(few, filter, page);
+    else if (total === null) yield* this.#searchInOrder(this.#inOrder(filter), conditionOf(filter), page, false);
+    else yield* this.#searchInOrder(this.#inOrder(filter, after?.name), conditionOf(filter), page, true);
+    return total === null ? page.selection() : { ...page.selection(), total };
+  }
+
+  /** What contains a text, best hits first, in slices. Finds services, tags, owners and regions as they are when it comes to them. */
+  *searching(text: string, limit: number): Sliced<readonly SearchHit[]> {
+    const search = new TextSearch(text, limit);
+    yield* search.inServices(this.#listed([...this.#names.all()]));
+    yield* search.inMissing(this.dependents.missing);
+    if (search.left > 0) {
+      const page = new Page(search.left, 0, undefined);
+      const condition = {
+        cost: (each: Instance) => searchCost + search.costOfLong(each),
+        isMet: (each: Instance) => search.isInInstance(each),
+        isMetByAll: false,
+      };
+      yield* this.#searchInOrder(this.#inOrder({}), condition, page, true);
+      for (const instance of page.selection().instances) search.addInstance(instance);
+    }
+    return search.hits;
+  }
+
+  *#listed(names: readonly string[]): Iterable<ListedService> {
+    for (const name of names) {
+      const service = this.#services.get(name);
+      if (service) yield service;
+    }
+  }
+
+  *#searchFew(few: readonly Instance[], filter: InstanceFilter, page: Page): Sliced<void> {
+    const byService = new Map<string, Instance[]>();
+    const pace = new Pace(this.#sliceLooks);
+    const cost = matchingCost(filter);
+    for (const instance of few) {
+      if (pace.isOver(cost(instance))) yield;
+      if (!matches(instance, filter)) continue;
+      const { name } = instance.registration;
+      const others = byService.get(name);
+      if (others) others.push(instance);
+      else byService.set(name, [instance]);
+    }
+    for (const [name, found] of [...byService].sort(byKey)) page.takeService(name, found);
+  }
+
+  /**
+   * @param services by name, read on while nothing can have changed
+   * @param untilFull whether the page is all that is asked for: nobody waits for the number of matches
+   */
+  *#searchInOrder(
+    services: Iterable<ListedService>,
+    { cost, isMet, isMetByAll }: Condition,
+    page: Page,
+    untilFull: boolean,
+  ): Sliced<void> {
+    const passesWhole = untilFull && isMetByAll;
+    const unread: Iterator<TakenService> = services[Symbol.iterator]();
+    /** What is left of the services and their lists, taken before the first pause. */
+    let taken: Iterator<TakenService> | null = null;
+    const pace = new Pace(this.#sliceLooks);
+    for (let next = unread.next(); !next.done; next = (taken ?? unread).next()) {
+      const { name, size } = next.value;
+      if (passesWhole && page.passes(name, size)) continue;
+      const list = next.value.sorted();
+      // Only the first one can be the cursor's own, and before it nothing has changed.
+      const isCursors = untilFull && name === page.after?.name;
+      const begin = isCursors ? (this.#services.get(name)?.positionAfter(page.after.id) ?? 0) : 0;
+      for (const instance of begin === 0 ? list : list.slice(begin)) {
+        if (pace.isOver(cost(instance))) {
+          taken ??= takenFrom(unread, passesWhole ? page.wanted : Number.POSITIVE_INFINITY);
+          yield;
+        }
+        if (isMetByAll || isMet(instance)) page.take(instance);
+        if (untilFull && page.isFull) return;
+      }
+    }
+  }
+
+  /** How many match, where the sizes of services and indexes tell without looking at any. */
+  #knownTotal(filter: InstanceFilter): number | null {
+    if (takesWholeServices(filter)) {
+      if (filter.services === undefined && filter.name === undefined) return this.size;
+      let total = 0;
+      for (const { size } of this.#inOrder(filter)) total += size;
+      return total;
+    }
+    const conditions = Object.values(filter).filter((condition) => condition !== undefined);
+    if (conditions.length > 1) return null;
+    if (filter.status !== undefined) return this.#byStatus[filter.status].size;
+    return this.#byValue.countOf(filter);
+  }
+
+  /** Who may match, in no order, where an index says that they are few, and fewer than `most`. */
+  #fewCandidates(filter: InstanceFilter, most: number): Instance[] | null {
+    const { status, instance_id } = filter;
+    if (instance_id !== undefined) {
+      return [...this.#inOrder(filter)].flatMap((service) => instancesOf(service, filter));
+    }
+    const byValue = this.#byValue.narrowest(filter);
+    const byStatus = status === undefined ? null : this.#byStatus[status].members;
+    const lists = byStatus && (!byValue || byStatus.length < byValue.size) ? [byStatus] : byValue?.lists;
+    const size = lists?.reduce((sum, { length }) => sum + length, 0) ?? Number.POSITIVE_INFINITY;
+    if (!lists || size > Math.min(most, this.#maxCandidates)) return null;
+    return lists.flatMap((leaseIds) => this.#byLease.instancesOf(leaseIds));
+  }
+
+  /** Services that may have matches, by name. To be read before the next change. @param from passes lesser names */
+  *#inOrder({ services, name: prefix = '' }: InstanceFilter, from = ''): Iterable<ListedService> {
+    const names = services === undefined ? this.#names.all() : [...new Set(services)].sort();
+    for (let position = lowerBound(names, from > prefix ? from : prefix); position < names.length; position++) {
+      const name = names[position] ?? '';
+      if (!name.startsWith(prefix)) return;
+      const service = this.#services.get(name);
+      if (service) yield service;
+    }
+  }
+}
+
+interface Condition {
+  /** Time to check it, relative to a simple one. */
+  readonly cost: (instance: Instance) => number;
+  readonly isMet: (instance: Instance) => boolean;
+  readonly isMetByAll: boolean;
+}
+
+function conditionOf(filter: InstanceFilter): Condition {
+  const isMet = (instance: Instance) => matches(instance, filter);
+  return { cost: matchingCost(filter), isMet, isMetByAll: takesWholeServices(filter) };
+}
+
+/** Whether every instance of a service matches when its name does. */
+function takesWholeServices({ name: _name, services: _services, ...others }: InstanceFilter): boolean {
+  return !hasConditions(others);
+}
+
+function hasConditions(filter: InstanceFilter | CatalogConditions): boolean {
+  return Object.values(filter).some((condition) => condition !== undefined);
+}
+
+function byKey<T>([a]: readonly [string, T], [b]: readonly [string, T]): number {
+  return a < b ? -1 : 1;
+}
+
+/** By id; only the one that is asked for where one is. */
+function instancesOf(service: ListedService, { instance_id }: InstanceFilter): readonly Instance[] {
+  if (instance_id === undefined) return service.sorted();
+  const entry = service.find(instance_id);
+  return entry ? [handOut(entry)] : [];
+}

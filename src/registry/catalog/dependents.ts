@@ -1,0 +1,56 @@
+import type { Registration } from '../../model/records.ts';
+import { Postings } from './postings.ts';
+
+/** More dependents of one service are only counted. */
+const maxKept = 200;
+
+/** Which services depend on each service, without itself. Kept up to date with every change. */
+export class Dependents {
+  readonly #isListed: (service: string) => boolean;
+  readonly #incomplete: Set<object>;
+  readonly #of = new Map<string, Postings<string>>();
+  readonly #missing = new Set<string>();
+
+  /** @param incomplete as for `Postings` */
+  constructor(isListed: (service: string) => boolean, incomplete: Set<object>) {
+    this.#isListed = isListed;
+    this.#incomplete = incomplete;
+  }
+
+  /** Services that others depend on and that have no instance. */
+  get missing(): ReadonlySet<string> {
+    return this.#missing;
+  }
+
+  countOf(service: string): number {
+    return this.#of.get(service)?.size ?? 0;
+  }
+
+  /** By name; `null` if only their number is known. */
+  of(service: string): readonly string[] | null {
+    const dependents = this.#of.get(service);
+    return dependents ? dependents.members : [];
+  }
+
+  /** @param depends whether `dependent` depends on the service from now on */
+  change(service: string, dependent: string, depends: boolean): void {
+    if (service === dependent) return;
+    const dependents = this.#of.get(service) ?? new Postings<string>(maxKept, this.#incomplete);
+    if (depends) dependents.add(dependent);
+    else dependents.remove(dependent);
+    if (dependents.size === 0) this.#of.delete(service);
+    else this.#of.set(service, dependents);
+    this.listingChanged(service);
+  }
+
+  /** Finds a service again where only the number of dependents was kept. */
+  restore({ name, metadata }: Registration): void {
+    for (const service of metadata.dependencies ?? []) if (service !== name) this.#of.get(service)?.restore(name);
+  }
+
+  /** To be called when a service gets its first instance, or has lost its last one. */
+  listingChanged(service: string): void {
+    if (this.#of.has(service) && !this.#isListed(service)) this.#missing.add(service);
+    else this.#missing.delete(service);
+  }
+}

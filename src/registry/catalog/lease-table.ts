@@ -1,0 +1,109 @@
+import { Pace, type Sliced } from '../../base/slices.ts';
+import type { Instance } from '../../model/machine.ts';
+import { type Entry, handOut } from './listed-service.ts';
+
+/** Small, because a change may have to copy the block first. */
+const leasesPerBlock = 64;
+
+interface Block {
+  readonly entries: Map<number, Entry>;
+  /** What somebody is reading in slices; `null` since the block changed. */
+  reading: Reading | null;
+}
+
+/** The instances of one block at one time. Copied when they are read, or before the block changes. */
+class Reading {
+  readonly #entries: ReadonlyMap<number, Entry>;
+  #instances: readonly Instance[] | null = null;
+
+  constructor(entries: ReadonlyMap<number, Entry>) {
+    this.#entries = entries;
+  }
+
+  instances(): readonly Instance[] {
+    this.#instances ??= Array.from(this.#entries.values(), handOut);
+    return this.#instances;
+  }
+}
+
+/**
+ * All entries by ascending lease id. They are in copy-on-write blocks, so that a snapshot can read them in slices while
+ * the state changes. A single map of a million entries would also block the event loop whenever it grows.
+ */
+export class LeaseTable {
+  readonly #blocks = new Map<number, Block>();
+  /** The first lease id. The others are counted from it: a map finds small integers several times faster. */
+  #first = 0;
+  #size = 0;
+
+  get size(): number {
+    return this.#size;
+  }
+
+  get(leaseId: number): Entry | undefined {
+    const key = leaseId - this.#first;
+    return this.#blocks.get(blockOf(key))?.entries.get(key);
+  }
+
+  instancesOf(leaseIds: readonly number[]): readonly Instance[] {
+    const instances: Instance[] = [];
+    for (const leaseId of leaseIds) {
+      const entry = this.get(leaseId);
+      if (entry) instances.push(handOut(entry));
+    }
+    return instances;
+  }
+
+  /** @param leaseId greater than all before */
+  add(leaseId: number, entry: Entry): void {
+    if (this.#blocks.size === 0) this.#first = leaseId;
+    this.beforeChange(leaseId);
+    const key = leaseId - this.#first;
+    const block = this.#blocks.get(blockOf(key));
+    if (block) block.entries.set(key, entry);
+    else this.#blocks.set(blockOf(key), { entries: new Map([[key, entry]]), reading: null });
+    this.#size++;
+  }
+
+  delete(leaseId: number): void {
+    this.beforeChange(leaseId);
+    const key = leaseId - this.#first;
+    const block = this.#blocks.get(blockOf(key));
+    if (!block?.entries.delete(key)) return;
+    if (block.entries.size === 0) this.#blocks.delete(blockOf(key));
+    this.#size--;
+  }
+
+  /** To be called before the instance of an entry changes. */
+  beforeChange(leaseId: number): void {
+    const block = this.#blocks.get(blockOf(leaseId - this.#first));
+    if (!block?.reading) return;
+    block.reading.instances();
+    block.reading = null;
+  }
+
+  /** May be read on after a change: new entries come last. */
+  *values(): Iterable<Entry> {
+    for (const { entries } of this.#blocks.values()) yield* entries.values();
+  }
+
+  /** All instances as of the first step, in slices. */
+  *reading(sliceLooks: number): Sliced<Instance[]> {
+    const blocks = Array.from(this.#blocks.values(), (block) => {
+      block.reading ??= new Reading(block.entries);
+      return block.reading;
+    });
+    const pace = new Pace(sliceLooks);
+    const all: Instance[] = [];
+    for (const block of blocks) {
+      const instances = block.instances();
+      for (const instance of instances) all.push(instance);
+      if (pace.isOver(instances.length)) yield;
+    }
+    return all;
+  }
+}
+
+function blockOf(key: number): number {
+  return Math.floor(key / leasesPerBlock);
+}

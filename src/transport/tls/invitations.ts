@@ -1,0 +1,164 @@
+import {
+  createHash,
+  createPublicKey,
+  type KeyObject,
+  randomBytes,
+  timingSafeEqual,
+  X509Certificate,
+} from 'node:crypto';
+import { once } from 'node:events';
+import type { Duplex } from 'node:stream';
+import { connect, type TLSSocket } from 'node:tls';
+import { parseAddress } from '../address.ts';
+import { deriveAuthorityKey } from './peer-certificates.ts';
+import { ServerNames } from './server-names.ts';
+
+/** Each costs an HMAC for every handshake without a valid server name. A further one replaces the oldest. */
+export const mostInvitations = 16;
+
+const exchangeMs = 10_000;
+const mostMessageBytes = 64 * 1024;
+
+/** SHA-256 of the CA's public key, and the key of the invitation. */
+const invitationPattern = /^mjt_([\w-]{43})\.([\w-]{32})$/;
+
+export const isInvitation = (text: string) => invitationPattern.test(text);
+
+/** Returns what the new member needs. @throws Error with a message for its operator; the invitation then stays valid */
+export type Admit = (request: unknown) => object;
+
+interface OpenInvitation {
+  readonly key: string;
+  readonly serverNames: ServerNames;
+  /** Monotonic: a wall clock that is corrected must neither end nor extend an invitation. */
+  readonly expiresAtMs: number;
+  readonly admit: Admit;
+  readonly name: string | undefined;
+}
+
+/**
+ * The invitations of this member, which end with its process. A new member has no certificate, so its connection never reaches
+ * the peer protocol: it carries one line of JSON in each direction. See `docs/security.md`.
+ */
+export class Invitations {
+  /** Oldest first. */
+  readonly #open = new Set<OpenInvitation>();
+
+  /**
+   * @param secret the one from which this member's certificate is issued
+   * @param name reserved for the new member while the invitation is valid
+   */
+  create(secret: string, clusterId: string, validMs: number, admit: Admit, name?: string): string {
+    const key = randomBytes(24).toString('base64url');
+    this.#open.add({ key, serverNames: serverNamesOf(key), expiresAtMs: performance.now() + validMs, admit, name });
+    const [oldest] = this.#open;
+    if (oldest && this.#open.size > mostInvitations) this.#open.delete(oldest);
+    return `mjt_${fingerprintOf(deriveAuthorityKey(secret, clusterId))}.${key}`;
+  }
+
+  reserves(name: string): boolean {
+    return [...this.#open].some((each) => each.name === name && this.#isValid(each));
+  }
+
+  /** @returns what serves the connection after a handshake with this name; `null` if it belongs to no valid invitation */
+  accept(serverName: string): ((connection: Duplex) => void) | null {
+    const invitation = [...this.#open].find((each) => this.#isValid(each) && each.serverNames.accept(serverName));
+    return invitation ? (connection) => void this.#serve(connection, invitation) : null;
+  }
+
+  #isValid(invitation: OpenInvitation): boolean {
+    if (performance.now() >= invitation.expiresAtMs) this.#open.delete(invitation);
+    return this.#open.has(invitation);
+  }
+
+  async #serve(connection: Duplex, invitation: OpenInvitation): Promise<void> {
+    const timer = setTimeout(() => connection.destroy(), exchangeMs).unref();
+    connection.on('error', () => connection.destroy()).once('close', () => clearTimeout(timer));
+    const line = await readLine(connection);
+    // The server name is no proof: somebody on the network can copy it and send it first.
+    const key = line?.slice(0, invitation.key.length) ?? '';
+    if (!line || !timingSafeEqual(sha256(key), sha256(invitation.key)) || !this.#isValid(invitation)) {
+      connection.destroy();
+      return;
+    }
+    try {
+      const granted = invitation.admit(JSON.parse(line.slice(key.length)));
+      this.#open.delete(invitation);
+      connection.end(`${JSON.stringify({ granted })}\n`);
+    } catch (error) {
+      connection.end(`${JSON.stringify({ error: (error as Error).message })}\n`);
+    }
+  }
+}
+
+/**
+ * Uses an invitation. Its key is sent only to a member of the cluster that issued it.
+ * @param address peer address of the member that issued it
+ * @param requestFrom gets the IP address from which this machine reaches that member
+ * @throws Error with a message for the operator
+ */
+export async function redeem(
+  address: string,
+  invitation: string,
+  requestFrom: (localAddress: string) => object,
+): Promise<unknown> {
+  const [, fingerprint = '', key = ''] = invitationPattern.exec(invitation) ?? [];
+  const servername = serverNamesOf(key).create('');
+  // The CA is not known yet, only its hash. So the certificate is verified below.
+  const socket = connect({ ...parseAddress(address), servername, minVersion: 'TLSv1.3', rejectUnauthorized: false });
+  const timer = setTimeout(() => socket.destroy(new Error('no response')), exchangeMs);
+  try {
+    await once(socket, 'secureConnect').catch((error: NodeJS.ErrnoException) => {
+      throw new Error(explainFailure(address, error));
+    });
+    socket.on('error', () => socket.destroy());
+    if (!isIssuedBy(socket, fingerprint)) {
+      throw new Error(`${address} is not a member of the cluster that issued the invitation. Check the address.`);
+    }
+    socket.write(`${key}${JSON.stringify(requestFrom(socket.localAddress ?? ''))}\n`);
+    const line = await readLine(socket);
+    if (line === null) throw new Error(`${address} closed the connection. Try again.`);
+    const { granted, error } = JSON.parse(line) as { readonly granted?: unknown; readonly error?: string };
+    if (error !== undefined) throw new Error(error);
+    return granted;
+  } finally {
+    clearTimeout(timer);
+    socket.destroy();
+  }
+}
+
+function explainFailure(address: string, { code = '', message }: NodeJS.ErrnoException): string {
+  return code.endsWith('ALERT_HANDSHAKE_FAILURE')
+    ? `${address} does not accept the invitation: it was used, has expired, or this member did not issue it or has restarted since. Create a new invitation.`
+    : `Cannot connect to ${address} (${code || message}). Check that it is the peer port of a running member, and the firewall.`;
+}
+
+function isIssuedBy(socket: TLSSocket, fingerprint: string): boolean {
+  const { raw, issuerCertificate } = socket.getPeerCertificate(true);
+  if (!issuerCertificate) return false;
+  const authority = new X509Certificate(issuerCertificate.raw).publicKey;
+  return fingerprintOf(authority) === fingerprint && new X509Certificate(raw).verify(authority);
+}
+
+/** Of the key, because each member issues another certificate for the same CA. */
+function fingerprintOf(key: KeyObject): string {
+  const publicKey = key.type === 'public' ? key : createPublicKey(key);
+  return sha256(publicKey.export({ type: 'spki', format: 'der' })).toString('base64url');
+}
+
+const sha256 = (data: string | Buffer) => createHash('sha256').update(data).digest();
+
+const serverNamesOf = (key: string) => new ServerNames([key], 'invitation', '');
+
+/** `null` if the connection ends before, or the line is too long. */
+function readLine(connection: Duplex): Promise<string | null> {
+  return new Promise((resolve) => {
+    let text = '';
+    connection.setEncoding('utf8').once('close', () => resolve(null));
+    connection.on('data', (part: string) => {
+      text += part;
+      if (part.includes('\n')) resolve(text.slice(0, text.indexOf('\n')));
+      else if (text.length > mostMessageBytes) connection.destroy();
+    });
+  });
+}

@@ -1,0 +1,76 @@
+import { createSecureContext, type PeerCertificate, type SecureContextOptions, type TLSSocket } from 'node:tls';
+import type { NodeId } from '../../raft/types.ts';
+import { issuePeerCertificates } from './peer-certificates.ts';
+import { ServerNames } from './server-names.ts';
+
+/** The TLS settings of one member, as a server and as a client. Where they are `null`, peers use plaintext. */
+export type PeerTls = SecureContextOptions & {
+  readonly minVersion: 'TLSv1.3';
+  readonly serverNames: ServerNames;
+  /** The certificate and its CA, for a new member that has only the hash of the CA. */
+  readonly chain: string;
+};
+
+/** @param secrets of the cluster; `null` for plaintext */
+export function peerTls(secrets: readonly string[] | null, clusterId: string, nodeId: NodeId): PeerTls | null {
+  if (secrets === null) return null;
+  const { certificate, privateKey, authorities } = issuePeerCertificates(secrets, clusterId, nodeId);
+  return {
+    cert: certificate,
+    chain: `${certificate}${authorities[0]}`,
+    key: privateKey,
+    ca: [...authorities],
+    minVersion: 'TLSv1.3',
+    serverNames: new ServerNames(secrets, clusterId, nodeId),
+  };
+}
+
+/** Options of `tls.connect` for connections to `peer`, whose certificate must carry exactly this name. */
+export function clientOptions(tls: PeerTls, peer: NodeId) {
+  return {
+    secureContext: createSecureContext(tls),
+    ALPNProtocols: ['h2'],
+    /** Another one for each handshake. */
+    get servername() {
+      return tls.serverNames.create(peer);
+    },
+    checkServerIdentity: (_host: string, { subject }: PeerCertificate) =>
+      subject.CN === peer
+        ? undefined
+        : new PeerNameError(`${subject.CN} answers at the address of ${peer}: check the peers`),
+  };
+}
+
+class PeerNameError extends Error {
+  override readonly name = 'PeerNameError';
+}
+
+export const notTls =
+  'it does not use TLS: start it with the cluster secret, and check that peers has peer ports, not client ports';
+
+/** A handshake for another member fails like one with another secret, because its proof includes the name. */
+export const otherSecret =
+  'it has another cluster-secret, cluster-id or node-id, or an address in peers is wrong or belongs to a replaced member';
+
+/** What the other side did, by the code of the handshake's error. */
+const causes: ReadonlyMap<string, string> = new Map([
+  // A server without a certificate for the name that the client sent, and the client of such a server.
+  ['ERR_SSL_NO_SUITABLE_SIGNATURE_ALGORITHM', otherSecret],
+  ['ERR_SSL_SSLV3_ALERT_HANDSHAKE_FAILURE', otherSecret],
+  // The same since OpenSSL 3.2.
+  ['ERR_SSL_SSL/TLS_ALERT_HANDSHAKE_FAILURE', otherSecret],
+  ['ERR_SSL_WRONG_VERSION_NUMBER', notTls],
+  ['ERR_SSL_UNSUPPORTED_PROTOCOL', 'it does not support TLS 1.3'],
+]);
+
+/**
+ * Explains a failed handshake from a small set of texts, so that each can be logged once in a while.
+ * @returns `null` when the connection only broke
+ */
+export function explainHandshakeFailure(error: Error, { authorizationError }: TLSSocket): string | null {
+  if (error instanceof PeerNameError) return error.message;
+  // Typed as an error, set to a code, and `null` while the certificate has not been verified.
+  if (authorizationError) return otherSecret;
+  const { code = '' } = error as NodeJS.ErrnoException;
+  return causes.get(code) ?? (code.startsWith('ERR_SSL_') ? `the TLS handshake failed: ${code}` : null);
+}

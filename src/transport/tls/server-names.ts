@@ -1,0 +1,64 @@
+import { createHmac, hkdfSync, randomBytes, timingSafeEqual } from 'node:crypto';
+import type { NodeId } from '../../raft/types.ts';
+
+const domain = '.peer.manifest';
+
+/** Nonce and proof, with a dot between them. */
+const charactersBeforeDomain = 65;
+
+/** Members open a few connections after a failure, and then none for a long time. */
+const mostUsedNames = 10_000;
+
+/**
+ * The server name in the first message of a TLS handshake. It proves that the client knows the secret. Everybody on the network can
+ * read it, so each name is valid for one handshake with one member. Members of two releases have to agree on its form.
+ */
+export class ServerNames {
+  readonly #keys: readonly Buffer[];
+  readonly #nodeId: NodeId;
+  /** Oldest first. */
+  readonly #used = new Set<string>();
+
+  /** @param secrets uses the first and accepts all */
+  constructor(secrets: readonly string[], clusterId: string, nodeId: NodeId) {
+    this.#keys = secrets.map((secret) =>
+      Buffer.from(hkdfSync('sha256', secret, clusterId, 'manifest peer server name v2', 32)),
+    );
+    this.#nodeId = nodeId;
+  }
+
+  /** @returns a new name for a handshake with `peer` */
+  create(peer: NodeId): string {
+    const nonce = randomBytes(16).toString('hex');
+    return `${nonce}.${proofOf(nonce, peer, this.#keys[0] as Buffer).toString('hex')}${domain}`;
+  }
+
+  /** Whether a handshake with this name may continue. The next one with the same name may not. */
+  accept(name: string): boolean {
+    const [, nonce, proof = ''] = /^([0-9a-f]{32})\.([0-9a-f]{32})\.peer\.manifest$/.exec(name) ?? [];
+    if (nonce === undefined || this.#used.has(nonce)) return false;
+    const sent = Buffer.from(proof, 'hex');
+    if (!this.#keys.some((key) => timingSafeEqual(proofOf(nonce, this.#nodeId, key), sent))) return false;
+    this.#used.add(nonce);
+    const [oldest = ''] = this.#used;
+    if (this.#used.size > mostUsedNames) this.#used.delete(oldest);
+    return true;
+  }
+
+  wasUsed(name: string): boolean {
+    return this.#used.has(name.split('.', 1)[0] ?? '');
+  }
+}
+
+/**
+ * The server name in the first message of a handshake, if it is that of a member. A regular expression would take 70 ms for 64 KB
+ * of hexadecimal digits.
+ */
+export function findServerName(message: Buffer): string {
+  const end = message.indexOf(domain);
+  return message.toString('latin1', Math.max(0, end - charactersBeforeDomain), end + domain.length);
+}
+
+function proofOf(nonce: string, peer: NodeId, key: Buffer): Buffer {
+  return createHmac('sha256', key).update(`${nonce} ${peer}`).digest().subarray(0, 16);
+}

@@ -1,0 +1,246 @@
+import { useState } from 'preact/hooks';
+import { writeBlockers } from '../../../model/advice/commit-ability.ts';
+import { nextStep } from '../../../model/advice/next-step.ts';
+import { roleOf } from '../../../model/member-role.ts';
+import type { ClusterStatus, MemberStatus } from '../../../model/service.ts';
+import type { Page } from '../../app.tsx';
+import { nowMs } from '../../live/clock.ts';
+import { connection, isLost, respondingUrl } from '../../live/freshness.ts';
+import { isOffline } from '../../live/network.ts';
+import { useView } from '../../live/use-view.ts';
+import { hasProblem } from '../../parts/cluster/cluster-attention.tsx';
+import { isRemoved, isWaiting } from '../../parts/cluster/election.ts';
+import { lastContactOf, MemberName } from '../../parts/cluster/member-name.tsx';
+import { NoLeader } from '../../parts/cluster/no-leader.tsx';
+import { WritesFail } from '../../parts/cluster/writes-fail.tsx';
+import { Commands } from '../../parts/commands.tsx';
+import { Loading } from '../../parts/frame/loading.tsx';
+import { LostSince } from '../../parts/frame/lost-bar.tsx';
+import { NamesOf } from '../../parts/short-name.tsx';
+import { count, counted, duration, Since, secondsSince } from '../../parts/time.tsx';
+import { linkTo } from '../../route.ts';
+import { Charts } from './cluster-charts.tsx';
+import { size } from './cluster-units.ts';
+import { memberCommands } from './member-commands.ts';
+import { OtherMembers } from './other-members.tsx';
+import './cluster.css';
+
+/** An election in the last minutes is news. */
+const recentSeconds = 600;
+
+const Cluster: Page = ({ query }) => {
+  const { value: status } = useView('status', []);
+  const { value: figures } = useView('figures', [], 1_000);
+  // The figures are read only while this page is open. Without a connection, its advice is needed also without them.
+  if (!status || (!figures && !isLost.value)) return <Loading />;
+  const ids = status.members.map(({ id }) => id);
+  const shown = [query.member, status.leader, status.node].find((id) => id && ids.includes(id)) ?? ids[0] ?? '';
+  return (
+    <div class="cluster">
+      <Headline status={status} />
+      <div class="members">
+        <Members members={status.members} />
+      </div>
+      {figures && (
+        <section class="load">
+          <div class="heading">
+            <h2>Last {duration((figures.members[shown]?.memory_bytes.length ?? 0) * figures.interval_seconds)}</h2>
+            {ids.map((id) => (
+              <a
+                key={id}
+                href={linkTo('cluster', null, { member: id })}
+                class={id === shown ? 'live' : 'soft'}
+                aria-current={id === shown ? 'true' : undefined}
+              >
+                {id}
+                {id === status.leader && ', leader'}
+              </a>
+            ))}
+          </div>
+          <Charts history={figures} member={shown} />
+        </section>
+      )}
+      <div class="columns">
+        <section>
+          <div class="heading">
+            <h2>Log and snapshots</h2>
+          </div>
+          <Logs members={status.members} />
+        </section>
+        <section class="next-step">
+          <div class="heading">
+            <h2>Next step</h2>
+          </div>
+          <p class="next links">
+            {isLost.value ? <Reconnect /> : nextStep(status)}
+            {isLost.value || isRemoved(status) ? (
+              // Members let only the pages of current members read. To the page of a removed one, they seem to have failed.
+              <OtherMembers members={status.members}>
+                If the member at this address was removed, continue at
+              </OtherMembers>
+            ) : (
+              isWaiting(status) &&
+              anyLeads(status) && (
+                <OtherMembers members={status.members.filter(({ reachable }) => reachable)}>
+                  To see the services, continue at
+                </OtherMembers>
+              )
+            )}
+          </p>
+        </section>
+      </div>
+      <ChangeMembers status={status} />
+    </div>
+  );
+};
+export default Cluster;
+
+function ChangeMembers({ status }: { readonly status: ClusterStatus }) {
+  const { members, leader, node } = status;
+  // A voter that has lost its data comes first: one that is only stopped may have the data that the cluster needs.
+  const withoutData = members.find(({ voter, role }) => voter && role === 'waiting');
+  // The choice does not follow the status: a command must not get another target just before it is copied.
+  const [id, choose] = useState(
+    (withoutData ?? unreachable(members)[0] ?? members.find(({ drained }) => drained))?.id ?? leader ?? node,
+  );
+  const silent = unreachable(members).map((member) => member.id);
+  return (
+    <Commands title="Change members" tabs="Command" programs={memberCommands(respondingUrl.value, status, id)}>
+      <p class="soft">
+        <label>
+          Member{' '}
+          <select value={id} onChange={(event) => choose(event.currentTarget.value)}>
+            {members.map((member) => (
+              <option key={member.id}>{member.id}</option>
+            ))}
+            {members.every((member) => member.id !== id) && <option value={id}>{id} (removed)</option>}
+          </select>
+        </label>{' '}
+        {silent.length > 0 && !silent.includes(id) && (
+          <span class="warn">{`The commands are for ${id}, not for ${silent.join(' or ')}. `}</span>
+        )}
+        {leader === null && !anyLeads(status) && 'These commands need a leader. '}
+        Add <code>--cluster-secret-file FILE</code> with the secret of the members. With <code>npm start</code>, you do
+        not need it.
+      </p>
+    </Commands>
+  );
+}
+
+/** A member that waits has no leader, although the others can have one. */
+function anyLeads({ members }: ClusterStatus): boolean {
+  return members.some(({ reachable, role }) => reachable && role === 'leader');
+}
+
+function Reconnect() {
+  if (connection.value.needsLogin) return 'Reload this page to log in again. The members may be running.';
+  // The time goes on, so this is drawn again when the network is back.
+  return nowMs.value && isOffline()
+    ? 'Connect this device to the network. The members may be running.'
+    : 'Start the members, or restore the connection to them.';
+}
+
+function Headline({ status }: { readonly status: ClusterStatus }) {
+  const { node, members, leader, leader_since: since, failures_tolerated: tolerated } = status;
+  const silent = unreachable(members);
+  const more = silent.some(({ voter }) => voter) ? 'more ' : '';
+  const tolerates = `tolerates ${tolerated === 0 ? (more ? 'no more failures' : 'no failure') : counted(tolerated, `${more}failure`)}.`;
+  if ((leader === null && !isWaiting(status)) || writeBlockers(status).length > 0) {
+    return (
+      <h1>
+        {isLost.value && <LostSince />}
+        {leader === null ? <NoLeader status={status} /> : <WritesFail />}
+      </h1>
+    );
+  }
+  return (
+    <h1>
+      {isLost.value && <LostSince />}
+      {silent.length > 0 && (
+        <span class="warn">
+          <NamesOf members={silent} /> {silent.length === 1 ? 'does' : 'do'} not respond.{' '}
+        </span>
+      )}
+      {counted(members.length, 'member')},{' '}
+      {isWaiting(status) ? <span class="warn">{node} is waiting.</span> : `leader ${leader}, ${tolerates}`}{' '}
+      {since !== null && <Elected since={since} />}
+      {hasProblem(status) && silent.length === 0 && !isWaiting(status) && !isLost.value && (
+        <span class="warn"> Needs attention.</span>
+      )}
+    </h1>
+  );
+}
+
+function Elected({ since }: { readonly since: string }) {
+  const seconds = secondsSince(since);
+  if (seconds < recentSeconds) return <>Elected {duration(seconds)} ago.</>;
+  return <span class="soft">No election in {duration(seconds)}.</span>;
+}
+
+function unreachable(members: readonly MemberStatus[]): readonly MemberStatus[] {
+  return members.filter(({ reachable }) => !reachable);
+}
+
+function Members({ members }: { readonly members: readonly MemberStatus[] }) {
+  return (
+    <table>
+      <thead>
+        <tr>
+          <th>Member</th>
+          <th>Role</th>
+          <th class="number wide">Last contact</th>
+          <th class="number">Lag</th>
+          <th class="number">Applied</th>
+          <th class="number wide">Disk sync p99</th>
+          <th class="number wide">Uptime</th>
+          <th class="wide">Version</th>
+          <th class="wide">REST</th>
+        </tr>
+      </thead>
+      <tbody>
+        {members.map((member) => (
+          <tr key={member.id} class={member.reachable ? '' : 'soft'}>
+            <td>
+              <MemberName member={member} />
+            </td>
+            <td class={member.reachable ? '' : 'bad'}>{roleOf(member)}</td>
+            <td class="number wide">{lastContactOf(member)}</td>
+            <td class="number">{member.lag === null ? '–' : count(member.lag)}</td>
+            <td class="number">{member.applied_index === 0 ? '–' : count(member.applied_index)}</td>
+            <td class="number wide">{member.figures?.sync_ms ? `${member.figures.sync_ms} ms` : '–'}</td>
+            <td class="number wide">{member.reachable && member.version ? duration(member.uptime_seconds) : '–'}</td>
+            <td class="wide">{member.version}</td>
+            <td class="wide mono">{member.rest_address}</td>
+          </tr>
+        ))}
+      </tbody>
+    </table>
+  );
+}
+
+function Logs({ members }: { readonly members: readonly MemberStatus[] }) {
+  return (
+    <table>
+      <thead>
+        <tr>
+          <th>Member</th>
+          <th class="number">Entries on disk</th>
+          <th class="number">Last snapshot</th>
+          <th class="number">Size</th>
+          <th class="number wide">Up to entry</th>
+        </tr>
+      </thead>
+      <tbody>
+        {members.map(({ id, figures }) => (
+          <tr key={id}>
+            <td>{id}</td>
+            <td class="number">{figures?.log_entries == null ? '–' : count(figures.log_entries)}</td>
+            <td class="number">{figures?.snapshot_at ? <Since time={figures.snapshot_at} suffix=" ago" /> : '–'}</td>
+            <td class="number">{figures?.snapshot_at ? size(figures.snapshot_bytes) : '–'}</td>
+            <td class="number wide">{figures?.snapshot_at ? count(figures.snapshot_index) : '–'}</td>
+          </tr>
+        ))}
+      </tbody>
+    </table>
+  );
+}

@@ -1,0 +1,425 @@
+import { Fragment } from 'preact';
+import { useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
+import type { DependencyGraph, RelatedService } from '../../../model/dependencies.ts';
+import type { Problem } from '../../../model/overview.ts';
+import type { Page } from '../../app.tsx';
+import { Diagram } from '../../graph/diagram.tsx';
+import { type Drawing, serviceHeight } from '../../graph/drawing.ts';
+import { ServiceLink } from '../../graph/service-link.tsx';
+import {
+  drawingOf,
+  mostNeeded,
+  type Outage,
+  outageOf,
+  type ShownService,
+  servicesOf,
+} from '../../graph/shown-graph.ts';
+import { useLayout } from '../../graph/use-layout.ts';
+import { missingOf, useShownGraph } from '../../graph/use-shown-graph.ts';
+import { useView } from '../../live/use-view.ts';
+import { Loading } from '../../parts/frame/loading.tsx';
+import { LostSince } from '../../parts/frame/lost-bar.tsx';
+import { useNaturalOrder } from '../../parts/lists/natural-order.ts';
+import { usePointer } from '../../parts/lists/pointer.ts';
+import { useWholeList } from '../../parts/lists/whole-list.ts';
+import { Outages } from '../../parts/outages.tsx';
+import { classOfName } from '../../parts/short-name.tsx';
+import { count, counted } from '../../parts/time.tsx';
+import { linkTo, route } from '../../route.ts';
+import './graph.css';
+
+/**
+ * A diagram of more services has too many lines to be read. It shows only those that are related to the selected one, unless
+ * all are asked for.
+ */
+const manyServices = 100;
+
+/** Services with the most dependents, to begin with if there are many. */
+const maxMostNeeded = 3;
+
+/** Services of a start-up step, with all that are not up. Drawing thousands blocks input for seconds. */
+const shownInStep = 100;
+
+const shownCycles = 5;
+
+/** Names in a sentence. */
+const maxNames = 8;
+
+const GraphPage: Page = ({ subject, query }) => {
+  const graph = useShownGraph();
+  const { value: overview } = useView('overview', []);
+  if (!graph) return <Loading />;
+  if (graph.services.length === 0) return <h1>No services are registered yet.</h1>;
+  return <Graph graph={graph} problems={overview?.problems ?? []} subject={subject} query={query} />;
+};
+export default GraphPage;
+
+interface GraphProps {
+  readonly graph: DependencyGraph;
+  readonly problems: readonly Problem[];
+  readonly subject: string | null;
+  readonly query: Readonly<Record<string, string>>;
+}
+
+function Graph({ graph, problems, subject, query }: GraphProps) {
+  const [pointed, setPointed] = useState<string | null>(null);
+  // A click would open another service if they moved.
+  const { isPointed, onPointerMove, onPointerLeave } = usePointer();
+  const point = (name: string | null) => {
+    setPointed(name);
+    if (name === null) onPointerLeave();
+    else onPointerMove();
+  };
+  const services = useMemo(() => servicesOf(graph, problems), [graph, problems]);
+  const names = useMemo(() => graph.startup_order.flat().sort(), [graph.startup_order]);
+  const selected = subject !== null && services.has(subject) ? subject : null;
+  const selectedOutage = useMemo(() => (selected ? outageOf(graph, selected) : null), [graph, selected]);
+  const outage = useMemo(
+    () => (pointed && services.has(pointed) ? outageOf(graph, pointed) : selectedOutage),
+    [graph, pointed, selectedOutage],
+  );
+  const shows = query.show ?? (services.size > manyServices ? 'related' : 'all');
+  const isShown = (name: string) => shows === 'all' || !selectedOutage || isRelated(name, selectedOutage);
+  const hasDiagram = shows === 'all' || selectedOutage !== null;
+  const drawing = hasDiagram ? drawingOf(graph, isShown) : null;
+  const drawn = useLayout(drawing, isPointed, shows === 'all' ? null : selected);
+  // Nothing says that the pointer has left a diagram that was replaced.
+  useLayoutEffect(() => point(null), [subject, drawn === null]);
+  const text = useRef<HTMLParagraphElement>(null);
+  useLayoutEffect(() => {
+    // The list of steps can be far below it.
+    text.current?.scrollIntoView({ block: 'nearest' });
+    // The keyboard continues from the selected service, which has to stay visible.
+    document.querySelector('.startup :focus-visible')?.scrollIntoView({ block: 'nearest' });
+  }, [subject]);
+  return (
+    <>
+      <Headline graph={graph} problems={problems} />
+      <div class="outage">
+        <p class="links" aria-live="polite" ref={text}>
+          {outage ? (
+            <OutageText
+              outage={outage}
+              isMissing={services.get(outage.name)?.icon === 'missing'}
+              problem={problems.find(({ service }) => service === outage.name)}
+            />
+          ) : subject === null ? (
+            <>
+              Select a service to see what breaks without it.
+              {!drawing && graph.edges.length > 0 && (
+                <>
+                  {' '}
+                  Most needed: <Names names={mostNeeded(graph).slice(0, maxMostNeeded)} />.
+                </>
+              )}
+            </>
+          ) : (
+            <Unknown name={subject} services={names} />
+          )}
+        </p>
+        <Tools names={names} subject={subject} selected={selected} shows={shows} />
+      </div>
+      {drawn ? (
+        <Diagram drawn={drawn} services={services} selected={selected} outage={outage} query={query} onPoint={point} />
+      ) : (
+        drawing && <DiagramPlace drawing={drawing} />
+      )}
+      {hasDiagram && !drawing && (
+        <p class="soft">These are too many services for a diagram. The list has all of them.</p>
+      )}
+      {graph.cycles.length > 1 && <Cycles cycles={graph.cycles} />}
+      <Steps graph={graph} services={services} outage={selectedOutage} isShown={isShown} query={query} />
+    </>
+  );
+}
+
+/** Takes the place of the diagram until it is arranged, so that the list below does not move. */
+function DiagramPlace({ drawing: { columns } }: { readonly drawing: Drawing }) {
+  const rows = Math.max(...columns.map(({ names }) => names.length));
+  return (
+    <div class="diagram">
+      <div class="area" style={{ height: `${serviceHeight * (rows + 1)}px` }}>
+        <Loading />
+      </div>
+    </div>
+  );
+}
+
+function isRelated(name: string, { name: selected, affected, needed }: Outage): boolean {
+  return name === selected || affected.has(name) || needed.has(name);
+}
+
+function Headline({ graph: { services, startup_order, cycles }, problems }: Pick<GraphProps, 'graph' | 'problems'>) {
+  const missing = missingOf({ services });
+  const [cycle = []] = cycles;
+  return (
+    <h1>
+      <LostSince />
+      <Outages problems={problems} linkOf={linkToSelect} />
+      {counted(services.length, 'service')} {services.length === 1 ? 'starts' : 'start'} in{' '}
+      {counted(startup_order.length, 'step')}.
+      {missing.length > 0 && (
+        <span class="bad">
+          {' '}
+          <Failed names={missing} />
+          {missing.length === 1 ? ' is' : ' are'} missing.
+        </span>
+      )}
+      {cycles.length > 0 && (
+        <span class="warn">
+          {' '}
+          {cycles.length > 1 ? `${cycles.length} groups of services form cycles.` : <Cycle names={cycle} />}
+        </span>
+      )}
+    </h1>
+  );
+}
+
+function Cycle({ names }: { readonly names: readonly string[] }) {
+  return (
+    <>
+      <Names names={names} />
+      {names.length === 1 ? ' depends on itself.' : ' depend on each other.'}
+    </>
+  );
+}
+
+/** The headline has room for only one, and phones and large registries have no diagram. */
+function Cycles({ cycles }: Pick<DependencyGraph, 'cycles'>) {
+  const list = useRef<HTMLUListElement>(null);
+  const first = cycles.slice(0, shownCycles);
+  const [isWhole, showWhole] = useWholeList(list, first.flatMap((names) => shownNames(names)).length);
+  const shown = isWhole ? cycles : first;
+  return (
+    <section class="cycles">
+      <div class="heading">
+        <h2>Cycles</h2>
+      </div>
+      <ul class="links" ref={list}>
+        {shown.map((names) => (
+          <li key={names[0]}>
+            <Cycle names={names} />
+          </li>
+        ))}
+      </ul>
+      {shown.length < cycles.length && (
+        <button type="button" class="action" onClick={showWhole}>
+          Show {count(cycles.length - shown.length)} more
+        </button>
+      )}
+    </section>
+  );
+}
+
+/** A headline has room for two names. */
+function Failed({ names }: { readonly names: readonly string[] }) {
+  if (names.length <= 2) return <Names names={names} />;
+  return <a href={linkTo('services', null, { status: 'attention' })}>{names.length} services</a>;
+}
+
+/** Keeps the choice between all services and related ones, which exists only with a selected service. */
+function linkToSelect(name: string): string {
+  return name ? linkTo('graph', name, route.value.query) : linkTo('graph');
+}
+
+interface NamesProps {
+  readonly names: readonly string[];
+  /** Greater if some names are not known. */
+  readonly total?: number;
+}
+
+function shownNames(names: readonly string[], total = names.length): readonly string[] {
+  return total > maxNames + 1 ? names.slice(0, maxNames) : names;
+}
+
+/** Names with links, as a part of a sentence. */
+function Names({ names, total = names.length }: NamesProps) {
+  const shown = shownNames(names, total);
+  const rest = total - shown.length;
+  return (
+    <>
+      {shown.map((name, i) => (
+        <Fragment key={name}>
+          {i > 0 && (i === shown.length - 1 && rest === 0 ? ' and ' : ', ')}
+          <a class={classOfName(name)} href={linkToSelect(name)}>
+            {name}
+          </a>
+        </Fragment>
+      ))}
+      {rest > 0 && ` and ${rest} more`}
+    </>
+  );
+}
+
+/** Somebody may know only a part of the name. */
+function Unknown({ name, services }: { readonly name: string; readonly services: readonly string[] }) {
+  const similar = services.filter((service) => service.includes(name));
+  return (
+    <>
+      There is no service {name}, and no other service needs it.
+      {similar.length > 0 && (
+        <>
+          {' '}
+          Similar: <Names names={similar} />.
+        </>
+      )}
+    </>
+  );
+}
+
+interface OutageTextProps {
+  readonly outage: Outage;
+  readonly isMissing: boolean;
+  readonly problem: Problem | undefined;
+}
+
+function OutageText({ outage: { name, dependents, dependencies }, isMissing, problem }: OutageTextProps) {
+  const title = isMissing ? (
+    <b>{name}</b>
+  ) : (
+    <a href={linkTo('services', name)}>
+      <b>{name}</b>
+    </a>
+  );
+  return (
+    <>
+      {dependents.length === 0 ? (
+        <>No other service needs {title}.</>
+      ) : (
+        <>
+          Without {title}:{' '}
+          <Related services={dependents} total={problem?.dependents_total} verb={['breaks', 'break']} />.
+        </>
+      )}{' '}
+      {!isMissing &&
+        (dependencies.length === 0 ? (
+          `${name} needs no other service.`
+        ) : (
+          <>
+            {name} needs <Related services={dependencies} />.
+          </>
+        ))}
+    </>
+  );
+}
+
+interface RelatedProps {
+  readonly services: readonly RelatedService[];
+  /** Direct ones. The overview counts more than it names, and only it knows those that are gone. */
+  readonly total?: number | undefined;
+  /** For one service and for several. */
+  readonly verb?: readonly [string, string];
+}
+
+/** Direct ones by name, and the number of the others. */
+function Related({ services, total = 0, verb }: RelatedProps) {
+  const direct = services.filter((service) => service.direct);
+  const indirect = services.length - direct.length;
+  return (
+    <>
+      <Names names={direct.map(({ name }) => name)} total={Math.max(total, direct.length)} />
+      {verb && ` ${direct.length === 1 ? verb[0] : verb[1]}`}
+      {indirect > 0 && `, and ${counted(indirect, 'other')} indirectly`}
+    </>
+  );
+}
+
+interface ToolsProps {
+  readonly names: readonly string[];
+  readonly subject: string | null;
+  readonly selected: string | null;
+  readonly shows: string;
+}
+
+function Tools({ names, subject, selected, shows }: ToolsProps) {
+  const field = useRef<HTMLInputElement>(null);
+  const options = useMemo(() => names.map((name) => <option key={name} value={name} />), [names]);
+  // Only then: while the graph changes, the field keeps what somebody types. A later effect could overwrite that.
+  useLayoutEffect(() => {
+    if (field.current) field.current.value = subject ?? '';
+  }, [subject]);
+  // The page says so if there is no such service.
+  const select = (name: string) => {
+    location.hash = linkToSelect(name.trim().toLowerCase());
+  };
+  return (
+    <div class="graph-tools">
+      <input
+        ref={field}
+        type="search"
+        list="graph-services"
+        placeholder="Select a service"
+        aria-label="Service"
+        autocomplete="off"
+        onChange={({ currentTarget }) => select(currentTarget.value)}
+      />
+      <datalist id="graph-services">{options}</datalist>
+      {selected && (
+        <nav aria-label="Shown services">
+          <a href={linkTo('graph', selected, { show: 'all' })} aria-current={shows === 'all' || undefined}>
+            All services
+          </a>
+          <a href={linkTo('graph', selected, { show: 'related' })} aria-current={shows === 'related' || undefined}>
+            Only related ones
+          </a>
+        </nav>
+      )}
+    </div>
+  );
+}
+
+interface StepsProps {
+  readonly graph: DependencyGraph;
+  readonly services: ReadonlyMap<string, ShownService>;
+  readonly outage: Outage | null;
+  readonly isShown: (name: string) => boolean;
+  readonly query: Readonly<Record<string, string>>;
+}
+
+/** What the diagram shows, for the keyboard, for screen readers and for phones. */
+function Steps({ graph, isShown, ...links }: StepsProps) {
+  const steps = graph.startup_order.map((names, i) => ({ title: `Step ${i + 1}`, names: names.filter(isShown) }));
+  return (
+    <section class="startup">
+      <div class="heading">
+        <h2>Start-up order</h2>
+      </div>
+      <dl class={links.outage ? 'shows-outage' : ''}>
+        {steps.map((step) => step.names.length > 0 && <Step key={step.title} {...step} {...links} />)}
+      </dl>
+    </section>
+  );
+}
+
+interface StepProps extends Pick<StepsProps, 'services' | 'outage' | 'query'> {
+  readonly title: string;
+  readonly names: readonly string[];
+}
+
+function Step({ title, names: unordered, services, outage, query }: StepProps) {
+  const byName = useNaturalOrder(unordered, (name) => name);
+  const isDown = (name: string) => services.get(name)?.icon === 'down';
+  const names = [...byName.filter(isDown), ...byName.filter((name) => !isDown(name))];
+  const list = useRef<HTMLDivElement>(null);
+  const isHidden = (name: string, i: number) =>
+    i >= shownInStep && services.get(name)?.icon === 'up' && name !== outage?.name;
+  const [isWhole, showWhole] = useWholeList(list, names.findIndex(isHidden));
+  const shown = isWhole ? names : names.filter((name, i) => !isHidden(name, i));
+  return (
+    <div ref={list}>
+      <dt>{title}</dt>
+      {shown.map((name) => (
+        <dd key={name}>
+          <ServiceLink name={name} service={services.get(name)} outage={outage} query={query} />
+        </dd>
+      ))}
+      {shown.length < names.length && (
+        <dd>
+          <button type="button" class="action" onClick={showWhole}>
+            Show {count(names.length - shown.length)} more
+          </button>
+        </dd>
+      )}
+    </div>
+  );
+}

@@ -1,0 +1,95 @@
+import type { Problem } from '../../../model/overview.ts';
+import type { InstanceRecord } from '../../../model/records.ts';
+import { respondingUrl } from '../../live/freshness.ts';
+import { useView } from '../../live/use-view.ts';
+import { CopyButton } from '../../parts/copy.tsx';
+import { Loading } from '../../parts/frame/loading.tsx';
+import { isDownInProduction } from '../../parts/service-icon.ts';
+import { cliProgram, command } from '../services/service-commands.ts';
+
+interface Action {
+  readonly title: string;
+  readonly advice: string;
+  /** Of the CLI. */
+  readonly commands: readonly string[];
+}
+
+/** What somebody can do about a problem. @param failing ids of the affected instances that can be drained */
+export function actionFor(problem: Problem, failing = problem.affected): Action {
+  const { service, kind, instances, instances_up: up, affected_total: total } = problem;
+  if (instances === 0 || kind === 'down') {
+    // Otherwise an instance in another environment would end the wait.
+    const only = isDownInProduction(problem) || problem.environments.length > 1 ? problem.environments[0] : undefined;
+    const verb = (only ?? problem).instances === 0 ? 'Start' : 'Restart';
+    const advice = `${verb} ${service}${only ? ` in ${only.environment}` : ''}. This command waits until an instance is up.`;
+    const filter = only ? [`--environment ${only.environment}`] : [];
+    return {
+      title: `How to ${verb.toLowerCase()}`,
+      advice,
+      commands: [command('wait', [service], ...filter, '--timeout 10m')],
+    };
+  }
+  if (kind === 'expired') {
+    const advice =
+      'Start new instances. If they are in another region or environment, this problem stays listed for an hour. This command shows when they register.';
+    return { title: 'How to replace', advice, commands: [command('watch', [service])] };
+  }
+  // Draining helps only if clients have another instance to call. They skip an unhealthy one anyway, and its removal ends the drain.
+  if (kind === 'unhealthy' || up === 0 || failing.length === 0 || total >= instances) {
+    const noDrain =
+      kind === 'flapping'
+        ? 'Draining does not help: the failing instances are gone or drained already, or no other one in their environment can take their requests. '
+        : '';
+    const advice = `${noDrain}Read the logs of the instances. This command shows when they stopped, and their versions.`;
+    return { title: 'Find out why', advice, commands: [command('history', [service])] };
+  }
+  const advice =
+    'Clients skip a drained instance while another one is up. This ends with the option --undo, or when the instance is deregistered or removed. If writes require a token, set MANIFEST_AUTH_TOKEN first.';
+  return { title: 'How to drain', advice, commands: failing.map((id) => command('drain', [service, id])) };
+}
+
+/**
+ * Those whose requests another instance can take: not one that is drained itself, is in another environment, or lacks an
+ * interface. A process that gets a new id at each start leaves ids behind that cannot be drained.
+ */
+function drainable(
+  { affected, affected_total: total }: Problem,
+  registered: readonly InstanceRecord[],
+): readonly string[] {
+  const inService = registered.filter(({ draining }) => !draining);
+  const others = inService.filter(({ id, status }) => status === 'up' && !affected.includes(id));
+  // The overview names only the first failing instances. The rest can be among the others.
+  const hasHealthy = (failing: InstanceRecord) =>
+    others.filter((other) => canReplace(other, failing)).length > total - affected.length;
+  return inService.filter((each) => affected.includes(each.id) && hasHealthy(each)).map(({ id }) => id);
+}
+
+function canReplace(other: InstanceRecord, { metadata, interfaces }: InstanceRecord): boolean {
+  const hasInterfaces = Object.keys(interfaces).every((type) => Object.hasOwn(other.interfaces, type));
+  return hasInterfaces && other.metadata.environment === metadata.environment;
+}
+
+/** The action for a problem, ready to copy. The page itself changes nothing in the registry. */
+export function ActionCommands({ problem }: { readonly problem: Problem }) {
+  const { service, kind, affected, affected_total: total } = problem;
+  const { value: registered } = useView('getInstances', kind === 'flapping' ? [service, {}] : null);
+  if (kind === 'flapping' && !registered) {
+    return (
+      <div class="problem-action">
+        <Loading />
+      </div>
+    );
+  }
+  const { title, advice, commands } = actionFor(problem, drainable(problem, registered ?? []));
+  const program = cliProgram(respondingUrl.value, commands);
+  return (
+    <div class="problem-action">
+      <p class="soft">
+        {advice}
+        {title === 'How to drain' && total > affected.length && ' The page of the service lists the other instances.'}
+      </p>
+      <pre>{program}</pre>
+      <CopyButton text={program} what={`the commands for ${service}`} />
+    </div>
+  );
+}

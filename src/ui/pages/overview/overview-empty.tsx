@@ -1,0 +1,88 @@
+import { respondingUrl } from '../../live/freshness.ts';
+import { useView } from '../../live/use-view.ts';
+import { imports } from '../../parts/client-imports.ts';
+import { Commands } from '../../parts/commands.tsx';
+import { Icon } from '../../parts/icon.tsx';
+import { exactDuration, Since } from '../../parts/time.tsx';
+import { linkTo } from '../../route.ts';
+
+interface EmptyProps {
+  /** Since when the registry exists: somebody may look for the services of an older one. `null` if it has older changes. */
+  readonly beganAt: string | null;
+}
+
+/** For somebody who has just started the registry, or whose services are all gone. */
+export function Empty({ beganAt }: EmptyProps) {
+  return (
+    <div class="empty">
+      <h1>{beganAt === null ? 'No services are registered.' : 'No services registered yet.'}</h1>
+      <p>Run one of these. The service appears here immediately.</p>
+      <Commands title="Register a service" programs={registrations(respondingUrl.value)} />
+      <p class="soft waiting links">
+        {beganAt === null ? (
+          <>
+            Waiting for a registration at {respondingUrl.value}. See the <a href={linkTo('timeline')}>timeline</a> for
+            services that were registered before.
+          </>
+        ) : (
+          <>
+            Waiting for the first registration at {respondingUrl.value}. This registry began{' '}
+            <Since time={beganAt} suffix=" ago" /> without data.
+          </>
+        )}
+      </p>
+      <Lease />
+    </div>
+  );
+}
+
+/** The times are settings of the registry. Its members register themselves with them. */
+function Lease() {
+  const { value: members } = useView('getInstances', ['manifest', {}]);
+  const ttl = members?.[0]?.ttl;
+  if (!ttl) return null;
+  return (
+    <>
+      <h2>Then send a heartbeat every {exactDuration(ttl.heartbeat_interval)}</h2>
+      <ol>
+        <li>
+          <Icon name="up" isNamed={false} /> <b>up</b>
+          <p>Clients can discover it.</p>
+        </li>
+        <li>
+          <Icon name="unhealthy" isNamed={false} /> <b>unhealthy</b>
+          <p>{exactDuration(ttl.unhealthy_after)} without a heartbeat. Clients get healthy instances first.</p>
+        </li>
+        <li>
+          <Icon name="missing" isNamed={false} /> <b>removed</b>
+          <p>{exactDuration(ttl.remove_after)} without a heartbeat. Register it again to restore it.</p>
+        </li>
+      </ol>
+    </>
+  );
+}
+
+/** The same registration with each client. Except for curl, they send heartbeats as well. */
+export function registrations(url: string): Readonly<Record<string, string>> {
+  return {
+    curl: `curl ${url}/v1/services -H 'content-type: application/json' -d '
+  {"name": "billing", "id": "billing-1", "version": "1.0.0",
+   "interfaces": {"REST": "http://localhost:9000"}}'
+# a heartbeat, to be repeated
+curl -X PUT ${url}/v1/services/billing/billing-1/heartbeat`,
+    CLI: `${imports.CLI}
+npx chora-manifest register billing --version 1.0.0 --url ${url} \\
+  --interface REST=http://localhost:9000 --keep-alive -- \\
+  python3 -m http.server 9000 --bind localhost`,
+    Python: `${imports.Python}
+
+client = ManifestClient("${url}")
+with client.registered("billing", "1.0.0", {"REST": "http://localhost:9000"}):
+    input("Registered. Press Enter to deregister.")`,
+    TypeScript: `${imports.TypeScript}
+
+const client = new ManifestClient('${url}');
+const billing = { name: 'billing', version: '1.0.0', interfaces: { REST: 'http://localhost:9000' } };
+await client.keepRegistered(billing);`,
+  };
+}

@@ -1,0 +1,368 @@
+import { Fragment } from 'preact';
+import { useState } from 'preact/hooks';
+import { writeBlockers } from '../../../model/advice/commit-ability.ts';
+import { nextStep } from '../../../model/advice/next-step.ts';
+import type { FailedRegion, Overview, Problem, ProblemKind } from '../../../model/overview.ts';
+import type { ClusterStatus } from '../../../model/service.ts';
+import { nowMs } from '../../live/clock.ts';
+import { hasLeader, isLost, leaderlessSinceMs } from '../../live/freshness.ts';
+import { replacedClusters } from '../../live/use-view.ts';
+import { hasProblem } from '../../parts/cluster/cluster-attention.tsx';
+import { isElecting } from '../../parts/cluster/election.ts';
+import { Icon, type IconName } from '../../parts/icon.tsx';
+import { useHeldOrder } from '../../parts/lists/held-order.ts';
+import { Skippable } from '../../parts/lists/skippable.tsx';
+import { isDownInProduction } from '../../parts/service-icon.ts';
+import {
+  clockOffsetMs,
+  clockTime,
+  count,
+  counted,
+  exactTime,
+  inSeconds,
+  Since,
+  secondsUntil,
+} from '../../parts/time.tsx';
+import { linkTo } from '../../route.ts';
+import { ActionCommands, actionFor } from './overview-action.tsx';
+import { Unreported } from './overview-unreported.tsx';
+
+const maxShown = 12;
+const historyMs = 30 * 60_000;
+
+const problemIcons: Readonly<Record<ProblemKind, IconName>> = {
+  missing: 'missing',
+  down: 'down',
+  unhealthy: 'unhealthy',
+  expired: 'degraded',
+  flapping: 'unhealthy',
+};
+
+interface ProblemsProps {
+  readonly status: ClusterStatus;
+  readonly overview: Overview;
+}
+
+/** What needs attention, the worst first. */
+export function Problems({ status, overview }: ProblemsProps) {
+  const { problems, problems_total: total, instances, instances_unknown: unknown } = overview;
+  const silent = status.members.filter(({ reachable }) => !reachable).map(({ id }) => id);
+  const hasClusterProblem = hasProblem(status) || silent.length > 0;
+  const causes = [
+    ...(hasClusterProblem && !isLost.value ? [<Advice key="cluster" status={status} />] : []),
+    ...(replacedClusters.value > 0 ? [<NewCluster key="new cluster" />] : []),
+    ...(unknown > 0 ? [<Unreported key="unreported" />] : []),
+    ...overview.failed_regions.map((failed) => <FailedRegionText key={`region ${failed.region}`} failed={failed} />),
+  ];
+  const services = problems.map((problem) => <ProblemText key={problem.service} problem={problem} />);
+  const [rows, events, removed] = useHeldOrder([...causes, ...services], ({ key }) => String(key));
+  // Problems that have ended keep their places, but must not hide new ones. Rows that were not shown stay hidden.
+  const ended = rows.slice(0, causes.length + maxShown).filter((row) => removed.has(row)).length;
+  const next = rows.slice(causes.length + maxShown).filter((row) => !removed.has(row));
+  const added = next.slice(0, ended);
+  const shown = rows.filter((row, i) => i < causes.length + maxShown || causes.includes(row) || added.includes(row));
+  return (
+    <section class="problems">
+      <div class="heading">
+        <h2>Needs attention</h2>
+        {problems.length > 0 && (
+          <>
+            <span class="soft history">Up, last 30 min</span>
+            <span class="soft since">Since</span>
+          </>
+        )}
+      </div>
+      {/* Screen readers announce it when it changes. The list has countdowns, and the headline changes with each registration. */}
+      <p class="spoken" role="status">
+        {hasProblem(status) && 'The cluster needs attention. '}
+        {replacedClusters.value > 0 && 'A new cluster has begun. '}
+        {silent.length > 0 && `Not reachable: ${silent.join(', ')}. `}
+        {total > 0
+          ? `Services with problems: ${count(total)}. Worst: ${problems[0]?.service}.`
+          : 'No service has a problem.'}
+      </p>
+      <Skippable what="problems">
+        <ul {...events}>
+          {shown.map((row) => (
+            <li key={row.key} class={removed.has(row) ? 'removed unlisted' : ''}>
+              {row}
+              {removed.has(row) && <p class="ended soft">No longer needs attention.</p>}
+            </li>
+          ))}
+          {total === 0 && unknown === 0 && (
+            <li>
+              <Icon name="up" isNamed={false} />
+              <p>{allUp(instances, hasLeader.value && writeBlockers(status).length === 0)}</p>
+            </li>
+          )}
+        </ul>
+      </Skippable>
+      {total > maxShown && (
+        <p class="more">
+          <a class="action" href={linkTo('services', null, { status: 'attention' })}>
+            {count(total - maxShown)} more
+          </a>
+        </p>
+      )}
+      {overview.failures_known_since && <Forgotten before={overview.failures_known_since} />}
+    </section>
+  );
+}
+
+/** What is wrong with the cluster itself can stop all services from finding each other. */
+function Advice({ status }: { readonly status: ClusterStatus }) {
+  const isStopped =
+    status.leader === null
+      ? !isElecting(status, (nowMs.value - leaderlessSinceMs.value) / 1_000)
+      : writeBlockers(status).length > 0;
+  // The present state began with the latest loss of a member. The API has no time for other advice.
+  const silentMs = status.members.flatMap(({ reachable, last_contact_ms: ms }) => (reachable ? [] : (ms ?? [])));
+  return (
+    <>
+      <Icon name={isStopped ? 'missing' : 'unhealthy'} isNamed={false} />
+      <div>
+        <p>
+          <a href={linkTo('cluster')}>
+            <b>Cluster</b>
+          </a>
+        </p>
+        <p>{nextStep(status)}</p>
+      </div>
+      {silentMs.length > 0 && (
+        <>
+          <span class="history" />
+          <div class="since">
+            <Since time={new Date(Date.parse(status.at) - Math.min(...silentMs)).toISOString()} />
+          </div>
+        </>
+      )}
+    </>
+  );
+}
+
+/** Otherwise the loss of all data would look like the end of all problems. */
+function NewCluster() {
+  return (
+    <>
+      <Icon name="unhealthy" isNamed={false} />
+      <div>
+        <p>
+          <b>A new cluster has replaced the one that this page showed</b>
+        </p>
+        <p class="soft">
+          Its members began without data, or with a backup. Services that have not registered again can be missing, with
+          their problems. Check that all your services are listed. Then reload this page to remove this message.
+        </p>
+      </div>
+    </>
+  );
+}
+
+/** Explains the problems of many services, each of which has lost only some of its instances. */
+function FailedRegionText({ failed }: { readonly failed: FailedRegion }) {
+  const { region, instances, instances_left: left, services, since } = failed;
+  return (
+    <>
+      <Icon name="unhealthy" />
+      <div>
+        <p>
+          <b>Region {region}</b>{' '}
+          {left === 0 ? 'no instance up' : `${count(instances)} of ${count(instances + left)} instances failed`}
+        </p>
+        <p class="soft">Instances of {count(services)} services unhealthy or removed.</p>
+      </div>
+      <span class="history" />
+      <div class="since">
+        {since && <Since time={since} />}
+        <br />
+        <a class="action" href={linkTo('timeline', null, { region })} aria-label={`Changes in region ${region}`}>
+          Changes
+        </a>
+      </div>
+    </>
+  );
+}
+
+/** A member that got a snapshot does not know which instances were removed before. */
+function Forgotten({ before }: { readonly before: string }) {
+  return (
+    <p class="warn links more">
+      Failures before {clockTime(before)} can be missing here. Check that all your services are listed, or look at the{' '}
+      <a href={linkTo('timeline', null, { type: 'expired' })}>timeline</a> of a member that has run for longer.
+    </p>
+  );
+}
+
+function allUp(instances: number, isCurrent: boolean): string {
+  if (instances === 0) return 'No instances are registered.';
+  if (instances === 1) return `The only instance ${isCurrent ? 'is' : 'was'} up.`;
+  return `All ${count(instances)} instances ${isCurrent ? 'are' : 'were'} up.`;
+}
+
+function ProblemText({ problem }: { readonly problem: Problem }) {
+  const { service, kind, since } = problem;
+  const [isOpen, setOpen] = useState(false);
+  return (
+    <>
+      <Icon name={kind === 'expired' && problem.instances === 0 ? kind : problemIcons[kind]} />
+      <div>
+        <p>
+          <a href={linkTo('services', service)}>
+            <b>{service}</b>
+          </a>{' '}
+          <span class={kind === 'down' ? 'bad' : ''}>{summaryOf(problem)}</span>
+        </p>
+        <Environments problem={problem} />
+        <p class="soft links">
+          {service === 'manifest' ? (
+            // They stay members of the cluster when they are removed from the list of instances.
+            <>
+              The members of this registry. See <a href={linkTo('cluster')}>Cluster</a>.
+            </>
+          ) : (
+            <>
+              <Impact problem={problem} /> <Outlook problem={problem} />{' '}
+              {problem.dependents_total > 0 && <a href={linkTo('graph', service)}>Show impact</a>}
+            </>
+          )}
+        </p>
+      </div>
+      <div class="history">
+        <UpHistory problem={problem} />
+        <a class="action" href={linkTo('timeline', null, { service })} aria-label={`Changes of ${service}`}>
+          Changes
+        </a>
+      </div>
+      <div class="since">
+        {since && <Since time={since} />}
+        <br />
+        {service !== 'manifest' && (
+          <button type="button" class="action" aria-expanded={isOpen} onClick={() => setOpen(!isOpen)}>
+            {actionFor(problem).title}
+            <span class="spoken">: {service}</span>
+          </button>
+        )}
+      </div>
+      {isOpen && <ActionCommands problem={problem} />}
+    </>
+  );
+}
+
+/** What is wrong with a service, after its name. */
+export function summaryOf({
+  kind,
+  instances,
+  instances_up: up,
+  instances_expired: expired,
+  ...problem
+}: Problem): string {
+  if (kind === 'missing') {
+    return `no instances registered${expired > 0 ? `, ${count(expired)} removed without a heartbeat` : ''}`;
+  }
+  if (isDownInProduction({ kind, instances_up: up })) return 'down in production';
+  const removed = `${counted(expired, 'instance')} removed without a heartbeat`;
+  if (kind === 'expired') return `${removed}, ${count(up)} up`;
+  if (kind === 'flapping') {
+    const { affected_total: failing } = problem;
+    // A process that gets a new id at each start counts as many. Short jobs look the same.
+    if (failing > instances) return `new instances keep stopping, ${count(up)} up`;
+    return `${counted(failing, 'instance')} ${failing === 1 ? 'keeps' : 'keep'} failing, ${count(up)} up`;
+  }
+  const registered =
+    kind !== 'down'
+      ? `${count(problem.affected_total)} of ${count(instances)} ${kind}`
+      : instances === 1
+        ? 'down: its only instance is unhealthy'
+        : `down: none of ${count(instances)} up`;
+  return expired > 0 ? `${registered}, ${removed}` : registered;
+}
+
+/** The sum of all environments does not say whether production is affected. */
+function Environments({ problem: { environments } }: { readonly problem: Problem }) {
+  if (environments.every(({ environment }) => environment === 'production')) return null;
+  const parts = environments.map(({ environment, instances, instances_up: up, instances_expired: expired }) => {
+    const all = instances + expired;
+    return `${all === 0 ? 'none registered' : `${count(up)} of ${count(all)} up`} in ${environment}`;
+  });
+  return <p class="soft by-environment">{parts.join(', ').replace(/^none/, 'None')}.</p>;
+}
+
+/** Whether no instance is left to call. After a restart of the cluster none is known to be up, but clients still call them. */
+export function breaksDependents({ kind, instances }: Problem): boolean {
+  return kind === 'down' || instances === 0;
+}
+
+/** Services that depend on it. */
+function Impact({ problem }: { readonly problem: Problem }) {
+  const { dependents, dependents_total: total } = problem;
+  if (total === 0) return <>No other service needs it.</>;
+  const others = total - dependents.length;
+  return (
+    <>
+      {breaksDependents(problem) ? 'Breaks ' : 'At risk: '}
+      {dependents.map((name, position) => (
+        <Fragment key={name}>
+          {position > 0 && ', '}
+          <a href={linkTo('services', name)}>{name}</a>
+        </Fragment>
+      ))}
+      {others > 0 && ` and ${count(others)} more`}
+      {isDownInProduction(problem) && ' in production. The list covers all environments'}.
+    </>
+  );
+}
+
+function Outlook({ problem }: { readonly problem: Problem }) {
+  const { kind, affected, affected_total: total, removal_at: removalAt, last_seen: lastSeen } = problem;
+  if (lastSeen) {
+    return (
+      <>
+        Last seen: {lastSeen.id}, version {lastSeen.version}.
+      </>
+    );
+  }
+  if (removalAt === null) return null;
+  // Expired ones are gone already. The next one is a flapping instance.
+  const one = total === 1 && kind !== 'expired' ? affected[0] : 'The next one';
+  // Nobody knows whether it was.
+  if (isLost.value) return <>{`${one} was to be removed at ${clockTime(removalAt)}.`}</>;
+  if (!hasLeader.value) return <>Not removed without a leader.</>;
+  return (
+    <span class="warn">
+      {one} is removed{' '}
+      <time dateTime={removalAt} title={exactTime(removalAt)}>
+        {inSeconds(secondsUntil(removalAt))}
+      </time>
+      .
+    </span>
+  );
+}
+
+/** How many instances were up in the last 30 minutes. Only what happened since the problem began has its colour. */
+function UpHistory({ problem }: { readonly problem: Problem }) {
+  const { up_history: history, since } = problem;
+  const { instances } = (isDownInProduction(problem) && problem.environments[0]) || problem;
+  const width = 112;
+  const height = 16;
+  const highest = Math.max(1, instances, ...history.map(({ up }) => up));
+  const begin = nowMs.value + clockOffsetMs.value - historyMs;
+  const x = (at: string) => Math.round(Math.max(0, ((Date.parse(at) - begin) / historyMs) * width));
+  const y = (up: number) => Math.round((1 - up / highest) * height) + 1;
+  const [first, ...changes] = history;
+  if (!first) return <br />;
+  const lineOf = (part: typeof changes) => part.map(({ at, up }) => `H${x(at)}V${y(up)}`).join('');
+  const beganAt = since ?? first.at;
+  const earlier = changes.filter(({ at }) => at < beganAt);
+  const beginX = x(beganAt);
+  return (
+    <svg
+      class={`history ${breaksDependents(problem) ? 'bad' : 'warn'}`}
+      width={width}
+      height={height + 2}
+      aria-hidden="true"
+    >
+      <path class="earlier" d={`M${Math.min(x(first.at), beginX)} ${y(first.up)}${lineOf(earlier)}H${beginX}`} />
+      <path d={`M${beginX} ${y((earlier.at(-1) ?? first).up)}${lineOf(changes.slice(earlier.length))}H${width}`} />
+    </svg>
+  );
+}

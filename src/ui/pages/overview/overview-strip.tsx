@@ -1,0 +1,206 @@
+import { useLayoutEffect, useMemo, useRef } from 'preact/hooks';
+import type { Overview, Problem } from '../../../model/overview.ts';
+import type { ServiceSummary } from '../../../model/service.ts';
+import { isDownInProduction } from '../../parts/service-icon.ts';
+import { Strokes } from '../../parts/strokes.tsx';
+import { linkTo } from '../../route.ts';
+
+/** With more instances, a stroke is a service. With more services, only those with a problem are there. */
+const maxInstancesInStrip = 600;
+export const maxServicesInStrip = 600;
+
+/** The worst ones. */
+const maxProblemsInStrip = 100;
+
+/** For expired instances of one service: thousands can expire in an hour. */
+const maxGaps = 20;
+
+/** Strokes that are not divided between two lines. */
+const strokesInPart = 20;
+
+const noneInProduction = ', none in production';
+
+const statuses = ['up', 'unknown', 'unhealthy', 'missing'] as const;
+
+type Counts = Readonly<Record<(typeof statuses)[number], number>>;
+
+interface Shown extends Counts {
+  readonly name: string;
+  readonly title: string;
+  readonly isDown: boolean;
+}
+
+interface StripProps {
+  readonly overview: Overview;
+  /** At least the first `maxServicesInStrip`. */
+  readonly services: readonly ServiceSummary[];
+}
+
+/** All services at a glance. It is for the pointer; screen readers and the keyboard have the lists below. */
+export function Strip({ overview, services }: StripProps) {
+  const strip = useRef<HTMLDivElement>(null);
+  useLayoutEffect(() => {
+    const worstFirst = overview.problems.slice(0, maxProblemsInStrip).map(({ service }) => service);
+    const hide = () => strip.current && hideOverlappingLabels(strip.current, worstFirst);
+    hide();
+    addEventListener('resize', hide);
+    return () => removeEventListener('resize', hide);
+  });
+  const shown =
+    overview.services <= maxServicesInStrip ? servicesOf(services, overview) : problemsOf(overview.problems);
+  return (
+    <div class="strip" aria-hidden="true" ref={strip} onPointerOver={({ target }) => placeName(target as Element)}>
+      {shown.map((service) => (
+        <ServiceStrokes key={service.name} {...service} />
+      ))}
+    </div>
+  );
+}
+
+/** A service that has not changed is not drawn again: there can be hundreds. */
+function ServiceStrokes({ name, title, isDown, up, unknown, unhealthy, missing }: Shown) {
+  return useMemo(() => {
+    const colour = isDown || missing > 0 ? 'bad' : unhealthy > 0 ? 'warn' : '';
+    return (
+      <a tabIndex={-1} href={linkTo('services', name)} title={title}>
+        {partsOf({ up, unknown, unhealthy, missing }).map((part, i) => (
+          <Strokes key={i} {...part} isDown={isDown} height={20} isGrouped={false} />
+        ))}
+        <span class={colour}>{name}</span>
+      </a>
+    );
+  }, [name, title, isDown, up, unknown, unhealthy, missing]);
+}
+
+/** A service with hundreds of instances needs more than one line, at least on a phone. */
+function partsOf(counts: Counts): Counts[] {
+  const strokes = statuses.flatMap((status) => Array.from({ length: counts[status] }, () => status));
+  return Array.from({ length: Math.ceil(strokes.length / strokesInPart) }, (_, i) => {
+    const part = { up: 0, unknown: 0, unhealthy: 0, missing: 0 };
+    for (const status of strokes.slice(i * strokesInPart, (i + 1) * strokesInPart)) part[status]++;
+    return part;
+  });
+}
+
+function servicesOf(services: readonly ServiceSummary[], overview: Overview): Shown[] {
+  const isEachInstance = overview.instances <= maxInstancesInStrip;
+  const removedFrom = new Map(overview.problems.map(({ service, instances_expired }) => [service, instances_expired]));
+  const down = new Set(overview.problems.filter(isDownInProduction).map(({ service }) => service));
+  const outages = new Set(overview.problems.filter(({ kind }) => kind === 'down').map(({ service }) => service));
+  const shown = services.map(({ name, instances_up: up, instances_unhealthy, instances_unknown, instances }) => {
+    const missing = removedFrom.get(name) ?? 0;
+    const title = `${name}: ${up} of ${instances + missing} up${down.has(name) ? noneInProduction : ''}`;
+    const isDown = outages.has(name);
+    if (isEachInstance) {
+      // Production can need a service that has no instance there.
+      const gaps = Math.min(maxGaps, missing || Number(down.has(name) && instances_unhealthy === 0));
+      return { name, title, isDown, up, unhealthy: instances_unhealthy, unknown: instances_unknown, missing: gaps };
+    }
+    // A service whose failed instances are removed still has too few.
+    const state = isDown || instances_unhealthy > 0 || removedFrom.has(name) ? 'unhealthy' : up > 0 ? 'up' : 'unknown';
+    return { name, title, isDown, up: 0, unhealthy: 0, unknown: 0, missing: 0, [state]: 1 };
+  });
+  const missing = problemsOf(overview.problems.filter(({ instances }) => instances === 0)).map((gone) => {
+    const removed = isEachInstance ? removedFrom.get(gone.name) : 0;
+    return removed ? { ...gone, missing: Math.min(maxGaps, removed) } : gone;
+  });
+  return [...shown, ...missing].sort((one, other) => (one.name < other.name ? -1 : 1));
+}
+
+function problemsOf(problems: readonly Problem[]): Shown[] {
+  return problems
+    .slice(0, maxProblemsInStrip)
+    .map(({ service: name, kind, instances_up, instances, instances_expired: expired }) => {
+      const isGone = instances === 0;
+      const state =
+        kind === 'missing' ? 'missing' : isGone ? 'removed' : `${instances_up} of ${instances + expired} up`;
+      const title = `${name}: ${state}${isDownInProduction({ kind, instances_up }) ? noneInProduction : ''}`;
+      return {
+        name,
+        title,
+        isDown: kind === 'down',
+        up: 0,
+        unhealthy: isGone ? 0 : 1,
+        unknown: 0,
+        missing: isGone ? 2 : 0,
+      };
+    });
+}
+
+/** The name of the service at the pointer is left of its strokes if there is no room on the right. */
+function placeName(pointed: Element): void {
+  const link = pointed.closest('a');
+  const name = link?.querySelector<HTMLElement>('span:not(.warn, .bad)');
+  if (!name) return;
+  const end = link?.parentElement?.getBoundingClientRect().right ?? 0;
+  name.classList.toggle('left', (link?.getBoundingClientRect().left ?? 0) + name.offsetWidth > end);
+}
+
+/** Between two labels. */
+const leastGapPx = 8;
+
+/** Where the label of a problem can be: its left edge at the last few strokes, or its right edge at the last one. */
+interface Label {
+  readonly element: HTMLElement;
+  readonly top: number;
+  readonly left: number;
+  readonly right: number;
+  readonly strokesEnd: number;
+  readonly leftOfStrokes: number;
+}
+
+/** Problems that are close together would have unreadable labels. The worst ones have theirs. */
+function hideOverlappingLabels(strip: HTMLElement, worstFirst: readonly string[]): void {
+  const elements = [...strip.querySelectorAll<HTMLElement>('span.warn, span.bad')];
+  for (const element of elements) {
+    element.hidden = false;
+    element.classList.remove('left');
+  }
+  // All are measured before any of them changes, so that the browser computes the layout only once.
+  const edges = strip.getBoundingClientRect();
+  const labels = elements.map((element): Label => {
+    const { left, right, top, width } = element.getBoundingClientRect();
+    const strokesEnd = element.parentElement?.getBoundingClientRect().right ?? right;
+    return { element, top, left, right, strokesEnd, leftOfStrokes: strokesEnd - width };
+  });
+  const byName = new Map(labels.map((label) => [label.element.textContent, label]));
+  const shown = new Set<Label>();
+  let moved: ReadonlySet<Label> = new Set();
+  for (const name of worstFirst) {
+    const label = byName.get(name);
+    if (!label) continue;
+    shown.add(label);
+    const fitting = movedToFit(
+      labels.filter((each) => shown.has(each)),
+      edges,
+    );
+    if (fitting) moved = fitting;
+    else shown.delete(label);
+  }
+  for (const label of labels) {
+    label.element.hidden = !shown.has(label);
+    label.element.classList.toggle('left', moved.has(label));
+  }
+}
+
+/** A label that would cover the next one is moved to the left. @returns those that are moved; `null` if there is no room for all */
+function movedToFit(
+  labels: readonly Label[],
+  { left: stripBegin, right: stripEnd }: DOMRect,
+): ReadonlySet<Label> | null {
+  const moved = new Set<Label>();
+  let line = Number.NaN;
+  let nextBegin = stripBegin;
+  for (const [i, label] of labels.entries()) {
+    const { top, left, right, strokesEnd, leftOfStrokes } = label;
+    const next = labels[i + 1];
+    if (top !== line) nextBegin = stripBegin;
+    line = top;
+    const coversNext = next?.top === top && right + leastGapPx > next.left;
+    const isMoved = right > stripEnd || (coversNext && leftOfStrokes >= nextBegin);
+    if ((isMoved ? leftOfStrokes : left) < nextBegin) return null;
+    if (isMoved) moved.add(label);
+    nextBegin = (isMoved ? strokesEnd : right) + leastGapPx;
+  }
+  return moved;
+}

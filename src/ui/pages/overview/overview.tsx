@@ -1,0 +1,190 @@
+import { useLayoutEffect, useRef } from 'preact/hooks';
+import { writeBlockers } from '../../../model/advice/commit-ability.ts';
+import { roleOf } from '../../../model/member-role.ts';
+import type { Overview as OverviewValue } from '../../../model/overview.ts';
+import type { ClusterStatus } from '../../../model/service.ts';
+import type { Page } from '../../app.tsx';
+import { hasLeader, isLost } from '../../live/freshness.ts';
+import { replacedClusters, useView } from '../../live/use-view.ts';
+import { ClusterAttention, hasAdvice, hasProblem } from '../../parts/cluster/cluster-attention.tsx';
+import { lastContactOf, MemberName } from '../../parts/cluster/member-name.tsx';
+import { NoLeader } from '../../parts/cluster/no-leader.tsx';
+import { WritesFail } from '../../parts/cluster/writes-fail.tsx';
+import { countedServices } from '../../parts/counted-services.ts';
+import { Loading } from '../../parts/frame/loading.tsx';
+import { LostSince } from '../../parts/frame/lost-bar.tsx';
+import { ChangeList } from '../../parts/lists/change-list.tsx';
+import { Outages } from '../../parts/outages.tsx';
+import { classOfName, NamesOf } from '../../parts/short-name.tsx';
+import { count, counted } from '../../parts/time.tsx';
+import { linkTo } from '../../route.ts';
+import { Empty } from './overview-empty.tsx';
+import { Problems } from './overview-problems.tsx';
+import { maxServicesInStrip, Strip } from './overview-strip.tsx';
+import './overview.css';
+
+/** About as many as fit on a screen beside the rest. */
+const changesShown = 24;
+
+const Overview: Page = () => {
+  const { value: status } = useView('status', []);
+  const { value: overview } = useView('overview', []);
+  const isLarge = (overview?.services ?? 0) > maxServicesInStrip;
+  const { value: catalog } = useView('catalog', [{ limit: isLarge ? 2 : maxServicesInStrip }]);
+  const changes = useView('history', [{ grouped: true }]);
+  if (!status || !overview || !catalog) return <Loading />;
+  // Members register themselves. If all other services have failed, they are problems.
+  const hasNoFailures = overview.problems_total === 0 && !overview.failures_known_since;
+  const isEmpty = hasNoFailures && catalog.services.every(({ name }) => name === 'manifest');
+  // The changes decide which of two different pages follows.
+  if (isEmpty && canRegister(status) && !changes.value && !changes.error) return <Loading />;
+  if (isEmpty && canRegister(status) && changes.value?.changes.every(({ record }) => record.name === 'manifest')) {
+    return <Empty beganAt={changes.value.next === null ? changes.value.begins_at : null} />;
+  }
+  return (
+    <>
+      <Headline status={status} overview={overview} />
+      <Strip overview={overview} services={catalog.services} />
+      <div class="overview">
+        <Problems status={status} overview={overview} />
+        <div class="changes">
+          <ChangeList view={changes} limit={changesShown}>
+            <a class="action" href={linkTo('timeline')}>
+              Timeline
+            </a>
+          </ChangeList>
+        </div>
+        {/* On a phone, the changes would push them down when they arrive. */}
+        {(changes.value || changes.error || isLost.value) && <Members status={status} />}
+      </div>
+    </>
+  );
+};
+export default Overview;
+
+/** Otherwise the cluster needs attention first. */
+function canRegister(status: ClusterStatus): boolean {
+  const { leader, members } = status;
+  return !isLost.value && !hasProblem(status) && leader !== null && members.every(({ reachable }) => reachable);
+}
+
+function Headline({ status, overview }: { readonly status: ClusterStatus; readonly overview: OverviewValue }) {
+  const { instances, instances_unknown: unknown, problems_total: problems } = overview;
+  const headline = useRef<HTMLHeadingElement>(null);
+  const heightPx = useRef(0);
+  useLayoutEffect(() => {
+    if (!isLost.value) heightPx.current = headline.current?.offsetHeight ?? 0;
+  });
+  if (isLost.value) {
+    // It is shorter, and nothing below it moves.
+    return (
+      <h1 style={{ minHeight: `${heightPx.current}px` }}>
+        <LostSince />
+        {counted(instances, 'instance')} of {countedServices(overview)}
+        {problems > 0 && `; ${counted(problems, 'service')} needed attention`}.
+      </h1>
+    );
+  }
+  // Otherwise the registry may not know about services that have failed.
+  const isComplete = writeBlockers(status).length === 0 && replacedClusters.value === 0;
+  return (
+    <h1 ref={headline}>
+      {/* Without a leader, the state of the services is old. */}
+      {hasLeader.value && <Outages problems={overview.problems} />}
+      <ClusterState status={status} /> <LostSince />
+      {unknown > 0 ? (
+        <>
+          {count(instances - unknown)} of {counted(instances, 'instance')} have reported
+        </>
+      ) : (
+        <>
+          <a class="short" href={linkTo('services')}>
+            {counted(instances, 'instance')}
+          </a>{' '}
+          of {countedServices(overview)}
+        </>
+      )}
+      {problems > 0 && (
+        <>
+          ;{' '}
+          <a class="warn short" href={linkTo('services', null, { status: 'attention' })}>
+            {counted(problems, 'service')} {!hasLeader.value ? 'needed' : problems === 1 ? 'needs' : 'need'} attention
+          </a>
+        </>
+      )}
+      {problems + unknown === 0 &&
+        isComplete &&
+        (hasAdvice(status) ? <ClusterAttention /> : instances > 0 && !overview.failures_known_since && ', all up')}
+      .
+    </h1>
+  );
+}
+
+function ClusterState({ status }: { readonly status: ClusterStatus }) {
+  const { members, leader, failures_tolerated: tolerated } = status;
+  const missing = members.filter(({ reachable }) => !reachable);
+  if (leader === null) return <NoLeader status={status} />;
+  if (writeBlockers(status).length > 0) return <WritesFail />;
+  if (members.length === 1) {
+    return (
+      <span class="soft">
+        1 member, <a href={linkTo('cluster')}>{leader}</a>.
+      </span>
+    );
+  }
+  // Not longer than without a failure, so that the headline keeps its height and nothing below it moves.
+  return (
+    <span class="soft">
+      {missing.length > 0 ? (
+        <a class="warn" href={linkTo('cluster')}>
+          <NamesOf members={missing} /> not reachable
+        </a>
+      ) : (
+        <>
+          {counted(members.length, 'member')}, leader{' '}
+          <a class={classOfName(leader)} href={linkTo('cluster')}>
+            {leader}
+          </a>
+        </>
+      )}
+      , tolerates {tolerated === 0 ? 'no failure' : counted(tolerated, 'failure')}.
+    </span>
+  );
+}
+
+function Members({ status }: { readonly status: ClusterStatus }) {
+  return (
+    <section class="members">
+      <div class="heading">
+        <h2>Members</h2>
+        <a class="action" href={linkTo('cluster')}>
+          Cluster
+        </a>
+      </div>
+      <table>
+        <thead>
+          <tr>
+            <th>Member</th>
+            <th>Role</th>
+            <th class="number">Last contact</th>
+            <th class="number">Lag</th>
+            <th class="number wide">Version</th>
+          </tr>
+        </thead>
+        <tbody>
+          {status.members.map((member) => (
+            <tr key={member.id}>
+              <td>
+                <MemberName member={member} />
+              </td>
+              <td class={member.reachable ? '' : 'bad'}>{roleOf(member)}</td>
+              <td class="number">{lastContactOf(member)}</td>
+              <td class="number">{member.lag === null ? '–' : count(member.lag)}</td>
+              <td class="number wide">{member.version}</td>
+            </tr>
+          ))}
+        </tbody>
+      </table>
+    </section>
+  );
+}

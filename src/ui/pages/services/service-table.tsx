@@ -1,0 +1,368 @@
+import type { ComponentChildren, RefObject } from 'preact';
+import { useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
+import type { Problem } from '../../../model/overview.ts';
+import type { ServiceSummary } from '../../../model/service.ts';
+import { Icon, type IconName } from '../../parts/icon.tsx';
+import { InstanceId } from '../../parts/instance-id.tsx';
+import { useHeldOrder } from '../../parts/lists/held-order.ts';
+import { compareNaturally, useNaturalOrder } from '../../parts/lists/natural-order.ts';
+import { useVisibleRows } from '../../parts/lists/visible-rows.ts';
+import { iconOfService, isDownInProduction } from '../../parts/service-icon.ts';
+import { Strokes } from '../../parts/strokes.tsx';
+import { count, Since } from '../../parts/time.tsx';
+import { linkTo, type Route, replaceRoute } from '../../route.ts';
+
+/** Five strokes and the gap behind them. */
+const fiveStrokesPx = 17;
+
+/** Beside the strokes: the padding of the cell, and the dots if there are more. */
+const besideStrokesPx = 32;
+
+/** What the number of drained instances takes the place of. */
+const strokesOfDraining = 10;
+
+interface Column {
+  readonly title: string;
+  readonly explanation?: string;
+  /** Services are sorted by it. */
+  readonly key: (service: ServiceSummary, removed: number) => string | number;
+  readonly class?: string;
+  /** The order that the first click on its title gives. */
+  readonly isDescendingFirst?: true;
+  readonly show: (
+    service: ServiceSummary,
+    row: { maxStrokes: number; icon: IconName; removed: number; hidesOutage: boolean },
+  ) => ComponentChildren;
+}
+
+const columns: Readonly<Record<string, Column>> = {
+  name: {
+    title: 'Service',
+    key: ({ name }) => name,
+    show: (service, { icon }) => (
+      <>
+        <Icon name={icon} />
+        <a href={linkTo('services', service.name)} aria-label={service.name}>
+          <b>
+            <InstanceId id={service.name} />
+          </b>
+        </a>
+      </>
+    ),
+  },
+  up: {
+    title: 'Up',
+    class: 'number',
+    // As the cells show it: shares, which are below 1, and then numbers.
+    key: ({ instances, instances_up: up }, removed) => (up === instances + removed ? up : up / (instances + removed)),
+    show: ({ instances, instances_up, instances_unhealthy, instances_unknown }, { removed, icon }) =>
+      instances_up === instances + removed ? (
+        count(instances)
+      ) : instances_unknown === instances + removed ? (
+        // After a restart of the cluster, clients still call them. "0 of 3" would look like an outage.
+        <span class="soft">unknown</span>
+      ) : (
+        <span class={icon === 'down' ? 'bad' : instances_unhealthy + removed > 0 ? 'warn' : 'soft'}>
+          {count(instances_up)} of {count(instances + removed)}
+        </span>
+      ),
+  },
+  instances: {
+    title: 'Instances',
+    key: ({ instances }) => instances,
+    isDescendingFirst: true,
+    show: (service, { maxStrokes, removed, hidesOutage, icon }) => {
+      if (hidesOutage) return <span class="bad">none in production</span>;
+      const { instances, instances_up, instances_unhealthy, instances_unknown, instances_draining } = service;
+      const unhealthy = Math.min(maxStrokes, instances_unhealthy);
+      const missing = Math.min(maxStrokes - unhealthy, removed);
+      const unknown = Math.min(maxStrokes - unhealthy - missing, instances_unknown);
+      const up = Math.min(maxStrokes - unhealthy - missing - unknown, instances_up);
+      return (
+        <span class="drawn">
+          <Strokes up={up} unhealthy={unhealthy} unknown={unknown} missing={missing} isDown={icon === 'down'} />
+          {instances + removed > maxStrokes && '…'}
+          {instances_draining > 0 && (
+            <span class="soft">
+              <Icon name="draining" />
+              {count(instances_draining)}
+            </span>
+          )}
+        </span>
+      );
+    },
+  },
+  version: {
+    title: 'Version',
+    class: 'version',
+    key: ({ versions }) => versions[0] ?? '',
+    show: ({ version_counts }) => {
+      const versions = Object.entries(version_counts);
+      return versions.map(([version, instances], i) => (
+        <span key={version}>
+          {i > 0 && ', '}
+          <InstanceId id={version} isInColumn />
+          {versions.length > 1 && <span class="soft"> ×{count(instances)}</span>}
+        </span>
+      ));
+    },
+  },
+  interfaces: {
+    title: 'Interfaces',
+    class: 'wide soft',
+    key: ({ interfaces }) => interfaces.join(),
+    show: ({ interfaces }) => interfaces.join(' '),
+  },
+  dependencies: {
+    title: 'Needs',
+    class: 'wide number',
+    key: ({ dependencies }) => dependencies.length,
+    isDescendingFirst: true,
+    show: ({ dependencies }) => dependencies.length > 0 && count(dependencies.length),
+  },
+  dependents: {
+    title: 'Needed by',
+    explanation:
+      'Registered services that need it directly, in all environments. If it has a problem, also services whose last instances expired.',
+    class: 'wide number',
+    key: ({ dependents }) => dependents,
+    isDescendingFirst: true,
+    show: ({ dependents }) => dependents > 0 && count(dependents),
+  },
+  owner: {
+    title: 'Owner',
+    class: 'wide',
+    key: ({ owners }) => owners.join(),
+    show: ({ owners }) => owners.join(', '),
+  },
+  tags: {
+    title: 'Tags',
+    class: 'wide soft',
+    key: ({ tags }) => tags.join(),
+    show: ({ tags }) => tags.join(', '),
+  },
+  changed: {
+    title: 'Changed',
+    class: 'wide number soft',
+    key: ({ changed_at }) => Date.parse(changed_at ?? '') || 0,
+    isDescendingFirst: true,
+    show: ({ changed_at }) => changed_at && <Since time={changed_at} suffix=" ago" />,
+  },
+};
+
+/** Versions by their numbers: 1.10 is newer than 1.9. */
+/** Comparing texts is slow, and many services have the same. */
+function ranksOf(keys: readonly (string | number)[]): ReadonlyMap<string | number, number> {
+  const sorted = [...new Set(keys)].sort((one, other) =>
+    typeof one === 'number' ? one - Number(other) : compareNaturally(one, String(other)),
+  );
+  return new Map(sorted.map((key, rank) => [key, rank]));
+}
+
+/** What `sort` in the URL means: the name of a column, after a minus sign in descending order. */
+function orderOf(sort = 'name') {
+  const isDescending = sort.startsWith('-');
+  const name = isDescending ? sort.slice(1) : sort;
+  return Object.hasOwn(columns, name) ? { name, isDescending } : { name: 'name', isDescending: false };
+}
+
+function inOrder(
+  services: readonly ServiceSummary[],
+  problems: TableProps['problems'],
+  sort: string | undefined,
+): readonly ServiceSummary[] {
+  const { name, isDescending } = orderOf(sort);
+  const key = columns[name]?.key;
+  if (!key || (name === 'name' && !isDescending)) return services;
+  const keyOf = (service: ServiceSummary) => key(service, problems.get(service.name)?.instances_expired ?? 0);
+  const ranks = ranksOf(services.map(keyOf));
+  const rankOf = (service: ServiceSummary) => ranks.get(keyOf(service)) ?? 0;
+  return services.toSorted((one, other) => (isDescending ? rankOf(other) - rankOf(one) : rankOf(one) - rankOf(other)));
+}
+
+/** A service, or what is known of one without instances. */
+type Row = ServiceSummary | Problem;
+
+function nameOf(row: Row): string {
+  return 'service' in row ? row.service : row.name;
+}
+
+/** Services that are down or have no instances come first, the worst first. */
+function withOutagesFirst(rows: readonly Row[], problems: TableProps['problems']): readonly Row[] {
+  const outages = [...problems.values()].filter(({ kind, instances }) => kind === 'down' || instances === 0);
+  const ranks = new Map(outages.map(({ service }, rank) => [service, rank]));
+  const rankOf = (row: Row) => ranks.get(nameOf(row)) ?? ranks.size;
+  return rows.toSorted((one, other) => rankOf(one) - rankOf(other));
+}
+
+interface TableProps {
+  readonly services: readonly ServiceSummary[];
+  /** The filters and the sorting. With others, the rows move also while the pointer is on one. */
+  readonly shown: string;
+  /** Services without instances. They come before the sorted ones. */
+  readonly gone: readonly Problem[];
+  /** By service, the worst first. */
+  readonly problems: ReadonlyMap<string, Problem>;
+  readonly query: Route['query'];
+}
+
+/** Only the overview counts dependents whose last instances expired, maybe because this service failed. */
+export function withLostDependents(service: ServiceSummary, problem: Problem | undefined): ServiceSummary {
+  const dependents = problem?.dependents_total ?? 0;
+  return dependents > service.dependents ? { ...service, dependents } : service;
+}
+
+export function ServiceTable({ services, shown, gone, problems, query }: TableProps) {
+  const byName = useNaturalOrder(services, ({ name }) => name);
+  const sorted = useMemo<readonly Row[]>(() => {
+    const registered = byName.map((service) => withLostDependents(service, problems.get(service.name)));
+    const all = [...gone, ...inOrder(registered, problems, query.sort)];
+    return orderOf(query.sort).name === 'name' ? withOutagesFirst(all, problems) : all;
+  }, [gone, byName, problems, query.sort]);
+  const [rows, events, removed] = useHeldOrder(sorted, nameOf, shown);
+  const names = useMemo(() => rows.map(nameOf), [rows]);
+  const { body, begin, end, isFilled, abovePx, belowPx } = useVisibleRows(names);
+  const table = useRef<HTMLTableElement>(null);
+  const maxStrokes = useMaxStrokes(table);
+  const order = orderOf(query.sort);
+  const titleOf = ([name, { title, explanation, class: className, isDescendingFirst }]: readonly [string, Column]) => {
+    const isSorted = order.name === name;
+    const isDescending = isSorted ? !order.isDescending : isDescendingFirst;
+    const next = linkTo('services', null, { ...query, sort: isDescending ? `-${name}` : name });
+    const direction = order.isDescending ? 'descending' : 'ascending';
+    return (
+      <th
+        key={name}
+        title={explanation}
+        class={`${name} ${className ?? ''}`}
+        aria-sort={isSorted ? direction : undefined}
+      >
+        <button type="button" onClick={() => replaceRoute(next)}>
+          {title}
+          {isSorted && <span aria-hidden="true">{order.isDescending ? ' ↓' : ' ↑'}</span>}
+        </button>
+      </th>
+    );
+  };
+  return (
+    <table class="services" ref={table} aria-rowcount={rows.length + 1}>
+      <thead>
+        <tr>{Object.entries(columns).map(titleOf)}</tr>
+      </thead>
+      <tbody ref={body} {...events}>
+        {abovePx > 0 && <Space heightPx={abovePx} />}
+        {rows.slice(begin, end).map((row, i) => (
+          <tr
+            key={nameOf(row)}
+            class={removed.has(row) ? `removed ${query.status ? 'unlisted' : ''}` : ''}
+            aria-rowindex={begin + i + 2}
+          >
+            {isFilled(nameOf(row)) &&
+              ('service' in row ? (
+                <GoneCells problem={row} />
+              ) : (
+                <ServiceCells
+                  service={row}
+                  maxStrokes={maxStrokes}
+                  problem={problems.get(row.name)}
+                  environment={query.environment}
+                />
+              ))}
+          </tr>
+        ))}
+        {belowPx > 0 && <Space heightPx={belowPx} />}
+      </tbody>
+    </table>
+  );
+}
+
+/** How many strokes a service has, if `most` fit into the column. */
+function strokesOf({ instances, instances_draining }: ServiceSummary, removed: number, most: number): number {
+  return Math.min(instances + removed, instances_draining > 0 ? Math.max(5, most - strokesOfDraining) : most);
+}
+
+/** How many strokes fit into the column of the instances, in whole groups of five. */
+function useMaxStrokes(table: RefObject<HTMLTableElement | null>): number {
+  const [maxStrokes, setMaxStrokes] = useState(0);
+  useLayoutEffect(() => {
+    const title = table.current?.querySelector<HTMLElement>('th.instances');
+    if (!title) return;
+    const measure = () => {
+      setMaxStrokes(5 * Math.max(1, Math.floor((title.offsetWidth - besideStrokesPx) / fiveStrokesPx)));
+    };
+    measure();
+    const observer = new ResizeObserver(measure);
+    observer.observe(title);
+    return () => observer.disconnect();
+  }, []);
+  return maxStrokes;
+}
+
+interface ServiceCellsProps {
+  readonly service: ServiceSummary;
+  readonly maxStrokes: number;
+  readonly problem: Problem | undefined;
+  /** The only one whose instances are counted. */
+  readonly environment: string | undefined;
+}
+
+/** A service that has not changed is not drawn again. */
+function ServiceCells({ service, maxStrokes, problem, environment }: ServiceCellsProps) {
+  const removed = problem?.instances_expired ?? 0;
+  // Its instances in another environment are not part of an outage in production.
+  const isSpared =
+    problem !== undefined && isDownInProduction(problem) && (environment ?? 'production') !== 'production';
+  const icon = iconOfService(service, isSpared ? undefined : problem);
+  const strokes = strokesOf(service, removed, maxStrokes);
+  // The sum of all environments looks like the loss of one replica, or like no problem.
+  const hidesOutage = !environment && problem !== undefined && isDownInProduction(problem);
+  return useMemo(
+    () => (
+      <>
+        {Object.entries(columns).map(([name, { class: className, show }]) => (
+          <td key={name} class={className}>
+            {show(service, { maxStrokes: strokes, icon, removed, hidesOutage })}
+          </td>
+        ))}
+      </>
+    ),
+    [service, strokes, icon, removed, hidesOutage],
+  );
+}
+
+/** In place of rows that are not drawn. */
+function Space({ heightPx }: { readonly heightPx: number }) {
+  return (
+    <tr class="space">
+      <td colSpan={Object.keys(columns).length} style={{ height: `${heightPx}px` }} />
+    </tr>
+  );
+}
+
+/** A service without instances that others depend on, or whose instances expired. */
+function GoneCells({ problem }: { readonly problem: Problem }) {
+  const { service, kind, instances_expired, dependents_total, last_seen } = problem;
+  // Production can need a service that has only ever run in staging.
+  const isMissing = kind === 'missing' || (kind === 'down' && instances_expired === 0);
+  return (
+    <>
+      <td>
+        <Icon name={isMissing ? 'missing' : 'expired'} />
+        <a href={linkTo('services', service)} aria-label={service}>
+          <b>
+            <InstanceId id={service} />
+          </b>
+        </a>
+      </td>
+      <td class="number bad">0</td>
+      <td class="bad">{isMissing ? 'missing' : 'removed'}</td>
+      <td class="version soft">{last_seen && `last ${last_seen.version}`}</td>
+      <td class="wide" />
+      <td class="wide" />
+      <td class="wide number">{dependents_total > 0 && count(dependents_total)}</td>
+      <td class="wide" />
+      <td class="wide" />
+      <td class="wide number soft">{last_seen && <Since time={last_seen.at} suffix=" ago" />}</td>
+    </>
+  );
+}

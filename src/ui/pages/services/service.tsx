@@ -1,0 +1,373 @@
+import type { ComponentChildren } from 'preact';
+import { useRef } from 'preact/hooks';
+import { type DependencyGraph, type RelatedService, related } from '../../../model/dependencies.ts';
+import type { HistoryPage, PastChange } from '../../../model/history.ts';
+import type { Problem } from '../../../model/overview.ts';
+import type { InstanceRecord } from '../../../model/records.ts';
+import type { ServiceSummary } from '../../../model/service.ts';
+import { useShownGraph } from '../../graph/use-shown-graph.ts';
+import { respondingUrl } from '../../live/freshness.ts';
+import { useView } from '../../live/use-view.ts';
+import { Commands } from '../../parts/commands.tsx';
+import { Loading } from '../../parts/frame/loading.tsx';
+import { LostSince } from '../../parts/frame/lost-bar.tsx';
+import { Icon } from '../../parts/icon.tsx';
+import { ChangeList } from '../../parts/lists/change-list.tsx';
+import { addressOf } from '../../parts/lists/change-row.tsx';
+import { useWholeList } from '../../parts/lists/whole-list.ts';
+import { iconOfService, isDownInProduction } from '../../parts/service-icon.ts';
+import { count, counted, Since } from '../../parts/time.tsx';
+import { linkTo, type Route } from '../../route.ts';
+import { breaksDependents, summaryOf } from '../overview/overview-problems.tsx';
+import { GoneInstance } from './gone-instance.tsx';
+import { commandsFor } from './service-commands.ts';
+import { Instances } from './service-instances.tsx';
+import { withLostDependents } from './service-table.tsx';
+import './service.css';
+
+/** Heartbeats change no revision, so the instances are read again after this time. */
+const heartbeatsEveryMs = 2_000;
+
+/** They come and go without a new revision. */
+const watchersEveryMs = 5_000;
+
+const shownChanges = 10;
+
+/** Owners or tags. A service can have thousands. */
+const shownValues = 20;
+
+/** Many services can need the same one. */
+const shownRelated = 12;
+
+interface ServiceProps {
+  readonly name: string;
+  readonly query: Route['query'];
+}
+
+/** Everything about one service. */
+export function Service({ name, query }: ServiceProps) {
+  const { value: instances, error } = useView('getInstances', [name, {}], heartbeatsEveryMs);
+  const { value: catalog } = useView('catalog', [{ services: [name] }]);
+  const { value: overview } = useView('overview', []);
+  const history = useView('history', [{ services: [name], grouped: true }]);
+  const [last] = history.value?.changes ?? [];
+  const graph = useShownGraph(catalog?.services.length === 0 ? last?.record : undefined);
+  if (error) return <h1>{`Cannot show ${name}: ${error.message}`}</h1>;
+  if (!instances || !catalog || !overview) return <Loading />;
+  const [summary] = catalog.services;
+  const { instance } = query;
+  const gone = instance && instances.every(({ id }) => id !== instance) && (
+    <GoneInstance service={name} id={instance} />
+  );
+  const changes = (
+    <ChangeList view={history} limit={shownChanges} service={name} footer={noChanges}>
+      <a class="action" href={linkTo('timeline', null, { service: name })}>
+        All
+      </a>
+    </ChangeList>
+  );
+  const problem = overview.problems.find(({ service }) => service === name);
+  if (!summary) {
+    return (
+      <>
+        <Unregistered name={name} problem={problem} history={history.value} />
+        {gone}
+        <div class="columns">
+          {changes}
+          <Dependencies name={name} isKnown={last !== undefined} graph={graph} />
+        </div>
+      </>
+    );
+  }
+  return (
+    <>
+      <Headline summary={summary} instances={instances} problem={problem} problems={overview.problems} graph={graph} />
+      <Facts instances={instances} />
+      {gone}
+      <div class="columns">
+        <div>
+          <Instances
+            service={name}
+            instances={instances}
+            versionCounts={summary.version_counts}
+            nextRemovalAt={problem?.removal_at ?? null}
+            failing={problem?.kind === 'flapping' ? problem.affected : []}
+            open={instance}
+          />
+          {changes}
+        </div>
+        <div>
+          <Commands title="Connect" programs={commandsFor(respondingUrl.value, name, instances)}>
+            {new Set(instances.flatMap(({ metadata }) => metadata.environment ?? [])).size > 1 && (
+              <p class="soft">
+                These programs use instances of all environments. To use one, filter the list of instances by
+                environment.
+              </p>
+            )}
+          </Commands>
+          <Dependencies name={name} isKnown graph={graph} />
+          <Watchers name={name} />
+        </div>
+      </div>
+    </>
+  );
+}
+
+function noChanges({ changes, searched_back_to }: HistoryPage) {
+  if (changes.length > 0) return null;
+  return (
+    <p class="soft none">
+      No changes in the last <Since time={searched_back_to} />.
+    </p>
+  );
+}
+
+interface HeadlineProps {
+  readonly summary: ServiceSummary;
+  readonly instances: readonly InstanceRecord[];
+  readonly problem: Problem | undefined;
+  /** Of all services, the worst first. */
+  readonly problems: readonly Problem[];
+  readonly graph: DependencyGraph | null;
+}
+
+function Headline({ summary, instances, problem, problems, graph }: HeadlineProps) {
+  const { name, versions } = summary;
+  // A dependent that has crashed needs this service to start again, and only the graph has it while this one is healthy.
+  const inGraph = graph?.edges.filter(({ from, to }) => to === name && from !== name).length ?? 0;
+  const dependents = Math.max(inGraph, withLostDependents(summary, problem).dependents);
+  const needed = new Set(summary.dependencies);
+  const mayBeInProduction = instances.some(({ metadata }) => (metadata.environment ?? 'production') === 'production');
+  const [cause, ...otherCauses] = problems
+    .filter((each) => each !== problem && needed.has(each.service) && breaksDependents(each))
+    .filter((each) => mayBeInProduction || !isDownInProduction(each));
+  return (
+    <h1>
+      <LostSince />
+      {name}{' '}
+      <span class="soft">
+        {versions.length > 2 ? `${versions.slice(0, 2).join(', ')} and others` : versions.join(' and ')},{' '}
+      </span>
+      {/* The instances that are left can all be up, although others have failed. */}
+      {problem && (problem.instances_expired > 0 || problem.kind === 'flapping' || problem.kind === 'down') ? (
+        <span class={problem.kind === 'down' ? 'bad' : 'warn'}>{summaryOf(problem)}</span>
+      ) : (
+        <Up summary={summary} />
+      )}
+      {summary.instances_draining > 0 && <span class="short">, {count(summary.instances_draining)} draining</span>}
+      <span class="soft">, {dependents > 0 ? `needed by ${count(dependents)}` : 'not needed by other services'}</span>
+      {cause && (
+        <span class="warn">
+          ; broken without <a href={linkTo('services', cause.service)}>{cause.service}</a>
+          {isDownInProduction(cause) && ' in production'}
+          {otherCauses.length > 0 && ` and ${count(otherCauses.length)} more`}
+        </span>
+      )}
+    </h1>
+  );
+}
+
+function Up({ summary }: { readonly summary: ServiceSummary }) {
+  const { instances, instances_up, instances_unhealthy, instances_unknown: unknown } = summary;
+  // After a restart of the cluster, clients still call them. "0 of 3 up" would look like an outage.
+  if (unknown > 0 && instances_unhealthy === 0) {
+    return (
+      <span class="short">
+        {count(unknown)} of {count(instances)} unknown
+      </span>
+    );
+  }
+  if (instances_up === instances)
+    return <span class="soft short">{instances === 1 ? 'up' : `all ${count(instances)} up`}</span>;
+  return (
+    <span class={instances_unhealthy > 0 ? 'warn short' : 'short'}>
+      {count(instances_up)} of {count(instances)} up
+    </span>
+  );
+}
+
+type Described = Pick<InstanceRecord, 'interfaces' | 'metadata'>;
+
+/** What is known of the service as a whole. */
+function Facts({ instances }: { readonly instances: readonly Described[] }) {
+  const valuesOf = (list: (instance: Described) => string | readonly string[] | undefined) => {
+    const values = [...new Set(instances.flatMap((instance) => list(instance) ?? []))].sort();
+    const hidden = values.length - shownValues;
+    return values.slice(0, shownValues).join(', ') + (hidden > 0 ? ` + ${count(hidden)} more` : '');
+  };
+  const owners = valuesOf(({ metadata }) => metadata.owner);
+  const tags = valuesOf(({ metadata }) => metadata.tags);
+  const regions = valuesOf(({ metadata }) => metadata.region);
+  const description = instances.find(({ metadata }) => metadata.description)?.metadata.description;
+  const facts = [
+    owners && `Owner ${owners}`,
+    valuesOf(({ interfaces }) => Object.keys(interfaces)),
+    tags && `tag ${tags}`,
+    regions && `region ${regions}`,
+    valuesOf(({ metadata }) => metadata.environment),
+  ].filter(Boolean);
+  return (
+    <p class="soft">
+      {description && <span class="description">{description}</span>}
+      {/* An owner can contain a character that reverses all text after it. */}
+      {facts.map((fact, i) => [i > 0 && ' · ', <bdi key={i}>{fact}</bdi>])}
+    </p>
+  );
+}
+
+interface UnregisteredProps {
+  readonly name: string;
+  readonly problem: Problem | undefined;
+  readonly history: HistoryPage | null;
+}
+
+function Unregistered({ name, problem, history }: UnregisteredProps) {
+  const { value: graph } = useView('dependencies', []);
+  const registered = graph?.missing.find((service) => service.name === name)?.required_by.length ?? 0;
+  // The overview names only the worst problems, but also dependents that are gone.
+  const dependents = Math.max(registered, problem?.dependents_total ?? 0);
+  const [last] = history?.changes ?? [];
+  const address = last && addressOf(last.record.interfaces);
+  return (
+    <>
+      <h1>
+        <LostSince />
+        {name} <span class={problem || dependents > 0 ? 'bad' : 'soft'}>is not registered</span>
+        {dependents > 0 && <span class="soft">, needed by {count(dependents)}</span>}
+      </h1>
+      {/* The other instances may have been in other regions. */}
+      {last && <Facts instances={[{ ...last.record, metadata: { ...last.record.metadata, region: '' } }]} />}
+      {history && (
+        <p class="soft">
+          {last ? (
+            <>
+              Last seen: {last.record.id}
+              {address && ` at ${address}`}
+              {last.record.metadata.region && ` in ${last.record.metadata.region}`}, version {last.record.version},{' '}
+              <Since time={lastSignOf(last)} suffix=" ago" />
+            </>
+          ) : (
+            <>
+              Not seen in the last <Since time={history.searched_back_to} />
+            </>
+          )}
+        </p>
+      )}
+    </>
+  );
+}
+
+/** An instance that expired was silent for a while before. */
+function lastSignOf({ type, at, record }: PastChange): string {
+  return type === 'expired' ? record.last_heartbeat : at;
+}
+
+interface DependenciesProps {
+  readonly name: string;
+  /** Otherwise nobody knows what it needs. */
+  readonly isKnown: boolean;
+  readonly graph: DependencyGraph | null;
+}
+
+function Dependencies({ name, isKnown, graph }: DependenciesProps) {
+  if (!graph) return null;
+  const needs = related(graph, name, 'dependencies', false);
+  const neededBy = related(graph, name, 'dependents', true);
+  const direct = neededBy.filter((service) => service.direct);
+  const indirect = neededBy.length - direct.length;
+  return (
+    <section>
+      <div class="heading">
+        <h2>Dependencies</h2>
+        <a class="action" href={linkTo('graph', name)}>
+          Graph
+        </a>
+      </div>
+      <div class="related">
+        {isKnown && <Related title="Needs" services={needs} />}
+        <Related title="Needed by" services={direct}>
+          {indirect > 0 && (
+            <li>
+              <a class="soft" href={linkTo('graph', name)}>
+                and {count(indirect)} indirectly
+              </a>
+            </li>
+          )}
+        </Related>
+      </div>
+    </section>
+  );
+}
+
+interface RelatedProps {
+  readonly title: string;
+  readonly services: readonly RelatedService[];
+  readonly children?: ComponentChildren;
+}
+
+function Related({ title, services, children }: RelatedProps) {
+  const { value: overview } = useView('overview', []);
+  const problemOf = (name: string) => overview?.problems.find(({ service }) => service === name);
+  const list = useRef<HTMLUListElement>(null);
+  const [isWhole, showWhole] = useWholeList(list, shownRelated);
+  const hidden = isWhole ? 0 : Math.max(0, services.length - shownRelated);
+  return (
+    <div>
+      <h3 class="soft">{title}</h3>
+      <ul ref={list}>
+        {services.length === 0 && <li>none</li>}
+        {services.slice(0, services.length - hidden).map((service) => (
+          <li key={service.name}>
+            <Icon name={iconOfService(service, problemOf(service.name))} />
+            <a
+              class={service.status === 'missing' || service.status === 'unhealthy' ? 'bad' : ''}
+              href={linkTo('services', service.name)}
+            >
+              {service.name}
+            </a>
+          </li>
+        ))}
+        {hidden > 0 && (
+          <li>
+            <button type="button" class="action" onClick={showWhole}>
+              Show {count(hidden)} more
+            </button>
+          </li>
+        )}
+        {children}
+      </ul>
+    </div>
+  );
+}
+
+/** Clients that the registry tells of changes. Each member knows its own. */
+function Watchers({ name }: { readonly name: string }) {
+  const { value: found } = useView('watchersAtMembers', [name], watchersEveryMs);
+  const { value: status } = useView('status', []);
+  if (!found || !status) return null;
+  const watchers = found.watchers.toSorted((one, other) => Date.parse(one.since) - Date.parse(other.since));
+  const members = status.members.length;
+  const hidden = watchers.length - shownRelated;
+  return (
+    <section>
+      <div class="heading">
+        <h2>Watchers</h2>
+        <span class="soft">
+          {watchers.length > 0 ? counted(watchers.length, 'client') : 'none'}
+          {found.members < members && ` at ${found.members} of ${members} members`}
+        </span>
+      </div>
+      <ul class="watchers">
+        {watchers.slice(0, shownRelated).map(({ client, member, since }, i) => (
+          <li key={i}>
+            <span class="mono">{client}</span>
+            <span class="soft">
+              at {member} for <Since time={since} />
+            </span>
+          </li>
+        ))}
+        {hidden > 0 && <li class="soft">and {count(hidden)} more</li>}
+      </ul>
+    </section>
+  );
+}

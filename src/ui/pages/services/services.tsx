@@ -1,0 +1,266 @@
+import { useMemo, useRef } from 'preact/hooks';
+import type { Overview, Problem } from '../../../model/overview.ts';
+import type { QueryableStatus } from '../../../model/records.ts';
+import type { CatalogQuery, ServiceSummary } from '../../../model/service.ts';
+import type { Page } from '../../app.tsx';
+import { hasLeader } from '../../live/freshness.ts';
+import { useView } from '../../live/use-view.ts';
+import { ClusterAttention, hasAdvice } from '../../parts/cluster/cluster-attention.tsx';
+import { countedServices, numberOfServices } from '../../parts/counted-services.ts';
+import { Loading } from '../../parts/frame/loading.tsx';
+import { LostSince } from '../../parts/frame/lost-bar.tsx';
+import { compareNaturally } from '../../parts/lists/natural-order.ts';
+import { Outages } from '../../parts/outages.tsx';
+import { count, counted } from '../../parts/time.tsx';
+import { Choice, environments, NameFilter, TextFilter, Tools } from '../../parts/tools.tsx';
+import { linkTo, type Route, replaceRoute, unknownParameters } from '../../route.ts';
+import { Service } from './service.tsx';
+import { ServiceTable } from './service-table.tsx';
+import './services.css';
+
+type Query = Route['query'];
+
+/** As many as the API returns at once. */
+const limit = 10_000;
+/** The API returns so many by default. */
+const defaultLimit = 1_000;
+
+/** So many names fit into a URL. With more problems, the page reads all matching services and picks them. */
+const maxNamed = 100;
+
+/** Thousands of options would block input. The URL can name the others. */
+const maxVersions = 200;
+
+/** The filters of `GET /v1/catalog`, by the names that they have there. The URL of this page has the same. */
+const filters = ['name', 'status', 'tag', 'interface', 'environment', 'owner', 'version', 'region'] as const;
+
+/** Not a status of the API: the services that `GET /v1/overview` names as problems. */
+const needsAttention = 'attention';
+
+function queryFor(
+  { name, status, tag, interface: type, environment, owner, version, region }: Query,
+  problems: readonly Problem[],
+): CatalogQuery {
+  return {
+    limit,
+    name,
+    tags: tag?.split(','),
+    interface: type,
+    environment,
+    version,
+    metadata: owner || region ? { ...(owner && { owner }), ...(region && { region }) } : undefined,
+    ...(status === needsAttention
+      ? { services: problems.length > maxNamed ? undefined : problems.map(({ service }) => service) }
+      : { status: status as QueryableStatus | undefined }),
+  };
+}
+
+/** The request that returns the services of this page. */
+function requestFor(query: Query, problems: readonly Problem[], total: number): string {
+  // Without names, the catalog returns all services.
+  if (query.status === needsAttention && (problems.length === 0 || problems.length > maxNamed)) return '/v1/overview';
+  const parameters = new URLSearchParams();
+  for (const filter of filters) {
+    const value = query[filter];
+    if (filter === 'status' && value === needsAttention) {
+      for (const { service } of problems) parameters.append('service', service);
+    } else if (filter === 'tag') {
+      for (const tag of value?.split(',') ?? []) parameters.append('tag', tag);
+    } else if (value) parameters.set(filter, value);
+  }
+  if (total > defaultLimit) parameters.set('limit', String(limit));
+  return `/v1/catalog${parameters.size > 0 ? `?${parameters}` : ''}`;
+}
+
+/** A service can lose all instances of one environment and keep those of another. */
+function hasNoInstances({ instances, environments }: Problem, environment: string | undefined): boolean {
+  if (!environment) return instances === 0;
+  return environments.some((each) => each.environment === environment && each.instances === 0);
+}
+
+const ServicesPage: Page = ({ subject, query }) =>
+  subject === null ? <AllServices query={query} /> : <Service key={subject} name={subject} query={query} />;
+export default ServicesPage;
+
+function AllServices({ query }: { readonly query: Query }) {
+  const { value: overview } = useView('overview', []);
+  const problems = useMemo(() => overview?.problems ?? [], [overview]);
+  const { value: all } = useView('catalog', [{ limit }]);
+  const { value: found, isCurrent, error } = useView('catalog', [queryFor(query, problems)]);
+  const shownQuery = useRef(query);
+  if (isCurrent) shownQuery.current = query;
+  const problemOf = useMemo(() => new Map(overview?.problems.map((problem) => [problem.service, problem])), [overview]);
+  const isOnlyProblems = shownQuery.current.status === needsAttention;
+  const services = useMemo(
+    () => (isOnlyProblems ? found?.services.filter(({ name }) => problemOf.has(name)) : found?.services) ?? [],
+    [found, isOnlyProblems && problemOf],
+  );
+  const used = filters.filter((filter) => query[filter]);
+  // Of services without instances, only their names and environments are known, and that they need attention.
+  const isWithGone = used.every(
+    (filter) => ['name', 'environment'].includes(filter) || query[filter] === needsAttention,
+  );
+  const listed = useMemo(() => new Set(used.length > 0 ? services.map(({ name }) => name) : []), [services, query]);
+  const isCandidate = ({ service }: Problem) => service.startsWith(query.name ?? '') && !listed.has(service);
+  const isGone = (problem: Problem) => isCandidate(problem) && hasNoInstances(problem, query.environment);
+  const gone = useMemo(() => (isWithGone ? problems.filter(isGone) : []), [problems, query, listed]);
+  if (!overview || !all) return <Loading />;
+  if (all.total === 0 && overview.problems_total === 0) {
+    return (
+      <h1>
+        No services are registered. <a href={linkTo('')}>Register the first one</a>
+      </h1>
+    );
+  }
+  // The overview does not always name the environments of the instances that a service has lost.
+  const mayHaveLeft = ({ instances, instances_expired, environments }: Problem) =>
+    instances === 0 || (query.environment && instances_expired > 0 && environments.length === 0);
+  // Its instances in other environments can have another owner or other tags.
+  const hasLeftProduction = (problem: Problem) =>
+    !isWithGone && !query.environment && hasNoInstances(problem, 'production');
+  const unlisted = problems.filter(
+    (problem) => isGone(problem) || (isCandidate(problem) && (mayHaveLeft(problem) || hasLeftProduction(problem))),
+  );
+  const leftEnvironment = query.environment ?? (unlisted.some(({ instances }) => instances > 0) ? 'production' : null);
+  // Their owners are unknown, for instance. Without a word, a team would miss the services that are down completely.
+  const mayMatch = !query.status || query.status === needsAttention ? unlisted.length - gone.length : 0;
+  const request = requestFor(query, problems, found?.total ?? 0);
+  return (
+    <>
+      <Headline overview={overview} />
+      <Tools request={request} ignored={unknownParameters(query, [...filters, 'sort'])}>
+        <Filters query={query} all={all.services} />
+        {used.length > 0 && !error && (
+          <span class="soft" role="status">
+            {!found || !isCurrent
+              ? '…'
+              : query.status === needsAttention
+                ? counted(services.length + gone.length, 'service')
+                : `${count(found.total + gone.length)} of ${count(numberOfServices(overview))}`}
+          </span>
+        )}
+      </Tools>
+      {error && (
+        <p class="bad" role="alert">
+          {error.message}
+        </p>
+      )}
+      {query.environment && !error && problems.some(({ instances_expired }) => instances_expired > 0) && (
+        <p class="soft">Removed instances are counted in all environments.</p>
+      )}
+      {(query.version || query.region) && !error && (
+        <p class="soft">
+          Only registered instances match a version or region. Each row counts all instances of its service.
+        </p>
+      )}
+      {mayMatch > 0 && !error && (
+        <p class="soft links">
+          {counted(mayMatch, 'service')} without instances{leftEnvironment && ` in ${leftEnvironment}`} may match as
+          well. <a href={linkTo('services', null, { name: query.name, status: needsAttention })}>Show them</a>
+        </p>
+      )}
+      {found && (
+        <ServiceTable
+          services={services}
+          shown={JSON.stringify(shownQuery.current)}
+          gone={gone}
+          problems={problemOf}
+          query={query}
+        />
+      )}
+      {!found && !error && <Loading />}
+      {used.length > 0 && found && isCurrent && services.length + gone.length === 0 && (
+        <p class="links none">
+          {query.status === needsAttention && problems.length === 0
+            ? 'No service needs attention.'
+            : 'No matching services.'}{' '}
+          <a href={linkTo('services', null, { sort: query.sort })}>Show all</a>
+        </p>
+      )}
+      {query.status === needsAttention && problems.length < overview.problems_total && (
+        <p class="soft none">
+          Only {count(problems.length)} of the {count(overview.problems_total)} problems are listed.
+        </p>
+      )}
+      {found?.next && (
+        <p class="soft none">
+          These are the first {count(found.services.length)} of {counted(found.total, 'service')}. Use the filters to
+          find the others.
+        </p>
+      )}
+    </>
+  );
+}
+
+function Headline({ overview }: { readonly overview: Overview }) {
+  const { instances, instances_up, problems_total } = overview;
+  const { value: status } = useView('status', []);
+  const isFine = problems_total === 0;
+  const are = hasLeader.value ? 'are' : 'were';
+  return (
+    <h1>
+      <LostSince />
+      <Outages problems={overview.problems} />
+      <span class={isFine ? 'soft' : ''}>
+        {countedServices(overview)}, {counted(instances, 'instance')};{' '}
+      </span>
+      {isFine && instances_up === instances && `all ${are} up`}
+      {isFine && instances_up < instances && `${count(instances_up)} ${are} up`}
+      {isFine && hasAdvice(status) && <ClusterAttention />}
+      {!isFine && (
+        <a class="warn" href={linkTo('services', null, { status: needsAttention })}>
+          {counted(problems_total, 'service')} {!hasLeader.value ? 'needed' : problems_total === 1 ? 'needs' : 'need'}{' '}
+          attention
+        </a>
+      )}
+    </h1>
+  );
+}
+
+interface FiltersProps {
+  readonly query: Query;
+  /** Their values can be chosen. */
+  readonly all: readonly ServiceSummary[];
+}
+
+function Filters({ query, all }: FiltersProps) {
+  const choices = useMemo(() => {
+    const valuesOf = (list: (service: ServiceSummary) => readonly string[]) =>
+      [...new Set(all.flatMap(list))].sort(compareNaturally);
+    return {
+      tag: valuesOf(({ tags }) => tags),
+      interface: valuesOf(({ interfaces }) => interfaces),
+      owner: valuesOf(({ owners }) => owners),
+      version: valuesOf(({ versions }) => versions)
+        .reverse()
+        .slice(0, maxVersions),
+    };
+  }, [all]);
+  const change = (filter: string, value: string) => {
+    replaceRoute(linkTo('services', null, { ...query, [filter]: value }));
+  };
+  const select = (
+    filter: (typeof filters)[number],
+    title: string,
+    options: readonly (readonly [value: string, text: string])[],
+  ) => <Choice title={title} value={query[filter]} options={options} onChoose={(value) => change(filter, value)} />;
+  const chosen = (filter: keyof typeof choices) => choices[filter].map((each) => [each, each] as const);
+  return (
+    <>
+      <NameFilter value={query.name} onChange={(name) => change('name', name)} />
+      {select('status', 'Status', [
+        [needsAttention, 'Needs attention'],
+        // A service is up as soon as one instance is, although its icon shows the worst status.
+        ['up', 'At least one up'],
+        ['unhealthy', 'All unhealthy'],
+        ['unknown', 'None up, some unknown'],
+      ])}
+      {select('environment', 'Environment', environments)}
+      {select('owner', 'Owner', chosen('owner'))}
+      {select('tag', 'Tag', chosen('tag'))}
+      {select('interface', 'Interface', chosen('interface'))}
+      {select('version', 'Version', chosen('version'))}
+      <TextFilter title="Region" value={query.region} onChange={(region) => change('region', region)} />
+    </>
+  );
+}

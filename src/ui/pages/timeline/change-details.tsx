@@ -1,0 +1,65 @@
+import { Fragment } from 'preact';
+import { differences, fieldsOf } from '../../../model/differences.ts';
+import type { PastChange } from '../../../model/history.ts';
+import { FieldName } from '../../parts/field-name.tsx';
+import { counted, Since } from '../../parts/time.tsx';
+import { linkTo } from '../../route.ts';
+import './change-details.css';
+
+const fields = [
+  'name',
+  'id',
+  'version',
+  'status',
+  'interfaces',
+  'metadata',
+  'ttl',
+  'lease_id',
+  'registered_at',
+  'draining',
+  'weight',
+] as const;
+
+/** An instance after a change, with the values that the change replaced. */
+export function ChangeDetails({ change }: { readonly change: PastChange }) {
+  const { record, revision, at } = change;
+  const present = fields.filter((field) => record[field] !== undefined);
+  const values = new Map(present.flatMap((field) => [...fieldsOf(field, record[field])]));
+  const replaced = new Map<string, string | null>();
+  for (const { field, before, after } of differences(change)) {
+    replaced.set(field, before);
+    // The record omits some values, such as the default weight.
+    if (after !== null) values.set(field, after);
+  }
+  // What has changed comes first: a phone has no room for the whole record.
+  const names = new Set([...replaced.keys(), ...values.keys()]);
+  return (
+    <section class="change-details">
+      <div class="heading">
+        <h2>
+          <a href={linkTo('services', record.name, { instance: record.id })}>{record.id}</a>{' '}
+          <span class="soft">
+            <Since time={at} suffix=" ago" />
+            {change.actor && `, by ${change.actor}`}
+          </span>
+        </h2>
+        {change.count > 1 && <span class="soft">the latest of {counted(change.count, 'change')}</span>}
+      </div>
+      <dl class="record mono">
+        <dt>revision</dt>
+        <dd>{revision}</dd>
+        {[...names].map((name) => (
+          <Fragment key={name}>
+            <dt>
+              <FieldName name={name} />
+            </dt>
+            <dd>
+              {replaced.get(name) && <del>{replaced.get(name)}</del>}{' '}
+              {replaced.has(name) && values.has(name) ? <ins>{values.get(name)}</ins> : values.get(name)}
+            </dd>
+          </Fragment>
+        ))}
+      </dl>
+    </section>
+  );
+}

@@ -1,0 +1,264 @@
+import type { ComponentChildren } from 'preact';
+import { useRef, useState } from 'preact/hooks';
+import type { HistoryPage, HistoryQuery, PastChange } from '../../../model/history.ts';
+import type { Page } from '../../app.tsx';
+import { type ShownView, useView } from '../../live/use-view.ts';
+import { Loading } from '../../parts/frame/loading.tsx';
+import { LostSince } from '../../parts/frame/lost-bar.tsx';
+import { ChangeList } from '../../parts/lists/change-list.tsx';
+import { counted, duration, Since, secondsSince } from '../../parts/time.tsx';
+import { Tools } from '../../parts/tools.tsx';
+import { linkTo, type Route, unknownParameters } from '../../route.ts';
+import { ChangeDetails } from './change-details.tsx';
+import { Chart } from './chart.tsx';
+import { Filters, filtersOf, historyFilter } from './filters.tsx';
+
+type Query = Route['query'];
+
+/** Newer revisions above the selected one. */
+const newerRevisions = 8;
+
+const TimelinePage: Page = ({ subject, query }) =>
+  subject === null ? (
+    <Latest key={subjectOf(query)} query={query} />
+  ) : /^\d+$/.test(subject) ? (
+    <Revision revision={Number(subject)} query={query} />
+  ) : (
+    <h1>
+      A revision is a whole number. <a href={linkTo('timeline')}>Timeline</a>
+    </h1>
+  );
+export default TimelinePage;
+
+/** A change of the list for a query. */
+interface Pointed {
+  readonly key: string | null;
+  readonly change: PastChange | null;
+}
+
+/** All changes, or those before a revision. */
+function Latest({ query }: { readonly query: Query }) {
+  const before = query.before ? Number(query.before) : undefined;
+  const view = useView('history', [{ ...historyFilter(query), before, grouped: true }]);
+  const [pointed, setPointed] = useState<Pointed>({ key: null, change: null });
+  // The details are those of the first change until the pointer is on another one. They do not move when others arrive.
+  const first = useRef<Pointed>({ key: null, change: null });
+  if (first.current.key !== view.key || first.current.change === null) {
+    first.current = { key: view.key, change: view.value?.changes[0] ?? null };
+  }
+  const { change: shown } = pointed.key === view.key ? pointed : first.current;
+  const page = view.value;
+  // The total has only the latest changes, and the chosen times can be before those.
+  const headline =
+    page &&
+    (hasTimes(query) ? (
+      `Changes${subjectOf(query)} at the chosen times`
+    ) : (
+      <>
+        {/* With an empty text between them, screen readers would join the words around the space. */}
+        {counted(page.total, 'change') + subjectOf(query)}{' '}
+        <span class="soft">
+          in <Since time={page.begins_at} />
+          {page.failures > 0 && `, ${counted(page.failures, 'failure')}`}
+        </span>
+      </>
+    ));
+  return (
+    <Changes headline={headline} view={view} error={view.error} query={query} revision={null}>
+      <div class="columns">
+        <div>
+          <ChangeList
+            // What paused another page of the list must not pause this one, or make it ignore a click on "Pause".
+            key={before}
+            view={view}
+            isLive={before === undefined}
+            selected={shown?.first_revision}
+            query={filtersOf(query)}
+            onPoint={(change) => change !== shown && setPointed({ key: view.key, change })}
+            footer={(held) => <Older page={held} isHeld={held !== page} query={query} />}
+          >
+            {before !== undefined && <BackToLatest query={query} />}
+          </ChangeList>
+        </div>
+        {/* Small screens have no pointer, and no room beside the list. */}
+        <div class="wide">{shown && <ChangeDetails change={shown} />}</div>
+      </div>
+    </Changes>
+  );
+}
+
+function hasTimes({ since, until }: Query): boolean {
+  return Boolean(since || until);
+}
+
+/** The filters that links set, and for which the page has no field. */
+function subjectOf({ service, instance_id, owner, region, tag }: Query): string {
+  const named = Object.entries({ owner, region, tag }).map(([kind, value]) => value && `${kind} ${value}`);
+  const subjects = [instance_id ?? service, ...named].filter(Boolean);
+  return subjects.length > 0 ? ` of ${subjects.join(', ')}` : '';
+}
+
+/** One change, among those around it. */
+function Revision({ revision, query }: { readonly revision: number; readonly query: Query }) {
+  const { value: selected, isCurrent, error } = useView('history', [{ before: revision + 1, limit: 1 }]);
+  const around: HistoryQuery = { ...historyFilter(query), before: revision + 1 + newerRevisions };
+  const view = useView('history', [around]);
+  const page = view.value;
+  // Until it is read, most are in the list of the revision before.
+  const change = [selected, page].flatMap((each) => each?.changes ?? []).find((each) => each.revision === revision);
+  // If the history has an earlier change, it would have this one as well.
+  const headline = selected && (
+    <>
+      Revision {revision}{' '}
+      {change ? (
+        <span class="soft">
+          <Since time={change.at} suffix=" ago" />
+          {subjectOf(query) && `, among the changes${subjectOf(query)}`}
+        </span>
+      ) : (
+        isCurrent && (
+          <span class="soft">
+            {selected.changes.length > 0
+              ? 'does not exist'
+              : `is not in the history of the last ${duration(secondsSince(selected.searched_back_to))}`}
+          </span>
+        )
+      )}
+    </>
+  );
+  return (
+    <Changes
+      headline={headline}
+      view={view}
+      error={error ?? view.error}
+      at={change?.at}
+      query={query}
+      revision={error ? null : revision}
+    >
+      <div class="columns">
+        <div>
+          <ChangeList
+            view={view}
+            isLive={false}
+            selected={revision}
+            query={filtersOf(query)}
+            footer={(held) => <Older page={held} query={query} />}
+          >
+            <BackToLatest query={query} />
+          </ChangeList>
+        </div>
+        {change && <ChangeDetails change={change} />}
+      </div>
+    </Changes>
+  );
+}
+
+interface ChangesProps {
+  /** `null` until it is known. */
+  readonly headline: ComponentChildren;
+  readonly view: ShownView<HistoryPage>;
+  readonly error: ShownView<unknown>['error'];
+  /** A time to mark in the chart. */
+  readonly at?: string | undefined;
+  readonly query: Query;
+  readonly revision: number | null;
+  readonly children: ComponentChildren;
+}
+
+/** The filters stay where they are while a list is loaded or rejected, because somebody may be typing in them. */
+function Changes({ headline, view, error, at, query, revision, children }: ChangesProps) {
+  const page = view.value;
+  const isLoaded = headline !== null && page !== null;
+  // For screen readers. They would read the headline again with each new change.
+  const found = useRef({ key: view.key, text: '' });
+  if (page && view.key !== found.current.key) {
+    found.current = { key: view.key, text: counted(hasTimes(query) ? page.changes.length : page.total, 'change') };
+  }
+  return (
+    <>
+      {isLoaded ? (
+        <h1>
+          <LostSince />
+          {headline}
+        </h1>
+      ) : error ? (
+        <h1>No changes to show</h1>
+      ) : (
+        <Loading />
+      )}
+      <FilterLine query={query} revision={revision} />
+      <p class="spoken" role="status">
+        {found.current.text}
+      </p>
+      {error && (
+        <p class="bad" role="alert">
+          {error.message}
+        </p>
+      )}
+      {isLoaded && (
+        <>
+          {/* The chart has only the latest changes, and the chosen times can be before those. */}
+          {!hasTimes(query) && <Chart page={page} at={at} />}
+          {children}
+        </>
+      )}
+    </>
+  );
+}
+
+function BackToLatest({ query }: { readonly query: Query }) {
+  return (
+    <a class="action" href={linkTo('timeline', null, filtersOf(query))}>
+      Back to the latest
+    </a>
+  );
+}
+
+interface OlderProps {
+  readonly page: HistoryPage;
+  /** There are newer changes, which the list does not show yet. */
+  readonly isHeld?: boolean;
+  readonly query: Query;
+}
+
+function Older({ page, isHeld = false, query }: OlderProps) {
+  const { next, changes, searched_back_to } = page;
+  const linkBefore = (revision: number) => linkTo('timeline', null, { ...filtersOf(query), before: String(revision) });
+  // "Back" then returns to the changes that were shown, not to the latest.
+  const keepShown = ({ ctrlKey, metaKey, shiftKey }: MouseEvent) => {
+    const opensTab = ctrlKey || metaKey || shiftKey;
+    if (!isHeld || !changes[0] || opensTab) return;
+    history.replaceState(history.state, '', linkBefore(changes[0].revision + 1));
+  };
+  if (next === null && changes.length > 0) return null;
+  return (
+    <p class="none">
+      {/* The registry searches only a part of the older changes for each page, and its history can be short. */}
+      {changes.length === 0 && (
+        <span class="soft">
+          No matching changes {hasTimes(query) && 'at these times '}in the last <Since time={searched_back_to} />.{' '}
+        </span>
+      )}
+      {next !== null && (
+        <a class="action" href={linkBefore(next)} onClick={keepShown}>
+          Older changes
+        </a>
+      )}
+    </p>
+  );
+}
+
+function FilterLine({ query, revision }: { readonly query: Query; readonly revision: number | null }) {
+  const parameters = new URLSearchParams(filtersOf(query));
+  const before = revision === null ? query.before : String(revision + 1 + newerRevisions);
+  if (revision === null) parameters.set('grouped', 'true');
+  if (before) parameters.set('before', before);
+  return (
+    <Tools
+      request={`/v1/history?${parameters}`}
+      ignored={unknownParameters(query, [...Object.keys(filtersOf(query)), 'before'])}
+    >
+      <Filters query={query} revision={revision} />
+    </Tools>
+  );
+}

@@ -1,0 +1,31 @@
+import { useState } from 'preact/hooks';
+import type { ClusterStatus } from '../../../model/service.ts';
+import { nowMs } from '../../live/clock.ts';
+import { leaderlessSinceMs } from '../../live/freshness.ts';
+import { linkTo } from '../../route.ts';
+import { NamesOf } from '../short-name.tsx';
+import { counted } from '../time.tsx';
+import { isElecting, isRemoved } from './election.ts';
+
+/** The headline of a cluster without a leader, or of a member that has none. */
+export function NoLeader({ status }: { readonly status: ClusterStatus }) {
+  const [shownMs] = useState(Date.now());
+  const sinceMs = Math.min(shownMs, leaderlessSinceMs.value);
+  const { node, members } = status;
+  const missing = members.filter(({ reachable }) => !reachable);
+  if (isRemoved(status)) return <span class="bad">{node} was removed from the cluster.</span>;
+  const count = counted(members.length, 'member');
+  if (isElecting(status, (nowMs.value - sinceMs) / 1_000)) return <span class="soft">{count}, electing a leader.</span>;
+  return (
+    <span class="bad">
+      {missing.length === 0 ? (
+        count
+      ) : (
+        <>
+          <NamesOf members={missing} /> not reachable
+        </>
+      )}
+      , <a href={linkTo('cluster')}>no leader</a>.
+    </span>
+  );
+}

@@ -1,0 +1,104 @@
+import type { HistoryQuery, PastChange } from '../../../model/history.ts';
+import type { SearchHit } from '../../../model/overview.ts';
+import { type ShownView, useView } from '../../live/use-view.ts';
+import { linkTo } from '../../route.ts';
+import { alternativeTo, type Fitting, fitOf, isExact } from './fit.ts';
+
+/** As many as the API returns. */
+export const maxHits = 100;
+
+/** Longer texts are rejected. */
+const maxLength = 512;
+
+/** The history has no filter for addresses, so the page looks at this many of the latest removals. */
+const maxRemovals = 500;
+
+/** Names and ids consist of these characters. */
+const possibleId = /^[a-z0-9-]+$/i;
+
+export interface Hit extends SearchHit, Fitting {
+  readonly link: string;
+  /** The last change of something that is gone: alerts often name it. */
+  readonly past?: PastChange;
+}
+
+export interface Hits extends Pick<ShownView<unknown>, 'error'> {
+  /** Those that fit best come first. */
+  readonly hits: readonly Hit[];
+  /** Whether these are all hits for this text. */
+  readonly isComplete: boolean;
+}
+
+/** Everything that a text can mean. */
+export function useHits(text: string): Hits {
+  const whole = useView('search', text ? [{ text: text.slice(0, maxLength), limit: maxHits }] : null);
+  const alternative = whole.isCurrent && whole.value?.length === 0 ? alternativeTo(text.slice(0, maxLength)) : null;
+  const others = useView('search', alternative ? [{ text: alternative, limit: maxHits }] : null);
+  const { value, isCurrent, error } = alternative ? others : whole;
+  const found = (value ?? []).map((hit) => hitOf(hit, text));
+  // Otherwise, a service such as `order-history` would be taken for `order`, which has expired.
+  const isGone = isCurrent && possibleId.test(text) && !found.some((hit) => isExact(hit, text));
+  const instance = useLastChange(isGone ? { instance_id: text } : null);
+  const name = text.toLowerCase();
+  const service = useLastChange(isGone ? (found.length > 0 ? { services: [name] } : { name }) : null);
+  // Addresses are reused, so an alert can be about an instance that had this one before.
+  const removed = useRemoved(isCurrent && found.every((hit) => hit.fit === 0 || isAddress(hit)) ? text : null);
+  const named = [...instance.hits, ...service.hits].map((hit) => hitOf(hit, text));
+  const earlier = (named.length > 0 ? [] : removed.hits)
+    .map((hit) => hitOf(hit, text))
+    .filter(({ link }) => !found.some((hit) => hit.link === link && hit.fit > 0));
+  return {
+    hits: [...named, ...found, ...earlier].sort((one, other) => other.fit - one.fit),
+    isComplete: isCurrent && removed.isCurrent && (!isGone || (instance.isCurrent && service.isCurrent)),
+    error,
+  };
+}
+
+function isAddress({ kind, match }: SearchHit): boolean {
+  return kind === 'instance' && match.includes(':');
+}
+
+/** The instance or the service that a query finds, if it is gone. */
+function useLastChange(query: HistoryQuery | null) {
+  const { value, isCurrent } = useView('history', query ? [{ ...query, limit: 1 }] : null);
+  const changes = isCurrent ? (value?.changes ?? []) : [];
+  const hits = changes
+    .filter(({ type }) => type === 'expired' || type === 'deregistered')
+    .map((past) => {
+      const { name: service, id } = past.record;
+      return query?.instance_id
+        ? ({ kind: 'instance', service, instance: id, match: id, past } as const)
+        : ({ kind: 'service', service, match: service, past } as const);
+    });
+  return { hits, isCurrent };
+}
+
+/** Instances that were removed lately and had this address, and the region of this name if it lost all of its instances. */
+function useRemoved(text: string | null) {
+  const query = { types: ['expired', 'deregistered'], limit: maxRemovals } as const;
+  const { value, isCurrent } = useView('history', text ? [query] : null);
+  if (!text) return { hits: [], isCurrent: true };
+  const hits = new Map<string, SearchHit & Pick<Hit, 'past'>>();
+  for (const past of value?.changes ?? []) {
+    const { name: service, id: instance, interfaces, metadata } = past.record;
+    const { region } = metadata;
+    if (region?.toLowerCase() === text.toLowerCase())
+      return { hits: [{ kind: 'region', match: region, past } as const], isCurrent };
+    const match = Object.values(interfaces).find((address) => fitOf(address, text) > 0);
+    const key = `${service} ${instance}`;
+    if (match && !hits.has(key)) hits.set(key, { kind: 'instance', service, instance, match, past });
+  }
+  return { hits: [...hits.values()].slice(0, maxHits), isCurrent };
+}
+
+function hitOf(hit: SearchHit & Pick<Hit, 'past'>, text: string): Hit {
+  const { kind, service, instance, match } = hit;
+  const link =
+    // The list of services omits those that have lost all instances in the region.
+    kind === 'region'
+      ? linkTo('timeline', null, { region: match })
+      : kind === 'tag' || kind === 'owner'
+        ? linkTo('services', null, { [kind]: match })
+        : linkTo('services', service ?? null, { instance });
+  return { ...hit, title: instance ?? service ?? match, link, fit: fitOf(match, text) };
+}

@@ -1,0 +1,250 @@
+import type { HTMLAttributes } from 'preact';
+import { useLayoutEffect, useRef, useState } from 'preact/hooks';
+import type { Problem } from '../../../model/overview.ts';
+import type { ServiceSummary } from '../../../model/service.ts';
+import { isLost } from '../../live/freshness.ts';
+import { useView } from '../../live/use-view.ts';
+import { recall, remember } from '../../storage.ts';
+import { Icon, type IconName } from '../icon.tsx';
+import { useHeldOrder } from '../lists/held-order.ts';
+import { iconOfService } from '../service-icon.ts';
+import { count, counted, Since } from '../time.tsx';
+import { certainHit } from './fit.ts';
+import { type Hit, maxHits, useHits } from './hits.ts';
+import './search.css';
+
+/** So many are visible without scrolling. */
+const visibleHits = 10;
+
+/** After a longer time, nobody expects any more that Enter opens something. */
+const enterForMs = 5_000;
+
+const isMac = navigator.userAgent.includes('Mac OS');
+
+/** Speech input can type a slash by accident, so users can turn this shortcut off (WCAG 2.1.4). */
+const slashKey = 'manifest-slash';
+
+/** Ctrl+K, or Command+K on a Mac, works everywhere. The slash works only outside of fields. */
+function isShortcut({ key, ctrlKey, metaKey, shiftKey, target }: KeyboardEvent, usesSlash: boolean): boolean {
+  if (key === 'k' || (key === 'K' && !shiftKey)) return isMac ? metaKey : ctrlKey;
+  const isTyping = target instanceof Element && target.matches('input:not([type=checkbox]), textarea, select');
+  return key === '/' && usesSlash && !ctrlKey && !metaKey && !isTyping;
+}
+
+/** The search field at the top of every page. */
+export function Search() {
+  const [text, setText] = useState('');
+  /** The link of a hit, which stays selected when others arrive. */
+  const [selected, select] = useState<string | null>(null);
+  /** When Enter was pressed before the hits were there. */
+  const [enteredAtMs, setEnteredAtMs] = useState(0);
+  const [usesSlash, setUsesSlash] = useState(() => recall('localStorage', slashKey) !== 'off');
+  const field = useRef<HTMLInputElement>(null);
+  /** What had the focus before the shortcut. Escape returns to it. */
+  const origin = useRef<Element | null>(null);
+  const wanted = text.trim();
+  const { hits: found, isComplete, error } = useHits(wanted);
+  const [hits, events, removed] = useHeldOrder(found, ({ link }) => link, `${isComplete} ${wanted}`);
+  const first = hits[0]?.fit ? hits[0].link : null;
+  const change = (value: string) => {
+    setText(value);
+    select(null);
+    setEnteredAtMs(0);
+  };
+  const open = (link: string) => {
+    location.hash = link;
+    change('');
+    field.current?.blur();
+  };
+  useLayoutEffect(() => {
+    const focus = (event: KeyboardEvent) => {
+      if (!isShortcut(event, usesSlash)) return;
+      event.preventDefault();
+      if (document.activeElement !== field.current) origin.current = document.activeElement;
+      field.current?.focus();
+      // The next search replaces one that found nothing.
+      field.current?.select();
+    };
+    addEventListener('keydown', focus);
+    return () => removeEventListener('keydown', focus);
+  }, [usesSlash]);
+  useLayoutEffect(() => {
+    if (!isComplete) return;
+    const certain = Date.now() - enteredAtMs < enterForMs ? certainHit(hits, wanted) : undefined;
+    if (certain) return open(certain.link);
+    setEnteredAtMs(0);
+    if (selected === null) select(first);
+  }, [isComplete, text, first]);
+  const position = hits.findIndex(({ link }) => link === (selected ?? first));
+  const press = (event: KeyboardEvent) => {
+    // These keys choose between the characters that an input method suggests, such as for Japanese.
+    if (event.isComposing) return;
+    if (event.key === 'ArrowDown') select(hits[(position + 1) % hits.length]?.link ?? null);
+    else if (event.key === 'ArrowUp') select(hits.at(Math.max(position, 0) - 1)?.link ?? null);
+    else if (event.key === 'Enter') {
+      if (selected === null) setEnteredAtMs(isComplete ? 0 : Date.now());
+      else if (hits[position]) open(selected);
+    } else if (event.key === 'Escape') {
+      const before = origin.current;
+      change('');
+      field.current?.blur();
+      if (before instanceof HTMLElement) before.focus({ preventScroll: true });
+    } else return;
+    event.preventDefault();
+  };
+  return (
+    <search class="search">
+      <input
+        ref={field}
+        type="search"
+        // biome-ignore lint/a11y/noRedundantRoles: without a datalist, the browser gives it another role
+        role="combobox"
+        aria-label="Search"
+        aria-keyshortcuts={(isMac ? 'Meta+K' : 'Control+K') + (usesSlash ? ' /' : '')}
+        aria-expanded={wanted !== ''}
+        aria-controls="search-hits"
+        aria-activedescendant={hits[position]?.link}
+        autocomplete="off"
+        list={undefined}
+        placeholder="Search by name, ID, address, version, tag, owner or region"
+        value={text}
+        onInput={({ currentTarget }) => change(currentTarget.value)}
+        onKeyDown={press}
+        // Another window can have the focus for a moment, for instance to read what to search for.
+        onBlur={({ currentTarget }) => {
+          if (document.activeElement === currentTarget) return;
+          origin.current = null;
+          change('');
+        }}
+      />
+      <kbd>{usesSlash ? '/' : isMac ? '⌘K' : 'Ctrl K'}</kbd>
+      {wanted === '' && (
+        // It is visible only while the search has the focus, so a click must not take the focus away.
+        <label class="shortcut soft" onMouseDown={(event) => event.preventDefault()}>
+          <input
+            type="checkbox"
+            checked={usesSlash}
+            onChange={() => {
+              remember('localStorage', slashKey, usesSlash ? 'off' : null);
+              setUsesSlash(!usesSlash);
+            }}
+          />
+          Open the search with the key /
+        </label>
+      )}
+      {wanted !== '' && (
+        <div class="hits">
+          <HitList hits={hits} removed={removed} selected={hits[position]?.link} onOpen={open} {...events} />
+          {error && <p class="bad">{error.message}</p>}
+          {!isComplete && isLost.value && <p class="soft">The search gets no response</p>}
+          <div role="status">
+            {isComplete && hits.every(({ past }) => past) && <p class="soft">Nothing registered matches</p>}
+            {isComplete && hits.length === 0 && <p class="soft">Environments and other metadata are not searched</p>}
+            {hits.length > visibleHits && (
+              <p class="soft">{hits.length < maxHits ? `${hits.length} results` : `The first ${maxHits} results`}</p>
+            )}
+          </div>
+        </div>
+      )}
+    </search>
+  );
+}
+
+interface HitListProps extends HTMLAttributes<HTMLDivElement> {
+  readonly hits: readonly Hit[];
+  readonly removed: ReadonlySet<Hit>;
+  readonly selected: string | undefined;
+  readonly onOpen: (link: string) => void;
+}
+
+function HitList({ hits, removed, selected, onOpen, ...events }: HitListProps) {
+  const names = hits.flatMap(({ kind, service = '', status }) => (kind === 'service' && status ? service : []));
+  // A service is up as soon as one instance is.
+  const { value: catalog } = useView('catalog', names.length > 0 ? [{ services: names }] : null);
+  const services = new Map(catalog?.services.map((service) => [service.name, service]));
+  const { value: overview } = useView('overview', names.length > 0 ? [] : null);
+  const problems = new Map(overview?.problems.map((problem) => [problem.service, problem]));
+  const list = useRef<HTMLDivElement>(null);
+  useLayoutEffect(() => {
+    const option = list.current?.querySelector<HTMLElement>('[aria-selected=true]');
+    if (!list.current || !option) return;
+    const { offsetTop, offsetHeight } = option;
+    const { scrollTop, clientHeight } = list.current;
+    // Not with `scrollIntoView`, which would move the page as well.
+    list.current.scrollTop = Math.min(offsetTop, Math.max(scrollTop, offsetTop + offsetHeight - clientHeight));
+  }, [selected]);
+  return (
+    // The field keeps the focus, and selects with the arrow keys. Without it, the list closes.
+    <div
+      ref={list}
+      id="search-hits"
+      role="listbox"
+      aria-label="Results"
+      // Otherwise the Tab key moves to a list that scrolls, which closes at that moment.
+      tabIndex={-1}
+      onMouseDown={(event) => event.preventDefault()}
+      {...events}
+    >
+      {hits.map((hit) => (
+        <a
+          key={hit.link}
+          id={hit.link}
+          class={removed.has(hit) ? 'removed' : ''}
+          href={hit.link}
+          role="option"
+          tabIndex={-1}
+          aria-selected={hit.link === selected}
+          // With one of these keys, the browser opens another tab or window, and the results stay.
+          onClick={({ ctrlKey, metaKey, shiftKey }) => ctrlKey || metaKey || shiftKey || onOpen(hit.link)}
+        >
+          <HitText
+            hit={hit}
+            service={hit.kind === 'service' ? services.get(hit.title) : undefined}
+            problem={problems.get(hit.title)}
+          />
+        </a>
+      ))}
+    </div>
+  );
+}
+
+interface HitTextProps {
+  readonly hit: Hit;
+  /** Known soon if the hit is a service. */
+  readonly service: ServiceSummary | undefined;
+  readonly problem: Problem | undefined;
+}
+
+function HitText({ hit, service, problem }: HitTextProps) {
+  const { kind, title, match, services, past } = hit;
+  const icon = iconOf({ hit, service, problem });
+  const all = (service?.instances ?? 0) + (problem?.instances_expired ?? 0);
+  // Several services can have an instance with the same id.
+  const lacksService = kind === 'instance' && !title.includes(hit.service ?? '');
+  const isPartlyUp = service && service.instances_up < all;
+  return (
+    <>
+      {icon ? <Icon name={icon} isNamed={!past} /> : <span class="soft kind">{kind !== 'service' && kind}</span>}
+      <span class="title">{title}</span>
+      <span class="soft detail">
+        {lacksService && `of ${hit.service}${past || match !== title ? ', ' : ''}`}
+        {past && (
+          <>
+            {past.type === 'expired' ? 'removed' : 'deregistered'} <Since time={past.at} suffix=" ago" />
+            {match !== title && ', '}
+          </>
+        )}
+        {isPartlyUp && `${count(service.instances_up)} of ${count(all)} up`}
+        {kind === 'region' && services !== undefined && 'changes of '}
+        {services === undefined ? match !== title && match : counted(services, 'service')}
+      </span>
+    </>
+  );
+}
+
+function iconOf({ hit: { kind, status, past }, service, problem }: HitTextProps): IconName | undefined {
+  if (past?.type === 'expired' || past?.type === 'deregistered') return past.type;
+  if (kind !== 'service') return status;
+  if (!status) return 'missing';
+  return service && iconOfService(service, problem);
+}

@@ -1,0 +1,37 @@
+import { computed, effect, signal } from '@preact/signals';
+import { recall, remember } from '../../storage.ts';
+
+type Theme = 'light' | 'dark';
+
+const prefersDark = matchMedia('(prefers-color-scheme: dark)');
+const preferred = signal<Theme>(prefersDark.matches ? 'dark' : 'light');
+/** Chosen on this page; otherwise that of the system. */
+const chosen = signal(recall('localStorage', 'theme') as Theme | null);
+
+export const isDark = computed(() => (chosen.value ?? preferred.value) === 'dark');
+
+prefersDark.addEventListener('change', ({ matches }) => {
+  preferred.value = matches ? 'dark' : 'light';
+});
+
+// Another tab has chosen a theme.
+addEventListener('storage', () => {
+  chosen.value = recall('localStorage', 'theme') as Theme | null;
+});
+
+effect(() => {
+  if (chosen.value) document.documentElement.dataset.theme = chosen.value;
+  else delete document.documentElement.dataset.theme;
+  // For the API reference, which has no scripts.
+  const { pathname } = new URL('../docs', location.href);
+  const maxAge = chosen.value ? 365 * 86_400 : 0;
+  // biome-ignore lint/suspicious/noDocumentCookie: the Cookie Store API needs HTTPS
+  document.cookie = `theme=${chosen.value}; path=${pathname}; max-age=${maxAge}; samesite=strict`;
+});
+
+export function switchTheme(): void {
+  const theme = isDark.value ? 'light' : 'dark';
+  // Follows the system again if both are the same.
+  chosen.value = theme === preferred.value ? null : theme;
+  remember('localStorage', 'theme', chosen.value);
+}

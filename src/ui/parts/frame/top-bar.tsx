@@ -1,0 +1,83 @@
+import type { ClusterStatus } from '../../../model/service.ts';
+import { connection, hasLeader, respondingUrl, state } from '../../live/freshness.ts';
+import { useView } from '../../live/use-view.ts';
+import { linkTo } from '../../route.ts';
+import { isRemoved, isWaiting } from '../cluster/election.ts';
+import { Search } from './search.tsx';
+import { isDark, switchTheme } from './theme.ts';
+import '../lists/skippable.css';
+import './top-bar.css';
+
+/** By their names in the URL. */
+export const pageTitles: ReadonlyMap<string, string> = new Map([
+  ['', 'Overview'],
+  ['services', 'Services'],
+  ['graph', 'Graph'],
+  ['timeline', 'Timeline'],
+  ['cluster', 'Cluster'],
+]);
+
+const connectionTexts = { connecting: 'Connecting', lost: 'Not connected' } as const;
+
+/** The other members can have a leader meanwhile. */
+function withoutLeader(status: ClusterStatus): string {
+  if (isRemoved(status)) return 'Removed member';
+  return isWaiting(status) ? 'Waiting member' : 'No leader';
+}
+
+/** Without a leader, a member still responds, but what the page shows does not change any more. */
+function Connection() {
+  // Also on pages that show nothing of the registry.
+  const { value: status } = useView('status', []);
+  const isStale = state.value === 'live' && !hasLeader.value;
+  const text = state.value === 'live' ? `Live from ${connection.value.member}` : connectionTexts[state.value];
+  // A new leader has to confirm the data first.
+  const reason = status?.leader !== null ? 'Updating' : withoutLeader(status);
+  return (
+    <p class={`connection ${isStale ? 'lost' : state.value}`} role="status">
+      <i />
+      <span>{isStale ? `${reason}: old data` : text}</span>
+    </p>
+  );
+}
+
+export function TopBar({ page }: { readonly page: string }) {
+  return (
+    <header class="top-bar">
+      <div>
+        <button type="button" class="skip" onClick={() => document.querySelector('main')?.focus()}>
+          Skip to content
+        </button>
+        <a class="brand" href={linkTo('')} aria-label="Manifest">
+          <svg width="18" height="16" fill="none" stroke="currentColor" stroke-width="2" aria-hidden="true">
+            <path d="M2 0v16M6.5 0v16M11 0v16M15.5 0v16M0 12.5 18 3.5" />
+          </svg>
+          <span>Manifest</span>
+        </a>
+        <nav aria-label="Pages">
+          {[...pageTitles].map(([name, title]) => (
+            <a key={name} href={linkTo(name)} aria-current={name === page ? 'page' : undefined}>
+              {title}
+            </a>
+          ))}
+          <a href={`${respondingUrl.value}/docs`}>API</a>
+        </nav>
+        <Search />
+        <Connection />
+        <button
+          type="button"
+          class="soft"
+          aria-pressed={isDark.value}
+          aria-label="Dark theme"
+          title="Switch between light and dark"
+          onClick={switchTheme}
+        >
+          <svg width="16" height="16" fill="none" stroke="currentColor" stroke-width="1.5" aria-hidden="true">
+            <circle cx="8" cy="8" r="6" />
+            <path d="M8 2a6 6 0 0 1 0 12z" fill="currentColor" />
+          </svg>
+        </button>
+      </div>
+    </header>
+  );
+}

@@ -1,0 +1,141 @@
+import { useState } from 'preact/hooks';
+import { commonDifferences, differences } from '../../../model/differences.ts';
+import type { PastChange } from '../../../model/history.ts';
+import { linkTo } from '../../route.ts';
+import { Icon, type IconName } from '../icon.tsx';
+import { InstanceId } from '../instance-id.tsx';
+import { clockTime, count, counted, exactTime } from '../time.tsx';
+import { compareNaturally } from './natural-order.ts';
+import './change-row.css';
+
+/** Equal changes, such as those of a deployment, that took longer show when they began. */
+const longMs = 5_000;
+
+/** Changes of the same hours differ in these last digits of the revision. */
+const shortDigits = 5;
+
+export interface ChangeRowProps {
+  readonly change: PastChange;
+  /** The page is about this service, so the row does not repeat its name. */
+  readonly service?: string | undefined;
+  /** Shows for a moment that it was added to the list. */
+  readonly isNew?: boolean;
+  /** The page shows the details of this change. */
+  readonly isSelected?: boolean;
+  /** Filters of the timeline that the link to the revision keeps. */
+  readonly query?: Readonly<Record<string, string>> | undefined;
+  /** The pointer or the focus has reached this change. */
+  readonly onPoint?: ((change: PastChange) => void) | undefined;
+}
+
+/** One change, or several equal ones of a service, as a row of a list. */
+export function ChangeRow({ change, service, isNew = false, isSelected = false, query, onPoint }: ChangeRowProps) {
+  const { at, first_at, revision } = change;
+  // The next change would otherwise interrupt the animation.
+  const [wasNew] = useState(isNew);
+  return (
+    <li
+      class={`change ${wasNew ? 'new' : ''} ${isSelected ? 'selected' : ''}`}
+      // Not if only the list moves.
+      onPointerMove={() => onPoint?.(change)}
+      onFocusIn={() => onPoint?.(change)}
+    >
+      <time class="soft" dateTime={at} title={exactTime(at)}>
+        {clockTime(at)}
+      </time>
+      <Icon name={iconOf(change)} isNamed={false} />
+      <span class="what" onPointerEnter={addTitleIfCut}>
+        <Subject change={change} service={service} /> <What change={change} />
+        {change.count > change.instances && <span class="soft">, {count(change.count)} times</span>}
+        {Date.parse(at) - Date.parse(first_at) >= longMs && <span class="soft">, since {clockTime(first_at)}</span>}
+      </span>
+      <a
+        class="mono soft"
+        href={linkTo('timeline', revision, query)}
+        aria-current={isSelected || undefined}
+        title={`Revision ${revision}`}
+      >
+        <span class="spoken">Revision </span>
+        <span aria-hidden="true">rev </span>…{String(revision).slice(-shortDigits)}
+      </a>
+    </li>
+  );
+}
+
+/** The instance, or the service and how many of its instances changed. */
+function Subject({ change, service }: Pick<ChangeRowProps, 'change' | 'service'>) {
+  const { name, id } = change.record;
+  const instances = change.instances > 1 && instancesOf(change);
+  if (name === service) return <b>{instances || <InstanceId id={id} />}</b>;
+  // Most ids begin with the name of their service.
+  const title = instances ? name : id.startsWith(name) ? id : `${name} ${id}`;
+  return (
+    <>
+      {/* Screen readers would read a space in the shortened id. */}
+      <a class={instances ? 'several' : ''} href={linkTo('services', name)} aria-label={title}>
+        <b>
+          <InstanceId id={title} />
+        </b>
+      </a>
+      {instances && ` ${instances}`}
+    </>
+  );
+}
+
+/** "5 of 8 instances", if the service has others that did not change. */
+function instancesOf({ type, instances, service_instances: all }: PastChange): string {
+  const isPart = (type === 'updated' || type === 'status') && all !== null && all > instances;
+  return isPart ? `${count(instances)} of ${count(all)} instances` : counted(instances, 'instance');
+}
+
+function What({ change }: { readonly change: PastChange }) {
+  const { type, record } = change;
+  if (type === 'registered') {
+    const address = change.count === 1 ? addressOf(record.interfaces) : null;
+    return <>{`registered ${record.version}${address ? ` at ${address}` : ''}`}</>;
+  }
+  if (type === 'deregistered') return <>{`deregistered ${record.version}`}</>;
+  if (type === 'expired') return <>{`removed, no heartbeat for ${record.ttl.remove_after} s`}</>;
+  const visible = commonDifferences(change).filter(({ field }) => field !== 'lease_id');
+  if (visible.length === 0) return <>{record.changed?.includes('lease_id') ? 'registered again' : 'new addresses'}</>;
+  return visible.map(({ field, before, after }, i) => (
+    <span key={field}>
+      {/* Lists, such as tags, have commas. */}
+      {i > 0 && '; '}
+      {isNamed(field) && `${field.slice(field.indexOf('.') + 1)} `}
+      <span class="soft">
+        <bdi>{before ?? 'none'}</bdi> →
+      </span>{' '}
+      <bdi>{after ?? 'none'}</bdi>
+    </span>
+  ));
+}
+
+/** Other values, such as versions, say what they are. */
+function isNamed(field: string): boolean {
+  return field.includes('.') || field === 'draining' || field === 'weight';
+}
+
+function iconOf(change: PastChange): IconName {
+  const { type, record } = change;
+  if (type === 'status' && record.status !== 'down') return record.status;
+  if (type === 'updated' && record.changed?.includes('version')) return isRollback(change) ? 'rollback' : 'version';
+  return type === 'status' ? 'updated' : type;
+}
+
+/** Compares only major, minor and patch: what follows is often the hash of a commit, which has no order. */
+function isRollback(change: PastChange): boolean {
+  const { before, after } = differences(change).find(({ field }) => field === 'version') ?? {};
+  return !!before && !!after && compareNaturally(after.replace(/[-+].*/, ''), before.replace(/[-+].*/, '')) < 0;
+}
+
+function addTitleIfCut({ currentTarget: text }: { readonly currentTarget: HTMLElement }): void {
+  text.title = text.scrollWidth > text.clientWidth ? (text.textContent ?? '') : '';
+}
+
+/** Without its protocol, that of REST if possible. Commands are no addresses. */
+export function addressOf(interfaces: Readonly<Record<string, string>>): string | null {
+  const all = [interfaces.REST ?? '', ...Object.values(interfaces)];
+  const address = all.find((each) => /[.:]/.test(each) && !/\s/.test(each));
+  return address?.replace(/^\w+:\/\//, '') ?? null;
+}

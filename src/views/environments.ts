@@ -1,0 +1,63 @@
+import { Pace, type Sliced } from '../base/slices.ts';
+import type { RegistryEvent } from '../model/machine.ts';
+import type { EnvironmentCounts } from '../model/overview.ts';
+import type { Environment } from '../model/records.ts';
+import type { Catalog } from '../registry/catalog/catalog.ts';
+import type { ListedService } from '../registry/catalog/listed-service.ts';
+
+/** Services, instances and dependencies looked at in one go. */
+const sliceLooks = 2_000;
+
+const productionFirst: readonly Environment[] = ['production', 'staging', 'development'];
+
+/** Whether each instance names an environment other than production. One that names none may serve production. */
+function isOutsideProduction(service: ListedService): boolean {
+  return service.sizeIn('staging') + service.sizeIn('development') === service.size;
+}
+
+/** Services that run only outside production, although an instance in production depends on them. */
+export function* findingAbsentFromProduction(catalog: Catalog): Sliced<ReadonlySet<string>> {
+  const pace = new Pace(sliceLooks);
+  const outside = new Set<string>();
+  const inProduction: ListedService[] = [];
+  for (const service of catalog.allServices()) {
+    if (pace.isOver()) yield;
+    if (isOutsideProduction(service)) outside.add(service.name);
+    else if (service.sizeIn('production') > 0) inProduction.push(service);
+  }
+  const absent = new Set<string>();
+  for (const service of outside.size > 0 ? inProduction : []) {
+    const { dependencies } = service.node();
+    if (pace.isOver(1 + dependencies.length)) yield;
+    if (!dependencies.some((name) => outside.has(name) && !absent.has(name))) continue;
+    // Only its staging instances may need it, for example for a new feature.
+    for (const { instance } of service.entries()) {
+      const { environment, dependencies: needed = [] } = instance.registration.metadata;
+      if (pace.isOver(1 + needed.length)) yield;
+      if (environment === 'production') for (const name of needed) if (outside.has(name)) absent.add(name);
+    }
+  }
+  return absent;
+}
+
+/**
+ * The numbers of each environment in which a service has instances, has lost some, or is needed. Production comes first.
+ * @param expired instances that no other one replaced
+ */
+export function countsOfEnvironments(
+  service: ListedService | undefined,
+  expired: readonly RegistryEvent[],
+  isNeededInProduction: boolean,
+): readonly EnvironmentCounts[] {
+  const lost = { production: 0, staging: 0, development: 0 };
+  for (const { instance } of expired) {
+    const { environment } = instance.registration.metadata;
+    if (environment !== undefined) lost[environment]++;
+  }
+  return productionFirst.flatMap((environment) => {
+    const instances = service?.sizeIn(environment) ?? 0;
+    const isThere = instances + lost[environment] > 0 || (environment === 'production' && isNeededInProduction);
+    const instances_up = service?.countsIn(environment).up ?? 0;
+    return isThere ? { environment, instances, instances_up, instances_expired: lost[environment] } : [];
+  });
+}

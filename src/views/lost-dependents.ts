@@ -1,0 +1,36 @@
+import { Pace, type Sliced } from '../base/slices.ts';
+import type { EventHistory } from '../history/event-history.ts';
+import type { Catalog } from '../registry/catalog/catalog.ts';
+
+/** Services and dependencies looked at in one go. */
+const sliceLooks = 2_000;
+
+/** By the name of a service: those that depended on it until their last instance expired. */
+export type LostDependents = ReadonlyMap<string, ReadonlySet<string>>;
+
+/**
+ * A service often fails because one that it depends on has failed. When its last instance expires, its dependencies are no
+ * longer registered. Without them, nothing would lead to the service that failed first.
+ * @param failing services of which an instance failed recently
+ */
+export function* findingLostDependents(
+  catalog: Catalog,
+  failing: ReadonlySet<string>,
+  history: EventHistory,
+): Sliced<LostDependents> {
+  const lost = new Map<string, Set<string>>();
+  const pace = new Pace(sliceLooks);
+  for (const dependent of failing) {
+    if (pace.isOver()) yield;
+    const [last] = catalog.service(dependent) ? [] : history.ofService(dependent);
+    if (last?.type !== 'expired') continue;
+    for (const name of last.instance.registration.metadata.dependencies ?? []) {
+      if (pace.isOver()) yield;
+      if (name === dependent) continue;
+      const dependents = lost.get(name);
+      if (dependents) dependents.add(dependent);
+      else lost.set(name, new Set([dependent]));
+    }
+  }
+  return lost;
+}

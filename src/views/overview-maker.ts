@@ -1,0 +1,397 @@
+import { Leading, leadingNames } from '../base/leading.ts';
+import { Pace, type Sliced } from '../base/slices.ts';
+import type { EventHistory } from '../history/event-history.ts';
+import type { Instance, RegistryEvent } from '../model/machine.ts';
+import type { Overview, Problem, ProblemKind } from '../model/overview.ts';
+import type { Catalog } from '../registry/catalog/catalog.ts';
+import type { ListedService } from '../registry/catalog/listed-service.ts';
+import { formatTimestamp } from '../registry/catalog/views.ts';
+import { deadline } from '../registry/leases.ts';
+import { countsOfEnvironments, findingAbsentFromProduction } from './environments.ts';
+import { FailedRegions } from './failed-regions.ts';
+import { findingLostDependents, type LostDependents } from './lost-dependents.ts';
+import {
+  expiredMs as failuresCountMs,
+  findingFailures,
+  findingFailuresOf,
+  findingFirstStop,
+  findingLastUpChange,
+  findingUpHistory,
+  type RecentFailures,
+  unhealthySince,
+} from './service-past.ts';
+
+const maxProblems = 10_000;
+/** The others have only their numbers, or the overview of a large outage would take seconds. */
+export const maxDetailedProblems = 100;
+const maxNames = 10;
+
+/** Instances among which the first of thousands of dependents are found. */
+const maxDependentInstances = 100;
+
+/** Missing services that are looked at. The others only count: a few hundred registrations can name a million. */
+const maxMissing = 10_000;
+
+/** Services or instances looked at in one go. */
+const sliceLooks = 2_000;
+
+/** A service with recent failures costs this many looks, because its events are read. */
+const looksAtFailures = 20;
+
+/** Each of up to 60 changes gets a timestamp. */
+const looksAtHistory = 200;
+
+const noFailures: RecentFailures = { expired: [], flapping: new Set() };
+
+/** Where the state stands. */
+export interface Moment {
+  readonly revision: number;
+  readonly foundingRevision: number;
+  readonly wallMs: number;
+  readonly leaseMs: number;
+}
+
+type ProblemSummary = Pick<
+  Problem,
+  | 'service'
+  | 'kind'
+  | 'instances'
+  | 'instances_up'
+  | 'instances_expired'
+  | 'environments'
+  | 'affected_total'
+  | 'dependents_total'
+>;
+
+const noDetails = { affected: [], since: null, removal_at: null, dependents: [], last_seen: null, up_history: [] };
+
+export interface OverviewOfRevision {
+  readonly value: Overview;
+  readonly revision: number;
+}
+
+/** What the catalog does not know of the dependents of services. */
+interface Needs {
+  readonly lost: LostDependents;
+  /** Services that production needs, and that run only elsewhere. */
+  readonly absent: ReadonlySet<string>;
+}
+
+interface Candidate {
+  readonly summary: ProblemSummary;
+  /** It has an instance that may respond, also in production if it belongs there. */
+  readonly canBeCalled: boolean;
+  /** Set if it has instances to call only in other environments. */
+  readonly downIn: 'production' | undefined;
+  /** All instances that failed are in staging or development. */
+  readonly sparesProduction: boolean;
+  readonly failures: RecentFailures;
+  /** Something that it depends on has failed as well. */
+  readonly hasCause: boolean;
+  /** It was never registered, as far as the history shows: others may name a system outside the registry, or misspell a service. */
+  readonly isUnheardOf: boolean;
+}
+
+/**
+ * Finds what needs attention, in slices. The overview has all changes up to its revision. With thousands of problems, it can have
+ * some later ones, too.
+ * @param now changes while slices are done
+ * @param history of the same state
+ */
+export function* makingOverview(catalog: Catalog, now: Moment, history: EventHistory): Sliced<OverviewOfRevision> {
+  // With a later one, it would count as current although it missed a change between two slices.
+  const firstRevision = now.revision;
+  const worst = new Leading<Candidate>(maxDetailedProblems, isWorse);
+  const failing = yield* findingFailures(history, now.wallMs);
+  const lost = yield* findingLostDependents(catalog, failing, history);
+  const absent = yield* findingAbsentFromProduction(catalog);
+  const needs = { lost, absent };
+  const pace = new Pace(sliceLooks);
+  // A service can move from one group to another during a pause.
+  const checked = new Set<string>();
+  const summaries: ProblemSummary[] = [];
+  const regions = new FailedRegions();
+  const others = Math.max(0, catalog.dependents.missing.size - maxMissing);
+  let missing = others;
+  for (const service of servicesToCheck(catalog, failing, needs)) {
+    if (checked.has(service)) continue;
+    checked.add(service);
+    const hasFailed = failing.has(service);
+    const dependencies = hasFailed ? dependenciesOf(catalog, service, history) : [];
+    if (pace.isOver(hasFailed ? looksAtFailures + dependencies.length : 1)) yield;
+    const failures = hasFailed
+      ? yield* findingFailuresOf(service, catalog.service(service), history, now.wallMs, pace)
+      : noFailures;
+    const hasCause = dependencies.some((name) => name !== service && isGone(catalog, name, history));
+    const candidate = candidateOf(catalog, service, failures, needs, hasCause, history);
+    if (!candidate) continue;
+    yield* regions.add(catalog.service(service), failures.expired);
+    worst.take(candidate);
+    if (summaries.length < maxProblems) summaries.push(candidate.summary);
+    if (candidate.summary.kind === 'missing') missing++;
+  }
+  const failed_regions = yield* regions.finding(catalog, now.wallMs);
+  const { revision, wallMs, leaseMs } = now;
+  const { total, up, unhealthy, unknown } = catalog.counts();
+  const found = worst.items.flatMap(
+    ({ summary, failures, hasCause }) =>
+      candidateOf(catalog, summary.service, failures, needs, hasCause, history) ?? [],
+  );
+  const parts = found
+    .sort((one, other) => (isWorse(one, other) ? -1 : 1))
+    .map((candidate) => partsOf(catalog, candidate, lost, history));
+  const problems: Problem[] = [];
+  for (const {
+    instances,
+    failed,
+    flapping,
+    expiredMs,
+    last,
+    canBeCalled,
+    downIn,
+    dependents,
+    gone,
+    problem,
+  } of parts) {
+    if (pace.isOver(looksAtHistory)) yield;
+    const ids = new Leading<string>(maxNames, (one, other) => one < other);
+    let unhealthyMs = expiredMs;
+    let removalMs = Number.POSITIVE_INFINITY;
+    for (const instance of instances) {
+      if (pace.isOver()) yield;
+      if (instance.status !== 'unhealthy') continue;
+      ids.take(instance.registration.id);
+      unhealthyMs = Math.min(unhealthyMs, unhealthySince(instance));
+      removalMs = Math.min(removalMs, wallMs + deadline(instance).atLeaseMs - leaseMs);
+    }
+    const up_history = yield* findingUpHistory(
+      problem.service,
+      history,
+      { revision, wallMs },
+      downIn ? 0 : problem.instances_up,
+      pace,
+      downIn,
+    );
+    let change: RegistryEvent | null = null;
+    if (problem.kind === 'flapping') {
+      change = yield* findingFirstStop(problem.service, flapping, history, revision, pace);
+    } else if (!canBeCalled) {
+      change = (yield* findingLastUpChange(problem.service, history, revision, pace, downIn)) ?? last ?? null;
+    }
+    problems.push({
+      ...problem,
+      affected: failed ? leadingNames(failed, maxNames) : ids.items,
+      // Otherwise, the problem began when the first of its instances became unhealthy.
+      // The clock of an earlier leader may have been ahead.
+      since: timestampOf(change?.atMs ?? unhealthyMs, wallMs),
+      removal_at: timestampOf(removalMs),
+      dependents: leadingNames(
+        [...(dependents ?? (yield* findingDependents(catalog, problem.service))), ...gone],
+        maxNames,
+      ),
+      up_history,
+    });
+  }
+  const detailed = new Set(worst.items.map(({ summary }) => summary.service));
+  for (const summary of summaries) {
+    if (problems.length >= maxProblems) break;
+    if (pace.isOver()) yield;
+    if (!detailed.has(summary.service)) problems.push({ ...summary, ...noDetails });
+  }
+  const hasGap = history.startRevision > now.foundingRevision && history.startMs > wallMs - failuresCountMs;
+  const overview: Overview = {
+    at: formatTimestamp(wallMs),
+    services: catalog.services,
+    services_missing: missing,
+    instances: total,
+    instances_up: up,
+    instances_unhealthy: unhealthy,
+    instances_unknown: unknown,
+    failed_regions,
+    problems,
+    problems_total: worst.total + others,
+    failures_known_since: hasGap ? timestampOf(history.startMs, wallMs) : null,
+  };
+  return { value: overview, revision: firstRevision };
+}
+
+function* servicesToCheck(catalog: Catalog, failing: ReadonlySet<string>, needs: Needs): Iterable<string> {
+  let left = maxMissing;
+  for (const name of catalog.dependents.missing) {
+    if (left-- === 0) break;
+    yield name;
+  }
+  for (const { name } of catalog.unhealthy) yield name;
+  yield* failing;
+  yield* needs.lost.keys();
+  yield* needs.absent;
+}
+
+/** Services that depended on it until their last instance expired. */
+function lostOf(catalog: Catalog, service: string, lost: LostDependents): readonly string[] {
+  // Some may have registered again during a pause.
+  return [...(lost.get(service) ?? [])].filter((name) => !catalog.has(name));
+}
+
+/** The first of thousands. */
+function* findingDependents(catalog: Catalog, service: string): Sliced<readonly string[]> {
+  const { instances } = yield* catalog.selecting({ dependency: service }, maxDependentInstances, 0);
+  const names = new Set(instances.map(({ registration }) => registration.name));
+  names.delete(service);
+  return [...names];
+}
+
+/** Those of the last instance if none is left. */
+function dependenciesOf(catalog: Catalog, service: string, history: EventHistory): readonly string[] {
+  const listed = catalog.service(service);
+  if (listed) return listed.node().dependencies;
+  const [last] = history.ofService(service);
+  return last?.instance.registration.metadata.dependencies ?? [];
+}
+
+/** Whether it was there and has no instance to call any more. What was never registered explains no failure. */
+function isGone(catalog: Catalog, service: string, history: EventHistory): boolean {
+  const listed = catalog.service(service);
+  if (listed) return !hasInstanceToCall(listed.counts);
+  const [last] = history.ofService(service);
+  return last !== undefined;
+}
+
+function hasInstanceToCall({ up, unknown }: ListedService['counts']): boolean {
+  return up + unknown > 0;
+}
+
+/** Whether all instances to call are in staging or development. One without an environment may serve production. */
+function isDownInProduction(service: ListedService): boolean {
+  const toCall = ({ up, unknown }: ListedService['counts']) => up + unknown;
+  return toCall(service.counts) === toCall(service.countsIn('staging')) + toCall(service.countsIn('development'));
+}
+
+/** `null` if the service has no problem. */
+function candidateOf(
+  catalog: Catalog,
+  service: string,
+  failures: RecentFailures,
+  { lost, absent }: Needs,
+  hasCause: boolean,
+  history: EventHistory,
+): Candidate | null {
+  const listed = catalog.service(service);
+  const dependents_total = catalog.dependents.countOf(service) + lostOf(catalog, service, lost).length;
+  const { expired, flapping } = failures;
+  const environments = countsOfEnvironments(listed, expired, absent.has(service));
+  const isInProduction = environments[0]?.environment === 'production';
+  const isCalled = listed !== undefined && hasInstanceToCall(listed.counts);
+  const isDown = isCalled && isInProduction && isDownInProduction(listed);
+  const kind = isDown ? 'down' : listed ? kindOf(listed, failures) : kindOfUnlisted(failures, dependents_total > 0);
+  if (kind === null) return null;
+  const { up = 0, unhealthy = 0 } = listed?.counts ?? {};
+  const affected: Partial<Record<ProblemKind, number>> = { expired: expired.length, flapping: flapping.size };
+  const summary: ProblemSummary = {
+    service,
+    kind,
+    instances: listed?.size ?? 0,
+    instances_up: up,
+    instances_expired: expired.length,
+    environments,
+    affected_total: affected[kind] ?? unhealthy,
+    dependents_total,
+  };
+  const elsewhere = environments.filter(({ environment }) => environment !== 'production');
+  const failedElsewhere = elsewhere.reduce(
+    (sum, each) => sum + each.instances_expired + (listed?.countsIn(each.environment).unhealthy ?? 0),
+    0,
+  );
+  const isNeededThere = isInProduction && (isDown || !isCalled);
+  const sparesProduction = failedElsewhere > 0 && failedElsewhere === unhealthy + expired.length && !isNeededThere;
+  const isUnheardOf = !listed && !isGone(catalog, service, history);
+  const downIn = isDown ? 'production' : undefined;
+  return { summary, canBeCalled: isCalled && !isDown, downIn, sparesProduction, failures, hasCause, isUnheardOf };
+}
+
+function kindOfUnlisted(failures: RecentFailures, isNeeded: boolean): ProblemKind | null {
+  if (failures.flapping.size > 0 && !hasLost(failures)) return 'flapping';
+  if (isNeeded) return 'missing';
+  return hasLost(failures) ? 'expired' : null;
+}
+
+function kindOf(service: ListedService, failures: RecentFailures): ProblemKind | null {
+  const { flapping } = failures;
+  if (!hasInstanceToCall(service.counts)) return 'down';
+  // Flapping instances are unhealthy now and then. The kind must not change each time.
+  const flappingNow = [...flapping].filter((id) => service.find(id)?.instance.status === 'unhealthy');
+  if (service.counts.unhealthy > flappingNow.length) return 'unhealthy';
+  if (hasLost(failures)) return 'expired';
+  return flapping.size > 0 ? 'flapping' : null;
+}
+
+/** Whether instances expired that do not start again and again with new ids. */
+function hasLost({ expired, flapping }: RecentFailures): boolean {
+  return expired.some(({ instance }) => !flapping.has(instance.registration.id));
+}
+
+/**
+ * First what breaks other services, then what is down or almost, then what has fewer instances than it should. A database can have a
+ * single dependent that takes down all others: it comes before them. Failures in staging and development follow these.
+ */
+function isWorse(one: Candidate, other: Candidate): boolean {
+  const difference =
+    severityOf(other) - severityOf(one) || other.summary.dependents_total - one.summary.dependents_total;
+  return difference === 0 ? one.summary.service < other.summary.service : difference < 0;
+}
+
+function severityOf(candidate: Candidate): number {
+  const severity = severityInItsEnvironment(candidate);
+  return candidate.sparesProduction ? severity / 10 : severity;
+}
+
+function severityInItsEnvironment({ summary, canBeCalled, hasCause, isUnheardOf }: Candidate): number {
+  if (isUnheardOf) return 0;
+  if (canBeCalled && hasMostlyFailed(summary)) return 2;
+  if (canBeCalled) return summary.kind === 'flapping' ? 0 : 1;
+  if (summary.dependents_total === 0) return 3;
+  return hasCause ? 4 : 5;
+}
+
+/** A bad deployment must not disappear among hundreds of services that lost a third of their instances with a region. */
+function hasMostlyFailed({ kind, affected_total, environments: [first], ...summary }: ProblemSummary): boolean {
+  const counts = kind !== 'flapping' && first?.environment === 'production' ? first : summary;
+  const all = counts.instances + counts.instances_expired;
+  const failed = kind === 'flapping' ? affected_total : all - counts.instances_up;
+  return failed * 2 > all;
+}
+
+/** What is known without a look at each instance, and the instances of this moment. */
+function partsOf(catalog: Catalog, candidate: Candidate, lost: LostDependents, history: EventHistory) {
+  const { summary, canBeCalled, downIn, failures } = candidate;
+  const { service: name, kind } = summary;
+  const service = catalog.service(name);
+  const [last] = service ? [] : history.ofService(name);
+  const { id = '', version = '' } = last?.instance.registration ?? {};
+  const { expired, flapping } = failures;
+  /** Without an entry, the unhealthy instances are affected. */
+  const failed: Partial<Record<ProblemKind, readonly string[]>> = {
+    expired: expired.map(({ instance }) => instance.registration.id),
+    flapping: [...flapping],
+  };
+  const [longestExpired] = expired.slice(-1);
+  return {
+    instances: service?.sorted() ?? ([] as readonly Instance[]),
+    failed: failed[kind],
+    flapping,
+    expiredMs: longestExpired ? unhealthySince(longestExpired.instance) : Number.POSITIVE_INFINITY,
+    last,
+    canBeCalled,
+    downIn,
+    dependents: catalog.dependents.of(name)?.slice(0, maxNames),
+    gone: lostOf(catalog, name, lost),
+    problem: {
+      ...summary,
+      last_seen: last ? { id, version, at: formatTimestamp(last.atMs) } : null,
+    },
+  };
+}
+
+function timestampOf(epochMs: number, latestMs = epochMs): string | null {
+  return Number.isFinite(epochMs) ? formatTimestamp(Math.round(Math.min(epochMs, latestMs))) : null;
+}

@@ -1,0 +1,145 @@
+import { Pace, type Sliced } from '../base/slices.ts';
+import type { Instance } from '../model/machine.ts';
+import type { SearchHit } from '../model/overview.ts';
+import type { ListedService } from '../registry/catalog/listed-service.ts';
+
+/** Texts compared in one go. */
+const sliceTexts = 5_000;
+
+/** Searching a long text for another long one can take their product: a millisecond for 10 KB. */
+const productPerText = 4_096;
+
+/** Changing a text to lower case takes as long as searching it for so many characters. */
+const lowerCaseCharacters = 16;
+
+/** Addresses searched in the time for a look at an instance. Most instances have one or two. */
+const addressesPerLook = 16;
+
+/** Values that several services can share. */
+const sharedKinds = ['tag', 'owner', 'region'] as const;
+
+const kinds: readonly SearchHit['kind'][] = ['service', ...sharedKinds, 'instance'];
+
+/** Finds what contains a text, without regard to upper and lower case, and keeps the best hits. */
+export class TextSearch {
+  readonly #text: string;
+  readonly #lowerCase: string;
+  /** `2.0` does not mean `1.2.0`, whose instances could fill all places. */
+  readonly #beginsVersion: boolean;
+  readonly #limit: number;
+  readonly #hits: { readonly rank: number; readonly hit: SearchHit }[] = [];
+
+  constructor(text: string, limit: number) {
+    this.#text = text;
+    this.#lowerCase = text.toLowerCase();
+    this.#beginsVersion = /^\d+\./.test(text);
+    this.#limit = limit;
+  }
+
+  /** Best first: exact matches, then services, tags, owners, regions and instances, each with those first that begin with the text. */
+  get hits(): readonly SearchHit[] {
+    return this.#hits.map(({ hit }) => hit);
+  }
+
+  /** How many more hits it takes. */
+  get left(): number {
+    return this.#limit - this.#hits.length;
+  }
+
+  /** Finds services, tags, owners and regions, and instances with exactly this id. */
+  *inServices(services: Iterable<ListedService>): Sliced<void> {
+    const pace = new Pace(sliceTexts);
+    const counts = {
+      tag: new Map<string, number>(),
+      owner: new Map<string, number>(),
+      region: new Map<string, number>(),
+    };
+    for (const service of services) {
+      const { name } = service;
+      if (this.#isIn(name)) this.#add({ kind: 'service', service: name, match: name, status: service.status });
+      const entry = service.find(this.#text);
+      if (entry) this.addInstance(entry.instance);
+      if (pace.isOver()) yield;
+      for (const kind of sharedKinds) {
+        for (const value of service.valuesOf(kind)) {
+          if (this.#isIn(value)) counts[kind].set(value, (counts[kind].get(value) ?? 0) + 1);
+          if (pace.isOver(1 + this.#costOf(value.length))) yield;
+        }
+      }
+    }
+    for (const kind of sharedKinds) {
+      for (const [match, services] of counts[kind]) {
+        this.#add({ kind, match, services });
+        if (pace.isOver()) yield;
+      }
+    }
+  }
+
+  /** Finds services that others depend on and that have no instance, so no status either. */
+  *inMissing(services: Iterable<string>): Sliced<void> {
+    const pace = new Pace(sliceTexts);
+    for (const service of services) {
+      if (this.#isIn(service)) this.#add({ kind: 'service', service, match: service });
+      if (pace.isOver()) yield;
+    }
+  }
+
+  /** Time to search long texts, in short ones. */
+  #costOf(characters: number): number {
+    return Math.floor((characters * (this.#text.length + lowerCaseCharacters)) / productPerText);
+  }
+
+  /** Time that the addresses of an instance take in addition to that of a few short ones. */
+  costOfLong({ registration: { interfaces } }: Instance): number {
+    let addresses = 0;
+    let characters = 0;
+    for (const type in interfaces) {
+      addresses++;
+      characters += interfaces[type]?.length ?? 0;
+    }
+    return Math.floor(addresses / addressesPerLook) + this.#costOf(characters);
+  }
+
+  /** Whether this is another instance whose id, an address or version contains the text. */
+  isInInstance(instance: Instance): boolean {
+    return instance.registration.id !== this.#text && this.#textOf(instance) !== undefined;
+  }
+
+  addInstance(instance: Instance): void {
+    const { name: service, id } = instance.registration;
+    const match = this.#textOf(instance);
+    if (match !== undefined) this.#add({ kind: 'instance', service, instance: id, match, status: instance.status });
+  }
+
+  #textOf({ registration: { id, interfaces, version } }: Instance): string | undefined {
+    if (this.#isIn(id)) return id;
+    for (const type in interfaces) {
+      const address = interfaces[type];
+      if (address !== undefined && this.#isIn(address)) return address;
+    }
+    const isInVersion = this.#beginsVersion ? version.toLowerCase().startsWith(this.#lowerCase) : this.#isIn(version);
+    return isInVersion ? version : undefined;
+  }
+
+  #isIn(value: string): boolean {
+    return value.toLowerCase().includes(this.#lowerCase);
+  }
+
+  #add(hit: SearchHit): void {
+    const rank = this.#rankOf(hit);
+    let position = this.#hits.length;
+    for (; position > 0; position--) {
+      const other = this.#hits[position - 1];
+      if (other && (other.rank < rank || (other.rank === rank && other.hit.match <= hit.match))) break;
+    }
+    if (position >= this.#limit) return;
+    this.#hits.splice(position, 0, { rank, hit });
+    this.#hits.length = Math.min(this.#hits.length, this.#limit);
+  }
+
+  #rankOf({ kind, match }: SearchHit): number {
+    const text = match.toLowerCase();
+    if (text === this.#lowerCase) return kinds.indexOf(kind);
+    return kinds.length + 2 * kinds.indexOf(kind) + (text.startsWith(this.#lowerCase) ? 0 : 1);
+  }
+}

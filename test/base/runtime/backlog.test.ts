@@ -1,0 +1,184 @@
+import { beforeEach, describe, expect, test } from 'vitest';
+import { Backlog } from '../../../src/base/runtime/backlog.ts';
+import { leaseClockAdvice } from '../../../src/node/leases/lease-pace.ts';
+import { LeaseWorld, tickMs } from '../../node/leases/lease-world.ts';
+import { CallsWorld } from '../../node/log/calls-world.ts';
+
+let backlog: Backlog;
+
+beforeEach(() => {
+  backlog = new Backlog();
+});
+
+/** @returns the lease time that was earned */
+function pass(durationMs: number): number {
+  const before = backlog.servedMs;
+  for (let ms = 0; ms < durationMs; ms += tickMs) backlog.tick(tickMs);
+  return backlog.servedMs - before;
+}
+
+/** Tickets for which the current round waits. */
+function queue(client: string | null, length: number, bytes = 0): (() => void)[] {
+  const tickets = Array.from({ length }, () => backlog.enter(client, bytes));
+  backlog.tick(0);
+  return tickets;
+}
+
+describe('a member', () => {
+  test('earns all time while requests pass within a round', () => {
+    for (let i = 0; i < 10; i++) {
+      const leave = backlog.enter('one');
+      pass(200);
+      leave();
+    }
+    pass(tickMs);
+    expect(backlog.servedMs).toBe(2_100);
+  });
+
+  test('earns 200 ms for a round, however long it takes', () => {
+    const [leave] = queue('one', 1);
+    expect(pass(5_000)).toBe(0);
+    leave?.();
+    expect(pass(tickMs)).toBe(200);
+  });
+
+  test('waits for each client', () => {
+    const tickets = [backlog.enter('one'), backlog.enter('other')];
+    backlog.tick(0);
+    tickets[0]?.();
+    expect(pass(1_000)).toBe(0);
+    tickets[1]?.();
+    expect(pass(tickMs)).toBe(200);
+  });
+
+  test('waits for all work that clients share', () => {
+    for (const leave of queue(null, 100).slice(1)) leave();
+    expect(pass(1_000)).toBe(0);
+  });
+
+  const servedUntilRoundEnds = (tickets: (() => void)[]) =>
+    1 +
+    tickets.findIndex((leave) => {
+      leave();
+      return pass(tickMs) > 0;
+    });
+
+  test.each([
+    { leases: 0, bytes: 0, awaited: 1 },
+    { leases: 50, bytes: 0, awaited: 51 },
+    { leases: 50, bytes: 1024 * 1024, awaited: 1 },
+  ])('waits for $awaited requests of $bytes bytes from a client with $leases leases', ({ leases, bytes, awaited }) => {
+    for (let i = 0; i < 3 * leases; i++) backlog.renewed(i % leases, 'one');
+    expect(servedUntilRoundEnds(queue('one', 1_000, bytes))).toBe(awaited);
+  });
+
+  test('does not count leases that have ended, or that another client renews now', () => {
+    for (const leaseId of [1, 2, 3]) backlog.renewed(leaseId, 'one');
+    backlog.ended(1);
+    backlog.renewed(2, 'other');
+    expect(servedUntilRoundEnds(queue('one', 10))).toBe(2);
+  });
+
+  test('takes a dropped request for a lost heartbeat only under overload', () => {
+    const [leave] = queue('one', 1);
+    pass(400);
+    backlog.dropped();
+    expect(backlog.cleanMs).toBe(Number.POSITIVE_INFINITY);
+    pass(400);
+    backlog.dropped();
+    leave?.();
+    pass(tickMs);
+    expect(backlog.cleanMs).toBe(200);
+  });
+
+  test.each([
+    { leaderId: 'a', cleanMs: 0 },
+    { leaderId: null, cleanMs: Number.POSITIVE_INFINITY },
+  ])('has $cleanMs clean ms after heartbeats failed with the leader $leaderId', async ({ leaderId, cleanMs }) => {
+    const world = new CallsWorld();
+    const read = world.calls.confirm();
+    world.turn();
+    world.calls.confirmed({ context: world.asked[0] ?? 0, index: 1 });
+    world.calls.endReads();
+    await read;
+    world.leaderId = leaderId;
+    const renewed = world.calls.renew([1], 'one');
+    world.turn();
+    world.nowMs += 5_000;
+    world.calls.tick();
+    await expect(renewed).rejects.toMatchObject({ retryable: true });
+    expect(world.backlog.cleanMs).toBe(cleanMs);
+  });
+});
+
+describe('a leader', () => {
+  let world: LeaseWorld;
+
+  beforeEach(() => {
+    world = new LeaseWorld();
+    world.register('one');
+  });
+
+  /** The follower `b` earns this share of the time. */
+  const follow = (durationMs: number, speed: number) =>
+    world.pass(durationMs, () => {
+      backlog.tick(tickMs * speed);
+      world.served.heard('b', backlog);
+    });
+  const advice = () => world.keeper.report && leaseClockAdvice(world.keeper.report);
+
+  test('expires half of a fleet to the second while no member is overloaded', () => {
+    const leaseIds = Array.from({ length: 10_000 }, (_, i) => world.register(`instance-${i}`));
+    follow(20_000, 1);
+    world.heartbeat(...leaseIds.slice(5_000));
+    follow(9_900, 1);
+    expect(world.state.counts().unhealthy).toBe(0);
+    follow(1_000, 1);
+    expect(world.state.counts().unhealthy).toBe(5_001);
+    expect(advice()).toBeNull();
+  });
+
+  test('runs the lease clock as fast as the slowest member earns time, and says since when', () => {
+    follow(59_000, 0.5);
+    expect(world.statusOf('one')).toBe('up');
+    expect(world.keeper.report?.speed).toBe(0.5);
+    expect(advice()).toContain('The lease clock is slow since 2023-11-14T22:13:21.000Z, because heartbeats wait at b.');
+    follow(4_000, 1);
+    expect(world.statusOf('one')).toBe('unhealthy');
+    expect(advice()).toBeNull();
+  });
+
+  test('does not warn of a single pause', () => {
+    world.tick(10_000);
+    follow(3_000, 1);
+    expect(advice()).toBeNull();
+  });
+
+  test('loses less than a second to a member that falls silent', () => {
+    follow(tickMs, 1);
+    expect(world.untilChange('one').afterMs).toBeLessThan(31_000);
+  });
+
+  test('holds expiry for a whole period after a lost heartbeat, and says since when', () => {
+    follow(20_000, 1);
+    backlog.lost();
+    follow(29_900, 1);
+    expect(world.statusOf('one')).toBe('up');
+    expect(advice()).toContain('Expiry is held since 2023-11-14T22:13:50.000Z');
+    follow(1_200, 1);
+    expect(world.statusOf('one')).toBe('unhealthy');
+    follow(3_000, 1);
+    expect(advice()).toBeNull();
+  });
+
+  test('that is new waits for the reports of the members before it expires a lease', () => {
+    follow(20_000, 1);
+    backlog.lost();
+    follow(15_000, 1);
+    world.served.forget('b');
+    world.lead();
+    world.pass(tickMs);
+    follow(2_000, 1);
+    expect(world.statusOf('one')).toBe('up');
+  });
+});

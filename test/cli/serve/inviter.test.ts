@@ -1,0 +1,46 @@
+import { pino } from 'pino';
+import { expect, test } from 'vitest';
+import { type Admission, Inviter } from '../../../src/cli/serve/inviter.ts';
+import { readOptions } from '../../../src/config/options.ts';
+import type { Member } from '../../../src/node/member.ts';
+import { initialMembership, isMember } from '../../../src/raft/membership.ts';
+import type { Membership } from '../../../src/raft/types.ts';
+import type { GrpcTransport } from '../../../src/transport/grpc/grpc-transport.ts';
+
+/** What a new member gets from `a`, which has `a` and `b` in its --peers. */
+async function admission(change: Partial<Membership>, replaces?: string): Promise<Admission | undefined> {
+  const membership = { ...initialMembership(['a', 'b', 'c']), ...change };
+  const member = {
+    registry: { level: async () => {} },
+    status: () => ({ membership }),
+    hasHad: (id: string) => isMember(membership, id),
+  };
+  let admitted: Admission | undefined;
+  const create = (_secret: string, _cluster: string, _validMs: number, admit: (asked: unknown) => Admission) => {
+    admitted = admit({ address: 'new.test:8503' });
+  };
+  const options = {
+    ...readOptions({ flags: {}, environment: {} }),
+    nodeId: 'a',
+    peers: new Map(['a', 'b'].map((id) => [id, `${id}.test:8503`])),
+    clusterSecrets: ['secret'],
+  };
+  const transport = { invitations: { create, reserves: () => false } } as unknown as GrpcTransport;
+  const inviter = new Inviter(member as unknown as Member, transport, options, pino({ level: 'silent' }), () => {});
+  await inviter.invite({ replaces, valid_seconds: 60 });
+  return admitted;
+}
+
+test('refuses to replace a member that waits for its first vote', async () => {
+  await expect(admission({ learners: ['d'] }, 'd')).rejects.toThrow(/^d does not vote yet.*member remove d/);
+  const joined = [{ id: 'd', incarnation: '', address: '', role: 'returning' } as const];
+  expect((await admission({ learners: ['d'], joined }, 'd'))?.options).toMatchObject({ replaces: 'd', role: 'voter' });
+});
+
+test.each([
+  [true, 'b.test:8503'],
+  [false, 'stored-b.test:8503'],
+])('--peers wins only over an address from the --peers of the leader (%s)', async (isConfigured, b) => {
+  const joined = ['b', 'c'].map((id) => ({ id, incarnation: '', address: `stored-${id}.test:8503`, isConfigured }));
+  expect((await admission({ joined }))?.peers).toEqual({ b, c: 'stored-c.test:8503' });
+});

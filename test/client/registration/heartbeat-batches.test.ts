@@ -1,0 +1,20 @@
+import { expect, test } from 'vitest';
+import { systemEnvironment } from '../../../src/client/calls/environment.ts';
+import { HeartbeatBatches } from '../../../src/client/registration/heartbeat-batches.ts';
+import type { HeartbeatsResult } from '../../../src/model/records.ts';
+
+test('a heartbeat does not wait for a member that does not respond to an earlier one', async () => {
+  const sent: (readonly unknown[])[] = [];
+  const batches = new HeartbeatBatches({
+    environment: systemEnvironment,
+    heartbeats(targets) {
+      sent.push(targets);
+      return sent.length === 1 ? new Promise<HeartbeatsResult>(() => {}) : Promise.resolve({ renewed: 1, failed: [] });
+    },
+  });
+  const [long, short] = ['long', 'short'].map((id) => ({ name: 'billing', id })) as [never, never];
+  void batches.renew(long, 10_000);
+  await Promise.resolve();
+  await batches.renew(short, 1_000);
+  expect(sent).toEqual([[long], [short]]);
+});

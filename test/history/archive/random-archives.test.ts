@@ -1,0 +1,148 @@
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { Level } from 'level';
+import { pino } from 'pino';
+import { expect, onTestFinished, test } from 'vitest';
+import { systemClock } from '../../../src/base/runtime/system-environment.ts';
+import { Turns } from '../../../src/base/runtime/turns.ts';
+import { EventArchive } from '../../../src/history/archive/event-archive.ts';
+import { HistoryReader } from '../../../src/history/archive/history-reader.ts';
+import { EventHistory } from '../../../src/history/event-history.ts';
+import type { HistoryQuery } from '../../../src/model/history.ts';
+import type { RegistryEvent } from '../../../src/model/machine.ts';
+import { listed } from '../../registry/instances.ts';
+import { registration } from '../../registry/machine-driver.ts';
+import { SeededRandom } from '../../transport/random-messages.ts';
+
+const names = ['web', 'web', 'web', 'billing', 'billing', 'rare'] as const;
+const msOf = (revision: number) => 1_000 * revision;
+const timeOf = (revision: number) => new Date(msOf(revision)).toISOString();
+
+/** The history of a member with a bad disk and a bad network. Another member has all events. */
+class World {
+  readonly #random: SeededRandom;
+  readonly #database: Level<string, Buffer>;
+  readonly #events: RegistryEvent[] = [];
+  #archive!: EventArchive;
+  #memory!: EventHistory;
+  readonly #reader = () => new HistoryReader(() => this.#memory, new Turns(systemClock), this.#archive);
+
+  constructor(random: SeededRandom) {
+    const directory = mkdtempSync(join(tmpdir(), 'manifest-archives-'));
+    this.#random = random;
+    this.#database = new Level(directory, { valueEncoding: 'buffer' });
+    onTestFinished(async () => {
+      await this.#archive.close();
+      await this.#database.close();
+      rmSync(directory, { recursive: true });
+    });
+  }
+
+  async restart(): Promise<void> {
+    await this.#archive?.close();
+    await this.#database.open();
+    this.#archive = new EventArchive(() => this.#database, pino({ level: 'silent' }));
+    await this.#archive.open();
+    this.#installSnapshot();
+  }
+
+  #installSnapshot(): void {
+    const start = { revision: this.#events.length, wallMs: msOf(this.#events.length) };
+    this.#memory = new EventHistory(start, 10, 2 ** 30);
+    this.#archive.continueFrom(start);
+  }
+
+  #newEvents(): RegistryEvent[] {
+    const count = 1 + this.#random.integer(this.#random.oneOf([3, 30, 200]));
+    const metadata = { text: 'x'.repeat(this.#random.oneOf([0, 0, 4_000])) };
+    return Array.from({ length: count }, () => {
+      const [revision, name] = [this.#events.length + 1, this.#random.oneOf(names)];
+      const id = `i-${revision}`;
+      const instance = listed(name, id, revision, { registration: registration(name, id, metadata) });
+      const event = { type: 'registered', revision, atMs: msOf(revision), instance, previous: null } as const;
+      this.#events.push(event);
+      return event;
+    });
+  }
+
+  /** Does not wait for the disk, so that the next step overlaps with it. */
+  change(): void {
+    for (const event of this.#newEvents()) {
+      this.#memory.add(event);
+      this.#archive.add(event);
+    }
+    void this.#archive.store();
+  }
+
+  fallBehind(): void {
+    this.#newEvents();
+    this.#installSnapshot();
+  }
+
+  /** Of a page or a row of the index. */
+  async damage(): Promise<void> {
+    const keys = await this.#database.keys().all();
+    const key = keys[this.#random.integer(keys.length)];
+    if (key) await (this.#random.boolean() ? this.#database.del(key) : this.#database.put(key, Buffer.from('damaged')));
+  }
+
+  async copy(): Promise<void> {
+    const revision = this.#archive.missingRevision;
+    const count = this.#random.oneOf([7, 60, 100]);
+    if (revision !== null) await this.#archive.prepend(this.#events.slice(Math.max(0, revision - count), revision));
+  }
+
+  /** Checks that the pages have all matching changes since `searched_back_to`, and no others. */
+  async search(query: HistoryQuery = this.#anyQuery()): Promise<{ readonly isComplete: boolean }> {
+    const { services, instance_id, since = '', until = '9' } = query;
+    const matching = this.#events.filter(({ revision, instance: { registration: record } }) => {
+      const isInTime = since <= timeOf(revision) && timeOf(revision) < until;
+      return isInTime && (services?.includes(record.name) ?? true) && (instance_id ?? record.id) === record.id;
+    });
+    const expected = matching.map(({ revision }) => revision).reverse();
+    const found: number[] = [];
+    for (let before: number | null | undefined; before !== null; ) {
+      const { page } = await this.#reader().read({ ...query, before }, {});
+      found.push(...page.changes.map(({ revision }) => revision));
+      const promised = expected.filter((revision) => timeOf(revision) > page.searched_back_to);
+      expect(found, JSON.stringify(query)).toEqual(expected.slice(0, Math.max(found.length, promised.length)));
+      before = page.next;
+    }
+    expect(this.#archive.failure).toBeNull();
+    return { isComplete: found.length === expected.length };
+  }
+
+  #anyQuery(): HistoryQuery {
+    const random = this.#random;
+    const revision = () => random.integer(this.#events.length + 1);
+    return {
+      limit: random.oneOf([30, 1_000]),
+      ...random.oneOf<HistoryQuery>([{}, { services: [random.oneOf(names)] }, { instance_id: `i-${revision()}` }]),
+      ...random.oneOf<HistoryQuery>([{}, { since: timeOf(revision()) }, { until: timeOf(revision()) }]),
+    };
+  }
+
+  async heal(): Promise<void> {
+    for (let round = 0; !(await this.search({ limit: 1_000 })).isComplete; round++) {
+      expect(round).toBeLessThan(100);
+      for (let page = 0; page < 30; page++) await this.copy();
+    }
+  }
+}
+
+const steps = [
+  ...(['change', 'change', 'change', 'change', 'change', 'change'] as const),
+  ...(['search', 'search', 'search', 'copy', 'copy', 'copy', 'damage', 'damage', 'restart'] as const),
+] as const;
+
+test.each(Array.from({ length: 20 }, (_, i) => i + 1))(
+  'searches skip no change, and the history becomes complete again (lost watch event): seed %d',
+  async (seed) => {
+    const random = new SeededRandom(seed);
+    const world = new World(random);
+    await world.restart();
+    for (let step = 0; step < 60; step++) await world[random.integer(40) === 0 ? 'fallBehind' : random.oneOf(steps)]();
+    await world.heal();
+  },
+);

@@ -1,0 +1,161 @@
+import { type Logger, pino } from 'pino';
+import { expect, test, vi } from 'vitest';
+import type { MemberSettings } from '../../../src/node/context/settings.ts';
+import { FoundingDriver, type FoundingHost } from '../../../src/node/membership/founding-driver.ts';
+import { initialMembership } from '../../../src/raft/membership.ts';
+import type { OpenedStorage, Storage } from '../../../src/storage/storage.ts';
+import type { ConnectionProblem } from '../../../src/transport/transport.ts';
+
+const founders = [
+  { id: 'a', incarnation: 'a1' },
+  { id: 'b', incarnation: 'b1' },
+];
+
+function driverOf(host: FoundingHost, raftHeartbeatMs = 100): FoundingDriver {
+  return new FoundingDriver(
+    host,
+    { nodeId: 'a', clusterId: 'test', initialVoters: ['a', 'b'], raftHeartbeatMs } as unknown as MemberSettings,
+    { identity: { incarnation: 'a1' }, founders, restored: { hardState: { term: 1 } } } as unknown as OpenedStorage,
+    {} as Storage,
+    pino({ enabled: false }),
+  );
+}
+
+test('does not blame --peers while a peer is starting or slow: its messages arrive before it accepts connections', () => {
+  let nowMs = 0;
+  let isHeard = true;
+  let problem: ConnectionProblem | null = { kind: 'unanswered', message: 'it does not answer at h:1 (ECONNREFUSED)' };
+  const host: FoundingHost = {
+    nowMs: () => nowMs,
+    send: () => {},
+    problemWith: () => problem,
+    hears: () => isHeard,
+    membership: () => initialMembership(['a']),
+    isLed: () => true,
+    failed: () => {},
+    founding: () => {},
+    founded: () => {},
+    joins: () => {},
+    connect: () => {},
+    disconnect: () => {},
+  };
+  const driver = driverOf(host);
+  const adviceAfter = (seconds: number) => {
+    for (const untilMs = nowMs + seconds * 1_000; nowMs < untilMs; nowMs += 100) driver.tick();
+    return driver.advice;
+  };
+  expect(adviceAfter(25)).toBeNull();
+  const unanswered = problem;
+  problem = null;
+  expect(adviceAfter(5)).toBeNull();
+  problem = unanswered;
+  expect(adviceAfter(25)).toBeNull();
+  expect(adviceAfter(10)).toContain('Check its address in the --peers of this member.');
+
+  // The other way round: the peer has a wrong address of this member.
+  problem = null;
+  isHeard = false;
+  expect(adviceAfter(25)).toBeNull();
+  expect(adviceAfter(10)).toContain('Check the address of a in the --peers of b');
+  isHeard = true;
+  expect(adviceAfter(2)).toBeNull();
+});
+
+test('tells a founded peer that is behind who takes part: otherwise it would reject a leader that joined meanwhile', () => {
+  const send = vi.fn();
+  const driver = driverOf({ nowMs: () => 0, send, connect: () => {}, isLed: () => true } as unknown as FoundingHost);
+  const membership = {
+    ...initialMembership(['a', 'b', 'd']),
+    joined: [{ id: 'd', incarnation: 'd1', address: 'd:1' }],
+  };
+  driver.applied(9, membership);
+  const introduction = {
+    type: 'introduction',
+    configured: ['a', 'b'],
+    founders,
+    founded: true,
+    restored: false,
+    joins: false,
+    address: 'b:1',
+    membership: initialMembership(['a', 'b']),
+  } as const;
+  driver.receive('b', 'b1', { ...introduction, appliedIndex: 9 }, '');
+  expect(send).not.toHaveBeenCalled();
+  driver.receive('b', 'b1', { ...introduction, appliedIndex: 8 }, '');
+  expect(send).toHaveBeenCalledWith('b', expect.objectContaining({ membership, appliedIndex: 9 }));
+});
+
+test('keeps no connections to members that a faulty peer has invented and no longer names', () => {
+  const connected = new Set<string>();
+  const connect = (id: string) => connected.add(id);
+  const disconnect = (id: string) => connected.delete(id);
+  const driver = driverOf({ nowMs: () => 0, send: () => {}, connect, disconnect } as unknown as FoundingHost);
+  const real = { id: 'c', incarnation: 'c1', address: 'c.test:1' };
+  driver.applied(9, { ...initialMembership(['a', 'b', 'c']), joined: [real] });
+  const says = {
+    type: 'introduction',
+    configured: [],
+    founders,
+    founded: true,
+    restored: false,
+    joins: false,
+  } as const;
+  for (const id of ['x', 'y', 'z']) {
+    const membership = { ...initialMembership(['a', 'b', id]), joined: [{ id, incarnation: id, address: 'x.test:1' }] };
+    driver.receive('b', 'b1', { ...says, address: '', membership, appliedIndex: 9 }, '');
+  }
+  expect([...connected]).toEqual(['c', 'z']);
+});
+
+test('adds no member that has the data of another cluster, such as one that returns after a restore', () => {
+  const joins = vi.fn();
+  const host = { nowMs: () => 0, send: () => {}, connect: () => {}, hears: () => true, isLed: () => true, joins };
+  const driver = driverOf(host as unknown as FoundingHost);
+  const membership = initialMembership(['a', 'b']);
+  // e joined earlier, and has moved.
+  driver.applied(9, { ...membership, learners: ['e'], joined: [{ id: 'e', incarnation: 'e1', address: 'old:1' }] });
+  const introduction = {
+    type: 'introduction',
+    configured: ['a'],
+    founded: false,
+    restored: false,
+    joins: true,
+  } as const;
+  for (const [id, itsFounders] of Object.entries({ c: [{ id: 'a', incarnation: 'old' }], d: [], e: founders })) {
+    const says = { ...introduction, founders: itsFounders, address: `${id}:1`, membership, appliedIndex: 1 };
+    driver.receive(id, `${id}1`, says, '');
+  }
+  expect(joins.mock.calls.map(([{ id }]) => id)).toEqual(['d', 'e']);
+});
+
+test('remembers a member with other data until it introduces itself again, however short the heartbeats of the leader are', () => {
+  let nowMs = 0;
+  const host = { nowMs: () => nowMs, send: () => {}, connect: () => {}, hears: () => false, problemWith: () => null };
+  const driver = driverOf({ ...host, isLed: () => true } as unknown as FoundingHost, 10);
+  const introduction = { type: 'introduction', configured: ['a', 'b'], founders: [], founded: false } as const;
+  const rest = { joins: false, address: 'b:1', membership: null, appliedIndex: 0 };
+  driver.receive('b', 'b2', { ...introduction, ...rest }, '');
+  const advice = driver.advice;
+  expect(advice).toMatch(/^b started with a new data directory/);
+  nowMs = 1_000;
+  expect(driver.advice).toBe(advice);
+});
+
+test('a member that joins does not log that the cluster is founded', async () => {
+  const info = vi.fn();
+  const founded = vi.fn();
+  const host = { nowMs: () => 0, send: () => {}, connect: () => {}, isLed: () => false, founding: () => {}, founded };
+  const driver = new FoundingDriver(
+    host as unknown as FoundingHost,
+    { nodeId: 'd', initialVoters: ['a', 'd'], joins: true, raftHeartbeatMs: 100 } as unknown as MemberSettings,
+    { identity: { incarnation: 'd1' }, founders: [], restored: { hardState: { term: 0 } } } as unknown as OpenedStorage,
+    { found: async () => {} } as unknown as Storage,
+    { info } as unknown as Logger,
+  );
+  const joined = [{ id: 'd', incarnation: 'd1', address: 'd:1' }];
+  const membership = { ...initialMembership(['a', 'b']), learners: ['d'], joined };
+  const introduction = { type: 'introduction', configured: ['a', 'b'], founders, founded: true, joins: false } as const;
+  driver.receive('a', 'a1', { ...introduction, address: 'a:1', membership, appliedIndex: 9 }, '');
+  await vi.waitFor(() => expect(founded).toHaveBeenCalled());
+  expect(info.mock.calls.map(([, message]) => message)).toEqual(['joining an existing cluster']);
+});

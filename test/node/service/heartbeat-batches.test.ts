@@ -1,0 +1,23 @@
+import { expect, test } from 'vitest';
+import { systemClock } from '../../../src/base/runtime/system-environment.ts';
+import { Turns } from '../../../src/base/runtime/turns.ts';
+import { Heartbeats } from '../../../src/node/service/heartbeats.ts';
+import { Readiness } from '../../../src/node/service/readiness.ts';
+import { RegistryWorld } from '../registry-world.ts';
+
+test('clients share a limit of heartbeats in batches that are in progress', async () => {
+  const world = new RegistryWorld();
+  const turns = new Turns(systemClock);
+  const timeouts = { requestTimeoutMs: 5_000, leaderWaitMs: 1_500 };
+  const readiness = new Readiness(() => world.founding, timeouts, world, systemClock, turns);
+  const heartbeats = new Heartbeats(() => world.machine.state, world, readiness, turns, world.backlog, 100);
+  const send = (client: string, length: number) =>
+    heartbeats.renewAll(Array(length).fill({ name: 'billing', id: 'unknown' }), { client }).then(
+      ({ failed }) => failed.length,
+      ({ code }) => code,
+    );
+  const results = await Promise.all([send('one', 40), send('one', 40), send('other', 40)]);
+  expect(results).toEqual([40, 'service_unavailable', 40]);
+  // A batch that is alone always has room.
+  expect(await send('one', 150)).toBe(150);
+});
