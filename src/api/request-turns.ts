@@ -1,8 +1,8 @@
+import type { Clock } from '../base/clock.ts';
 import { processBacklog } from '../base/runtime/backlog.ts';
 import { FairQueue } from '../base/runtime/fair-queue.ts';
 import { systemClock } from '../base/runtime/system-environment.ts';
 import { Turns } from '../base/runtime/turns.ts';
-import type { Clock } from '../node/context/environment.ts';
 import type { RequestKind } from './admission.ts';
 
 /** Time in one turn of the event loop in which requests may begin. */

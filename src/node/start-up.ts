@@ -1,8 +1,9 @@
+import type { Random } from '../base/clock.ts';
 import { initialMembership, memberIds } from '../raft/membership.ts';
 import type { RegistryState } from '../registry/registry-state.ts';
 import { isDamage } from '../storage/failures.ts';
 import { type OpenedStorage, StorageDamagedError, type StorageIdentity } from '../storage/storage.ts';
-import type { MemberEnvironment, Random } from './context/environment.ts';
+import type { MemberEnvironment } from './context/environment.ts';
 import type { MemberSettings } from './context/settings.ts';
 import { readSnapshot } from './log/snapshot-keeper.ts';
 

@@ -1,6 +1,6 @@
 import { setImmediate } from 'node:timers';
+import type { Clock } from '../base/clock.ts';
 import { systemClock } from '../base/runtime/system-environment.ts';
-import type { Clock } from '../node/context/environment.ts';
 
 /** Turns of the event loop that are enough to write, commit and apply what a timer started. */
 const turnsPerTimer = 8;

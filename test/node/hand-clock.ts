@@ -1,4 +1,4 @@
-import type { Clock } from '../../src/node/context/environment.ts';
+import type { Clock } from '../../src/base/clock.ts';
 
 interface Timer {
   readonly atMs: number;

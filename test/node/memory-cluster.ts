@@ -1,8 +1,8 @@
 import { pino } from 'pino';
+import type { Clock } from '../../src/base/clock.ts';
 import { systemClock, systemRandom } from '../../src/base/runtime/system-environment.ts';
 import type { EventArchive } from '../../src/history/archive/event-archive.ts';
 import { defaultTtlPolicy } from '../../src/model/lease-times.ts';
-import type { Clock } from '../../src/node/context/environment.ts';
 import { silentMetrics } from '../../src/node/context/member-metrics.ts';
 import type { MemberSettings } from '../../src/node/context/settings.ts';
 import { Member } from '../../src/node/member.ts';

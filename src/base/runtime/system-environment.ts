@@ -1,7 +1,7 @@
 import { randomBytes, randomInt } from 'node:crypto';
 import { performance } from 'node:perf_hooks';
 import { clearImmediate, setImmediate } from 'node:timers';
-import type { Clock, Random } from '../../node/context/environment.ts';
+import type { Clock, Random } from '../clock.ts';
 
 /**
  * The operating system's clocks and timers. The monotonic clock is imported: if a test replaces the global one, that one starts at 0.

@@ -1,4 +1,4 @@
-import type { Clock } from '../../node/context/environment.ts';
+import type { Clock } from '../clock.ts';
 import type { Sliced } from '../slices.ts';
 import { afterConnections } from './arriving-connections.ts';
 import { FairQueue } from './fair-queue.ts';

@@ -1,9 +1,9 @@
 import { readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Logger } from 'pino';
+import type { Clock } from '../../base/clock.ts';
 import { RegistryError } from '../../model/errors.ts';
 import { makeDirectory } from '../../storage/make-directory.ts';
-import type { Clock } from '../context/environment.ts';
 import { saveBackup } from './backup-files.ts';
 
 /** Also the time between two attempts. */

@@ -1,10 +1,10 @@
+import type { Clock } from '../../base/clock.ts';
 import { Turns } from '../../base/runtime/turns.ts';
 import { memberIds } from '../../raft/membership.ts';
 import type { Membership, NodeId } from '../../raft/types.ts';
 import type { RegistryState } from '../../registry/registry-state.ts';
 import { encodeCapture } from '../../registry/snapshot.ts';
 import { encodeSnapshotFile, type Origin } from '../../storage/snapshot-file.ts';
-import type { Clock } from '../context/environment.ts';
 import { memberInstance } from '../context/members-service.ts';
 
 /** The addresses of a member, as far as they are known. */

@@ -1,5 +1,5 @@
+import type { Clock } from '../../base/clock.ts';
 import { RegistryError } from '../../model/errors.ts';
-import type { Clock } from '../context/environment.ts';
 
 /**
  * A process that did nothing for this long was paused. A busy event loop is late by some hundred milliseconds, and clients

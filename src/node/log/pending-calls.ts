@@ -1,3 +1,4 @@
+import type { Clock, Random } from '../../base/clock.ts';
 import type { Backlog } from '../../base/runtime/backlog.ts';
 import { FairQueue } from '../../base/runtime/fair-queue.ts';
 import type { RegistryError } from '../../model/errors.ts';
@@ -5,7 +6,6 @@ import type { Command, CommandResult, RenewedLease } from '../../model/machine.t
 import type { NodeId, ReadState } from '../../raft/types.ts';
 import { type ClientCommand, encodeCommand, maxLeasesPerCommand } from '../../registry/commands.ts';
 import type { ForwardCommands, ForwardRejected } from '../../transport/transport.ts';
-import type { Clock, Random } from '../context/environment.ts';
 import { errorFrom, noLeader, outcomeUnknown, unconfirmed } from './call-errors.ts';
 import { maxEntriesMissed, overloaded, shareOf } from './proposals.ts';
 import { memoryOfCommand } from './quotas.ts';

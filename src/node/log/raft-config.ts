@@ -1,8 +1,8 @@
+import type { Random } from '../../base/clock.ts';
 import { memoryBudget } from '../../base/runtime/memory-budget.ts';
 import { sealBlock } from '../../codec/block.ts';
 import type { RaftConfig } from '../../raft/types.ts';
 import { flowControlWindowBytes } from '../../transport/limits.ts';
-import type { Random } from '../context/environment.ts';
 import { type MemberSettings, vouchMs } from '../context/settings.ts';
 
 const mebibyte = 1024 * 1024;

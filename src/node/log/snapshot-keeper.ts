@@ -1,3 +1,4 @@
+import type { Clock } from '../../base/clock.ts';
 import { Turns } from '../../base/runtime/turns.ts';
 import { checksum } from '../../codec/checksum.ts';
 import { memberIds } from '../../raft/membership.ts';
@@ -8,7 +9,7 @@ import { RegistryState } from '../../registry/registry-state.ts';
 import { CaptureDecoder, encodeCapture } from '../../registry/snapshot.ts';
 import type { SnapshotReader, SnapshotWriter, Storage } from '../../storage/storage.ts';
 import type { PeerMessage, SnapshotAck, SnapshotChunk } from '../../transport/transport.ts';
-import type { Clock, MemberEnvironment } from '../context/environment.ts';
+import type { MemberEnvironment } from '../context/environment.ts';
 import type { MemberSettings } from '../context/settings.ts';
 import { SnapshotPace } from './snapshot-pace.ts';
 

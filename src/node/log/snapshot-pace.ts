@@ -1,4 +1,4 @@
-import type { Random } from '../context/environment.ts';
+import type { Random } from '../../base/clock.ts';
 import type { MemberSettings } from '../context/settings.ts';
 
 /** About what writing one instance to a snapshot takes where processor and disk are busy, in ms. */

@@ -1,3 +1,4 @@
+import type { Clock } from '../../base/clock.ts';
 import { names } from '../../model/advice/advice-text.ts';
 import { canCommit, keepsUp } from '../../model/advice/commit-ability.ts';
 import { useRecover } from '../../model/advice/next-step.ts';
@@ -6,7 +7,6 @@ import type { ClusterStatus, MemberStatus } from '../../model/service.ts';
 import { isMember } from '../../raft/membership.ts';
 import type { NodeId, RaftStatus } from '../../raft/types.ts';
 import type { OperatorRequest } from '../../transport/transport.ts';
-import type { Clock } from '../context/environment.ts';
 import type { LocalCluster } from '../status/local-cluster.ts';
 import { problemWith } from './membership-keeper.ts';
 

@@ -1,3 +1,4 @@
+import type { Clock, Random } from '../../base/clock.ts';
 import type { Requester, Turns } from '../../base/runtime/turns.ts';
 import { HistoryReader } from '../../history/archive/history-reader.ts';
 import { instanceFilterOf } from '../../history/past-changes.ts';
@@ -23,7 +24,6 @@ import type {
 } from '../../model/service.ts';
 import { toRecord } from '../../registry/catalog/views.ts';
 import type { RegistryState } from '../../registry/registry-state.ts';
-import type { Clock, Random } from '../context/environment.ts';
 import type { Quotas } from '../log/quotas.ts';
 import type { Readiness } from './readiness.ts';
 import {

@@ -1,4 +1,5 @@
 import { createHash } from 'node:crypto';
+import type { Clock, Random } from '../../base/clock.ts';
 import type { Backlog } from '../../base/runtime/backlog.ts';
 import { Turns } from '../../base/runtime/turns.ts';
 import { RegistryError } from '../../model/errors.ts';
@@ -31,7 +32,6 @@ import {
 } from '../../model/validation/validation.ts';
 import { formatTimestamp } from '../../registry/catalog/views.ts';
 import { maxActorCharacters } from '../../registry/commands.ts';
-import type { Clock, Random } from '../context/environment.ts';
 import { checkWriter, type WriteOptions } from '../context/members-service.ts';
 import type { Quotas } from '../log/quotas.ts';
 import type { ReplicatedLog } from '../log/replicated-log.ts';

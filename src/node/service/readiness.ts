@@ -1,7 +1,7 @@
+import type { Clock } from '../../base/clock.ts';
 import type { Turns } from '../../base/runtime/turns.ts';
 import { RegistryError } from '../../model/errors.ts';
 import type { CallOptions, ServedOptions } from '../../model/service.ts';
-import type { Clock } from '../context/environment.ts';
 import { isUpToDate, type ReplicatedLog } from '../log/replicated-log.ts';
 
 /** Between two checks whether the cluster is founded. */

@@ -1,8 +1,8 @@
+import type { Clock } from '../../base/clock.ts';
 import { SharedWork } from '../../base/runtime/shared-work.ts';
 import type { Turns } from '../../base/runtime/turns.ts';
 import type { Sliced } from '../../base/slices.ts';
 import type { RegistryState } from '../../registry/registry-state.ts';
-import type { Clock } from '../context/environment.ts';
 
 export interface Made<T> {
   readonly value: T;

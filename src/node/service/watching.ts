@@ -1,3 +1,4 @@
+import type { Clock, Random } from '../../base/clock.ts';
 import type { Turns } from '../../base/runtime/turns.ts';
 import { concerns, toChangeEvent } from '../../history/watching.ts';
 import { RegistryError } from '../../model/errors.ts';
@@ -6,7 +7,6 @@ import type { ChangeType, WatchEvent } from '../../model/records.ts';
 import type { Hold, InstanceFilter, ServedOptions, WatchQuery } from '../../model/service.ts';
 import { toRecord } from '../../registry/catalog/views.ts';
 import type { RegistryState } from '../../registry/registry-state.ts';
-import type { Clock, Random } from '../context/environment.ts';
 import type { Subscription } from './subscription.ts';
 import type { WatchHub } from './watch-hub.ts';
 

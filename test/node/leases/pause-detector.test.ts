@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import type { Clock } from '../../../src/node/context/environment.ts';
+import type { Clock } from '../../../src/base/clock.ts';
 import { PauseDetector } from '../../../src/node/leases/pause-detector.ts';
 
 /** Time and turns of the event loop, which go on only when a test says so. */
