@@ -32,7 +32,13 @@ const commands: ReadonlyMap<string, () => Promise<AddCommand>> = new Map([
   ['snapshot', async () => (await import('./commands/cluster/snapshot.ts')).addSnapshotCommand],
   ['recover', async () => (await import('./commands/cluster/snapshot.ts')).addRecoverCommand],
   ['secret', async () => (await import('./commands/cluster/secret.ts')).addSecretCommand],
-  ['completion', async () => (await import('./commands/completion.ts')).addCompletionCommand],
+  [
+    'completion',
+    async () => {
+      const { addCompletionCommand } = await import('./commands/completion.ts');
+      return (program, io) => addCompletionCommand(program, io, () => createProgram(io));
+    },
+  ],
 ] satisfies [string, () => Promise<AddCommand>][]);
 
 /** Runs one command and returns its exit code. Never throws. @param args without the name of the program */

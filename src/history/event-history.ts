@@ -1,5 +1,5 @@
 import type { RegistryEvent } from '../model/machine.ts';
-import { memoryOf } from '../registry/catalog/logged-registration.ts';
+import { memoryOf } from '../model/stored/logged-registration.ts';
 import type { RegistryState } from '../registry/registry-state.ts';
 
 export type HistoryStart = Pick<RegistryState, 'revision' | 'wallMs'>;

@@ -4,7 +4,7 @@ import type { PastChange } from '../model/history.ts';
 import type { Instance, RegistryEvent } from '../model/machine.ts';
 import type { InstanceRecord, Metadata } from '../model/records.ts';
 import type { InstanceFilter } from '../model/service.ts';
-import { memoryOf } from '../registry/catalog/logged-registration.ts';
+import { memoryOf } from '../model/stored/logged-registration.ts';
 import { formatTimestamp, toRecord } from '../registry/catalog/views.ts';
 import { toChangeEvent } from './watching.ts';
 

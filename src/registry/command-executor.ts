@@ -16,10 +16,10 @@ import type {
 } from '../model/machine.ts';
 import { inService, orDefault } from '../model/maintenance.ts';
 import type { ChangeType, Registration, Status } from '../model/records.ts';
+import { registrationToJson } from '../model/stored/logged-registration.ts';
+import { estimateIndexMemory } from '../model/stored/memory-estimate.ts';
 import type { Catalog } from './catalog/catalog.ts';
 import { handOut } from './catalog/listed-service.ts';
-import { registrationToJson } from './catalog/logged-registration.ts';
-import { estimateIndexMemory } from './catalog/memory-estimate.ts';
 import { type Renewal, renewed } from './catalog/renewal.ts';
 import { leaseMismatch, missingDependencies, notListed, registered } from './command-results.ts';
 import { checkLevel, firstLevel } from './levels.ts';

@@ -8,8 +8,8 @@ import type {
   Stamp,
 } from '../model/machine.ts';
 import type { MaintenanceUpdate } from '../model/records.ts';
+import { registrationFromJson, registrationToJson } from '../model/stored/logged-registration.ts';
 import { checkRegistration, parseHeartbeatTarget, parseMaintenance } from '../model/validation/validation.ts';
-import { registrationFromJson, registrationToJson } from './catalog/logged-registration.ts';
 
 /** Leases in one heartbeat command. */
 export const maxLeasesPerCommand = 8_192;

@@ -3,7 +3,7 @@ import { inOneGo, type Sliced } from '../base/slices.ts';
 import type { CommandResult, Instance, Refusal, Tombstone } from '../model/machine.ts';
 import { defaultWeight, orDefault } from '../model/maintenance.ts';
 import type { Status } from '../model/records.ts';
-import { registrationFromJson, registrationToJson } from './catalog/logged-registration.ts';
+import { registrationFromJson, registrationToJson } from '../model/stored/logged-registration.ts';
 import { checkLevel, firstLevel, latestLevel } from './levels.ts';
 import type { RememberedRequest } from './memories.ts';
 

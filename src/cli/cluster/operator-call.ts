@@ -7,10 +7,10 @@ import { Ending } from '../../client/calls/ending.ts';
 import { failureOf, type RestRequest, read, send, textOf } from '../../client/rest/requests.ts';
 import { secretFileIn } from '../../config/secret-files.ts';
 import { RegistryError } from '../../model/errors.ts';
-import { memberOptionsFrom } from '../commands/cluster/serve.ts';
 import { devDirectory } from '../dev/dev-plan.ts';
 import { addConfigOption, useAddressOfConfig } from '../options/config-option.ts';
 import { membersIn, urlOption } from '../options/connection-options.ts';
+import { memberOptionsFrom } from '../options/member-flags.ts';
 import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
 import { viewOf } from './member-views.ts';
 

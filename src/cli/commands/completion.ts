@@ -1,10 +1,10 @@
 import { Argument, type Command } from 'commander';
-import { createProgram } from '../program.ts';
 import type { CommandIo } from '../terminal/command-io.ts';
 import { completionScript, type Shell, shells } from '../terminal/completion-scripts.ts';
 import { exitCodesHelp } from '../terminal/exit-codes.ts';
 
-export function addCompletionCommand(program: Command, io: CommandIo): void {
+/** @param wholeProgram has all commands, while `program` may have only this one */
+export function addCompletionCommand(program: Command, io: CommandIo, wholeProgram: () => Promise<Command>): void {
   program
     .command('completion')
     .addArgument(new Argument('<SHELL>', 'your shell').choices(shells))
@@ -21,5 +21,5 @@ Examples:
   $ chora-manifest completion fish > ~/.config/fish/completions/chora-manifest.fish
 ${exitCodesHelp}`,
     )
-    .action(async (shell: Shell) => io.write(completionScript(await createProgram(io), shell)));
+    .action(async (shell: Shell) => io.write(completionScript(await wholeProgram(), shell)));
 }

@@ -14,7 +14,7 @@ export async function useAddressOfConfig(command: Command): Promise<void> {
   }>();
   if (!config || command.getOptionValueSource('url') !== 'default') return;
   // Without a file, "status" does not need to load the code of a member.
-  const { memberOptionsFrom } = await import('../commands/cluster/serve.ts');
+  const { memberOptionsFrom } = await import('./member-flags.ts');
   const { host, restPort } = memberOptionsFrom({ config, clusterSecretFile });
   const url = `http://${addressOf(isEveryInterface(host) ? 'localhost' : host, restPort)}`;
   command.setOptionValueWithSource('url', url, 'config');

@@ -9,7 +9,7 @@ import { peerList } from '../../config/peers.ts';
 import { readClusterSecretFile, readTokenFile } from '../../config/secret-files.ts';
 import type { MemberPlace } from '../../node/backup/backup.ts';
 import type { Backup } from '../../node/backup/backup-files.ts';
-import { givenFlags, type ServeFlags } from '../commands/cluster/serve.ts';
+import { givenFlags, type ServeFlags } from '../options/member-flags.ts';
 import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
 import { commonOptionNames, publicAddress } from './inviter.ts';
 import { optionsFileIn } from './old-data.ts';

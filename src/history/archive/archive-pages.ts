@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import type { Level } from 'level';
 import { checksum } from '../../codec/checksum.ts';
 import type { RegistryEvent } from '../../model/machine.ts';
-import { memoryOf } from '../../registry/catalog/logged-registration.ts';
+import { memoryOf } from '../../model/stored/logged-registration.ts';
 import { encodeIndexRow } from '../event-index.ts';
 import { encodeEvents } from '../event-page.ts';
 

@@ -1,7 +1,6 @@
 import type { z } from 'zod';
 import { mergePatch } from '../../base/merge-patch.ts';
 import { objectOf } from '../../base/sparse-objects.ts';
-import { withText } from '../../registry/catalog/logged-registration.ts';
 import { type ErrorCode, RegistryError } from '../errors.ts';
 import { checkInterface } from '../interfaces.ts';
 import { completeTtl, longestTtlSeconds, type TtlPolicy } from '../lease-times.ts';
@@ -15,6 +14,7 @@ import type {
   RegistrationBody,
   Ttl,
 } from '../records.ts';
+import { withText } from '../stored/logged-registration.ts';
 import { checkJson, shortened } from './json-values.ts';
 import {
   environments,

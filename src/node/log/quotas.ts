@@ -3,12 +3,12 @@ import { type ErrorCode, RegistryError } from '../../model/errors.ts';
 import type { Command } from '../../model/machine.ts';
 import { membersService } from '../../model/members-service.ts';
 import type { Registration } from '../../model/records.ts';
-import { memoryOf } from '../../registry/catalog/logged-registration.ts';
+import { memoryOf } from '../../model/stored/logged-registration.ts';
 import {
   bytesPerIndexedValue,
   estimateIndexMemory,
   estimateNewIndexMemory,
-} from '../../registry/catalog/memory-estimate.ts';
+} from '../../model/stored/memory-estimate.ts';
 import type { RegistryState } from '../../registry/registry-state.ts';
 
 /** Share of `max-state-bytes` that is reserved for listed instances, so that services can update while the registry is full. */

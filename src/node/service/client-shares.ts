@@ -1,7 +1,7 @@
 import type { Instance } from '../../model/machine.ts';
 import type { Registration } from '../../model/records.ts';
-import { memoryOf } from '../../registry/catalog/logged-registration.ts';
-import { estimateIndexMemory } from '../../registry/catalog/memory-estimate.ts';
+import { memoryOf } from '../../model/stored/logged-registration.ts';
+import { estimateIndexMemory } from '../../model/stored/memory-estimate.ts';
 import { type Amount, nothing, sum } from '../log/quotas.ts';
 
 /** Index entries of a common registration. Most of its values are also those of other instances, so they cost it nothing. */

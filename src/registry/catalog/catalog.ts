@@ -13,12 +13,12 @@ import type {
   InstanceKey,
   ServiceSummary,
 } from '../../model/service.ts';
+import { memoryOf } from '../../model/stored/logged-registration.ts';
+import { estimateCatalogMemory } from '../../model/stored/memory-estimate.ts';
 import { TextSearch } from '../../views/search.ts';
 import { Dependents } from './dependents.ts';
 import { LeaseTable } from './lease-table.ts';
 import { type Entry, handOut, ListedService } from './listed-service.ts';
-import { memoryOf } from './logged-registration.ts';
-import { estimateCatalogMemory } from './memory-estimate.ts';
 import { Page, type Selection } from './page.ts';
 import { Postings } from './postings.ts';
 import type { Renewal } from './renewal.ts';

@@ -4,7 +4,7 @@ import { RecentMap } from '../../base/recent-map.ts';
 import type { Instance } from '../../model/machine.ts';
 import { shownOf } from '../../model/maintenance.ts';
 import type { InstanceRecord } from '../../model/records.ts';
-import { memoryOf } from './logged-registration.ts';
+import { memoryOf } from '../../model/stored/logged-registration.ts';
 
 /**
  * From a second to its text, up to the point before the milliseconds: a list says two times for each of its instances. An

@@ -3,7 +3,6 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { renderFirstSteps } from '../../../src/cli/commands/cluster/dev.ts';
-import { memberOptionsFrom } from '../../../src/cli/commands/cluster/serve.ts';
 import { prepareData } from '../../../src/cli/dev/dev-data.ts';
 import {
   environmentOfMembers,
@@ -12,6 +11,7 @@ import {
   planCluster,
   restartDelayMs,
 } from '../../../src/cli/dev/dev-plan.ts';
+import { memberOptionsFrom } from '../../../src/cli/options/member-flags.ts';
 
 /** The options that a member makes of its arguments. */
 function optionsOf(serveArguments: readonly string[]) {

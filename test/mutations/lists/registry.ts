@@ -217,10 +217,10 @@ export const registryMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'The end of a registration is shared without what else stands in it',
-    file: 'src/registry/catalog/shared-ends.ts',
+    file: 'src/model/stored/shared-ends.ts',
     search: 'Object.keys(others).length === 0',
     replacement: 'others',
-    caughtBy: [{ test: 'test/registry/catalog/shared-ends.test.ts' }],
+    caughtBy: [{ test: 'test/model/stored/shared-ends.test.ts' }],
   },
   {
     problem: null,

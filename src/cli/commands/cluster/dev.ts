@@ -14,13 +14,13 @@ import {
   planCluster,
   restUrlOf,
 } from '../../dev/dev-plan.ts';
+import { memberOptionsFrom } from '../../options/member-flags.ts';
 import { checkPorts } from '../../serve/ports.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';
 import { CommandError, exitCodes } from '../../terminal/exit-codes.ts';
 import { type Colour, paint, renderTable } from '../../terminal/output.ts';
 import { watchStopSignals } from '../../terminal/stop-signals.ts';
 import { version } from '../../terminal/version.ts';
-import { memberOptionsFrom } from './serve.ts';
 
 interface DevFlags {
   readonly nodes: string;

@@ -17,13 +17,14 @@ import { makeDirectory, privateUmask } from '../../../storage/make-directory.ts'
 import { memberPath } from '../../../storage/member-file.ts';
 import { isInvitation, redeem } from '../../../transport/tls/invitations.ts';
 import { logAfterJoining, showJoining } from '../../cluster/join-progress.ts';
+import { flagOf, givenFlags, memberOptionsFrom, type ServeFlags } from '../../options/member-flags.ts';
 import type { Admission, JoinRequest } from '../../serve/inviter.ts';
 import { movingAway, optionsFileIn } from '../../serve/old-data.ts';
 import { checkPorts } from '../../serve/ports.ts';
 import { writeSecretFile } from '../../serve/secret-file.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';
 import { CommandError, exitCodes } from '../../terminal/exit-codes.ts';
-import { flagOf, givenFlags, memberOptionsFrom, type ServeFlags, serve } from './serve.ts';
+import { serve } from './serve.ts';
 
 /** Options of `serve` that the operator of a new member cannot choose. */
 const ofCluster = [

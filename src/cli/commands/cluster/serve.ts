@@ -3,25 +3,18 @@ import { dirname, join } from 'node:path';
 import { type Command, Option } from 'commander';
 import type { DestinationStream, Logger } from 'pino';
 import { describeOptions, warningsOf } from '../../../config/describe-options.ts';
-import { gatherOptions, type OptionSources } from '../../../config/given-options.ts';
+import { gatherOptions } from '../../../config/given-options.ts';
 import { createLogger } from '../../../config/logger.ts';
-import { configVariable, type OptionSpec, optionTable, variableOf } from '../../../config/option-table.ts';
-import { type MemberOptions, OptionsError, readDataDir, readOptions } from '../../../config/options.ts';
+import { configVariable, optionTable } from '../../../config/option-table.ts';
+import type { MemberOptions } from '../../../config/options.ts';
 import { isOpenToOthers, privateUmask } from '../../../storage/make-directory.ts';
+import { flagOf, givenFlags, memberOptionsFrom, type ServeFlags } from '../../options/member-flags.ts';
 import { checkPorts } from '../../serve/ports.ts';
 import type { RunningMember } from '../../serve/serve-member.ts';
 import { explainStartFailure } from '../../serve/start-failure.ts';
 import { CommandError, exitCodes } from '../../terminal/exit-codes.ts';
 import { endAtOnce, exitWithParentFlag, parentEnded, watchStopSignals, within } from '../../terminal/stop-signals.ts';
 import { version } from '../../terminal/version.ts';
-
-const specs: readonly OptionSpec[] = optionTable;
-
-export interface ServeFlags {
-  readonly config?: string;
-  readonly exitWithParent?: boolean;
-  readonly [option: string]: string | boolean | undefined;
-}
 
 export function addServeCommand(program: Command): void {
   const command = program
@@ -32,7 +25,7 @@ export function addServeCommand(program: Command): void {
     )
     .option('--config <FILE>', `JSON or YAML file with options [${configVariable}]`)
     .addOption(new Option(exitWithParentFlag).hideHelp());
-  for (const spec of specs) command.addOption(flagOf(spec));
+  for (const spec of optionTable) command.addOption(flagOf(spec));
   command
     .addHelpText(
       'after',
@@ -58,14 +51,6 @@ Exit codes:
   137 killed itself: it did not stop within --shutdown-grace-ms, or received a second signal`,
     )
     .action((flags: ServeFlags) => serve(flags));
-}
-
-/** Without its own parser: the schema in the table checks the value, as it does for variables and the file. */
-export function flagOf({ name, placeholder, description, fallback }: OptionSpec): Option {
-  const standard = fallback === '' ? '' : `; default ${fallback}`;
-  const isSwitch = placeholder === 'true|false';
-  const value = isSwitch ? `[${placeholder}]` : `<${placeholder}>`;
-  return new Option(`--${name} ${value}`, `${description}${standard} [${variableOf(name)}]`);
 }
 
 export async function serve(
@@ -138,47 +123,6 @@ function refuseOptionsOfMovedDirectory(flags: ServeFlags): void {
     exitCodes.usage,
     'if you moved or copied the directory, correct "data-dir" and "auth-token-file" in this file',
   );
-}
-
-/** By the name of the option. */
-export function givenFlags(flags: ServeFlags): Record<string, string> {
-  const given: Record<string, string> = {};
-  for (const { name } of specs) {
-    const value = flags[name.replace(/-([a-z])/g, (_match, letter: string) => letter.toUpperCase())];
-    if (value !== undefined) given[name] = String(value);
-  }
-  return given;
-}
-
-/** @throws CommandError that lists all problems */
-export function memberOptionsFrom(
-  flags: ServeFlags,
-  environment: Readonly<Record<string, string | undefined>> = process.env,
-): MemberOptions {
-  return readWith(readOptions, flags, environment);
-}
-
-/** @throws CommandError */
-export function dataDirFrom(flags: ServeFlags): string {
-  return readWith(readDataDir, flags, process.env);
-}
-
-function readWith<T>(
-  read: (sources: OptionSources) => T,
-  flags: ServeFlags,
-  environment: OptionSources['environment'],
-): T {
-  try {
-    return read({ flags: givenFlags(flags), environment, configFile: flags.config });
-  } catch (error) {
-    if (!(error instanceof OptionsError)) throw error;
-    throw new CommandError(`invalid options:\n  ${error.problems.join('\n  ')}`, exitCodes.usage);
-  }
-}
-
-/** Checks the variables before `dev` starts members with them. @throws CommandError */
-export function checkEnvironment(environment: Readonly<Record<string, string | undefined>>): void {
-  memberOptionsFrom({}, environment);
 }
 
 async function start(options: MemberOptions, logger: Logger, needsDataDir: boolean): Promise<RunningMember> {

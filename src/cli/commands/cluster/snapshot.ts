@@ -19,13 +19,13 @@ import { reasonsOf } from '../../../storage/failures.ts';
 import { makeDirectory, privateUmask } from '../../../storage/make-directory.ts';
 import { StorageFailedError, StorageLockedError } from '../../../storage/storage.ts';
 import { addOperatorOptions, callAsOperator, type OperatorFlags } from '../../cluster/operator-call.ts';
+import { dataDirFrom, flagOf, givenFlags, type ServeFlags } from '../../options/member-flags.ts';
 import { flagsForMoved, movingAway, renderFlags } from '../../serve/old-data.ts';
 import { RestoredMember } from '../../serve/restored-member.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';
 import { CommandError, exitCodes, exitCodesHelp } from '../../terminal/exit-codes.ts';
 import { type Column, type OutputFormat, outputOption, renderData, renderTable } from '../../terminal/output.ts';
 import { watchStopSignals } from '../../terminal/stop-signals.ts';
-import { dataDirFrom, flagOf, givenFlags, type ServeFlags } from './serve.ts';
 
 const actions = ['save', 'inspect', 'restore'] as const;
 

@@ -3,7 +3,7 @@ import { EventEmitter } from 'node:events';
 import { createServer, isIP } from 'node:net';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { gatewayOptionsFrom } from '../../../../src/cli/commands/cluster/gateway.ts';
-import { memberOptionsFrom } from '../../../../src/cli/commands/cluster/serve.ts';
+import { memberOptionsFrom } from '../../../../src/cli/options/member-flags.ts';
 import { serveGateway } from '../../../../src/cli/serve/serve-gateway.ts';
 import { explainStartFailure } from '../../../../src/cli/serve/start-failure.ts';
 import { CommandError } from '../../../../src/cli/terminal/exit-codes.ts';

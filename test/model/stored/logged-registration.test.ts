@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import { registrationFromJson, registrationToJson } from '../../../src/registry/catalog/logged-registration.ts';
-import { MachineDriver, registration } from '../machine-driver.ts';
+import { registrationFromJson, registrationToJson } from '../../../src/model/stored/logged-registration.ts';
+import { MachineDriver, registration } from '../../registry/machine-driver.ts';
 
 const billing = registration('billing', 'one', { tags: ['a'], note: 'ü, 語 and \ud800' });
 const json = registrationToJson(billing);

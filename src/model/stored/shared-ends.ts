@@ -1,5 +1,5 @@
 import { RecentMap } from '../../base/recent-map.ts';
-import type { Registration } from '../../model/records.ts';
+import type { Registration } from '../records.ts';
 import { estimateJsonMemory } from './memory-estimate.ts';
 
 type End = Pick<Registration, 'metadata' | 'ttl'>;

@@ -1,5 +1,5 @@
 import { getHeapStatistics } from 'node:v8';
-import type { Metadata, Registration, Ttl } from '../../model/records.ts';
+import type { Metadata, Registration, Ttl } from '../records.ts';
 import { estimateMemory } from './memory-estimate.ts';
 import { SharedEnds } from './shared-ends.ts';
 

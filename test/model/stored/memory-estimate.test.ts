@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
 import type { Metadata, Registration } from '../../../src/model/records.ts';
-import { memoryOf, registrationFromJson } from '../../../src/registry/catalog/logged-registration.ts';
+import { memoryOf, registrationFromJson } from '../../../src/model/stored/logged-registration.ts';
 import { encodeCommand } from '../../../src/registry/commands.ts';
 import { RegistryState } from '../../../src/registry/registry-state.ts';
 import { heapUsed } from '../../garbage.ts';
-import { MachineDriver, registration } from '../machine-driver.ts';
+import { MachineDriver, registration } from '../../registry/machine-driver.ts';
 
 const numbered = (count: number, name: string) => Array.from({ length: count }, (_, i) => `${name}-${i}`);
 

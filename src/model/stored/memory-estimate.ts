@@ -1,4 +1,4 @@
-import type { Registration } from '../../model/records.ts';
+import type { Registration } from '../records.ts';
 
 /*
  * Heap that the state takes, estimated in the same way on every member. The bytes of the JSON alone say little: 10 KB take

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { SharedEnds } from '../../../src/registry/catalog/shared-ends.ts';
+import { SharedEnds } from '../../../src/model/stored/shared-ends.ts';
 
 const ttl = { heartbeat_interval: 10, unhealthy_after: 30, remove_after: 60 };
 const metadata = { description: 'takes ",\\"metadata\\":" for what it is', tags: ['a', 'b'], dependencies: ['ledger'] };

@@ -1,0 +1,119 @@
+import { isBuiltin } from 'node:module';
+import { posix } from 'node:path';
+import { describe, expect, test } from 'vitest';
+import { filesBelow, follow, type Import, pythonImports, read, typeScriptImports } from './imports.ts';
+
+/** The rows of the table in `src/README.md`. */
+const layers = [...read('src/README.md').matchAll(/^\| `(.+?)` \|.+\|(.*)\|$/gm)].map(
+  ([, folder = '', only = ''], position) => ({ folder, position, only: only.match(/\w+/g) }),
+);
+
+/** Imports that still point down. */
+const exceptions = [
+  'history/archive/history-copier.ts → node/parts.ts',
+  'model/dependency-graph.ts → registry/registry-state.ts',
+  'node/context/settings.ts → node/backup/backup.ts',
+  'node/context/settings.ts → node/service/watch-hub.ts',
+  'node/log/proposals.ts → node/membership/level-keeper.ts',
+  'node/log/replica.ts → node/status/load-meter.ts',
+  'node/membership/operator-requests.ts → node/status/local-cluster.ts',
+  'node/status/local-cluster.ts → node/service/subscription.ts',
+  'registry/catalog/catalog.ts → views/search.ts',
+  'registry/registry-state.ts → history/event-history.ts',
+  'registry/registry-state.ts → views/overview-maker.ts',
+];
+
+/** Folders that still have too many files. */
+const fullFolders = ['api', 'api/rest'];
+
+const files = filesBelow('src');
+const modules = files.filter((file) => /\.tsx?$/.test(file));
+const imports = modules.flatMap((file) => typeScriptImports(file, read(`src/${file}`)));
+
+const shown = ({ from, to }: Import) => `${from} → ${to}`;
+const topOf = (file: string) => file.split('/')[0] ?? '';
+const layerOf = (file: string) =>
+  layers.filter(({ folder }) => file.startsWith(`${folder}/`)).sort((a, b) => b.folder.length - a.folder.length)[0];
+
+function isAllowed({ from, to }: Pick<Import, 'from' | 'to'>): boolean {
+  const [user, used] = [layerOf(from), layerOf(to)];
+  if (!user || !used || used.position > user.position) return false;
+  return topOf(from) === topOf(to) || (user.only?.includes(topOf(to)) ?? true);
+}
+
+describe('the folders of src', () => {
+  test('are those of the table', () => {
+    expect(modules.filter((file) => !layerOf(file))).toEqual([]);
+    expect(layers.filter((layer) => !modules.some((file) => layerOf(file) === layer))).toEqual([]);
+  });
+
+  test('have at most 20 files', () => {
+    const folders = files.map((file) => posix.dirname(file));
+    const isFull = (folder: string) => folders.filter((other) => other === folder).length > 20;
+    expect([...new Set(folders)].filter(isFull).filter((folder) => !fullFolders.includes(folder))).toEqual([]);
+  });
+
+  test('import only what the table allows', () => {
+    const forbidden = imports.filter((one) => !one.isPackage && !isAllowed(one)).map(shown);
+    expect(forbidden.filter((one) => !exceptions.includes(one))).toEqual([]);
+  });
+
+  test('raft and http2 import no package', () => {
+    expect(imports.filter(({ from, isPackage }) => isPackage && /^(raft|http2)\//.test(from)).map(shown)).toEqual([]);
+  });
+
+  test('the state machine and its views import no package that does I/O', () => {
+    const pure = /^(model|registry|history(?!\/archive)|views)\//;
+    const harmless = ['node:crypto', 'node:v8', 'semver', 'zod'];
+    const others = imports.filter(({ from, to, isPackage }) => isPackage && pure.test(from) && !harmless.includes(to));
+    expect(others.map(shown)).toEqual([]);
+  });
+
+  test('the web UI and the REST client load nothing of Node.js', () => {
+    const ui = modules.filter((file) => file.startsWith('ui/'));
+    const { loaded } = follow(['client/index.ts', ...ui], imports);
+    expect(loaded).toContain('model/errors.ts');
+    expect(loaded.filter((name) => isBuiltin(name) || name.startsWith('@grpc/'))).toEqual([]);
+  });
+});
+
+describe('no files import each other in a circle', () => {
+  test('in src', () => {
+    expect(follow(modules, imports).circles).toEqual([]);
+  });
+
+  test('in the Python client', () => {
+    const folder = 'clients/python/src/chora_manifest_client';
+    const all = filesBelow(folder).filter((file) => file.endsWith('.py'));
+    const found = all.flatMap((file) => pythonImports(file, read(`${folder}/${file}`), all));
+    expect(found.filter(({ to }) => !all.includes(to))).toEqual([]);
+    expect(follow(all, found).circles).toEqual([]);
+  });
+});
+
+describe('the check itself', () => {
+  test('refuses an import from a later row, and one that the last column does not name', () => {
+    expect(isAllowed({ from: 'node/log/a.ts', to: 'raft/roles/b.ts' })).toBe(true);
+    expect(isAllowed({ from: 'node/log/a.ts', to: 'node/b.ts' })).toBe(false);
+    expect(isAllowed({ from: 'client/a.ts', to: 'raft/b.ts' })).toBe(false);
+  });
+
+  test.each([
+    ["import {\n  a,\n  type B,\n} from './a.ts';", 1],
+    ["export * from './a.ts';", 1],
+    ["const { a } = await import('./a.ts');", 1],
+    ["import type { A } from './a.ts';", 0],
+  ])('finds in %j %i circles', (source, count) => {
+    const both = [...typeScriptImports('a.ts', "import './b.ts';"), ...typeScriptImports('b.ts', source)];
+    expect(follow(['a.ts'], both).circles).toHaveLength(count);
+  });
+
+  test.each([
+    ['def f():\n    from . import a\n', 1],
+    ['if TYPE_CHECKING:\n    from .a import A\n', 0],
+  ])('finds in the Python of %j %i circles', (source, count) => {
+    const all = ['a.py', 'b.py'];
+    const both = [...pythonImports('a.py', 'from .b import B', all), ...pythonImports('b.py', source, all)];
+    expect(follow(all, both).circles).toHaveLength(count);
+  });
+});
