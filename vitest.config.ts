@@ -94,7 +94,7 @@ const previousServers = () => {
   const options = { ...unitOptions, setupFiles: 'test/previous-servers/exceptions.ts' };
   const include = ['test/{api,cli,client}/**/*.test.ts', 'test/previous-servers/in-use.ts'];
   // This file compares the fast path with Fastify by itself.
-  const exclude = [...isolated, 'test/api/fast-path.test.ts'];
+  const exclude = [...isolated, 'test/api/http/fast-path.test.ts'];
   return [
     { resolve, test: { ...options, name: 'unit', include, exclude, isolate: false } },
     {

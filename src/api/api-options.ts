@@ -2,8 +2,8 @@ import type { Logger } from 'pino';
 import { processBudget } from '../base/runtime/memory-budget.ts';
 import type { MemberRole } from '../model/member-role.ts';
 import type { ClusterService, RegistryService } from '../model/service.ts';
-import type { ApiMetrics } from './api-metrics.ts';
-import type { HeldMemory } from './held-memory.ts';
+import type { HeldMemory } from './admission/held-memory.ts';
+import type { ApiMetrics } from './metrics/api-metrics.ts';
 
 /** Options of REST and gRPC. */
 export interface ApiOptions {

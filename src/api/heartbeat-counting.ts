@@ -1,7 +1,7 @@
 import { RegistryError } from '../model/errors.ts';
 import type { RegistryService } from '../model/service.ts';
-import type { ApiMetrics } from './api-metrics.ts';
 import { statusOf } from './error-table.ts';
+import type { ApiMetrics } from './metrics/api-metrics.ts';
 
 export type HeartbeatService = Pick<RegistryService, 'heartbeat' | 'heartbeats'>;
 

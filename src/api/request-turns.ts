@@ -3,7 +3,7 @@ import { processBacklog } from '../base/runtime/backlog.ts';
 import { FairQueue } from '../base/runtime/fair-queue.ts';
 import { systemClock } from '../base/runtime/system-environment.ts';
 import { Turns } from '../base/runtime/turns.ts';
-import type { RequestKind } from './admission.ts';
+import type { RequestKind } from './admission/budget.ts';
 
 /** Time in one turn of the event loop in which requests may begin. */
 const defaultTurnMs = 5;

@@ -3,8 +3,8 @@
 import type { AddressInfo } from 'node:net';
 import { pino } from 'pino';
 import { createGrpcServer } from '../api/grpc/server.ts';
-import { PrometheusMetrics } from '../api/metrics.ts';
-import { createRestGateway } from '../api/rest/gateway.ts';
+import { PrometheusMetrics } from '../api/metrics/metrics.ts';
+import { createRestGateway } from '../api/rest/server.ts';
 import { systemRandom } from '../base/runtime/system-environment.ts';
 import { settingsOf } from '../cli/serve/serve-member.ts';
 import { readOptions } from '../config/options.ts';

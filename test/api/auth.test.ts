@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import { writeGuard } from '../../src/api/auth.ts';
+import { writeGuard } from '../../src/api/access.ts';
 import { startGrpc, startInside } from './faces.ts';
-import { RawClient } from './grpc-calls.ts';
+import { RawClient } from './grpc/grpc-calls.ts';
 import { send } from './http.ts';
 
 test('accepts the old and the new token while the token is being replaced', () => {

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pino } from 'pino';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { createRestGateway } from '../../src/api/rest/gateway.ts';
+import { createRestGateway } from '../../src/api/rest/server.ts';
 import { validRegistration } from './bad-input-cases.ts';
 import { type RestFace, startInFront, startInside } from './faces.ts';
 import { FakeRegistry } from './fake-registry.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import { PrometheusMetrics } from '../../src/api/metrics.ts';
-import { SuccessWindow } from '../../src/api/success-window.ts';
+import { PrometheusMetrics } from '../../src/api/metrics/metrics.ts';
+import { SuccessWindow } from '../../src/api/metrics/success-window.ts';
 import { RegistryError } from '../../src/model/errors.ts';
 import { FakeRegistry } from './fake-registry.ts';
 

@@ -1,10 +1,10 @@
 import { afterEach, expect, test } from 'vitest';
-import { adminGuard, adminTokenOf, writeGuard } from '../../src/api/auth.ts';
+import { adminGuard, adminTokenOf, writeGuard } from '../../src/api/access.ts';
 import { memberRoles } from '../../src/model/member-role.ts';
 import { schema } from '../../src/wire/schema.ts';
 import { operationsFor, type RestFace, startGrpc, startInFront, startInside } from './faces.ts';
 import { FakeRegistry } from './fake-registry.ts';
-import { RawClient } from './grpc-calls.ts';
+import { RawClient } from './grpc/grpc-calls.ts';
 import { errorOf, send } from './http.ts';
 
 let face: RestFace | undefined;

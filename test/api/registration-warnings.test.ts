@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { clientOf } from '../../src/api/client-address.ts';
+import { clientOf } from '../../src/api/admission/client-address.ts';
 import { warningsFor } from '../../src/api/registration-warnings.ts';
 import type { Metadata } from '../../src/model/records.ts';
 import { mistakenAddresses, usableAddresses } from './address-cases.ts';

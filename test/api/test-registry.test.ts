@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { ManifestClient as GrpcClient } from '../../src/client/grpc/index.ts';
 import { ManifestClient } from '../../src/client/index.ts';
 import { startTestRegistry } from '../../src/testing/index.ts';
-import { restConformance } from './rest-conformance.ts';
+import { restConformance } from './rest/rest-conformance.ts';
 
 restConformance('of a test registry', startTestRegistry, [
   'a read with how fresh it is',

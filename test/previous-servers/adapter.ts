@@ -11,7 +11,7 @@ import {
   type sendUnaryData,
   type UntypedHandleCall,
 } from '@grpc/grpc-js';
-import { clientOf } from '../../src/api/client-address.ts';
+import { clientOf } from '../../src/api/admission/client-address.ts';
 import type { Implementation, ObserverFactory } from '../../src/api/grpc/protocol/grpc-server.ts';
 import type { ServerCall } from '../../src/api/grpc/protocol/server-call.ts';
 import type { CallStatus } from '../../src/api/grpc/protocol/status.ts';

@@ -1,8 +1,8 @@
 import { once } from 'node:events';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { validRegistration } from '../api/bad-input-cases.ts';
-import { RawClient } from '../api/grpc-calls.ts';
-import { attack, attacks } from '../api/known-attacks.ts';
+import { RawClient } from '../api/grpc/grpc-calls.ts';
+import { attack, attacks } from '../api/grpc/protocol/known-attacks.ts';
 import { type Cluster, startCluster } from './cluster.ts';
 
 let cluster: Cluster;

@@ -1,7 +1,7 @@
 import { afterEach, expect, test } from 'vitest';
-import { adminTokenOf } from '../../src/api/auth.ts';
-import { Documented } from '../api/documented.ts';
+import { adminTokenOf } from '../../src/api/access.ts';
 import { type HttpAnswer, type HttpRequest, send } from '../api/http.ts';
+import { Documented } from '../api/rest/documented.ts';
 import { openEvents } from '../event-source.ts';
 import { type Cluster, clusterSecret, startCluster } from './cluster.ts';
 import { registration } from './rest.ts';

@@ -6,7 +6,7 @@ import { startTestRegistry, type TestRegistry } from '../../src/testing/index.ts
 import { mistakenAddresses, usableAddresses } from '../api/address-cases.ts';
 import { validRegistration } from '../api/bad-input-cases.ts';
 import { send } from '../api/http.ts';
-import { type RestApi, restConformance } from '../api/rest-conformance.ts';
+import { type RestApi, restConformance } from '../api/rest/rest-conformance.ts';
 import { projectDirectory, startPython } from './python.ts';
 
 /**

@@ -1,8 +1,8 @@
 import { RegistryError } from '../../model/errors.ts';
 import { adminServiceName, clusterServiceName, registryServiceName } from '../../wire/protocol.ts';
-import { placesBesideHeartbeats } from '../admission.ts';
-import { adminGuard } from '../auth.ts';
-import { ChangingMemory } from '../held-memory.ts';
+import { adminGuard } from '../access.ts';
+import { placesBesideHeartbeats } from '../admission/budget.ts';
+import { ChangingMemory } from '../admission/held-memory.ts';
 import { requestIdFrom, requestIdHeader } from '../request-id.ts';
 import { type CallContext, failure, tooLong } from './calls.ts';
 import { type CallObserver, headBytes, type ServerCall } from './protocol/server-call.ts';

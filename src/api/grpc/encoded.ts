@@ -1,6 +1,6 @@
 import type { MethodDefinition } from '@grpc/grpc-js';
 import { Pace, type Sliced } from '../../base/slices.ts';
-import { bytesPerSlice, concatenating, encodingTurns } from '../encoding-turns.ts';
+import { bytesPerSlice, concatenating, encodingTurns } from '../encoding.ts';
 import { checkPresent, type UnaryCall } from './calls.ts';
 
 /** Encoding a message takes longer than JSON. */

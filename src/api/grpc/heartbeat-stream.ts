@@ -4,7 +4,7 @@ import { processBacklog } from '../../base/runtime/backlog.ts';
 import type { HeartbeatsResult, HeartbeatTarget } from '../../model/records.ts';
 import type { ServedOptions } from '../../model/service.ts';
 import { type ErrorDetail, toErrorDetail } from '../../wire/error-detail.ts';
-import { memoryOfBody } from '../body-memory.ts';
+import { memoryOfBody } from '../admission/body-memory.ts';
 import { asRegistryError } from '../error-table.ts';
 import { parseHeartbeatBatch } from '../heartbeat-batch.ts';
 import type { HeartbeatService } from '../heartbeat-counting.ts';

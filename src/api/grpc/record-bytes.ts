@@ -3,7 +3,7 @@ import { Pace, type Sliced } from '../../base/slices.ts';
 import type { InstanceRecord } from '../../model/records.ts';
 import { messageOf } from '../../wire/protocol.ts';
 import type { ListServicesResponse } from '../../wire/query-messages.ts';
-import { concatenating } from '../encoding-turns.ts';
+import { concatenating } from '../encoding.ts';
 import { RegistrationMemory } from '../registration-memory.ts';
 import type { UnaryCall } from './calls.ts';
 import { type Encoded, inTurns, messageBytesPerSlice } from './encoded.ts';

@@ -5,7 +5,7 @@ import { parametersOf } from '../../model/queries/query-parameters.ts';
 import { parseWatchQuery } from '../../model/queries/watch-queries.ts';
 import type { ServedOptions } from '../../model/service.ts';
 import { fromWatchRequest, toWatchResponse, type WatchRequest, type WatchResponse } from '../../wire/watch-messages.ts';
-import type { Account } from '../admission.ts';
+import type { Account } from '../admission/budget.ts';
 import { turnToBegin, turnToSearch } from '../request-turns.ts';
 import { stopping } from '../stopping.ts';
 import { type CallContext, callOptionsOf, decoded, failure, type Undecodable } from './calls.ts';

@@ -1,14 +1,14 @@
 import { findingRelated } from '../../model/dependencies.ts';
 import { flag } from '../../model/queries/queries.ts';
 import { parseName } from '../../model/validation/validation.ts';
+import { clientOf } from '../admission/client-address.ts';
 import type { ApiOptions } from '../api-options.ts';
-import { clientOf } from '../client-address.ts';
-import { encodingTurns } from '../encoding-turns.ts';
+import { encodingTurns } from '../encoding.ts';
+import { pathParameter, queryOf, readOptions, refuseOtherParameters } from '../http/requests.ts';
+import type { RestReply, RestRequest, Route } from '../http/route.ts';
 import type { Operation } from './contract/operation.ts';
 import { getDependencies, getDependencyGraph, getDependents } from './contract/read-operations.ts';
 import { notRegistered, show } from './reads.ts';
-import { pathParameter, queryOf, readOptions, refuseOtherParameters } from './requests.ts';
-import type { RestReply, RestRequest, Route } from './route.ts';
 
 /** Who depends on whom: the whole graph, and a service's own relations with the health of each. */
 export function dependencyRoutes({ registry, passTokenOn }: ApiOptions): Route[] {

@@ -1,9 +1,9 @@
+import { contentTag, namesTag } from '../http/entity-tag.ts';
+import type { RestReply, RestRequest, Route } from '../http/route.ts';
 import type { OpenApiDocument } from './contract/openapi.ts';
 import type { Operation } from './contract/operation.ts';
 import { getDescription, getDocs } from './contract/other-operations.ts';
 import { contentSecurityPolicy, docsPage, type Theme, withAddress } from './docs-page.ts';
-import { contentTag, namesTag } from './entity-tag.ts';
-import type { RestReply, RestRequest, Route } from './route.ts';
 
 /** The OpenAPI document and the API reference. @param describe called once, by the first request */
 export function descriptionRoutes(describe: () => OpenApiDocument): Route[] {

@@ -3,13 +3,13 @@ import { serviceFilters } from '../../model/queries/query-parameters.ts';
 import type { InstanceRecord } from '../../model/records.ts';
 import type { InstancePage, ReadResponse } from '../../model/service.ts';
 import type { ApiOptions } from '../api-options.ts';
+import { queryOf, readOptions } from '../http/requests.ts';
+import type { Route } from '../http/route.ts';
+import { ListInPieces } from '../http/sliced-json.ts';
 import { getPrometheusTargets } from './contract/read-operations.ts';
 import { listPages } from './list-pages.ts';
 import { textsOf } from './prometheus-targets.ts';
 import { conditions, show } from './reads.ts';
-import { queryOf, readOptions } from './requests.ts';
-import type { Route } from './route.ts';
-import { ListInPieces } from './sliced-json.ts';
 
 /** For programs that discover instances in a form of their own. */
 export function discoveryRoutes({ registry, passTokenOn }: ApiOptions): Route[] {

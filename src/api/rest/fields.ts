@@ -2,8 +2,8 @@ import { z } from 'zod';
 import { optional, type Raw } from '../../model/queries/queries.ts';
 import type { InstanceRecord } from '../../model/records.ts';
 import { parseWith } from '../../model/validation/validation.ts';
+import { type ElementJson, elementJson } from '../http/sliced-json.ts';
 import { recordsJson } from './record-json.ts';
-import { type ElementJson, elementJson } from './sliced-json.ts';
 
 type Field = keyof InstanceRecord;
 

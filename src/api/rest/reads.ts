@@ -4,9 +4,13 @@ import { parseCatalogQuery, parseInstanceFilter, parseListQuery } from '../../mo
 import { holdParameters, parseHold } from '../../model/queries/watch-queries.ts';
 import type { InstanceFilter, ReadResponse, ServedOptions } from '../../model/service.ts';
 import { parseInstanceId, parseName } from '../../model/validation/validation.ts';
+import { clientOf } from '../admission/client-address.ts';
 import type { ApiOptions } from '../api-options.ts';
-import { clientOf } from '../client-address.ts';
 import type { Closing } from '../closing.ts';
+import { entityTag, namesTag } from '../http/entity-tag.ts';
+import { endSignal, pathParameter, queryOf, readOptions, refuseOtherParameters } from '../http/requests.ts';
+import type { RestReply, RestRequest, Route } from '../http/route.ts';
+import { type ElementJson, jsonInSlices, type ListInPieces } from '../http/sliced-json.ts';
 import { turnToSend } from '../request-turns.ts';
 import type { Operation } from './contract/operation.ts';
 import {
@@ -19,11 +23,7 @@ import {
   listInstances,
   search,
 } from './contract/read-operations.ts';
-import { entityTag, namesTag } from './entity-tag.ts';
 import { jsonWith, parseFields } from './fields.ts';
-import { endSignal, pathParameter, queryOf, readOptions, refuseOtherParameters } from './requests.ts';
-import type { RestReply, RestRequest, Route } from './route.ts';
-import { type ElementJson, jsonInSlices, type ListInPieces } from './sliced-json.ts';
 
 const recordParameters = ['consistency', 'fields'] as const;
 

@@ -6,17 +6,17 @@ import { parseConsistency } from '../../model/queries/queries.ts';
 import { parseWatchQuery } from '../../model/queries/watch-queries.ts';
 import type { WatchEvent } from '../../model/records.ts';
 import type { WatchQuery } from '../../model/service.ts';
+import { clientOf } from '../admission/client-address.ts';
+import { type Held, type HeldMemory, heldMemory } from '../admission/held-memory.ts';
 import type { ApiOptions } from '../api-options.ts';
-import { clientOf } from '../client-address.ts';
 import type { Closing } from '../closing.ts';
 import { asRegistryError, errorBody } from '../error-table.ts';
-import { type Held, type HeldMemory, heldMemory } from '../held-memory.ts';
+import { aheadText, closedText, commentText, eventText, retryText } from '../http/event-text.ts';
+import { callOptions, endSignal, queryOf } from '../http/requests.ts';
+import type { Route } from '../http/route.ts';
 import { turnToSearch } from '../request-turns.ts';
 import { stopping, stuckMs, tooSlow } from '../stopping.ts';
 import { watch } from './contract/read-operations.ts';
-import { aheadText, closedText, commentText, eventText, retryText } from './event-text.ts';
-import { callOptions, endSignal, queryOf } from './requests.ts';
-import type { Route } from './route.ts';
 
 const commentEveryMs = 15_000;
 

@@ -3,8 +3,8 @@ import { extname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import { RegistryError } from '../../model/errors.ts';
-import { compressOnce } from './compression.ts';
-import { contentTag, namesTag } from './entity-tag.ts';
+import { compressOnce } from '../http/compression.ts';
+import { contentTag, namesTag } from '../http/entity-tag.ts';
 
 /** Where `npm run build` puts the web UI, seen from `src/` and from `dist/`. */
 const builtFiles = fileURLToPath(new URL('../../../dist/ui/', import.meta.url));

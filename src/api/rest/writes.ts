@@ -1,8 +1,16 @@
 import type { InstanceUpdate, RegistrationBody } from '../../model/records.ts';
+import { clientOf } from '../admission/client-address.ts';
 import type { ApiLimits, ApiOptions } from '../api-options.ts';
-import { clientOf } from '../client-address.ts';
 import { parseHeartbeatBatch } from '../heartbeat-batch.ts';
 import { countHeartbeats } from '../heartbeat-counting.ts';
+import {
+  callOptions,
+  refuseConditions,
+  refuseOtherParameters,
+  targetOf,
+  wantsRepresentation,
+} from '../http/requests.ts';
+import type { RestReply, RestRequest, Route } from '../http/route.ts';
 import { warningsFor, warningsForUpdate } from '../registration-warnings.ts';
 import {
   deregisterInstance,
@@ -13,8 +21,6 @@ import {
   setMaintenance,
   updateInstance,
 } from './contract/write-operations.ts';
-import { callOptions, refuseConditions, refuseOtherParameters, targetOf, wantsRepresentation } from './requests.ts';
-import type { RestReply, RestRequest, Route } from './route.ts';
 
 export function writeRoutes(options: ApiOptions, limits: ApiLimits): Route[] {
   const { registry, passTokenOn } = options;

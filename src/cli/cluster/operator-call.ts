@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs';
 import { Readable } from 'node:stream';
 import type { Command } from 'commander';
-import { adminTokenOf } from '../../api/auth.ts';
+import { adminTokenOf } from '../../api/access.ts';
 import { isForeign } from '../../client/calls/call-errors.ts';
 import { Ending } from '../../client/calls/ending.ts';
 import { failureOf, type RestRequest, read, send, textOf } from '../../client/rest/requests.ts';

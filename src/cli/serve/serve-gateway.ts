@@ -1,8 +1,8 @@
 import type { Logger } from 'pino';
-import { connectionLimit } from '../../api/connection-limit.ts';
-import { PrometheusMetrics } from '../../api/metrics.ts';
-import { createRestGateway } from '../../api/rest/gateway.ts';
-import { oneAddressOf } from '../../api/rest/one-address.ts';
+import { connectionLimit } from '../../api/admission/connection-limit.ts';
+import { oneAddressOf } from '../../api/http/one-address.ts';
+import { PrometheusMetrics } from '../../api/metrics/metrics.ts';
+import { createRestGateway } from '../../api/rest/server.ts';
 import { systemClock } from '../../base/runtime/system-environment.ts';
 import { RegistryCalls } from '../../client/calls/registry-calls.ts';
 import { grpcTransport } from '../../client/grpc/grpc-member.ts';

@@ -1,9 +1,9 @@
 import type { Logger } from 'pino';
-import { connectionLimit } from '../../api/connection-limit.ts';
+import { connectionLimit } from '../../api/admission/connection-limit.ts';
 import { createGrpcServer } from '../../api/grpc/server.ts';
-import { PrometheusMetrics } from '../../api/metrics.ts';
-import { createRestGateway } from '../../api/rest/gateway.ts';
-import { oneAddressOf } from '../../api/rest/one-address.ts';
+import { oneAddressOf } from '../../api/http/one-address.ts';
+import { PrometheusMetrics } from '../../api/metrics/metrics.ts';
+import { createRestGateway } from '../../api/rest/server.ts';
 import { isLoopback } from '../../base/loopback.ts';
 import { processBacklog } from '../../base/runtime/backlog.ts';
 import { processBudget } from '../../base/runtime/memory-budget.ts';

@@ -509,7 +509,7 @@ export const memberMutations: readonly Mutation[] = [
     file: 'src/api/grpc/heartbeat-stream.ts',
     search: '      isIdle = false;\n',
     replacement: '      isIdle = false;\n      Object.assign(stream, { last: requests });\n',
-    caughtBy: [{ test: 'test/api/heartbeat-stream.test.ts', named: 'holds no batch' }],
+    caughtBy: [{ test: 'test/api/grpc/heartbeat-stream.test.ts', named: 'holds no batch' }],
   },
   {
     problem: null,
@@ -625,10 +625,12 @@ export const memberMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A member that starts while no name server responds is blocked for minutes',
-    file: 'src/api/connection-limit.ts',
+    file: 'src/api/admission/connection-limit.ts',
     search: 'excludeNetwork: true',
     replacement: 'excludeNetwork: false',
-    caughtBy: [{ test: 'test/api/held-memory.test.ts', named: 'without looking up the names of connected hosts' }],
+    caughtBy: [
+      { test: 'test/api/admission/held-memory.test.ts', named: 'without looking up the names of connected hosts' },
+    ],
   },
   {
     problem: null,

@@ -4,8 +4,8 @@ import { processBacklog } from '../../../base/runtime/backlog.ts';
 import { type ConnectionListener, type ConnectionOptions, ServerConnection } from '../../../http2/connection.ts';
 import type { RequestHead } from '../../../http2/request-head.ts';
 import type { Stream, StreamListener } from '../../../http2/stream.ts';
-import { clientOf } from '../../client-address.ts';
-import { ChangingMemory, type HeldMemory } from '../../held-memory.ts';
+import { clientOf } from '../../admission/client-address.ts';
+import { ChangingMemory, type HeldMemory } from '../../admission/held-memory.ts';
 import { receiveTurns } from '../../receive-turns.ts';
 import type { CallClient, ServerCall } from './server-call.ts';
 

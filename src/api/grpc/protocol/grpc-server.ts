@@ -4,7 +4,7 @@ import type { ConnectionOptions } from '../../../http2/connection.ts';
 import type { Field } from '../../../http2/hpack/tables.ts';
 import type { RequestHead } from '../../../http2/request-head.ts';
 import type { Stream, StreamListener } from '../../../http2/stream.ts';
-import type { HeldMemory } from '../../held-memory.ts';
+import type { HeldMemory } from '../../admission/held-memory.ts';
 import { receiveTurns } from '../../receive-turns.ts';
 import { CallTurns } from '../call-turns.ts';
 import { ClientConnection } from './client-connection.ts';

@@ -5,7 +5,7 @@ import { errorCode } from '../../../http2/errors.ts';
 import type { Field } from '../../../http2/hpack/tables.ts';
 import type { RequestHead } from '../../../http2/request-head.ts';
 import type { Stream, StreamListener } from '../../../http2/stream.ts';
-import { memoryOfBody } from '../../body-memory.ts';
+import { memoryOfBody } from '../../admission/body-memory.ts';
 import { receiveTurns } from '../../receive-turns.ts';
 import { MessageReader, withPrefix } from './message-reader.ts';
 import {

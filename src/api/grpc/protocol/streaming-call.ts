@@ -1,6 +1,6 @@
 import { Duplex } from 'node:stream';
 import { status as grpcStatus, type Metadata } from '@grpc/grpc-js';
-import { memoryOfBody } from '../../body-memory.ts';
+import { memoryOfBody } from '../../admission/body-memory.ts';
 import { receiveTurns } from '../../receive-turns.ts';
 import { stuckMs } from '../../stopping.ts';
 import type { CallClient, ServerCall } from './server-call.ts';

@@ -1,0 +1,41 @@
+import { RegistryError } from '../../model/errors.ts';
+
+/** An empty object takes 64 bytes. One with new names, or with numbers as names, takes more. */
+const bytesPerValue = 128;
+
+/** As many as fit into 64 KiB. The longest batch of heartbeats has 20,000. */
+const mostValues = 32_768;
+
+/**
+ * Estimated memory of a parsed body or message. Its length says little: 1 MiB of empty objects take 22 MB.
+ * @throws RegistryError `payload_too_large` if it has more values than any valid request
+ */
+export function memoryOfBody(body: unknown): number {
+  // Not recursive: nothing has limited the depth yet.
+  const containers: object[] = [];
+  let values = 0;
+  let textBytes = 0;
+  const count = (value: unknown) => {
+    if (++values > mostValues) throw tooManyValues();
+    if (typeof value === 'string') textBytes += value.length;
+    else if (typeof value === 'object' && value !== null) containers.push(value);
+  };
+  count(body);
+  for (let next = containers.pop(); next; next = containers.pop()) {
+    if (Array.isArray(next)) for (const member of next) count(member);
+    else {
+      // Unlike `Object.keys`, this allocates nothing.
+      for (const name in next) {
+        textBytes += name.length;
+        count((next as Record<string, unknown>)[name]);
+      }
+    }
+  }
+  return textBytes + bytesPerValue * values;
+}
+
+function tooManyValues(): RegistryError {
+  return new RegistryError('payload_too_large', `The request has more than ${mostValues} values. Send less at once.`, {
+    details: { limit: mostValues },
+  });
+}

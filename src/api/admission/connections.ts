@@ -1,0 +1,162 @@
+import type { Server, Socket } from 'node:net';
+import type { Logger } from 'pino';
+import { processBacklog } from '../../base/runtime/backlog.ts';
+import { receiveTurns } from '../receive-turns.ts';
+import { AcceptQueue } from './accept-queue.ts';
+import { clientOf } from './client-address.ts';
+import { heapGuard, type OpenConnection } from './heap-guard.ts';
+
+const logEveryMs = 60_000;
+
+/** A client with a smaller share of all connections is not the one that fills the port. */
+const manyOfLimit = 0.05;
+
+interface Connection extends OpenConnection {
+  readonly ofClient: ClientConnections;
+  requests: number;
+  hasHeartbeats: boolean;
+}
+
+interface ClientConnections {
+  readonly client: string;
+  /** Longest idle first. */
+  readonly idle: Set<Connection>;
+  readonly busy: Set<Connection>;
+}
+
+/**
+ * Connections of one port. When there are too many, the client with the most loses the one that is idle for the longest
+ * time, so that one client cannot keep others out.
+ */
+export class Connections {
+  readonly #limit: number;
+  readonly #port: 'REST' | 'gRPC';
+  readonly #logger: Logger;
+  readonly #bySocket = new Map<Socket, Connection>();
+  readonly #byClient = new Map<string, ClientConnections>();
+  readonly #queue = new AcceptQueue();
+  #closed = 0;
+  #loggedMs = Number.NEGATIVE_INFINITY;
+
+  constructor(limit: number, port: 'REST' | 'gRPC', logger: Logger) {
+    this.#limit = limit;
+    this.#port = port;
+    this.#logger = logger;
+  }
+
+  watch(server: Server): void {
+    server.on('connection', (socket) => this.#accept(socket));
+    server.once('listening', () => server.once('close', heapGuard.watch(this.#bySocket, this.#logger)));
+  }
+
+  #accept(socket: Socket): void {
+    const client = clientOf(socket.remoteAddress);
+    this.#queue.accepted(client);
+    // It was reset already, but its request can still be read. Neither the history nor a quota would know its client.
+    // Unix sockets never have an address, and no port either.
+    if (socket.remoteAddress === undefined && socket.localPort !== undefined) {
+      processBacklog.dropped();
+      socket.destroy();
+      return;
+    }
+    endInTurns(socket, client);
+    const ofClient = this.#byClient.get(client) ?? { client, idle: new Set(), busy: new Set() };
+    const connection: Connection = { socket, client, ofClient, requests: 0, hasHeartbeats: false };
+    if (this.#bySocket.size >= this.#limit) {
+      const closed = this.#replaceableFor(ofClient) ?? connection;
+      if (closed === connection || closed.hasHeartbeats) processBacklog.dropped();
+      this.#log(closed.client);
+      this.#forget(closed);
+      closed.socket.destroy();
+      if (closed === connection) return;
+    }
+    this.#byClient.set(client, ofClient);
+    this.#bySocket.set(socket, connection);
+    ofClient.idle.add(connection);
+    socket.once('close', () => this.#forget(connection));
+  }
+
+  /** The client with the most connections. */
+  #greediest(): ClientConnections | undefined {
+    let greediest: ClientConnections | undefined;
+    for (const each of this.#byClient.values()) if (!greediest || countOf(each) > countOf(greediest)) greediest = each;
+    return greediest;
+  }
+
+  /**
+   * Connections in use are only closed if their client has many, and more than twice as many as the newcomer: a host with a few
+   * addresses could otherwise keep all others out.
+   */
+  #replaceableFor(newcomer: ClientConnections): Connection | undefined {
+    const greediest = this.#greediest();
+    if (!greediest) return undefined;
+    const [idle] = greediest.idle;
+    if (idle || countOf(greediest) <= Math.max(this.#limit * manyOfLimit, 2 * countOf(newcomer))) return idle;
+    const [busy] = greediest.busy;
+    return busy;
+  }
+
+  /** A request begins. @returns to be called when it is over */
+  begin(socket: Socket): () => void {
+    const connection = this.#bySocket.get(socket);
+    if (!connection) return () => {};
+    const { idle, busy } = connection.ofClient;
+    if (connection.requests++ === 0) {
+      idle.delete(connection);
+      busy.add(connection);
+    }
+    return () => {
+      if (--connection.requests > 0 || !busy.delete(connection)) return;
+      idle.add(connection);
+    };
+  }
+
+  /** A client that may write sends heartbeats on this connection. */
+  hasHeartbeats(socket: Socket): void {
+    const connection = this.#bySocket.get(socket);
+    if (!connection || connection.hasHeartbeats) return;
+    connection.hasHeartbeats = true;
+    this.#queue.carriedHeartbeat(connection.client);
+  }
+
+  #forget(connection: Connection): void {
+    const { ofClient, socket } = connection;
+    if (!this.#bySocket.delete(socket)) return;
+    ofClient.idle.delete(connection);
+    ofClient.busy.delete(connection);
+    if (countOf(ofClient) === 0) this.#byClient.delete(ofClient.client);
+  }
+
+  #log(client: string): void {
+    this.#closed++;
+    if (performance.now() - this.#loggedMs < logEveryMs) return;
+    this.#loggedMs = performance.now();
+    this.#logger.warn(
+      { port: this.#port, limit: this.#limit, client, closed: this.#closed },
+      'closed a connection: too many are open. The limit depends on how many files this process may open (ulimit -n), and on its heap (--max-old-space-size)',
+    );
+    this.#closed = 0;
+  }
+}
+
+const lastEvents: ReadonlySet<string | symbol> = new Set(['end', 'error', 'close']);
+
+/**
+ * Limits how many connections end in one turn of the event loop. A host can close thousands at the same time, and each can
+ * take a millisecond if a request was not complete. Consensus must not wait for all of them.
+ */
+function endInTurns(socket: Socket, client: string): void {
+  const emit = socket.emit.bind(socket) as (event: string | symbol, ...values: unknown[]) => boolean;
+  socket.emit = (event: string | symbol, ...values: unknown[]) => {
+    if (!lastEvents.has(event)) return emit(event, ...values);
+    receiveTurns.run(client, () => {
+      // The connection may have been closed in the meantime. Nothing may follow that.
+      if (event !== 'end' || !socket.destroyed) emit(event, ...values);
+    });
+    return true;
+  };
+}
+
+function countOf({ idle, busy }: ClientConnections): number {
+  return idle.size + busy.size;
+}

@@ -1,0 +1,48 @@
+import { lookup } from 'node:dns/promises';
+import { once } from 'node:events';
+import { type AddressInfo, createServer, type Server, type Socket } from 'node:net';
+import type { Connections } from '../admission/connections.ts';
+
+/** Listens for connections, and limits their number. */
+export class GrpcConnections {
+  readonly #accept: (socket: Socket) => void;
+  readonly #connections: Connections;
+  readonly #servers: Server[] = [];
+
+  constructor(accept: (socket: Socket) => void, connections: Connections) {
+    this.#accept = accept;
+    this.#connections = connections;
+  }
+
+  /**
+   * Listens on every address of `host` that this machine has: `localhost` may have two.
+   * @returns the port. @throws Error when an address is in use, or this machine has none of them
+   */
+  async listen(host: string, port: number): Promise<number> {
+    let bound = port;
+    let failure: NodeJS.ErrnoException | null = null;
+    for (const { address } of await lookup(host, { all: true })) {
+      const server = createServer((socket) => this.#accept(socket));
+      this.#connections.watch(server);
+      try {
+        await once(server.listen({ host: address, port: bound }), 'listening');
+      } catch (error) {
+        failure = error as NodeJS.ErrnoException;
+        if (failure.code === 'EADDRINUSE') break;
+        continue;
+      }
+      this.#servers.push(server);
+      bound = (server.address() as AddressInfo).port;
+    }
+    if (failure && (failure.code === 'EADDRINUSE' || this.#servers.length === 0)) {
+      this.close();
+      throw new Error(`cannot listen for gRPC on ${host}:${port}: ${failure.message}`);
+    }
+    return bound;
+  }
+
+  /** Accepts no more connections; those that are open stay. */
+  close(): void {
+    for (const server of this.#servers.splice(0)) server.close();
+  }
+}

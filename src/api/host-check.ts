@@ -1,0 +1,60 @@
+import type { IncomingMessage, Server } from 'node:http';
+import { isIP } from 'node:net';
+import { isLoopback } from '../base/loopback.ts';
+import { RegistryError } from '../model/errors.ts';
+
+const safeMethods: ReadonlySet<string | undefined> = new Set(['GET', 'HEAD', 'OPTIONS']);
+
+/**
+ * Rejects web pages that reach the registry under a host name of their own (DNS rebinding). Browsers treat such a page as
+ * one of the registry's own pages, but they send its name as `Host`, and `Origin` with every write.
+ *
+ * A server that listens on loopback only checks every request: a page on this machine must not read from it either. Other
+ * servers have names that nobody configured, such as those of containers, so reads and clients without `Origin` pass.
+ * Only requests that are allowed because they come from this machine are always checked: its browser is on it, too.
+ */
+export class HostCheck {
+  readonly #names: ReadonlySet<string>;
+  #isOnLoopback = false;
+
+  /** @param names host names in lower case; `localhost` and IP addresses are always accepted */
+  constructor(names: readonly string[]) {
+    this.#names = new Set(names);
+  }
+
+  /** Call before `server` listens. */
+  watch(server: Server): void {
+    server.on('listening', () => {
+      const address = server.address();
+      this.#isOnLoopback = typeof address === 'object' && isLoopback(address?.address ?? '');
+    });
+  }
+
+  /** @throws RegistryError `forbidden` */
+  check({ method, headers }: Pick<IncomingMessage, 'method' | 'headers'>): void {
+    // `Origin: null` is a page too, for instance one in a sandbox.
+    const isWriteOfPage = headers.origin !== undefined && !safeMethods.has(method);
+    if (isWriteOfPage || this.#isOnLoopback) this.refuseForeign(headers);
+  }
+
+  /** @throws RegistryError `forbidden` */
+  refuseForeign({ host }: IncomingMessage['headers']): void {
+    // Without a host name, as in HTTP/1.0, it is no browser.
+    if (!host || this.#accepts(nameIn(host))) return;
+    throw new RegistryError(
+      'forbidden',
+      'The header "Host" has a name that is not configured here: a foreign web page may have sent this request (DNS rebinding). Use localhost or an IP address in the URL, or add the name to --allowed-hosts (MANIFEST_ALLOWED_HOSTS).',
+      { field: 'host', value: host.slice(0, 100) },
+    );
+  }
+
+  #accepts(name: string): boolean {
+    return isLoopback(name) || isIP(name) !== 0 || this.#names.has(name);
+  }
+}
+
+/** The name or address in a `Host` header: without port, brackets and the dot of a fully qualified name. */
+function nameIn(host: string): string {
+  const [, address, name = ''] = /^(?:\[(.*)\]|(.*?)\.?)(?::\d*)?$/.exec(host) ?? [];
+  return (address ?? name).toLowerCase();
+}

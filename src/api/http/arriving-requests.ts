@@ -1,0 +1,89 @@
+import type { IncomingMessage, RequestListener, Server } from 'node:http';
+import type { Socket } from 'node:net';
+import { processBacklog } from '../../base/runtime/backlog.ts';
+import { clientOf } from '../admission/client-address.ts';
+import { ChangingMemory, type HeldMemory } from '../admission/held-memory.ts';
+import { receiveTurns } from '../receive-turns.ts';
+
+/** Of requests that waited for their turn. */
+const arrivals = new WeakMap<IncomingMessage, number>();
+
+/** When the packets were read that wait for their turn, or had to wait and are being parsed. */
+const packets = new WeakMap<Socket, number>();
+
+/**
+ * Limits how many requests begin in one turn of the event loop, whatever they ask for. A packet can contain ten, and
+ * thousands of connections can each send one at the same time. Consensus must not wait for all of them.
+ */
+export function beginInTurns(server: Server): void {
+  const [handle] = server.listeners('request') as [RequestListener];
+  server.off('request', handle);
+  server.on('request', (request, response) => {
+    if (receiveTurns.hasTime()) return handle(request, response);
+    const { socket } = request;
+    arrivals.set(request, arrivalOf(request));
+    receiveTurns.wait(clientOf(socket.remoteAddress ?? ''), () => {
+      if (socket.destroyed) processBacklog.dropped();
+      else handle(request, response);
+    });
+  });
+}
+
+/**
+ * Limits how many packets are parsed in one turn of the event loop. One can contain 10,000 parts of a body, which take 15 ms,
+ * and clients can send them without end, also after the response. Node would parse up to 2 MB of each connection in a turn.
+ * @param memory that packets take until their turn
+ */
+export function parseInTurns(server: Server, memory: HeldMemory): void {
+  server.on('connection', (socket: Socket & { readonly _paused?: boolean }) => {
+    const client = clientOf(socket.remoteAddress ?? '');
+    const waiting = new ChangingMemory(memory, () => socket);
+    let isWaiting = false;
+    let isTurn = false;
+    const emit = socket.emit.bind(socket) as (event: string | symbol, ...values: unknown[]) => boolean;
+    socket.emit = (event: string | symbol, ...values: unknown[]) => {
+      if (event !== 'data') return emit(event, ...values);
+      if (isTurn || receiveTurns.hasTime()) {
+        isTurn = false;
+        waiting.set(0);
+        emit(event, ...values);
+        if (socket.readableLength === 0) packets.delete(socket);
+        return true;
+      }
+      const [bytes] = values as [Buffer];
+      socket.pause();
+      socket.unshift(bytes);
+      waiting.set(bytes.length);
+      if (isWaiting) return true;
+      isWaiting = true;
+      if (!packets.has(socket)) packets.set(socket, performance.now());
+      const proceed = () => {
+        isWaiting = false;
+        if (socket.destroyed) processBacklog.dropped();
+        // Node has paused it because the client does not read its responses, and resumes it later.
+        if (socket._paused || socket.destroyed) return;
+        isTurn = true;
+        socket.resume();
+      };
+      receiveTurns.wait(client, proceed, bytes.length);
+      return true;
+    };
+    socket.once('close', () => waiting.set(0));
+    keepDataEvents(socket);
+  });
+}
+
+/** Without a listener that is added after the parser of Node, it takes the bytes before there is an event. */
+export function keepDataEvents(socket: Socket): void {
+  socket.on('data', () => {});
+}
+
+/** When the packet was read that is being parsed. */
+export function arrivalOn(socket: Socket): number {
+  return packets.get(socket) ?? performance.now();
+}
+
+/** When a request was read. To be called when it begins. */
+export function arrivalOf(request: IncomingMessage): number {
+  return arrivals.get(request) ?? arrivalOn(request.socket);
+}

@@ -1,0 +1,148 @@
+import type { IncomingHttpHeaders } from 'node:http';
+import type { Operation } from '../../rest/contract/operation.ts';
+import { getCluster, getHealth } from '../../rest/contract/other-operations.ts';
+import { getInstance, getService, getServiceInstances, listInstances } from '../../rest/contract/read-operations.ts';
+import {
+  deregisterInstance,
+  heartbeat,
+  heartbeatInstance,
+  heartbeats,
+  registerInstance,
+} from '../../rest/contract/write-operations.ts';
+import type { RoutePath, RouteTable } from '../route.ts';
+
+/** What a service sends all day. Clients ask for the members and their health on the same connection. */
+const hotOperations: ReadonlySet<Operation> = new Set([
+  registerInstance,
+  heartbeat,
+  heartbeatInstance,
+  heartbeats,
+  deregisterInstance,
+  getService,
+  getServiceInstances,
+  getInstance,
+  listInstances,
+  getCluster,
+  getHealth,
+]);
+
+const maxHeadBytes = 2_048;
+
+const requestLine = /^(GET|PUT|POST|DELETE) (([\w.:@~/-]+)(?:\?([\w.:,~*%=&-]+))?) HTTP\/1\.1\r\n/;
+
+/** Escapes only for ASCII, which has no invalid sequences. */
+const parameter = /^([a-z_]+)=((?:[^%=]|%[2-7][\dA-F])*)$/;
+
+/** One space, and a value of printable ASCII without spaces at its ends. */
+const headerLine = /([A-Za-z-]+): ([!-~](?:[ -~]*[!-~])?)\r\n/y;
+
+const anyValue = /^/;
+
+const clientHeaders = [
+  'accept',
+  'accept-encoding',
+  'accept-language',
+  'authorization',
+  'baggage',
+  'cache-control',
+  'idempotency-key',
+  'if-none-match',
+  'pragma',
+  'prefer',
+  'sec-fetch-mode',
+  'traceparent',
+  'tracestate',
+  'user-agent',
+  'x-request-id',
+];
+
+/** What common proxies add to each request. One unknown header would make all requests through them slow. */
+const proxyHeaders = [
+  'forwarded',
+  'via',
+  'x-amzn-trace-id',
+  'x-envoy-expected-rq-timeout-ms',
+  'x-forwarded-for',
+  'x-forwarded-host',
+  'x-forwarded-port',
+  'x-forwarded-proto',
+  'x-forwarded-scheme',
+  'x-forwarded-server',
+  'x-real-ip',
+  'x-scheme',
+];
+
+/** Each may occur once. None but `Content-Length` says where a request ends. */
+const knownHeaders = new Map(
+  Object.entries({
+    host: /^.{1,255}$/,
+    connection: /^keep-alive$/i,
+    'content-length': /^(?:0|[1-9]\d{0,3})$/,
+    'content-type': /^application\/json(?:; charset=utf-8)?$/i,
+    ...Object.fromEntries([...clientHeaders, ...proxyHeaders].map((name) => [name, anyValue])),
+  }).map(([name, valid]) => [name, { name, valid }]),
+);
+
+/** The request line and the headers of a request that the fast path serves. */
+export interface HotHead {
+  readonly target: RoutePath;
+  readonly method: string;
+  readonly url: string;
+  readonly headers: IncomingHttpHeaders;
+  readonly params: Readonly<Record<string, string>>;
+  readonly query: Readonly<Record<string, string>>;
+  readonly headBytes: number;
+  readonly bodyBytes: number;
+}
+
+/**
+ * Accepts a small part of HTTP/1.1 that all parsers read in the same way. It rejects nothing: whatever it does not recognise,
+ * Node's parser reads from the first byte.
+ * @param packet begins with a request
+ */
+export function recognize(packet: Buffer, routes: RouteTable): HotHead | null {
+  const text = packet.toString('latin1', 0, maxHeadBytes);
+  const line = requestLine.exec(text);
+  const emptyLine = text.indexOf('\r\n\r\n') + 2;
+  if (!line || emptyLine < 2) return null;
+  const [{ length }, method = '', url = '', path = '', queryText] = line;
+  const segments = path.split('/');
+  const target = routes.find(method, segments);
+  if (!target || !hotOperations.has(target.route.operation)) return null;
+  const query = queryIn(queryText, target.route.operation);
+  const headers = headersIn(text, length, emptyLine);
+  if (!query || headers?.host === undefined) return null;
+  const bodyBytes = Number(headers['content-length'] ?? 0);
+  const mayHaveBody = headers['content-type'] !== undefined && bodyBytes <= (target.route.bodyBytes ?? 0);
+  if (bodyBytes > 0 && !mayHaveBody) return null;
+  const params = paramsIn(segments, target);
+  return { target, method, url, headers, params, query, headBytes: emptyLine + 2, bodyBytes };
+}
+
+function headersIn(text: string, start: number, end: number): IncomingHttpHeaders | null {
+  const headers: IncomingHttpHeaders = {};
+  for (headerLine.lastIndex = start; headerLine.lastIndex < end; ) {
+    const [, name = '', value = ''] = headerLine.exec(text) ?? [];
+    const known = knownHeaders.get(name.toLowerCase());
+    if (!known?.valid.test(value) || headers[known.name] !== undefined) return null;
+    headers[known.name] = value;
+  }
+  return headers;
+}
+
+function queryIn(text: string | undefined, operation: Operation): Record<string, string> | null {
+  const query: Record<string, string> = {};
+  for (const pair of text?.split('&') ?? []) {
+    const [, sent, value = ''] = parameter.exec(pair) ?? [];
+    const name = operation.query?.find((known) => known === sent);
+    // With an index, it is a long poll.
+    if (name === undefined || name === 'index' || query[name] !== undefined) return null;
+    query[name] = value.includes('%') ? decodeURIComponent(value) : value;
+  }
+  return query;
+}
+
+function paramsIn(segments: readonly string[], { segments: pattern }: RoutePath): Record<string, string> {
+  const segmentFor = (name: string) => segments[pattern.indexOf(name)] ?? '';
+  return { name: segmentFor(':name'), id: segmentFor(':id') };
+}

@@ -1,0 +1,107 @@
+import type { IncomingMessage, Server, ServerResponse } from 'node:http';
+import type { Socket } from 'node:net';
+import { madeOnce } from '../../base/made-once.ts';
+import { asSparse } from '../../base/sparse-objects.ts';
+import type { HeldMemory } from '../admission/held-memory.ts';
+import { receiveTurns } from '../receive-turns.ts';
+import { memoryOfHead } from './requests.ts';
+
+interface Connection {
+  readonly open: Set<ServerResponse>;
+  /** The latest request, if its response was sent before it had arrived completely. */
+  answered: IncomingMessage | null;
+}
+
+/**
+ * A client that pipelines more requests gets this many responses, and then its connection is closed. Node reads 64 KiB at
+ * once: with thousands of requests in them, one connection could block the event loop.
+ */
+const maxPipelined = 10;
+
+/** Estimated memory of a request that waits for earlier responses, without its headers. */
+const bytesPerRequest = 4 * 1024;
+
+/** The unsent responses of each connection. With pipelining, a client sends requests before it has the earlier responses. */
+export class OpenResponses {
+  readonly #memory: HeldMemory;
+  readonly #connectionOf = madeOnce(new WeakMap<Socket, Connection>(), (socket: Socket): Connection => {
+    const open = new Set<ServerResponse>();
+    // Node 20 and 22 end only the response that is being sent. The places of the others were never free again.
+    socket.once('close', () =>
+      setImmediate(() => {
+        for (const response of open) {
+          response.destroy();
+          // As Node does. Otherwise `finished` from node:stream never calls back, and Fastify waits for it.
+          Object.assign(response, { _closed: true });
+          response.emit('close');
+        }
+      }),
+    );
+    return { open, answered: null };
+  });
+
+  /** @param memory that pipelined requests take until their turn */
+  constructor(memory: HeldMemory) {
+    this.#memory = memory;
+  }
+
+  watch(server: Server): void {
+    // Before the request is handled: the headers of the response may say that it is the last one.
+    server.prependListener('request', (request, response) => {
+      request.headers = asSparse(request.headers);
+      const connection = this.#connectionOf(request.socket);
+      connection.open.add(response);
+      const { size } = connection.open;
+      // Under load, two are enough: parsing ten from each of thousands of connections takes more than a second.
+      if (size === maxPipelined || (size > 1 && receiveTurns.isOverloaded)) {
+        response.shouldKeepAlive = false;
+        skipFurtherRequests(request.socket);
+      }
+      if (!response.socket) this.#countWaiting(request, response);
+      response.on('close', () => {
+        connection.open.delete(response);
+        // An idle connection must not keep the headers of its last request.
+        connection.answered = request.complete ? null : request;
+      });
+    });
+  }
+
+  /** Behind a watch, a request keeps its headers as long as the watch is open. */
+  #countWaiting(request: IncomingMessage, response: ServerResponse): void {
+    const waiting = this.#memory.hold(bytesPerRequest + memoryOfHead(request), () => request.socket);
+    const release = () => waiting.release();
+    response.once('socket', release).once('close', release);
+  }
+
+  /**
+   * Waits until all complete requests have their responses.
+   * @param ready called with whether another response can be sent: an incomplete request may already have one
+   */
+  whenWhole(socket: Socket, ready: (isFree: boolean) => void): void {
+    const { open: answers, answered } = this.#connectionOf(socket);
+    const open = [...answers];
+    const waitedFor = open.find(({ req }) => req.complete);
+    if (waitedFor) {
+      waitedFor.once('close', () => this.whenWhole(socket, ready));
+      return;
+    }
+    const wasAnswered = open.some(({ headersSent }) => headersSent) || answered?.complete === false;
+    ready(!wasAnswered);
+  }
+}
+
+/**
+ * Node has no public way to do this. Its parser stops after a request for which it gets a 2, as before another protocol. But the
+ * protocol stays HTTP: Node 20 would otherwise stop handling the errors of the socket, and the next one would end the process.
+ */
+function skipFurtherRequests(socket: Socket & { readonly parser?: HttpParser }): void {
+  if (!socket.parser) return;
+  socket.parser.onIncoming = (request) => {
+    request.upgrade = false;
+    return 2;
+  };
+}
+
+interface HttpParser {
+  onIncoming: (request: { upgrade: boolean }) => number;
+}

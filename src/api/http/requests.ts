@@ -1,0 +1,207 @@
+import type { IncomingMessage } from 'node:http';
+import { RegistryError } from '../../model/errors.ts';
+import { parseConsistency, wholeNumber } from '../../model/queries/queries.ts';
+import type { ServedOptions } from '../../model/service.ts';
+import { leaseId } from '../../model/validation/registration-schemas.ts';
+import { bearerToken } from '../access.ts';
+import { clientOf } from '../admission/client-address.ts';
+import type { Closing } from '../closing.ts';
+import { ResponseRoom } from '../long-responses.ts';
+import { idempotencyKeyHeader } from '../request-id.ts';
+import { turnToSearch } from '../request-turns.ts';
+import type { RestReply, RestRequest } from './route.ts';
+
+/** The query string: a string, or an array where a parameter was repeated. */
+export function queryOf(request: RestRequest): Readonly<Record<string, unknown>> {
+  return request.query as Record<string, unknown>;
+}
+
+/** A parameter of the route's path, decoded and not validated. */
+export function pathParameter(request: RestRequest, name: 'name' | 'id' | 'member'): string {
+  return (request.params as Record<string, string | undefined>)[name] ?? '';
+}
+
+/** @throws RegistryError `invalid_parameter` naming a parameter that is not among `known` */
+export function refuseOtherParameters(request: RestRequest, known: readonly string[]): void {
+  const other = Object.keys(queryOf(request)).find((parameter) => !known.includes(parameter));
+  if (other === undefined) return;
+  const hint = known.length === 0 ? 'This request has no parameters.' : `Use ${known.join(', ')}.`;
+  throw new RegistryError('invalid_parameter', `Unknown parameter ${other}. ${hint}`, { field: other });
+}
+
+/** Writes must not ignore a condition (RFC 9110, 13.1). @throws RegistryError `validation_error` */
+export function refuseConditions({ headers }: RestRequest): void {
+  const field = ['if-match', 'if-none-match'].find((name) => headers[name] !== undefined);
+  if (field === undefined) return;
+  const message = `Writes do not support the header "${field}". To protect a newer registration, send lease_id.`;
+  throw new RegistryError('validation_error', message, { field });
+}
+
+/** Whether the client prefers a response with the result (RFC 7240, 4.2). The first of several values counts. */
+export function wantsRepresentation({ headers }: Pick<RestRequest, 'headers'>): boolean {
+  if (headers.prefer === undefined) return false;
+  // Without a regular expression: it took seconds for a long header with many spaces.
+  const preferences = String(headers.prefer)
+    .split(',')
+    .map((preference) => {
+      const [withoutParameters = ''] = preference.split(';', 1);
+      return withoutParameters.split('=').map((part) => part.trim().toLowerCase());
+    });
+  const value = preferences.find(([name]) => name === 'return')?.[1];
+  return value === 'representation' || value === '"representation"';
+}
+
+/** Browsers and proxies send a few dozen. Node would keep 2,000 of each incomplete request, in 60 kB of memory. */
+export const maxHeaders = 100;
+
+/** Estimated for each header, besides its text. */
+const bytesPerHeader = 128;
+
+/** Estimated memory of the URL and the headers. */
+export function memoryOfHead({ url = '', rawHeaders }: Pick<IncomingMessage, 'url' | 'rawHeaders'>): number {
+  const textBytes = rawHeaders.reduce((sum, { length }) => sum + length, url.length);
+  return textBytes + (bytesPerHeader * rawHeaders.length) / 2;
+}
+
+/** Enough for a scheme, the longest host name in DNS and a port. To parse a URL with a host name of 15 KB can take 10 ms. */
+const maxOriginCharacters = 300;
+
+/** Checks the headers that HTTP requires. @throws RegistryError `validation_error` */
+export function refuseOddHeaders({ headers, rawHeaders, httpVersion }: IncomingMessage): void {
+  // Node has dropped what is far beyond the limit.
+  if (rawHeaders.length > 2 * maxHeaders) {
+    throw new RegistryError('validation_error', `A request can have at most ${maxHeaders} headers.`);
+  }
+  let hosts = 0;
+  for (let position = 0; position < rawHeaders.length; position += 2) {
+    const name = rawHeaders[position];
+    if (name?.length === 4 && name.toLowerCase() === 'host') hosts++;
+  }
+  // RFC 9112, 3.2.
+  if (hosts > 1 || (hosts === 0 && httpVersion !== '1.0')) {
+    throw new RegistryError('validation_error', 'Send exactly one header "Host".', {
+      field: 'host',
+    });
+  }
+  for (const field of ['host', 'origin'] as const) {
+    if ((headers[field]?.length ?? 0) <= maxOriginCharacters) continue;
+    throw new RegistryError(
+      'validation_error',
+      `The header "${field}" must have at most ${maxOriginCharacters} characters.`,
+      { field },
+    );
+  }
+  const { expect } = headers;
+  if (expect !== undefined && expect.toLowerCase() !== '100-continue') {
+    throw new RegistryError('validation_error', 'The only supported value of the header "Expect" is "100-continue".', {
+      field: 'expect',
+      value: expect.slice(0, 100),
+    });
+  }
+}
+
+/** @throws RegistryError `unsupported_media_type` for a compressed body */
+export function refuseEncodings({ headers }: IncomingMessage): void {
+  const encoding = headers['content-encoding'];
+  if (encoding === undefined || encoding.toLowerCase() === 'identity') return;
+  throw new RegistryError('unsupported_media_type', 'Compressed request bodies are not supported.', {
+    field: 'content-encoding',
+    value: encoding.slice(0, 100),
+  });
+}
+
+export function callOptions(request: RestRequest, passTokenOn: boolean): ServedOptions {
+  return {
+    requestId: request.id,
+    client: clientOf(request.ip),
+    idempotencyKey: idempotencyKeyOf(request),
+    arrivedMs: request.exchange.arrivedMs,
+    overLimit: request.exchange.account?.overLimit,
+    authToken: passTokenOn ? tokenForMember(request) : undefined,
+  };
+}
+
+/** Members accept 16 KiB of headers. If one rejected more, the gateway would take that for a failure of the member. */
+const maxForwardedCharacters = 4 * 1024;
+
+/**
+ * Reads need no token. Long ones would let a few watches take all places that the gateway has at a member.
+ * @throws RegistryError `validation_error` for a header that is too long to send to a member
+ */
+function tokenForMember({ method, headers }: RestRequest): string | undefined {
+  const isRead = method === 'GET' || method === 'HEAD';
+  for (const field of isRead ? [idempotencyKeyHeader] : [idempotencyKeyHeader, 'authorization']) {
+    if ((headers[field]?.length ?? 0) <= maxForwardedCharacters) continue;
+    const message = `The header "${field}" must have at most ${maxForwardedCharacters} characters.`;
+    throw new RegistryError('validation_error', message, { field });
+  }
+  return isRead ? undefined : (bearerToken(headers.authorization) ?? undefined);
+}
+
+/** @throws RegistryError `validation_error` for characters that the gateway could not send to a member in gRPC metadata */
+function idempotencyKeyOf({ headers }: RestRequest): string | undefined {
+  const key = headers[idempotencyKeyHeader]?.toString() || undefined;
+  if (key === undefined || /^[ -~]*$/.test(key)) return key;
+  throw new RegistryError(
+    'validation_error',
+    'The header "Idempotency-Key" can contain only printable ASCII characters. Use a UUID, for example.',
+    { field: idempotencyKeyHeader },
+  );
+}
+
+/** As `callOptions`, for reads, whose response may be long. */
+export function readOptions(request: RestRequest, reply: RestReply, passTokenOn: boolean): ServedOptions {
+  const client = clientOf(request.ip);
+  const room = new ResponseRoom(client);
+  request.exchange.room = room;
+  // Not with a spread, which would take a tenth of the time of a lookup.
+  return {
+    requestId: request.id,
+    idempotencyKey: idempotencyKeyOf(request),
+    authToken: passTokenOn ? tokenForMember(request) : undefined,
+    consistency: parseConsistency(queryOf(request).consistency),
+    client,
+    isGone: () => reply.raw.destroyed,
+    turn: (isInOneService) => turnToSearch(client, isInOneService),
+    reserve: room.reserve,
+  };
+}
+
+/**
+ * The instance of the path, with the fields of the body. The lease id can also be a query parameter, because proxies may
+ * drop the body of a DELETE request (RFC 9110, 9.3.5).
+ * @throws RegistryError `validation_error` or `invalid_parameter`
+ */
+export function targetOf(request: RestRequest): Record<string, unknown> {
+  const lease_id = wholeNumber(queryOf(request), 'lease_id', leaseId);
+  const name = pathParameter(request, 'name');
+  const id = pathParameter(request, 'id');
+  const target = lease_id === undefined ? { name, id } : { name, id, lease_id };
+  const { body } = request;
+  if (body === undefined || body === null) return target;
+  if (typeof body !== 'object' || Array.isArray(body)) {
+    throw new RegistryError('validation_error', 'The request body must be a JSON object with named fields, or empty.');
+  }
+  for (const [field, value] of Object.entries(target)) {
+    const sent = (body as Record<string, unknown>)[field];
+    if (sent === undefined || sent === value) continue;
+    throw new RegistryError('validation_error', `${field} in the body differs from the one in the URL. Omit it.`, {
+      field,
+    });
+  }
+  return { ...body, ...target };
+}
+
+/** Aborted when the client disconnects, the response is sent, or `closing` is aborted. */
+export function endSignal(reply: RestReply, closing: Closing): AbortSignal {
+  const end = new AbortController();
+  const abort = () => {
+    closing.forget(abort);
+    end.abort();
+  };
+  closing.listen(abort);
+  reply.raw.once('close', abort);
+  // The client may have disconnected already.
+  if (closing.aborted || reply.raw.destroyed) abort();
+  return end.signal;
+}

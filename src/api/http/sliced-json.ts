@@ -1,0 +1,123 @@
+import { Readable } from 'node:stream';
+import type { Sliced } from '../../base/slices.ts';
+import { bytesPerSlice, concatenating, encodingTurns } from '../encoding.ts';
+
+/** Longer lists are sent while they are encoded, so their length is not known in advance. */
+const mostElementsAtOnce = 1_000;
+
+/** A list that is encoded and sent while it is made, and never held as a whole. */
+export class ListInPieces {
+  /** Each the JSON of some elements, with commas between them. */
+  readonly pieces: AsyncIterable<string>;
+
+  constructor(pieces: AsyncIterable<string>) {
+    this.pieces = pieces;
+  }
+}
+
+/** How elements become JSON. */
+export interface ElementJson<T> {
+  one(element: T): string;
+  /** With a comma before it. */
+  next(element: T): Buffer;
+}
+
+/** @param toJson the same text as `JSON.stringify` makes, or less */
+export function elementJson<T>(toJson: (element: T) => string): ElementJson<T> {
+  return { one: toJson, next: (element) => Buffer.from(`,${toJson(element)}`) };
+}
+
+const whole: ElementJson<unknown> = elementJson(JSON.stringify);
+
+/**
+ * The JSON of a body that may hold a long list, as itself or as a field: encoded, and where it is very long also sent, in
+ * slices, so that a long response does not block the event loop. The same text as `JSON.stringify` makes.
+ *
+ * @param client clients take turns
+ * @param json of the body, or of its elements where it is a list
+ */
+export async function jsonInSlices<T extends object>(
+  body: T | readonly T[] | ListInPieces,
+  client: string,
+  json: ElementJson<T> = whole,
+): Promise<string | Buffer | Readable> {
+  if (body instanceof ListInPieces) return Readable.from(sendingPieces(body, client), { objectMode: false });
+  // A single record has no long list.
+  if (json !== whole && !isList(body)) return json.one(body);
+  const lists = Array.isArray(body) ? [body] : Object.values(body).filter(Array.isArray);
+  const longest = Math.max(0, ...lists.map(({ length }) => length));
+  if (longest === 0 && !isList(body)) return json.one(body);
+  if (longest > mostElementsAtOnce) return Readable.from(sending(body, client, json), { objectMode: false });
+  return encodingTurns.inSlices(gathering(body, json), { client });
+}
+
+async function* sending<T extends object>(
+  body: T | readonly T[],
+  client: string,
+  json: ElementJson<T>,
+): AsyncGenerator<Buffer> {
+  for (const { parts } of slicesOf(body, json)) {
+    yield Buffer.concat(parts);
+    await encodingTurns.next({ client });
+  }
+}
+
+async function* sendingPieces({ pieces }: ListInPieces, client: string): AsyncGenerator<Buffer> {
+  let before = '[';
+  for await (const piece of pieces) {
+    yield Buffer.from(before + piece);
+    before = ',';
+    await encodingTurns.next({ client });
+  }
+  yield Buffer.from(before === '[' ? '[]' : ']');
+}
+
+function* gathering<T extends object>(body: T | readonly T[], json: ElementJson<T>): Sliced<Buffer> {
+  const all: Buffer[] = [];
+  for (const { parts, sizeBytes } of slicesOf(body, json)) {
+    for (const part of parts) all.push(part);
+    // The last one is shorter.
+    if (sizeBytes >= bytesPerSlice) yield;
+  }
+  return yield* concatenating(all);
+}
+
+function* slicesOf<T extends object>(body: T | readonly T[], json: ElementJson<T>) {
+  let parts: Buffer[] = [];
+  let sizeBytes = 0;
+  for (const part of isList(body) ? partsOfList('', body, json) : partsOfObject(body)) {
+    const bytes = typeof part === 'string' ? Buffer.from(part) : part;
+    parts.push(bytes);
+    sizeBytes += bytes.length;
+    if (sizeBytes < bytesPerSlice) continue;
+    yield { parts, sizeBytes };
+    parts = [];
+    sizeBytes = 0;
+  }
+  yield { parts, sizeBytes };
+}
+
+function* partsOfObject(body: object): Generator<string | Buffer, void> {
+  let before = '{';
+  for (const [name, value] of Object.entries(body)) {
+    if (value === undefined) continue;
+    const start = `${before}${JSON.stringify(name)}:`;
+    if (Array.isArray(value)) yield* partsOfList(start, value, whole);
+    else yield `${start}${JSON.stringify(value)}`;
+    before = ',';
+  }
+  yield '}';
+}
+
+function* partsOfList<T>(start: string, list: readonly T[], json: ElementJson<T>): Generator<string | Buffer, void> {
+  yield `${start}[`;
+  for (let at = 0; at < list.length; at++) {
+    const element = json.next(list[at] as T);
+    yield at === 0 ? element.subarray(1) : element;
+  }
+  yield ']';
+}
+
+function isList<T>(body: T | readonly T[]): body is readonly T[] {
+  return Array.isArray(body);
+}

@@ -1,0 +1,45 @@
+import { once } from 'node:events';
+import http, { type IncomingMessage } from 'node:http';
+import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
+import { expect, test, vi } from 'vitest';
+import { AdmissionGate } from '../../../src/api/admission/budget.ts';
+import { startInside } from '../faces.ts';
+import { send } from '../http.ts';
+
+test.each(['watch', 'other'] as const)('long URLs and headers share a limited memory: %s', (kind) => {
+  const gate = new AdmissionGate(10, 20_000);
+  const account = gate.enter(kind, 'one', 12_000);
+  expect(() => gate.enter(kind, 'one', 12_000)).toThrow('too much memory');
+  expect(() => gate.enter(kind, 'one', 1_000)).not.toThrow();
+  gate.enter(kind, 'other', 12_000).close();
+  account.close();
+  expect(() => gate.enter(kind, 'one', 12_000)).not.toThrow();
+});
+
+test('the headers of reads that are in progress take memory', async () => {
+  const face = await startInside();
+  const enter = vi.spyOn(AdmissionGate.prototype, 'enter');
+  const headers = Object.fromEntries(Array.from({ length: 90 }, (_, i) => [`h${i}`, 'x']));
+  await send(face.url, { path: '/v1/services', headers });
+  expect(enter.mock.calls[0]).toEqual(['other', '127.0.0.1', expect.closeTo(12_000, -4)]);
+  await face.close();
+});
+
+test('an idle connection does not keep the headers of its last request', async () => {
+  setFlagsFromString('--expose-gc');
+  const collect = runInNewContext('gc') as () => void;
+  const face = await startInside();
+  const agent = new http.Agent({ keepAlive: true });
+  const requests: WeakRef<IncomingMessage>[] = [];
+  face.server.on('request', (request: IncomingMessage) => requests.push(new WeakRef(request)));
+  const [response] = (await once(http.get(`${face.url}/livez`, { agent }), 'response')) as [IncomingMessage];
+  await once(response.resume(), 'end');
+  const isKept = () => {
+    collect();
+    return requests.map((request) => request.deref() !== undefined);
+  };
+  await expect.poll(isKept).toEqual([false]);
+  agent.destroy();
+  await face.close();
+});

@@ -1,0 +1,193 @@
+import { once } from 'node:events';
+import http from 'node:http';
+import http2 from 'node:http2';
+import net from 'node:net';
+import { Duplex } from 'node:stream';
+import { setImmediate } from 'node:timers/promises';
+import { afterEach, expect, test, vi } from 'vitest';
+import { HeldMemory } from '../../../src/api/admission/held-memory.ts';
+import { RegistryError } from '../../../src/model/errors.ts';
+import { validRegistration } from '../bad-input-cases.ts';
+import { startGrpc, startInside } from '../faces.ts';
+import { FakeRegistry } from '../fake-registry.ts';
+import { requestBeside } from '../grpc/grpc-calls.ts';
+
+vi.mock('../../../src/api/stopping.ts', async (original) => ({ ...(await original<object>()), stuckMs: 200 }));
+
+const reflectionPath = 'grpc.reflection.v1.ServerReflection/ServerReflectionInfo';
+/** Field 7, list_services, after the prefix of a message. */
+const listServices = Buffer.from([0, 0, 0, 0, 3, 0x3a, 0x01, 0x2a]);
+
+const closers: (() => unknown)[] = [];
+afterEach(async () => {
+  for (const close of closers.splice(0).reverse()) await close();
+});
+
+/** More than fits into the buffers of a connection. */
+const longRecords = 2_000;
+const metadata = { pad: 'x'.repeat(9_000) };
+
+/** Counts watches that ended. */
+async function registryWithLongWatch(length = longRecords) {
+  const fake = new FakeRegistry();
+  await fake.register({ ...validRegistration, metadata });
+  const [record] = (await fake.list({})).value.instances;
+  if (!record) throw new Error('The instance is not listed.');
+  fake.watched = Array.from({ length }, () => ({ type: 'current', record }));
+  const ended = vi.fn();
+  fake.onWatchEnd = ended;
+  return { fake, ended };
+}
+
+/** Sends a request and never reads the response. */
+function askWithoutReading(url: string, path: string): void {
+  const { hostname, port } = new URL(url);
+  const socket = net.connect(Number(port), hostname).on('error', () => {});
+  closers.push(() => socket.destroy());
+  socket.pause();
+  socket.write(`GET ${path} HTTP/1.1\r\nHost: localhost\r\n\r\n`);
+}
+
+test('a watch over REST ends when its client does not read', async () => {
+  const { fake, ended } = await registryWithLongWatch();
+  const face = await startInside({}, fake);
+  closers.push(() => face.close());
+  askWithoutReading(face.url, '/v1/watch?initial=true');
+  await expect.poll(() => ended.mock.calls.length, { timeout: 10_000 }).toBe(1);
+});
+
+/** A connection without the buffers of a real one. */
+function neverReading(): Duplex {
+  const connection = new Duplex({ read() {}, write() {} }).on('error', () => {});
+  return Object.assign(connection, { setTimeout: () => connection });
+}
+
+test('a watch over REST ends when its client leaves a little unread', async () => {
+  const { fake, ended } = await registryWithLongWatch(10);
+  const face = await startInside({ heldMemory: new HeldMemory(2 ** 24, 200) }, fake);
+  closers.push(() => face.close());
+  const connection = neverReading();
+  closers.push(() => connection.destroy());
+  face.server.emit('connection', connection);
+  connection.push('GET /v1/watch?initial=true HTTP/1.1\r\nHost: localhost\r\n\r\n');
+  await expect.poll(() => ended.mock.calls.length, { timeout: 10_000 }).toBe(1);
+});
+
+test('a watch that has ended writes nothing more, although its client has not read the end', async () => {
+  vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] });
+  closers.push(() => vi.useRealTimers());
+  const { fake, ended } = await registryWithLongWatch(10);
+  fake.watchFailure = new RegistryError('service_unavailable', 'The leader is gone.');
+  const face = await startInside({ heldMemory: new HeldMemory(2 ** 24) }, fake);
+  closers.push(() => face.close());
+  const errors: Error[] = [];
+  face.server.on('request', (_request, response) => response.on('error', (error: Error) => errors.push(error)));
+  const connection = neverReading();
+  closers.push(() => connection.destroy());
+  face.server.emit('connection', connection);
+  connection.push('GET /v1/watch?initial=true HTTP/1.1\r\nHost: localhost\r\n\r\n');
+  await expect.poll(() => ended.mock.calls.length, { timeout: 10_000 }).toBe(1);
+  await setImmediate();
+  for (let i = 0; i < 3; i++) {
+    vi.advanceTimersByTime(15_000);
+    await setImmediate();
+  }
+  expect(errors).toEqual([]);
+});
+
+test('a request with too many headers is rejected, and most of them are not kept', async () => {
+  const face = await startInside();
+  closers.push(() => face.close());
+  const kept: number[] = [];
+  face.server.on('request', ({ rawHeaders }) => kept.push(rawHeaders.length / 2));
+  const ask = async (count: number) => {
+    // `fetch` adds headers of its own.
+    const headers = Object.fromEntries(Array.from({ length: count - 2 }, (_, i) => [`h${i}`, '1']));
+    const request = http.get(`${face.url}/livez`, { headers, agent: false });
+    const [response] = (await once(request, 'response')) as [http.IncomingMessage];
+    response.resume();
+    return response.statusCode;
+  };
+  expect([await ask(100), await ask(101)]).toEqual([200, 400]);
+  // Node 24 rejects it by itself.
+  expect([400, 431]).toContain(await ask(1_500));
+  expect(kept.slice(0, 2)).toEqual([100, 101]);
+  expect(kept[2] ?? 0).toBeLessThan(150);
+});
+
+test('the error for a URL that is too long names the limit and the fix', async () => {
+  const face = await startInside();
+  closers.push(() => face.close());
+  const response = await fetch(`${face.url}/v1/services?${`service=${'a'.repeat(64)}&`.repeat(256)}`);
+  expect(await response.json()).toMatchObject({ message: expect.stringMatching(/16 KB.*fewer/) });
+});
+
+test('a watch over gRPC ends when its client does not read', async () => {
+  const { fake, ended } = await registryWithLongWatch();
+  const face = await startGrpc({}, fake);
+  closers.push(() => face.close());
+  const session = http2.connect(`http://${face.address}`, { settings: { initialWindowSize: 0 } });
+  session.on('error', () => {});
+  closers.push(() => session.destroy());
+  requestBeside(session, 'manifest.v1.Registry/Watch', {}).end(Buffer.alloc(5));
+  await expect.poll(() => ended.mock.calls.length, { timeout: 10_000 }).toBe(1);
+});
+
+test('a watch over gRPC that is never read is reset, and the other calls of its connection continue', async () => {
+  const { fake } = await registryWithLongWatch();
+  const face = await startGrpc({ heldMemory: new HeldMemory(2 ** 24, 200) }, fake);
+  closers.push(() => face.close());
+  const session = http2.connect(`http://${face.address}`, { settings: { initialWindowSize: 0 } });
+  session.on('error', () => {});
+  closers.push(() => session.destroy());
+  const watch = requestBeside(session, 'manifest.v1.Registry/Watch', {}).end(Buffer.alloc(5));
+  await expect.poll(() => watch.closed, { timeout: 10_000 }).toBe(true);
+  const [head] = await once(requestBeside(session, 'manifest.v1.Cluster/Health', {}).end(Buffer.alloc(5)), 'response');
+  expect(head).toHaveProperty(':status', 200);
+});
+
+test('a client that sends reflection requests and reads no response is cut off', async () => {
+  const face = await startGrpc({ heldMemory: new HeldMemory(2 ** 24, 200) });
+  closers.push(() => face.close());
+  const session = http2.connect(`http://${face.address}`, { settings: { initialWindowSize: 0 } });
+  session.on('error', () => {});
+  closers.push(() => session.destroy());
+  const stream = requestBeside(session, reflectionPath, {});
+  for (let i = 0; i < 100; i++) stream.write(listServices);
+  await expect.poll(() => session.closed, { timeout: 10_000 }).toBe(true);
+});
+
+test('a client may leave its reflection call open after a response, as grpcurl does during a watch', async () => {
+  const heldMemory = new HeldMemory(2 ** 24);
+  const face = await startGrpc({ heldMemory });
+  closers.push(() => face.close());
+  const session = http2.connect(`http://${face.address}`);
+  closers.push(() => session.destroy());
+  // Several: the first one loads reflection, so its message is read in a later turn.
+  for (let i = 0; i < 10; i++) {
+    const stream = requestBeside(session, reflectionPath, {});
+    stream.write(listServices);
+    await once(stream, 'data');
+  }
+  // Memory that stays counted closes the connection after 30 s.
+  await expect.poll(() => heldMemory.bytes, { timeout: 10_000 }).toBe(0);
+});
+
+test('a client gets all responses to the reflection requests that it sends at once', async () => {
+  const face = await startGrpc();
+  closers.push(() => face.close());
+  const session = http2.connect(`http://${face.address}`);
+  closers.push(() => session.destroy());
+  const stream = requestBeside(session, reflectionPath, {});
+  stream.end(Buffer.concat(Array(100).fill(listServices)));
+  const received = Buffer.concat(await stream.toArray()).toString('latin1');
+  expect(received.split('manifest.v1.Cluster')).toHaveLength(101);
+});
+
+test('the connection of a long REST response is closed when its client does not read', async () => {
+  const face = await startInside();
+  closers.push(() => face.close());
+  for (let i = 0; i < longRecords; i++) await face.fake.register({ ...validRegistration, id: `i-${i}`, metadata });
+  askWithoutReading(face.url, `/v1/services/${validRegistration.name}/instances`);
+  await expect.poll(() => face.metrics.render(), { timeout: 10_000 }).toContain('status="499"');
+});

@@ -1,0 +1,13 @@
+import { expect, test, vi } from 'vitest';
+import { fieldsSchema, parseFields } from '../../../src/api/rest/fields.ts';
+
+test('thousands of unknown fields are rejected without a check of each', () => {
+  const check = vi.spyOn(fieldsSchema, 'safeParse');
+  const fields = Array.from({ length: 5_000 }, (_, i) => `x${i}`).join();
+  expect(() => parseFields({ fields })).toThrow('must be a field of a record');
+  expect(check.mock.calls[0]?.[0]).toHaveLength(14);
+});
+
+test('a field can be repeated', () => {
+  expect(parseFields({ fields: 'status,'.repeat(100).slice(0, -1) })).toEqual(['name', 'id', 'status']);
+});

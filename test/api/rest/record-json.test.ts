@@ -1,0 +1,17 @@
+import { expect, test } from 'vitest';
+import { recordsJson } from '../../../src/api/rest/record-json.ts';
+import { toRecord } from '../../../src/registry/catalog/views.ts';
+import { heapUsed } from '../../garbage.ts';
+import { listed } from '../../registry/instances.ts';
+import { registration } from '../../registry/machine-driver.ts';
+
+test('long records that were read over REST take no further heap', () => {
+  const metadata = { text: 'é€'.padEnd(9_000, 'x') };
+  const records = Array.from({ length: 500 }, (_, i) =>
+    toRecord(listed('web', 'a', i, { registration: { ...registration('web', 'a'), interfaces: {}, metadata } })),
+  );
+  const before = heapUsed();
+  for (const record of records) recordsJson.one(record);
+  expect(heapUsed() - before).toBeLessThan(3_000_000);
+  expect(records.map(recordsJson.one)).toEqual(records.map((record) => JSON.stringify(record)));
+});

@@ -1,0 +1,21 @@
+import { expect, test } from 'vitest';
+import { validRegistration } from '../bad-input-cases.ts';
+import { startInFront, startInside } from '../faces.ts';
+import { send } from '../http.ts';
+import { restConformance } from './rest-conformance.ts';
+
+restConformance('inside a member', startInside);
+restConformance('without the fast path', (settings) => startInside({ ...settings, hasFastPath: false }));
+// A gateway knows the revision and the leader only from the results of reads.
+restConformance('alone in front of a member', startInFront, [
+  'with the revision and the leader, and an error without a state with revision 0',
+]);
+
+test('a deregistration returns its own revision, so that a watch from there does not begin with it', async () => {
+  const face = await startInside();
+  const { name, id } = await face.fake.register(validRegistration);
+  const before = face.fake.position().revision;
+  const { headers } = await send(face.url, { method: 'DELETE', path: `/v1/services/${name}/${id}` });
+  await face.close();
+  expect(Number(headers['x-manifest-index'])).toBe(before + 1);
+});
