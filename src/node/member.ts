@@ -1,19 +1,23 @@
+import { Backlog } from '../base/runtime/backlog.ts';
+import { Turns } from '../base/runtime/turns.ts';
 import { RegistryError } from '../model/errors.ts';
 import { DataLossError } from '../raft/data-loss.ts';
 import { memberIds } from '../raft/membership.ts';
-import type { NodeId, RaftMessage, RaftStanding, RaftStatus } from '../raft/types.ts';
+import { Raft } from '../raft/raft.ts';
+import type { NodeId, RaftStanding, RaftStatus } from '../raft/types.ts';
 import type { RegistryState } from '../registry/registry-state.ts';
 import type { OpenedStorage } from '../storage/storage.ts';
-import type { OperatorRequest, PeerMessage } from '../transport/transport.ts';
+import type { PeerMessage } from '../transport/transport.ts';
 import { encodeBackup } from './backup/backup.ts';
 import type { MemberEnvironment } from './context/environment.ts';
+import type { MemberContext } from './context/member-context.ts';
 import { memberInstance } from './context/members-service.ts';
 import type { MemberSettings } from './context/settings.ts';
 import type { Quotas } from './log/quotas.ts';
+import { raftConfig } from './log/raft-config.ts';
 import { isUpToDate } from './log/replicated-log.ts';
-import { carryOut, drain, type Wish } from './membership/operator-requests.ts';
-import { Parts, type PartsHost } from './parts.ts';
-import { PeerInbox } from './peer-inbox.ts';
+import { Parts } from './parts.ts';
+import { receive, receiveOwn } from './peer-inbox.ts';
 import type { LocalRegistry } from './service/local-registry.ts';
 import { loadData } from './start-up.ts';
 import type { LocalCluster } from './status/local-cluster.ts';
@@ -43,8 +47,8 @@ export class Member {
 
   readonly #settings: MemberSettings;
   readonly #environment: MemberEnvironment;
+  readonly #context: MemberContext;
   readonly #parts: Parts;
-  readonly #inbox: PeerInbox;
   /** Whether the last leader failed, instead of handing over to this member. */
   #hasLostLeader = false;
   #cancelTick: (() => void) | null = null;
@@ -52,7 +56,6 @@ export class Member {
   /** Time that the core knows of, as ticks or as missed ticks. */
   #coreMs: number;
   #lastDropMs = Number.NEGATIVE_INFINITY;
-  #failure: Error | null = null;
   #stopped = false;
   #announceFailure: (error: Error) => void = () => {};
 
@@ -73,7 +76,7 @@ export class Member {
         refused: (peer, reason) => environment.logger.warn({ peer, reason }, 'peer refused'),
       },
     );
-    member.#followMembership();
+    member.#parts.founding.applied(member.status());
     member.#scheduleTick();
     member.#parts.replica.wake();
     return member;
@@ -93,18 +96,33 @@ export class Member {
     this.failed = new Promise((resolve) => {
       this.#announceFailure = resolve;
     });
-    const host: PartsHost = {
-      turned: () => this.#noticeStanding(),
-      fail: (error) => this.#fail(error),
-      failure: () => this.#failure,
-      send: (to, message) => this.#send(to, message),
-      dropped: (peer, reason) => this.#dropped(peer, reason),
-      askLeader: (request) => this.#askLeader(request),
-      followMembership: () => this.#followMembership(),
+    const config = raftConfig(
+      settings,
+      environment.random,
+      (opening) => this.#parts.proposals.openTerm(opening),
+      (peer, reason) => this.#dropped(peer, reason),
+    );
+    const raft = new Raft({ ...config, generation: () => this.#parts.founding.generation }, opened.restored);
+    this.#context = {
+      settings,
+      environment,
+      raft,
+      backlog: environment.backlog ?? new Backlog(),
+      turns: new Turns(environment.clock),
+      state,
+      standing: raft.standing(),
+      leadsSinceMs: null,
+      failure: null,
+      nowMs: () => environment.clock.monotonicMs(),
       wholeState: () => this.#wholeState(),
+      send: (to, message) => this.#send(to, message),
+      propose: (command) => this.#parts.proposals.proposeOwn(command),
+      wake: () => this.#parts.replica.wake(),
+      noticeStanding: () => this.#noticeStanding(),
+      fail: (error) => this.#fail(error),
+      dropped: (peer, reason) => this.#dropped(peer, reason),
     };
-    this.#parts = new Parts(host, settings, environment, opened, state);
-    this.#inbox = new PeerInbox(host, this.#parts, environment.metrics);
+    this.#parts = new Parts(this.#context, opened);
     this.registry = this.#parts.local;
     this.cluster = this.#parts.localCluster;
     this.quotas = this.#parts.quotas;
@@ -113,12 +131,12 @@ export class Member {
 
   /** Where this member stands, for metrics. */
   status(): RaftStatus {
-    return this.#parts.raft.status();
+    return this.#context.raft.status();
   }
 
   /** Of the state, as far as this member has applied the log. */
   get featureLevel(): number {
-    return this.#parts.state.featureLevel;
+    return this.#context.state.featureLevel;
   }
 
   /** Watches and held queries that this member serves. */
@@ -143,44 +161,28 @@ export class Member {
 
   /** A backup of the state with all writes that were acknowledged before, as the bytes of a file. */
   async backUp(): Promise<AsyncIterable<Uint8Array>> {
-    await this.#parts.local.level();
+    await this.#parts.local.catchUp();
     const { clusterId, nodeId, peers, forRestore } = this.#settings;
     const origin = { clusterId, clusterIdentity: this.#parts.founding.clusterIdentity, savedBy: nodeId, ...forRestore };
     const state = await this.#wholeState();
-    return encodeBackup(state, this.#environment.clock, this.#parts.standing.membership, origin, peers);
+    return encodeBackup(state, this.#environment.clock, this.#context.standing.membership, origin, peers);
   }
 
-  /** Removes a member from the cluster, or lets another one lead. @throws RegistryError if that is impossible or takes too long */
-  async carryOut(wish: Wish): Promise<void> {
-    await carryOut(wish, {
-      clock: this.#environment.clock,
-      timeoutMs: this.#settings.requestTimeoutMs,
-      status: () => this.#parts.raft.status(),
-      level: () => this.#parts.local.level(),
-      // Nobody reports to a removed member, so all others would seem to be stopped.
-      members: async () => {
-        const { members } = await this.#parts.localCluster.status();
-        return this.#parts.founding.hasLeft(this.#settings.nodeId) ? [] : members;
-      },
-      ask: (request) => this.#askLeader(request),
-    });
-    if (!('remove' in wish)) return;
+  /** @throws RegistryError if that is impossible or takes too long */
+  async removeMember(id: NodeId): Promise<void> {
+    await this.#parts.operators.removeMember(id);
     // It can no longer do this itself, and its instance would seem to have failed. It may have expired already.
-    await this.#parts.local.deregister(memberInstance(wish.remove), { isMember: true }).catch(() => {});
+    await this.#parts.local.deregister(memberInstance(id), { isMember: true }).catch(() => {});
+  }
+
+  /** @throws RegistryError if that is impossible or takes too long */
+  transferLeader(id: NodeId): Promise<void> {
+    return this.#parts.operators.transferLeader(id);
   }
 
   /** Prepares this member for maintenance, or ends that. @throws RegistryError if the cluster needs it */
   drain(isDrained: boolean): Promise<void> {
-    const report = () => this.#guarded(() => this.#report());
-    const { clock } = this.#environment;
-    return drain(isDrained, { clock, cluster: this.cluster, report, carryOut: (wish) => this.carryOut(wish) });
-  }
-
-  #askLeader(request: OperatorRequest): void {
-    const { leaderId } = this.#parts.standing;
-    if (leaderId === this.#settings.nodeId) this.#parts.membership.request(request);
-    else if (leaderId !== null) this.#send(leaderId, request);
-    this.#parts.replica.wake();
+    return this.#parts.operators.drain(isDrained, () => this.#guarded(() => this.#report()));
   }
 
   /** To be called before the APIs close: that can take seconds, in which heartbeats cannot arrive. */
@@ -191,7 +193,7 @@ export class Member {
   /** Hands leadership over when it has it, ends what is under way and leaves. Idempotent. */
   async stop(): Promise<void> {
     if (this.#stopped) return;
-    if (!this.#failure) await this.#handOver();
+    if (!this.#context.failure) await this.#handOver();
     this.#stopped = true;
     this.#cancelTick?.();
     const leaving = new RegistryError('service_unavailable', 'This member is stopping. Ask another one.', {
@@ -210,10 +212,10 @@ export class Member {
     const { successor } = this.cluster;
     if (successor === null) return;
     logger.info({ to: successor }, 'handing leadership over');
-    this.#guarded(() => this.#parts.raft.transferLeadership(successor));
+    this.#guarded(() => this.#context.raft.transferLeadership(successor));
     this.#parts.replica.wake();
     const untilMs = clock.monotonicMs() + handOverMs;
-    while (clock.monotonicMs() < untilMs && this.#parts.standing.role === 'leader' && !this.#failure) {
+    while (clock.monotonicMs() < untilMs && this.#context.standing.role === 'leader' && !this.#context.failure) {
       await new Promise<void>((resolve) => clock.after(this.#settings.tickMs, resolve));
     }
   }
@@ -221,7 +223,7 @@ export class Member {
   #scheduleTick(): void {
     this.#cancelTick = this.#environment.clock.after(this.#settings.tickMs, () => {
       this.#guarded(() => this.#tick());
-      if (!this.#stopped && !this.#failure) this.#scheduleTick();
+      if (!this.#stopped && !this.#context.failure) this.#scheduleTick();
     });
   }
 
@@ -238,19 +240,19 @@ export class Member {
         'this process was paused; the time is not counted for any lease',
       );
     }
-    this.#parts.backlog.tick(elapsedMs);
-    this.#parts.served.heard(this.#settings.nodeId, this.#parts.backlog);
+    this.#context.backlog.tick(elapsedMs);
+    this.#parts.served.heard(this.#settings.nodeId, this.#context.backlog);
     this.#coreMs += this.#settings.tickMs;
     this.#reportMissedTicks();
     this.#parts.founding.tick();
     this.#parts.adviceLog.tick(nowMs);
     if (!this.#parts.founding.isFounded) return;
     // One tick however late: after a pause the leader's messages, which are waiting in the sockets, are heard first.
-    this.#parts.raft.tick();
+    this.#context.raft.tick();
     this.#noticeStanding();
     // Instances cannot renew their leases while this member serves nobody.
     if (this.#parts.founding.isServing)
-      this.#parts.leases.tick(elapsedMs, this.#parts.raft.status(), this.#parts.state);
+      this.#parts.leases.tick(elapsedMs, this.#context.raft.status(), this.#context.state);
     this.#parts.replica.calls.tick();
     this.#parts.snapshots.tick();
     this.#parts.localCluster.tick();
@@ -271,7 +273,7 @@ export class Member {
     const missed = Math.floor((this.#environment.clock.monotonicMs() - this.#coreMs) / tickMs);
     if (missed < 1) return;
     this.#coreMs += missed * tickMs;
-    this.#parts.raft.missedTicks(missed);
+    this.#context.raft.missedTicks(missed);
   }
 
   #report(): void {
@@ -279,7 +281,7 @@ export class Member {
     // Confirms that this member is up to date: for its health, its watches and the age of stale reads.
     const { replica, watches } = this.#parts;
     replica.calls.confirm().catch(() => {
-      if (!isUpToDate(replica.levelAtMs, this.#environment.clock.monotonicMs())) watches.cutOff();
+      if (!isUpToDate(replica.caughtUpAtMs, this.#environment.clock.monotonicMs())) watches.cutOff();
     });
   }
 
@@ -290,7 +292,7 @@ export class Member {
 
   /** Also those that are configured and do not take part: their status shows who does. */
   #peers(): NodeId[] {
-    const { membership, leaderId } = this.#parts.standing;
+    const { membership, leaderId } = this.#context.standing;
     const everybody = new Set([...memberIds(membership), ...this.#settings.initialVoters]);
     // The leader compares the histories. An old copy of a data directory may not have it as a member.
     if (leaderId !== null) everybody.add(leaderId);
@@ -300,13 +302,14 @@ export class Member {
 
   #noticeStanding(): void {
     const { clock, logger, metrics } = this.#environment;
-    const before = this.#parts.standing;
-    const now = this.#parts.raft.standing();
-    this.#parts.standing = now;
-    if (before.membership !== now.membership) this.#followMembership();
+    const before = this.#context.standing;
+    const now = this.#context.raft.standing();
+    this.#context.standing = now;
+    if (before.membership !== now.membership) this.#parts.founding.applied(this.status());
     if (before.role !== now.role && now.role === 'pre-candidate') metrics.electionStarted();
     if (before.leaderId === now.leaderId && before.role === now.role) return;
-    if (before.role !== now.role) this.#parts.leadsSinceMs = now.role === 'leader' ? Math.floor(clock.wallMs()) : null;
+    if (before.role !== now.role)
+      this.#context.leadsSinceMs = now.role === 'leader' ? Math.floor(clock.wallMs()) : null;
     logger.info({ term: now.term, role: now.role, leader: now.leaderId }, 'leadership changed');
     if (before.leaderId !== now.leaderId) this.#noticeLeader(now);
     // Writes that wait for a leader go to it in the next turn.
@@ -325,53 +328,49 @@ export class Member {
     if (role === 'leader' && this.#hasLostLeader) this.#parts.localCluster.tookOver();
   }
 
-  #followMembership(): void {
-    const { membership, appliedIndex } = this.#parts.raft.status();
-    this.#parts.founding.applied(appliedIndex, membership);
-    this.#parts.localCluster.forget((id) => this.#parts.founding.hasLeft(id));
-  }
-
   #receive(from: NodeId, incarnation: string, message: PeerMessage, machine: string): void {
-    if (this.#stopped || this.#failure) return;
+    if (this.#stopped || this.#context.failure) return;
     this.#reportMissedTicks();
-    this.#inbox.receive(from, incarnation, message, machine);
+    receive(this.#context, this.#parts, from, incarnation, message, machine);
   }
 
   #unreachable(peer: NodeId): void {
-    this.#parts.raft.reportUnreachable(peer);
+    this.#context.raft.reportUnreachable(peer);
     this.#parts.replica.calls.unreachable(peer);
     this.#parts.snapshots.unreachable(peer);
     this.#parts.replica.wake();
   }
 
   #exited(peer: NodeId): void {
-    this.#parts.raft.reportExited(peer);
+    this.#context.raft.reportExited(peer);
     this.#parts.localCluster.exited(peer);
     this.#parts.served.forget(peer);
     // The writes that it had not proposed are lost.
     this.#parts.replica.calls.unreachable(peer);
   }
 
-  #send(to: NodeId, message: PeerMessage | RaftMessage): void {
-    if (this.#failure) return;
+  #send(to: NodeId, message: PeerMessage): void {
+    if (this.#context.failure) return;
     if (message.type === 'heartbeat-response' && this.#parts.replica.calls.isKeepingUp) {
-      const { servedMs, cleanMs } = this.#parts.backlog;
+      const { servedMs, cleanMs } = this.#context.backlog;
       Object.assign(message, { served: { servedMs, cleanMs } });
     }
-    this.#environment.transport.send(to, message);
+    if (to === this.#settings.nodeId) receiveOwn(this.#parts, message);
+    else this.#environment.transport.send(to, message);
   }
 
   /** @throws RegistryError when this member stops or fails within an entry */
   async #wholeState(): Promise<RegistryState> {
-    while (this.#parts.state.isApplying) {
-      if (this.#stopped || this.#failure) throw new RegistryError('service_unavailable', 'This member is stopping.');
+    while (this.#context.state.isApplying) {
+      if (this.#stopped || this.#context.failure)
+        throw new RegistryError('service_unavailable', 'This member is stopping.');
       await new Promise<void>((resolve) => this.#environment.clock.after(0, resolve));
     }
-    return this.#parts.state;
+    return this.#context.state;
   }
 
   #guarded(work: () => void): void {
-    if (this.#failure) return;
+    if (this.#context.failure) return;
     try {
       work();
     } catch (error) {
@@ -381,9 +380,9 @@ export class Member {
 
   /** Says and does nothing any more: what this member knows of itself may be wrong. */
   #fail(error: unknown): void {
-    if (this.#failure || this.#stopped) return;
+    if (this.#context.failure || this.#stopped) return;
     const failure = error instanceof Error ? error : new Error(String(error));
-    this.#failure = failure;
+    this.#context.failure = failure;
     this.#cancelTick?.();
     const gone = new RegistryError('service_unavailable', `This member failed: ${failure.message}`, {
       retryAfterSeconds: 1,

@@ -1,78 +1,80 @@
 import type { NodeId } from '../raft/types.ts';
 import type { PeerMessage } from '../transport/transport.ts';
-import type { MemberEnvironment } from './context/environment.ts';
+import type { MemberContext } from './context/member-context.ts';
 import { compareHistory, stopOnDifferentHistory } from './log/history-comparison.ts';
-import type { Parts, PartsHost } from './parts.ts';
+import type { Parts } from './parts.ts';
 
 /** Decides whether a message of another member counts, and gives it to the part that it is for. */
-export class PeerInbox {
-  readonly #host: Pick<PartsHost, 'send'>;
-  readonly #parts: Parts;
-  readonly #metrics: MemberEnvironment['metrics'];
-
-  constructor(host: Pick<PartsHost, 'send'>, parts: Parts, metrics: MemberEnvironment['metrics']) {
-    this.#host = host;
-    this.#parts = parts;
-    this.#metrics = metrics;
+export function receive(
+  context: MemberContext,
+  parts: Parts,
+  from: NodeId,
+  incarnation: string,
+  message: PeerMessage,
+  machine: string,
+): void {
+  const { raft, state, environment } = context;
+  const { founding, localCluster, membership, proposals, replica, snapshots } = parts;
+  if (message.type === 'introduction') {
+    founding.receive(from, incarnation, message, machine);
+    return;
   }
-
-  receive(from: NodeId, incarnation: string, message: PeerMessage, machine: string): void {
-    const { founding, localCluster, membership, proposals, raft, replica, snapshots, state } = this.#parts;
-    if (message.type === 'introduction') {
-      founding.receive(from, incarnation, message, machine);
-      return;
-    }
-    if (!founding.admits(from, incarnation)) {
-      // The status of a member that waits shows who takes part.
-      if (message.type === 'member-report' && !founding.isFounded) localCluster.heard(from, message, machine);
-      return;
-    }
-    if (founding.wouldBeMiscounted(from, incarnation, message)) return;
-    switch (message.type) {
-      case 'forward-commands':
-        this.#metrics.forwarded(message.commands.length);
-        proposals.receive(from, message);
-        break;
-      case 'forward-rejected':
-        replica.calls.rejected(message);
-        break;
-      case 'snapshot-chunk':
-        snapshots.receiveChunk(from, message);
-        break;
-      case 'snapshot-ack':
-        snapshots.receiveAck(from, message);
-        break;
-      case 'member-report': {
-        localCluster.heard(from, message, machine);
-        // Otherwise the lost directory, if it returns, is told that it has acknowledged these entries.
-        if (!founding.isSuccessor(from, incarnation)) raft.reportApplied(from, message.appliedIndex);
-        const difference = compareHistory(raft.status(), state, message);
-        if (difference) this.#host.send(from, difference);
-        break;
-      }
-      case 'operator-request':
-        membership.request(message);
-        break;
-      case 'different-history':
-        stopOnDifferentHistory(raft.status(), from, message);
-        break;
-      case 'history-request':
-      case 'history-page':
-        this.#parts.historyCopier?.receive(from, message);
-        return;
-      case 'pre-vote-request':
-      case 'vote-request':
-        // Otherwise members that have not received the backup could begin without it.
-        if (message.lastLogIndex >= founding.firstIndex) raft.step(message);
-        break;
-      case 'heartbeat-response':
-        if (message.served) this.#parts.served.heard(from, message.served);
-        else this.#parts.served.forget(from);
-        raft.step(message);
-        break;
-      default:
-        raft.step(message);
-    }
-    replica.wake();
+  if (!founding.admits(from, incarnation)) {
+    // The status of a member that waits shows who takes part.
+    if (message.type === 'member-report' && !founding.isFounded) localCluster.heard(from, message, machine);
+    return;
   }
+  if (founding.wouldBeMiscounted(from, incarnation, message)) return;
+  switch (message.type) {
+    case 'forward-commands':
+      environment.metrics.forwarded(message.commands.length);
+      proposals.receive(from, message);
+      break;
+    case 'forward-rejected':
+      replica.calls.rejected(message);
+      break;
+    case 'snapshot-chunk':
+      snapshots.receiveChunk(from, message);
+      break;
+    case 'snapshot-ack':
+      snapshots.receiveAck(from, message);
+      break;
+    case 'member-report': {
+      localCluster.heard(from, message, machine);
+      // Otherwise the lost directory, if it returns, is told that it has acknowledged these entries.
+      if (!founding.isSuccessor(from, incarnation)) raft.reportApplied(from, message.appliedIndex);
+      const difference = compareHistory(raft.status(), state, message);
+      if (difference) context.send(from, difference);
+      break;
+    }
+    case 'operator-request':
+      membership.request(message);
+      break;
+    case 'different-history':
+      stopOnDifferentHistory(raft.status(), from, message);
+      break;
+    case 'history-request':
+    case 'history-page':
+      parts.historyCopier?.receive(from, message);
+      return;
+    case 'pre-vote-request':
+    case 'vote-request':
+      // Otherwise members that have not received the backup could begin without it.
+      if (message.lastLogIndex >= founding.firstIndex) raft.step(message);
+      break;
+    case 'heartbeat-response':
+      if (message.served) parts.served.heard(from, message.served);
+      else parts.served.forget(from);
+      raft.step(message);
+      break;
+    default:
+      raft.step(message);
+  }
+  replica.wake();
+}
+
+/** A leader is also its own follower: it gets the requests of its operators, and the rejections of its clients' writes. */
+export function receiveOwn({ membership, replica }: Parts, message: PeerMessage): void {
+  if (message.type === 'operator-request') membership.request(message);
+  else if (message.type === 'forward-rejected') replica.calls.rejected(message);
 }

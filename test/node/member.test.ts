@@ -383,7 +383,7 @@ test('all members say that the cluster often loses its leader, but not after han
   const advice = () => Promise.all(ids.map(async (id) => (await cluster.member(id).cluster.status()).advice));
   await clock.pass(1_000);
   expect(changes()).toEqual([1, 1, 1]);
-  for (const next of [...ids, ...ids]) await clock.during(cluster.member(next).carryOut({ lead: next }), 'a handover');
+  for (const next of [...ids, ...ids]) await clock.during(cluster.member(next).transferLeader(next), 'a handover');
   await clock.pass(2_000);
   expect(await advice()).toEqual([null, null, null]);
   for (let failure = 1; failure <= 4; failure++) {

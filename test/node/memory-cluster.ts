@@ -10,6 +10,7 @@ import { MemoryContent, MemoryFiles, memoryStorage } from '../../src/storage/mem
 import { MemoryNetwork } from '../../src/transport/memory-transport.ts';
 import { waitFor } from '../process/wait-for.ts';
 import { FaultyFiles } from '../storage/faulty-files.ts';
+import { testSettings } from './test-context.ts';
 
 export const ids = ['a', 'b', 'c'];
 
@@ -79,28 +80,11 @@ export class MemoryCluster {
       this.leaderChanges.set(id, 0);
       const member = await Member.start(
         {
+          ...testSettings,
           nodeId: id,
-          clusterId: 'test',
           initialVoters,
-          joins: false,
           peerAddress: `${id}:1`,
-          tickMs: 10,
-          electionTimeoutMs: 100,
-          raftHeartbeatMs: 20,
-          snapshotEveryEntries: 10_000,
-          snapshotEveryBytes: 1e9,
-          keepEntries: 100,
           ttlPolicy: { ...defaultTtlPolicy, minimumSeconds: 0.01 },
-          validateDependencies: false,
-          requestTimeoutMs: 2_000,
-          leaderWaitMs: 1_000,
-          maxPendingWrites: 1_000,
-          heapLimitBytes: 2 ** 32,
-          maxInstances: 1_000_000,
-          maxStateBytes: null,
-          version: '0.0.0',
-          restAddress: '',
-          grpcAddress: '',
           ...this.#settings,
           ...this.settingsOf.get(id),
         },

@@ -1,7 +1,7 @@
 import { Backlog } from '../../src/base/runtime/backlog.ts';
 import { systemClock } from '../../src/base/runtime/system-environment.ts';
 import { Turns } from '../../src/base/runtime/turns.ts';
-import { defaultTtlPolicy } from '../../src/model/lease-times.ts';
+import type { MemberContext } from '../../src/node/context/member-context.ts';
 import { PendingCalls } from '../../src/node/log/pending-calls.ts';
 import { Quotas } from '../../src/node/log/quotas.ts';
 import type { ReplicatedLog } from '../../src/node/log/replicated-log.ts';
@@ -10,6 +10,7 @@ import { WatchHub } from '../../src/node/service/watch-hub.ts';
 import { type ClientCommand, decodeClientCommand } from '../../src/registry/commands.ts';
 import type { ForwardedCommand } from '../../src/transport/transport.ts';
 import { MachineDriver } from '../registry/machine-driver.ts';
+import { testContext, testReports } from './test-context.ts';
 
 /** The registry of one member on a replicated log without Raft, which commits and applies everything at once. */
 export class RegistryWorld implements ReplicatedLog {
@@ -19,7 +20,7 @@ export class RegistryWorld implements ReplicatedLog {
   draws: string[] = [];
   /** False: nobody leads. */
   led = true;
-  founding = { isServing: true, advice: null as string | null };
+  readonly founding = { isServing: true, advice: null as string | null };
   /** Throws for commands that some members do not know. */
   checkLevel: () => void = () => {};
   /** Throws for writes that may have waited during a pause. */
@@ -30,6 +31,7 @@ export class RegistryWorld implements ReplicatedLog {
   beforeApply: () => void = () => {};
   levels = 0;
   entries = 0;
+  readonly context: MemberContext;
   readonly registry: LocalRegistry;
   readonly term = 1;
   readonly hasLeft = false;
@@ -50,26 +52,20 @@ export class RegistryWorld implements ReplicatedLog {
       random,
       this.backlog,
     );
-    this.registry = new LocalRegistry(
-      {
-        state: () => this.machine.state,
-        leader: () => this.leaderId,
-        nowMs,
-        founding: () => this.founding,
-        rejectOldWrite: () => this.rejectOldWrite(),
-        checkLevel: () => this.checkLevel(),
-        backlog: this.backlog,
-      },
-      { nodeId: 'a', ttlPolicy: defaultTtlPolicy, validateDependencies, ...timeouts },
-      this,
-      new WatchHub(this.machine.state, new Turns(systemClock)),
-      new Quotas(
-        { nowMs, state: () => this.machine.state, smallestHeapBytes: () => 2 ** 32 },
-        { maxInstances: 1_000, maxStateBytes: null },
-      ),
-      clock,
-      random,
-    );
+    const settings = { validateDependencies, maxInstances: 1_000, ...timeouts };
+    this.context = testContext({ settings, environment: { clock, random }, backlog: this.backlog });
+    Object.defineProperties(this.context, {
+      state: { get: () => this.machine.state },
+      standing: { get: () => ({ leaderId: this.leaderId }) },
+    });
+    this.registry = new LocalRegistry(this.context, {
+      log: this,
+      founding: this.founding,
+      pauses: { rejectOldWrite: () => this.rejectOldWrite() },
+      levels: { check: () => this.checkLevel() },
+      watches: new WatchHub(this.machine.state, new Turns(systemClock)),
+      quotas: new Quotas(this.context, testReports()),
+    });
   }
 
   get leaderId(): string | null {
@@ -80,8 +76,8 @@ export class RegistryWorld implements ReplicatedLog {
     return this.machine.state.appliedIndex;
   }
 
-  get levelAtMs(): number | null {
-    return this.#calls.levelAtMs;
+  get caughtUpAtMs(): number | null {
+    return this.#calls.caughtUpAtMs;
   }
 
   write(command: ClientCommand, timeoutMs: number, requestId?: string) {

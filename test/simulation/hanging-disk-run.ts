@@ -31,11 +31,11 @@ export class HangingDiskRun {
     await this.#operated.pass(this.#random.pick([2.5, 2.5, 6]));
     for (let request = 0; request < requests; request++) {
       const { id } = this.#random.pick(this.#hosts);
-      const wish = this.#random.chance(0.7) ? { remove: id } : { lead: id };
-      asked.process?.run(() => void asked.member?.carryOut(wish).catch(expectRefusal));
+      const action = this.#random.chance(0.7) ? 'removeMember' : 'transferLeader';
+      asked.process?.run(() => void asked.member?.[action](id).catch(expectRefusal));
       this.counts.requestsBesideHangingDisk++;
       await this.#operated.pass(this.#random.pick([0.5, 2]));
-      await this.#operated.expectToServe([asked], `after ${JSON.stringify(wish)}`);
+      await this.#operated.expectToServe([asked], `after ${action}(${id})`);
     }
     await this.#operated.expectToRead([asked]);
     for (const host of this.#hosts) this.#operated.kill(host);

@@ -189,7 +189,7 @@ export class MembershipRun {
         if (this.#hosts.length > 2) this.#remove(this.#random.pick([id, id, id, ...this.#dead]), asked);
         return;
       case 'lead':
-        asked.process?.run(() => void asked.member?.carryOut({ lead: id }).catch(expectRefusal));
+        asked.process?.run(() => void asked.member?.transferLeader(id).catch(expectRefusal));
         return;
       case 'fail':
         this.#faults.strike(this.#pickVictim(), this.#hosts);
@@ -222,7 +222,7 @@ export class MembershipRun {
     this.#removals.add(removal);
     process.run(() => {
       member
-        .carryOut({ remove: id })
+        .removeMember(id)
         .then(() => {
           if (process.isAlive && this.#switchOff(id)) this.#changes.removed++;
         }, expectRefusal)

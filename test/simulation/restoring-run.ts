@@ -106,7 +106,7 @@ export class RestoringRun {
 
   #remove({ id }: Host, { process, member }: Host): void {
     process?.run(() => {
-      member?.carryOut({ remove: id }).catch(expectRefusal);
+      member?.removeMember(id).catch(expectRefusal);
     });
   }
 

@@ -10,13 +10,9 @@ const layers = [...read('src/README.md').matchAll(/^\| `(.+?)` \|.+\|(.*)\|$/gm)
 
 /** Imports that still point down. */
 const exceptions = [
-  'history/archive/history-copier.ts → node/parts.ts',
   'model/dependency-graph.ts → registry/registry-state.ts',
   'node/context/settings.ts → node/backup/backup.ts',
   'node/context/settings.ts → node/service/watch-hub.ts',
-  'node/log/proposals.ts → node/membership/level-keeper.ts',
-  'node/log/replica.ts → node/status/load-meter.ts',
-  'node/membership/operator-requests.ts → node/status/local-cluster.ts',
   'node/status/local-cluster.ts → node/service/subscription.ts',
   'registry/catalog/catalog.ts → views/search.ts',
   'registry/registry-state.ts → history/event-history.ts',

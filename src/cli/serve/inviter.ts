@@ -83,7 +83,7 @@ export class Inviter {
       );
     }
     // Without a majority nobody can be added, and this member may not know all names.
-    await this.#member.registry.level();
+    await this.#member.registry.catchUp();
     const { replaces, valid_seconds } = request;
     const { membership } = this.#member.status();
     if (replaces !== undefined && !isMember(membership, replaces)) {

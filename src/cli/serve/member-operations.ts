@@ -29,8 +29,8 @@ export function operationsOf(host: OperationsHost): OperatorService {
       return clusterSecrets();
     },
     backUp: () => withMajority('A backup', member.backUp()),
-    removeMember: (remove) => withMajority('A removal', member.carryOut({ remove })),
-    moveLeadership: (lead) => withMajority('A change of the leader', member.carryOut({ lead })),
+    removeMember: (remove) => withMajority('A removal', member.removeMember(remove)),
+    moveLeadership: (lead) => withMajority('A change of the leader', member.transferLeader(lead)),
     invite: (request) => withMajority(request.replaces ? 'A replacement' : 'An invitation', inviter.invite(request)),
     async drainMember(id, isDrained) {
       if (id !== nodeId) {

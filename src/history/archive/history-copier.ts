@@ -1,4 +1,3 @@
-import type { PartsHost } from '../../node/parts.ts';
 import type { NodeId } from '../../raft/types.ts';
 import type { HistoryPage, HistoryRequest } from '../../transport/transport.ts';
 import { decodeEvents, encodeEvents } from '../event-page.ts';
@@ -9,20 +8,25 @@ export const askNextMemberMs = 2_000;
 /** The time grows with each request, up to this: usually nobody has earlier events, or a slow link needs longer for a page. */
 const longestWaitMs = 60_000;
 
+interface Peers {
+  send(to: NodeId, message: HistoryRequest | HistoryPage): void;
+  dropped(peer: NodeId, reason: string): void;
+}
+
 /**
  * Copies the history that this member lacks from the others, such as after it has received a snapshot. It asks for the page
  * before its earliest event, at most once per tick. A transfer has no state, so it continues after a restart or with another member.
  */
 export class HistoryCopier {
   readonly #archive: EventArchive;
-  readonly #host: Pick<PartsHost, 'send' | 'dropped'>;
+  readonly #host: Peers;
   /** The latest request. */
   #asked = { revision: 0, atMs: 0, times: 0 };
   #peerIndex = 0;
   /** Members whose message is being processed. Their further messages are ignored meanwhile. */
   readonly #busy = { 'history-request': new Set<NodeId>(), 'history-page': new Set<NodeId>() };
 
-  constructor(archive: EventArchive, host: Pick<PartsHost, 'send' | 'dropped'>) {
+  constructor(archive: EventArchive, host: Peers) {
     this.#archive = archive;
     this.#host = host;
   }

@@ -122,7 +122,7 @@ export class PendingCalls {
   #nextContext: number;
   readonly #bootId: string;
   #requests = 0;
-  #levelAtMs: number | null = null;
+  #caughtUpAtMs: number | null = null;
   #closed: RegistryError | null = null;
 
   constructor(position: Position, limits: CallLimits, clock: Clock, random: Random, backlog: Backlog) {
@@ -135,13 +135,13 @@ export class PendingCalls {
     this.#bootId = random.hex(16);
   }
 
-  get levelAtMs(): number | null {
-    return this.#levelAtMs;
+  get caughtUpAtMs(): number | null {
+    return this.#caughtUpAtMs;
   }
 
   /** Whether this member is at most overloaded. Otherwise it has failed, and its heartbeats do not delay the lease clock. */
   get isKeepingUp(): boolean {
-    return this.#levelAtMs !== null && this.#clock.monotonicMs() - this.#levelAtMs <= failedAfterMs;
+    return this.#caughtUpAtMs !== null && this.#clock.monotonicMs() - this.#caughtUpAtMs <= failedAfterMs;
   }
 
   /** Whether the next turn has something to do. */
@@ -348,7 +348,7 @@ export class PendingCalls {
   endReads(): void {
     for (const row of this.#confirmed) {
       if ((row.index ?? 0) > this.#position.appliedIndex) continue;
-      this.#levelAtMs = Math.max(this.#levelAtMs ?? row.askedMs, row.askedMs);
+      this.#caughtUpAtMs = Math.max(this.#caughtUpAtMs ?? row.askedMs, row.askedMs);
       this.#remove(row);
       for (const reader of row.callers) reader.resolve();
     }
@@ -379,7 +379,7 @@ export class PendingCalls {
   /** Fails the others. */
   #inTime(readers: readonly Reader[], nowMs: number): Reader[] {
     const isLeaderless = this.#position.leaderId === null;
-    const isFollowing = !isLeaderless && isUpToDate(this.#levelAtMs, nowMs);
+    const isFollowing = !isLeaderless && isUpToDate(this.#caughtUpAtMs, nowMs);
     return readers.filter(({ fail, patientUntilMs, deadlineMs }) => {
       if (nowMs < (isFollowing ? deadlineMs : patientUntilMs)) return true;
       fail(isLeaderless ? noLeader(this.#position.hasLeft) : unconfirmed());

@@ -1,7 +1,8 @@
+import { memoryBudget } from '../../base/runtime/memory-budget.ts';
 import { RegistryError } from '../../model/errors.ts';
 import type { Command, RegistryEvent, Stamp } from '../../model/machine.ts';
 import type { Registration } from '../../model/records.ts';
-import type { Entry, NodeId, RaftCore, TermOpening } from '../../raft/types.ts';
+import type { Entry, NodeId, TermOpening } from '../../raft/types.ts';
 import {
   type ClientCommand,
   type DecodedCommand,
@@ -12,9 +13,10 @@ import {
   stamping,
 } from '../../registry/commands.ts';
 import { defaultRegistryLimits } from '../../registry/memories.ts';
+import type { RegistryState } from '../../registry/registry-state.ts';
 import { rebuildAdvice } from '../../storage/failures.ts';
 import type { ForwardCommands, ForwardedCommand, ForwardedError, ForwardRejected } from '../../transport/transport.ts';
-import type { LevelKeeper } from '../membership/level-keeper.ts';
+import type { MemberContext } from '../context/member-context.ts';
 import { type Amount, memoryOfCommand, nothing, type Quotas, sizeOfRegistration, sum } from './quotas.ts';
 
 /** Commands of one member that wait to be proposed: twice the writes that it can have in progress. */
@@ -37,16 +39,10 @@ export const shareOf: Readonly<Record<ClientCommand['type'], number>> = {
   register: 0.8,
 };
 
-export interface ProposalsHost {
-  nowMs(): number;
-  /** Sends back what was not proposed. */
-  reject(to: NodeId, rejected: ForwardRejected): void;
-  core(): Pick<RaftCore, 'standing' | 'propose' | 'refusalOf' | 'unapplied'>;
-  stamp(): Stamp;
-  readonly levels: Pick<LevelKeeper, 'next' | 'check'>;
-  readonly quotas: Pick<Quotas, 'check' | 'checkPace' | 'proposed'>;
-  /** Estimated memory of the decoded commands that are kept. Further ones are decoded again when they are applied. */
-  readonly maxKeptBytes: number;
+interface ProposalsParts {
+  readonly quotas: Quotas;
+  readonly levels: { readonly next: number | undefined; check(command: Command): void };
+  readonly leases: { stampMs(state: RegistryState): number };
 }
 
 /** A client's command that is in this leader's log and not applied here. */
@@ -77,7 +73,10 @@ interface Accepted {
  * member it came from, so that every member can apply what the log holds.
  */
 export class Proposals {
-  readonly #host: ProposalsHost;
+  readonly #context: MemberContext;
+  readonly #parts: ProposalsParts;
+  /** Estimated memory of the decoded commands that are kept. Further ones are decoded again when they are applied. */
+  readonly #maxKeptBytes: number;
   /** The maps below belong to this term. */
   #term = 0;
   /** By request id. */
@@ -98,19 +97,26 @@ export class Proposals {
   /** Number of commands in `#received`, by sender. */
   readonly #waiting = new Map<NodeId, number>();
 
-  constructor(host: ProposalsHost) {
-    this.#host = host;
+  constructor(context: MemberContext, parts: ProposalsParts) {
+    this.#context = context;
+    this.#parts = parts;
+    this.#maxKeptBytes = memoryBudget(context.settings.heapLimitBytes).decoded;
+  }
+
+  #stamp(): Stamp {
+    const { environment, state } = this.#context;
+    return { wallMs: Math.floor(environment.clock.wallMs()), leaseMs: Math.floor(this.#parts.leases.stampMs(state)) };
   }
 
   /** The payload of a new leader's first entry. */
   openTerm({ term, vouched }: TermOpening): Uint8Array {
-    const featureLevel = this.#host.levels.next;
-    return encodeCommand('', { type: 'open-term', term, coldStart: !vouched, featureLevel }, this.#host.stamp());
+    const featureLevel = this.#parts.levels.next;
+    return encodeCommand('', { type: 'open-term', term, coldStart: !vouched, featureLevel }, this.#stamp());
   }
 
   /** Proposes a command of the leader itself. The core may refuse it: the lease keeper proposes it again later. */
   proposeOwn(command: Command): void {
-    this.#host.core().propose([encodeCommand('', command, this.#host.stamp())]);
+    this.#context.raft.propose([encodeCommand('', command, this.#stamp())]);
   }
 
   /** Takes clients' commands, which `flush` proposes. */
@@ -119,7 +125,7 @@ export class Proposals {
     const waiting = (this.#waiting.get(from) ?? 0) + message.commands.length;
     // A faulty member can send them faster than they are checked.
     if (waiting > maxWaitingCommands) {
-      this.#host.reject(from, rejection(message.commands, message.appliedIndex, null));
+      this.#context.send(from, rejection(message.commands, message.appliedIndex, null));
       return;
     }
     this.#waiting.set(from, waiting);
@@ -133,8 +139,8 @@ export class Proposals {
   flush(untilMs: number): boolean {
     for (let next = this.#received.shift(); next; next = this.#received.shift()) {
       this.#waiting.set(next.from, (this.#waiting.get(next.from) ?? 0) - next.message.commands.length);
-      for (const rejected of this.propose(next.message)) this.#host.reject(next.from, rejected);
-      if (this.#received.length > 0 && this.#host.nowMs() >= untilMs) return true;
+      for (const rejected of this.propose(next.message)) this.#context.send(next.from, rejected);
+      if (this.#received.length > 0 && this.#context.nowMs() >= untilMs) return true;
     }
     return false;
   }
@@ -144,11 +150,11 @@ export class Proposals {
    * @returns what was not proposed, and why
    */
   propose({ commands, appliedIndex }: Omit<ForwardCommands, 'type'>): readonly ForwardRejected[] {
-    const { role, term } = this.#host.core().standing();
+    const { role, term } = this.#context.raft.standing();
     if (role !== 'leader') return [rejection(commands, appliedIndex, null)];
-    if (term > this.#term) this.#beginTerm(term, this.#host.core().unapplied());
+    if (term > this.#term) this.#beginTerm(term, this.#context.raft.unapplied());
 
-    const stamp = this.#host.stamp();
+    const stamp = this.#stamp();
     const stamped = stamping(stamp);
     const block: Accepted[] = [];
     let blockBytes = 0;
@@ -164,7 +170,7 @@ export class Proposals {
         // Each type has its own share: a heartbeat must not be refused because of the registrations around it.
         const refusal = this.#mustWait(command, size, this.#lastIndex + block.length - appliedIndex)
           ? 'later'
-          : this.#host.core().refusalOf(blockBytes + data.length, shareOf[command.type]);
+          : this.#context.raft.refusalOf(blockBytes + data.length, shareOf[command.type]);
         if (refusal !== null) {
           (refusal === 'too-much-uncommitted' ? tooMany : sentBack).push(forwarded);
           continue;
@@ -188,10 +194,10 @@ export class Proposals {
    */
   #check(forwarded: ForwardedCommand): readonly [ClientCommand, size: Amount] {
     const command = decodeClientCommand(forwarded.requestId, forwarded.command);
-    this.#host.levels.check(command);
+    this.#parts.levels.check(command);
     const isRegistration = command.type === 'register';
-    const size = isRegistration ? this.#host.quotas.check(command.registration, this.#reserved) : nothing;
-    this.#host.quotas.checkPace(command, size);
+    const size = isRegistration ? this.#parts.quotas.check(command.registration, this.#reserved) : nothing;
+    this.#parts.quotas.checkPace(command, size);
     return [command, size];
   }
 
@@ -205,7 +211,7 @@ export class Proposals {
 
   /** From now on, the command counts for the checks of the next ones. */
   #reserve(requestId: string, command: ClientCommand, size: Amount): InLog {
-    this.#host.quotas.proposed(command, size);
+    this.#parts.quotas.proposed(command, size);
     const isReplacement = command.type === 'register' && size.instances === 0;
     const replaces = isReplacement
       ? { key: keyOf(command.registration), wholeSize: sizeOfRegistration(command.registration) }
@@ -216,13 +222,13 @@ export class Proposals {
   }
 
   #append(block: readonly Accepted[]): void {
-    const proposed = this.#host.core().propose(block.map(({ data }) => data));
+    const proposed = this.#context.raft.propose(block.map(({ data }) => data));
     if (!proposed.ok) throw new Error(`The log refused commands for which it had room: ${proposed.reason}.`);
     this.#lastIndex = proposed.firstIndex - 1;
     for (const { decoded, inLog } of block) {
       inLog.index = ++this.#lastIndex;
       const bytes = memoryOfCommand(decoded.command);
-      if (this.#keptBytes + bytes > this.#host.maxKeptBytes) continue;
+      if (this.#keptBytes + bytes > this.#maxKeptBytes) continue;
       this.#kept.set(inLog.index, { decoded, bytes });
       this.#keptBytes += bytes;
     }

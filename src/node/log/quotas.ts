@@ -9,7 +9,7 @@ import {
   estimateIndexMemory,
   estimateNewIndexMemory,
 } from '../../model/stored/memory-estimate.ts';
-import type { RegistryState } from '../../registry/registry-state.ts';
+import type { MemberContext, Reports } from '../context/member-context.ts';
 
 /** Share of `max-state-bytes` that is reserved for listed instances, so that services can update while the registry is full. */
 const shareForUpdates = 1 / 8;
@@ -33,42 +33,26 @@ export interface Amount {
   readonly bytes: number;
 }
 
-export interface QuotaSettings {
-  readonly maxInstances: number;
-  /** `null`: a share of the smallest heap in the cluster. */
-  readonly maxStateBytes: number | null;
-}
-
-export interface QuotasHost {
-  nowMs(): number;
-  state(): Pick<
-    RegistryState,
-    'counts' | 'memoryBytes' | 'rememberedBytes' | 'registrationOf' | 'leaseIdOf' | 'tombstone'
-  >;
-  /** Of all members, as far as they reported it: all of them hold the whole state. */
-  smallestHeapBytes(): number;
-}
-
 /** Limits what all registrations together take, so that no member runs out of memory. */
 export class Quotas {
-  readonly #host: QuotasHost;
-  readonly #settings: QuotaSettings;
+  readonly #context: MemberContext;
+  readonly #reports: Reports;
   /** Instances that have registered again since the results of writes began to take too much memory. */
   readonly #registeredAgain = new Set<string>();
   #lastRejection: { readonly advice: string; readonly atMs: number } | null = null;
 
-  constructor(host: QuotasHost, settings: QuotaSettings) {
-    this.#host = host;
-    this.#settings = settings;
+  constructor(context: MemberContext, reports: Reports) {
+    this.#context = context;
+    this.#reports = reports;
   }
 
   get limit(): Amount {
-    const { maxInstances, maxStateBytes } = this.#settings;
-    return { instances: maxInstances, bytes: maxStateBytes ?? memoryBudget(this.#host.smallestHeapBytes()).state };
+    const { maxInstances, maxStateBytes } = this.#context.settings;
+    return { instances: maxInstances, bytes: maxStateBytes ?? memoryBudget(this.#reports.smallestHeapBytes).state };
   }
 
   get used(): Amount {
-    const state = this.#host.state();
+    const state = this.#context.state;
     return { instances: state.counts().total, bytes: state.memoryBytes };
   }
 
@@ -81,7 +65,7 @@ export class Quotas {
    * @throws RegistryError `rate_limit_exceeded` when there is no room for this registration
    */
   check(registration: Registration, reserved: Amount, holder?: Amount): Amount {
-    const listed = this.#host.state().registrationOf(registration.name, registration.id);
+    const listed = this.#context.state.registrationOf(registration.name, registration.id);
     const added = listed ? growthOf(registration, listed) : sizeOfRegistration(registration);
     // Only members write it. They are found also while the registry is full.
     if (registration.name === membersService) return added;
@@ -106,7 +90,7 @@ export class Quotas {
    */
   checkPace(command: Command, added: Amount): void {
     if (command.type === 'heartbeats') return;
-    const state = this.#host.state();
+    const state = this.#context.state;
     if (command.type === 'deregister') {
       // It frees more memory than it takes, and a stopped service must not stay listed.
       const listed = state.leaseIdOf(command.name, command.id);
@@ -134,13 +118,13 @@ export class Quotas {
   /** A command has passed `checkPace` and entered the log. One that the leader sends back does not count. */
   proposed(command: Command, added: Amount): void {
     const key = registeredAgainBy(command, added);
-    if (key !== null && this.#host.state().rememberedBytes.requests > this.#rememberedLimit) {
+    if (key !== null && this.#context.state.rememberedBytes.requests > this.#rememberedLimit) {
       this.#registeredAgain.add(key);
     }
   }
 
   get #rememberedLimit(): number {
-    return memoryBudget(this.#host.smallestHeapBytes()).remembered;
+    return memoryBudget(this.#reports.smallestHeapBytes).remembered;
   }
 
   #tooFast(code: ErrorCode, what: string): RegistryError {
@@ -166,21 +150,21 @@ export class Quotas {
   #remedy(unit: keyof Amount): string {
     const raise = `raise ${optionOf[unit]} on all members.`;
     if (unit === 'instances') return raise;
-    if (this.#settings.maxStateBytes === null) {
+    if (this.#context.settings.maxStateBytes === null) {
       return 'give all members more memory (--max-old-space-size). If you only raise max-state-bytes, they can run out of memory.';
     }
-    const safeBytes = memoryBudget(this.#host.smallestHeapBytes()).state;
+    const safeBytes = memoryBudget(this.#reports.smallestHeapBytes).state;
     return `${raise} Above ${safeBytes}, give them more memory first (--max-old-space-size).`;
   }
 
   #rejected(advice: string): void {
-    this.#lastRejection = { advice, atMs: this.#host.nowMs() };
+    this.#lastRejection = { advice, atMs: this.#context.nowMs() };
   }
 
   /** `null` if no write was rejected in the last minute. */
   get advice(): string | null {
     const last = this.#lastRejection;
-    return last && this.#host.nowMs() - last.atMs < quietMs ? last.advice : null;
+    return last && this.#context.nowMs() - last.atMs < quietMs ? last.advice : null;
   }
 }
 

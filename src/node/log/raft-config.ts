@@ -7,6 +7,10 @@ import { type MemberSettings, vouchMs } from '../context/settings.ts';
 
 const mebibyte = 1024 * 1024;
 
+export function ticksOf(durationMs: number, { tickMs }: MemberSettings): number {
+  return Math.max(1, Math.round(durationMs / tickMs));
+}
+
 /** The core's configuration, in ticks, from the member's, in milliseconds. */
 export function raftConfig(
   settings: MemberSettings,
@@ -14,7 +18,7 @@ export function raftConfig(
   openTerm: RaftConfig['openTerm'],
   dropped: RaftConfig['dropped'],
 ): RaftConfig {
-  const ticks = (durationMs: number) => Math.max(1, Math.round(durationMs / settings.tickMs));
+  const ticks = (durationMs: number) => ticksOf(durationMs, settings);
   const electionTicks = ticks(settings.electionTimeoutMs);
   const { inFlight, uncommitted } = memoryBudget(settings.heapLimitBytes);
   return {

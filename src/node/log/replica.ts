@@ -1,14 +1,12 @@
-import type { Backlog } from '../../base/runtime/backlog.ts';
+import { memoryBudget } from '../../base/runtime/memory-budget.ts';
 import type { Sliced } from '../../base/slices.ts';
 import type { RegistryError } from '../../model/errors.ts';
 import type { CommandResult, RenewedLease } from '../../model/machine.ts';
 import { payloadBytes } from '../../raft/log.ts';
 import type { Entry, LogWrite, NodeId, RaftCore, Ready, SnapshotMeta } from '../../raft/types.ts';
 import type { ClientCommand } from '../../registry/commands.ts';
-import type { PeerMessage } from '../../transport/transport.ts';
-import type { MemberEnvironment } from '../context/environment.ts';
-import type { LoadMeter } from '../status/load-meter.ts';
-import { type CallLimits, PendingCalls, type Position } from './pending-calls.ts';
+import type { MemberContext } from '../context/member-context.ts';
+import { PendingCalls, type Position } from './pending-calls.ts';
 import type { Proposals } from './proposals.ts';
 import type { AppliedWrite, ReplicatedLog, StateMachine } from './replicated-log.ts';
 import type { SnapshotKeeper } from './snapshot-keeper.ts';
@@ -18,24 +16,12 @@ const maxReceiveMs = 5;
 const maxConsensusRounds = 8;
 const maxApplyMs = 5;
 
-export interface ReplicaOptions {
-  readonly nodeId: NodeId;
-  readonly limits: CallLimits;
-  readonly environment: Pick<MemberEnvironment, 'clock' | 'random' | 'storage' | 'metrics'>;
-  readonly raft: RaftCore;
+interface ReplicaParts {
   readonly machine: StateMachine;
   readonly proposals: Pick<Proposals, 'receive' | 'flush'>;
   readonly snapshots: Pick<SnapshotKeeper, 'wanted' | 'takeIfDue'>;
-  readonly load: Pick<LoadMeter, 'synced' | 'written'>;
-  readonly backlog: Backlog;
-  /** Before, there are no turns. */
-  isFounded(): boolean;
-  hasLeft(): boolean;
-  send(to: NodeId, message: PeerMessage): void;
-  /** A turn is over. The role, the leader or the members may have changed. */
-  turned(): void;
-  /** The store failed, or an invariant did: nothing more may be said or done. */
-  failed(error: unknown): void;
+  readonly founding: { readonly isFounded: boolean; hasLeft(id: NodeId): boolean };
+  readonly load: { synced(durationMs: number): void; written(result: CommandResult, durationMs: number): void };
 }
 
 /**
@@ -44,7 +30,8 @@ export interface ReplicaOptions {
  */
 export class Replica implements ReplicatedLog, Position {
   readonly calls: PendingCalls;
-  readonly #options: ReplicaOptions;
+  readonly #context: MemberContext;
+  readonly #parts: ReplicaParts;
   readonly #raft: RaftCore;
   readonly #machine: StateMachine;
   /** One at a time. Meanwhile the core collects the entries for the next one. */
@@ -57,12 +44,14 @@ export class Replica implements ReplicatedLog, Position {
   #isTurnPlanned = false;
   #isClosed = false;
 
-  constructor(options: ReplicaOptions) {
-    this.#options = options;
-    this.#raft = options.raft;
-    this.#machine = options.machine;
-    const { clock, random } = options.environment;
-    this.calls = new PendingCalls(this, options.limits, clock, random, options.backlog);
+  constructor(context: MemberContext, parts: ReplicaParts) {
+    const { settings, environment, raft, backlog } = context;
+    this.#context = context;
+    this.#parts = parts;
+    this.#raft = raft;
+    this.#machine = parts.machine;
+    const limits = { ...settings, maxPendingBytes: memoryBudget(settings.heapLimitBytes).pendingWrites };
+    this.calls = new PendingCalls(this, limits, environment.clock, environment.random, backlog);
   }
 
   write(command: ClientCommand, timeoutMs: number, requestId?: string): Promise<CommandResult> {
@@ -84,14 +73,14 @@ export class Replica implements ReplicatedLog, Position {
   wake(): void {
     if (this.#isTurnPlanned || this.#isClosed) return;
     this.#isTurnPlanned = true;
-    this.#options.environment.clock.after(0, () => {
+    this.#context.environment.clock.after(0, () => {
       this.#isTurnPlanned = false;
       this.#guarded(() => this.turn());
     });
   }
 
   turn(): void {
-    if (!this.#options.isFounded()) return;
+    if (!this.#parts.founding.isFounded) return;
     const hasCommandsLeft = this.#receive();
     for (let round = 0; round < maxConsensusRounds && !this.#isClosed && this.#raft.hasReady(); round++) {
       const ready = this.#raft.takeReady();
@@ -104,8 +93,8 @@ export class Replica implements ReplicatedLog, Position {
     this.#respond();
     const appliesMore = this.#applying !== null && this.#machine.mayApply;
     if (hasCommandsLeft || appliesMore || this.#raft.hasReady() || this.calls.hasCallers) this.wake();
-    this.#options.turned();
-    this.#options.snapshots.takeIfDue();
+    this.#context.noticeStanding();
+    this.#parts.snapshots.takeIfDue();
   }
 
   /**
@@ -113,21 +102,22 @@ export class Replica implements ReplicatedLog, Position {
    * @returns whether commands are left for the next turn: all writes that wait in the cluster reach a new leader at once
    */
   #receive(): boolean {
-    const { nodeId, proposals, send } = this.#options;
+    const { nodeId } = this.#context.settings;
+    const { proposals } = this.#parts;
     const { leaderId } = this;
     for (const message of this.calls.takeWrites()) {
       if (leaderId === nodeId) proposals.receive(nodeId, message);
-      else if (leaderId !== null) send(leaderId, message);
+      else if (leaderId !== null) this.#context.send(leaderId, message);
     }
-    const hasCommandsLeft = proposals.flush(this.#nowMs() + maxReceiveMs);
-    const context = this.calls.takeRead();
-    if (context !== null) this.#raft.readIndex(context);
+    const hasCommandsLeft = proposals.flush(this.#context.nowMs() + maxReceiveMs);
+    const readId = this.calls.takeRead();
+    if (readId !== null) this.#raft.readIndex(readId);
     return hasCommandsLeft;
   }
 
   #send({ messages, snapshotsWanted }: Ready): void {
-    for (const message of messages) this.#options.send(message.to, message);
-    if (snapshotsWanted.length > 0) this.#options.snapshots.wanted(snapshotsWanted);
+    for (const message of messages) this.#context.send(message.to, message);
+    if (snapshotsWanted.length > 0) this.#parts.snapshots.wanted(snapshotsWanted);
   }
 
   /** Only begins the write. The core withholds the messages that depend on it. */
@@ -137,12 +127,12 @@ export class Replica implements ReplicatedLog, Position {
       this.#raft.writeCompleted(id);
       return;
     }
-    const { environment, load } = this.#options;
-    this.#diskWriteBeganMs = this.#nowMs();
+    const { environment } = this.#context;
+    this.#diskWriteBeganMs = this.#context.nowMs();
     this.#diskWrite = this.#whenDone(environment.storage.write(write), () => {
       const durationMs = this.writeAgeMs;
       this.#diskWrite = null;
-      load.synced(durationMs);
+      this.#parts.load.synced(durationMs);
       environment.metrics.writeCompleted(durationMs, entries.length, payloadBytes(entries));
       this.#raft.writeCompleted(id);
     });
@@ -164,10 +154,10 @@ export class Replica implements ReplicatedLog, Position {
   /** Limited by time: a MiB of heartbeats renews half a million leases, a MiB of registrations adds 2,000 instances. */
   #apply(): void {
     if (!this.#applying) return;
-    const untilMs = this.#nowMs() + maxApplyMs;
+    const untilMs = this.#context.nowMs() + maxApplyMs;
     while (!this.#isClosed && this.#machine.mayApply) {
       if (this.#applying.next().done) this.#applying = null;
-      if (!this.#applying || this.#nowMs() >= untilMs) return;
+      if (!this.#applying || this.#context.nowMs() >= untilMs) return;
     }
   }
 
@@ -184,7 +174,7 @@ export class Replica implements ReplicatedLog, Position {
   #respond(): void {
     for (const write of this.#appliedWrites) {
       const durationMs = this.calls.applied(write);
-      if (durationMs !== null) this.#options.load.written(write.result, durationMs);
+      if (durationMs !== null) this.#parts.load.written(write.result, durationMs);
     }
     this.#appliedWrites = [];
     this.calls.endReads();
@@ -210,23 +200,23 @@ export class Replica implements ReplicatedLog, Position {
   }
 
   get hasLeft(): boolean {
-    return this.#options.hasLeft();
+    return this.#parts.founding.hasLeft(this.#context.settings.nodeId);
   }
 
-  get levelAtMs(): number | null {
-    return this.calls.levelAtMs;
+  get caughtUpAtMs(): number | null {
+    return this.calls.caughtUpAtMs;
   }
 
   /** How long the write to the disk has taken so far; 0 without one. */
   get writeAgeMs(): number {
-    return this.#diskWrite === null ? 0 : this.#nowMs() - this.#diskWriteBeganMs;
+    return this.#diskWrite === null ? 0 : this.#context.nowMs() - this.#diskWriteBeganMs;
   }
 
   #whenDone(work: Promise<void>, report: () => void): Promise<void> {
     return work.then(() => {
       this.#guarded(report);
       this.wake();
-    }, this.#options.failed);
+    }, this.#context.fail);
   }
 
   #guarded(work: () => void): void {
@@ -234,11 +224,7 @@ export class Replica implements ReplicatedLog, Position {
     try {
       work();
     } catch (error) {
-      this.#options.failed(error);
+      this.#context.fail(error);
     }
-  }
-
-  #nowMs(): number {
-    return this.#options.environment.clock.monotonicMs();
   }
 }

@@ -28,7 +28,7 @@ export interface ReplicatedLog {
    * A time on the monotonic clock at which this member's state was as new as that of the cluster; `null` if no read has
    * shown this since the process started (reads before catch-up).
    */
-  readonly levelAtMs: number | null;
+  readonly caughtUpAtMs: number | null;
 }
 
 /** All that consensus needs of the registry. */
@@ -52,6 +52,6 @@ export interface AppliedWrite {
 export const upToDateMs = 4_000;
 
 /** A member that is not up to date is unhealthy, and ends its watches and long polls. */
-export function isUpToDate(levelAtMs: number | null, nowMs: number): boolean {
-  return levelAtMs !== null && nowMs - levelAtMs <= upToDateMs;
+export function isUpToDate(caughtUpAtMs: number | null, nowMs: number): boolean {
+  return caughtUpAtMs !== null && nowMs - caughtUpAtMs <= upToDateMs;
 }

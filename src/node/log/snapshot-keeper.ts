@@ -3,35 +3,19 @@ import { Turns } from '../../base/runtime/turns.ts';
 import { checksum } from '../../codec/checksum.ts';
 import { memberIds } from '../../raft/membership.ts';
 import { type ChunkVerdict, SnapshotReceiver, SnapshotSender } from '../../raft/snapshot-transfer.ts';
-import type { Entry, NodeId, RaftCore, SnapshotMeta } from '../../raft/types.ts';
+import type { Entry, NodeId, SnapshotMeta } from '../../raft/types.ts';
 import { latestLevel, UnsupportedLevelError } from '../../registry/levels.ts';
 import { RegistryState } from '../../registry/registry-state.ts';
 import { CaptureDecoder, encodeCapture } from '../../registry/snapshot.ts';
 import type { SnapshotReader, SnapshotWriter, Storage } from '../../storage/storage.ts';
-import type { PeerMessage, SnapshotAck, SnapshotChunk } from '../../transport/transport.ts';
-import type { MemberEnvironment } from '../context/environment.ts';
-import type { MemberSettings } from '../context/settings.ts';
+import type { SnapshotAck, SnapshotChunk } from '../../transport/transport.ts';
+import type { MemberContext } from '../context/member-context.ts';
 import { SnapshotPace } from './snapshot-pace.ts';
 
 /** Chunks of about 256 KiB under way to one follower. */
 const windowChunks = 8;
 const maxStalls = 5;
 const stallMs = 1_000;
-
-export interface SnapshotHost {
-  readonly settings: MemberSettings;
-  readonly environment: MemberEnvironment;
-  readonly raft: RaftCore;
-  state(): RegistryState;
-  /** The state when no entry is applied only in part, as `capturing` needs it. */
-  wholeState(): Promise<RegistryState>;
-  term(): number;
-  send(to: NodeId, message: PeerMessage): void;
-  /** Logs a message that no correct member sends. */
-  dropped(peer: NodeId, reason: string): void;
-  wake(): void;
-  failed(error: unknown): void;
-}
 
 interface Transfer {
   readonly reader: SnapshotReader;
@@ -54,7 +38,7 @@ interface Reception {
  * snapshot while it receives one, and postpones it while a follower needs the current one (docs/architecture.md).
  */
 export class SnapshotKeeper {
-  readonly #host: SnapshotHost;
+  readonly #context: MemberContext;
   readonly #storage: Storage;
   readonly #transfers = new Map<NodeId, Transfer>();
   readonly #receiver = new SnapshotReceiver(checksum);
@@ -69,11 +53,11 @@ export class SnapshotKeeper {
   #closed = false;
   #queue: Promise<void> = Promise.resolve();
 
-  constructor(host: SnapshotHost) {
-    this.#host = host;
-    this.#storage = host.environment.storage;
-    this.#currentWallMs = host.state().wallMs;
-    this.#pace = new SnapshotPace(host.settings, host.state().counts().total, host.environment.random);
+  constructor(context: MemberContext) {
+    this.#context = context;
+    this.#storage = context.environment.storage;
+    this.#currentWallMs = context.state.wallMs;
+    this.#pace = new SnapshotPace(context.settings, context.state.counts().total, context.environment.random);
   }
 
   /** The snapshot that a restart would begin with. */
@@ -91,13 +75,13 @@ export class SnapshotKeeper {
     if (this.#taking || this.#closed || this.#isReceiving()) return;
     if (!this.#mayBegin()) return;
     if (this.#transfers.size > 0 && this.#unreadableIndex !== this.current?.index) {
-      this.#host.environment.logger.warn(
+      this.#context.environment.logger.warn(
         { peers: [...this.#transfers.keys()] },
         'the log grew too long during a snapshot transfer, which has to be repeated; if this continues, use a faster link, or raise snapshot-every-entries and snapshot-every-bytes',
       );
     }
     this.#taking = true;
-    this.#pace.begin(this.#host.state().counts().total);
+    this.#pace.begin(this.#context.state.counts().total);
     this.#inTurn(async () => {
       try {
         await this.#take();
@@ -108,12 +92,12 @@ export class SnapshotKeeper {
   }
 
   #mayBegin(): boolean {
-    const { environment, raft } = this.#host;
+    const { environment, raft } = this.#context;
     const index = this.#unreadableIndex;
-    if (index !== null && index === this.current?.index) return this.#host.state().appliedIndex > index;
+    if (index !== null && index === this.current?.index) return this.#context.state.appliedIndex > index;
     const now = () => ({
       members: memberIds(raft.status().membership).length,
-      instances: this.#host.state().counts().total,
+      instances: this.#context.state.counts().total,
     });
     const snapshotBytes = () => this.#storage.currentSnapshot()?.sizeBytes ?? 0;
     if (!this.#pace.mayBegin(environment.clock.monotonicMs(), now, snapshotBytes)) return false;
@@ -123,8 +107,8 @@ export class SnapshotKeeper {
   /** Whether a follower still needs the current snapshot or log entries that the next snapshot would delete. */
   #isNeeded(): boolean {
     if (this.#transfers.size > 0) return true;
-    const { progress, appliedIndex } = this.#host.raft.status();
-    const keepAfterIndex = appliedIndex - this.#host.settings.keepEntries;
+    const { progress, appliedIndex } = this.#context.raft.status();
+    const keepAfterIndex = appliedIndex - this.#context.settings.keepEntries;
     return progress.some(({ recentlyActive, matchIndex }) => recentlyActive && matchIndex < keepAfterIndex);
   }
 
@@ -135,20 +119,20 @@ export class SnapshotKeeper {
   }
 
   #isObsolete({ from, index }: Reception): boolean {
-    return index <= this.#host.raft.status().commitIndex || !this.#mayLead(from);
+    return index <= this.#context.raft.status().commitIndex || !this.#mayLead(from);
   }
 
   /** On a slow link, heartbeats wait behind the chunks, so this member may know no leader for a while. */
   #mayLead(peer: NodeId): boolean {
-    return (this.#host.raft.standing().leaderId ?? peer) === peer;
+    return (this.#context.raft.standing().leaderId ?? peer) === peer;
   }
 
   async #take(): Promise<void> {
-    const { environment, raft, settings } = this.#host;
+    const { environment, raft, settings } = this.#context;
     // A transfer may have begun since this snapshot was due.
     if (this.#isReceiving()) return;
     const { clock, logger, metrics } = environment;
-    const state = await this.#host.wholeState();
+    const state = await this.#context.wholeState();
     const startedMs = clock.monotonicMs();
     const capture = await new Turns(clock).inSlices(state.capturing());
     // The events before the snapshot cannot be made again from the log.
@@ -170,7 +154,7 @@ export class SnapshotKeeper {
     raft.compact(meta, keepAfterIndex);
     metrics.snapshotTaken(clock.monotonicMs() - startedMs, stored.sizeBytes);
     logger.info({ index, sizeBytes: stored.sizeBytes, chunks: stored.chunkCount }, 'took a snapshot');
-    this.#host.wake();
+    this.#context.wake();
   }
 
   /** The core asks for these followers to get a snapshot. */
@@ -179,23 +163,23 @@ export class SnapshotKeeper {
       const reader = this.#storage.openSnapshot();
       if (!reader) {
         // Cannot be: the log begins at a snapshot or at the very beginning. Let the core probe again.
-        this.#host.raft.snapshotFinished(peer, 'failed', 0);
+        this.#context.raft.snapshotFinished(peer, 'failed', 0);
         continue;
       }
       const { checksum: whole, chunkCount } = reader.snapshot;
       const { index, term } = reader.snapshot.meta;
       // A backup has the members of the old cluster.
-      const meta = { index, term, membership: this.#host.raft.membershipAt(index) };
+      const meta = { index, term, membership: this.#context.raft.membershipAt(index) };
       const sender = new SnapshotSender({
         identity: { index, term, checksum: whole },
         chunkCount,
         windowChunks,
-        stallTicks: Math.ceil(stallMs / this.#host.settings.tickMs),
+        stallTicks: Math.ceil(stallMs / this.#context.settings.tickMs),
         maxStalls,
       });
       this.#endTransfer(peer);
-      this.#transfers.set(peer, { reader, meta, sender, term: this.#host.term() });
-      this.#host.environment.logger.info({ peer, index, chunks: chunkCount }, 'sending a snapshot');
+      this.#transfers.set(peer, { reader, meta, sender, term: this.#context.standing.term });
+      this.#context.environment.logger.info({ peer, index, chunks: chunkCount }, 'sending a snapshot');
       this.#pump(peer);
     }
   }
@@ -213,7 +197,7 @@ export class SnapshotKeeper {
   tick(): void {
     for (const [peer, { sender }] of this.#transfers) {
       // Chunks that still wait for a slow link are not lost. Further copies would delay the next ones even more.
-      if (this.#host.environment.transport.queuedBytes(peer, 'snapshots') === 0) sender.tick();
+      if (this.#context.environment.transport.queuedBytes(peer, 'snapshots') === 0) sender.tick();
       this.#pump(peer);
     }
   }
@@ -221,7 +205,7 @@ export class SnapshotKeeper {
   #pump(peer: NodeId): void {
     const transfer = this.#transfers.get(peer);
     if (!transfer) return;
-    if (transfer.term !== this.#host.term()) {
+    if (transfer.term !== this.#context.standing.term) {
       this.#endTransfer(peer);
       return;
     }
@@ -233,9 +217,9 @@ export class SnapshotKeeper {
     this.#endTransfer(peer);
     const { index } = reader.snapshot.meta;
     const outcome = sender.outcome === 'done' ? 'completed' : 'failed';
-    this.#host.environment.logger.info({ peer, index, outcome }, 'sent a snapshot');
-    this.#host.raft.snapshotFinished(peer, outcome, index);
-    this.#host.wake();
+    this.#context.environment.logger.info({ peer, index, outcome }, 'sent a snapshot');
+    this.#context.raft.snapshotFinished(peer, outcome, index);
+    this.#context.wake();
   }
 
   #endTransfer(peer: NodeId): void {
@@ -247,7 +231,7 @@ export class SnapshotKeeper {
     const { chunkCount, sizeBytes, checksum: whole } = reader.snapshot;
     try {
       const data = await reader.chunk(chunkIndex);
-      this.#host.send(peer, {
+      this.#context.send(peer, {
         type: 'snapshot-chunk',
         term,
         snapshot: meta,
@@ -270,13 +254,13 @@ export class SnapshotKeeper {
   #unreadable(index: number, error: unknown): void {
     if (this.#unreadableIndex === null) {
       this.#unreadableIndex = index;
-      this.#host.environment.logger.error(
+      this.#context.environment.logger.error(
         { index },
         'the snapshot cannot be read, so a new one is taken; check the disk',
       );
     }
     // A disk that damages one snapshot after another would keep the follower waiting for ever.
-    if (index > this.#unreadableIndex) this.#host.failed(error);
+    if (index > this.#unreadableIndex) this.#context.fail(error);
   }
 
   receiveChunk(from: NodeId, chunk: SnapshotChunk): void {
@@ -284,7 +268,7 @@ export class SnapshotKeeper {
     if (this.#waitingChunks >= 2 * windowChunks) return;
     this.#waitingChunks++;
     // A leader sends a snapshot only to a member that has responded in its term.
-    const isOfLeader = chunk.term === this.#host.raft.standing().term && this.#mayLead(from);
+    const isOfLeader = chunk.term === this.#context.raft.standing().term && this.#mayLead(from);
     this.#inTurn(() => {
       this.#waitingChunks--;
       return this.#receive(from, chunk, isOfLeader);
@@ -292,12 +276,12 @@ export class SnapshotKeeper {
   }
 
   async #receive(from: NodeId, chunk: SnapshotChunk, isOfLeader: boolean): Promise<void> {
-    const { raft } = this.#host;
+    const { raft } = this.#context;
     const verdict: ChunkVerdict = isOfLeader
       ? this.#receiver.receive(chunk, raft.status().commitIndex)
       : { action: 'refuse', reason: 'old' };
     const answer = (nextChunkIndex: number, rejected: boolean) =>
-      this.#host.send(from, {
+      this.#context.send(from, {
         type: 'snapshot-ack',
         term: chunk.term,
         snapshotIndex: chunk.snapshot.index,
@@ -318,7 +302,7 @@ export class SnapshotKeeper {
     }
     if (verdict.startsOver) {
       const writer = await this.#storage.stageSnapshot(chunk.snapshot);
-      const decoder = new CaptureDecoder(this.#host.settings.featureLevel);
+      const decoder = new CaptureDecoder(this.#context.settings.featureLevel);
       this.#reception = { from, index: chunk.snapshot.index, writer, decoder };
     }
     const reception = this.#reception;
@@ -336,9 +320,9 @@ export class SnapshotKeeper {
     answer(verdict.nextChunkIndex, false);
     if (!verdict.completes) return;
     this.#reception = null;
-    const { nodeId } = this.#host.settings;
+    const { nodeId } = this.#context.settings;
     raft.step({ type: 'snapshot-received', from, to: nodeId, term: chunk.term, snapshot: chunk.snapshot });
-    this.#host.wake();
+    this.#context.wake();
     // The staged chunks wait for the core's write; nothing else may be staged before it.
     await this.#installed(chunk.snapshot.index);
   }
@@ -346,14 +330,14 @@ export class SnapshotKeeper {
   /** A snapshot replaces the data of this member. With one that it cannot read, it could never start again. */
   async #isReadable({ from, index, decoder, writer }: Reception, data: Uint8Array, isLast: boolean): Promise<boolean> {
     try {
-      await new Turns(this.#host.environment.clock).inSlices(decoder.pushing(data));
+      await new Turns(this.#context.environment.clock).inSlices(decoder.pushing(data));
       if (isLast && decoder.finish().header.appliedIndex !== index) throw new Error('The snapshot has another index.');
       return true;
     } catch (error) {
       await writer.abort();
       // This member needs an upgrade, and stops with that advice.
-      if (error instanceof UnsupportedLevelError && from === this.#host.raft.standing().leaderId) throw error;
-      this.#host.dropped(from, (error as Error).message);
+      if (error instanceof UnsupportedLevelError && from === this.#context.raft.standing().leaderId) throw error;
+      this.#context.dropped(from, (error as Error).message);
       return false;
     }
   }
@@ -363,20 +347,20 @@ export class SnapshotKeeper {
    * or another snapshot is being restored, there is nothing to wait for: the leader sends again what is needed then.
    */
   async #installed(index: number): Promise<void> {
-    const { clock } = this.#host.environment;
+    const { clock } = this.#context.environment;
     while (!this.#closed && (this.#storage.currentSnapshot()?.meta.index ?? 0) < index && this.#isInstalling(index)) {
-      await new Promise<void>((resolve) => clock.after(this.#host.settings.tickMs, resolve));
+      await new Promise<void>((resolve) => clock.after(this.#context.settings.tickMs, resolve));
     }
   }
 
   #isInstalling(index: number): boolean {
-    const { snapshotIndex, appliedIndex } = this.#host.raft.status();
+    const { snapshotIndex, appliedIndex } = this.#context.raft.status();
     return snapshotIndex >= index && appliedIndex < index;
   }
 
   /** The state that the current snapshot holds, after one that was received became current. */
   async restored(): Promise<RegistryState> {
-    const { environment, settings } = this.#host;
+    const { environment, settings } = this.#context;
     const state = await readSnapshot(this.#storage, environment.clock, settings.featureLevel);
     this.#currentWallMs = state.wallMs;
     this.#pace.begin(state.counts().total);
@@ -385,7 +369,7 @@ export class SnapshotKeeper {
 
   #inTurn(work: () => Promise<void>): void {
     this.#queue = this.#queue.then(work).catch((error) => {
-      if (!this.#closed) this.#host.failed(error);
+      if (!this.#closed) this.#context.fail(error);
     });
   }
 

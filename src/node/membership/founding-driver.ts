@@ -1,11 +1,11 @@
-import type { Logger } from 'pino';
-import type { Founder, JoinedMember, Membership, NodeId } from '../../raft/types.ts';
-import { latestLevel } from '../../registry/levels.ts';
-import type { OpenedStorage, Storage } from '../../storage/storage.ts';
-import type { ConnectionProblem, Introduction, PeerMessage } from '../../transport/transport.ts';
-import type { MemberSettings } from '../context/settings.ts';
+import type { Founder, NodeId, RaftStatus } from '../../raft/types.ts';
+import { latestLevel, memberRolesLevel } from '../../registry/levels.ts';
+import type { OpenedStorage } from '../../storage/storage.ts';
+import type { Introduction, PeerMessage } from '../../transport/transport.ts';
+import type { MemberContext, Reports } from '../context/member-context.ts';
 import { Founding } from './founding.ts';
 import { directoriesOf } from './known-members.ts';
+import { askLeader } from './operator-requests.ts';
 
 /** How often a founded member looks for members that do not belong to its cluster. */
 const lookEveryMs = 1_000;
@@ -24,37 +24,11 @@ const countedResponses = new Set<PeerMessage['type']>([
   'heartbeat-response',
 ]);
 
-export interface FoundingHost {
-  nowMs(): number;
-  /** By which the core counts at this moment. */
-  membership(): Membership;
-  send(to: NodeId, message: Introduction): void;
-  connect(to: NodeId, address: string): void;
-  disconnect(from: NodeId): void;
-  /** Why this member cannot send to `peer`. */
-  problemWith(peer: NodeId): ConnectionProblem | null;
-  /** Whether messages of a founded `peer` arrive. */
-  hears(peer: NodeId): boolean;
-  /** Whether this member knows a leader. */
-  isLed(): boolean;
-  failed(error: unknown): void;
-  /** The founders are stored. They are the first voters. */
-  founding(founders: readonly NodeId[]): void;
-  /** From now on this member takes part in consensus. */
-  founded(): void;
-  /** `peer` asks to be added to the cluster, or to be reached at another address. */
-  joins(peer: JoinedMember, lostDirectory: string | undefined): void;
-}
-
 /** Carries out what `Founding` decides: introduces this member to its peers and stores the founders. */
 export class FoundingDriver {
   readonly #founding: Founding;
-  readonly #host: FoundingHost;
-  readonly #storage: Storage;
-  readonly #logger: Logger;
-  readonly #clusterId: string;
-  readonly #featureLevel: number;
-  readonly #introduceEveryMs: number;
+  readonly #context: MemberContext;
+  readonly #reports: Reports;
   /** Last introduction to each known peer. */
   readonly #introducedAtMs = new Map<NodeId, number>();
   /** Peers for which `connect` was called. */
@@ -69,46 +43,33 @@ export class FoundingDriver {
   /** Since when no messages of a peer arrive although this member can connect to it. */
   readonly #silentSinceMs = new Map<NodeId, number>();
 
-  constructor(host: FoundingHost, settings: MemberSettings, opened: OpenedStorage, storage: Storage, logger: Logger) {
-    const {
-      nodeId,
-      clusterId,
-      initialVoters,
-      raftHeartbeatMs,
-      electionTimeoutMs,
-      peerAddress,
-      joins,
-      listenMs = 0,
-    } = settings;
-    this.#host = host;
-    this.#storage = storage;
-    this.#logger = logger;
-    this.#clusterId = clusterId;
-    this.#featureLevel = settings.featureLevel ?? latestLevel;
-    this.#introduceEveryMs = raftHeartbeatMs;
+  constructor(context: MemberContext, reports: Reports, opened: OpenedStorage) {
+    const { settings } = context;
+    this.#context = context;
+    this.#reports = reports;
     this.#generation = opened.generation ?? 0;
     this.#damage = opened.damage;
     this.#founding = new Founding(
       {
         self: {
-          id: nodeId,
+          id: settings.nodeId,
           incarnation: opened.identity.incarnation,
           restored: opened.snapshot?.meta.term === 0,
           migratedIndex: opened.identity.migratedIndex,
         },
-        configured: initialVoters,
-        address: peerAddress,
+        configured: settings.initialVoters,
+        address: settings.peerAddress,
         peers: settings.peers,
         needsDataDir: settings.needsDataDir,
         // Otherwise, members with damaged data would found an empty cluster.
-        joins: joins || opened.damage !== undefined,
+        joins: settings.joins || opened.damage !== undefined,
         role: settings.role === 'voter' ? undefined : settings.role,
         rejoins: settings.rejoins,
-        isInMemory: storage.backend === 'memory',
-        recentMs: Math.max(recentMs, recentIntervals * raftHeartbeatMs),
-        listensUntilMs: host.nowMs() + listenMs,
+        isInMemory: context.environment.storage.backend === 'memory',
+        recentMs: Math.max(recentMs, recentIntervals * settings.raftHeartbeatMs),
+        listensUntilMs: context.nowMs() + (settings.listenMs ?? 0),
         // The timeout is random and up to twice as long. A member that continues after a pause may be slow.
-        leaderLossMs: 4 * electionTimeoutMs,
+        leaderLossMs: 4 * settings.electionTimeoutMs,
       },
       opened.founders,
       opened.restored.hardState.term > 0,
@@ -122,7 +83,7 @@ export class FoundingDriver {
 
   /** Whether clients may use the data of this member. */
   get isServing(): boolean {
-    return this.#founding.isServing(this.#host.nowMs());
+    return this.#founding.isServing(this.#context.nowMs());
   }
 
   /** Whether the cluster began with a backup. */
@@ -151,32 +112,32 @@ export class FoundingDriver {
 
   /** Whether this data directory took the place of the one that this member's log has under that name. */
   isSuccessor(from: NodeId, incarnation: string): boolean {
-    const directories = directoriesOf(this.founders, this.#host.membership());
+    const directories = directoriesOf(this.founders, this.#context.raft.standing().membership);
     return directories.some((each) => each.id === from && each.incarnation !== incarnation);
   }
 
   /** Whether `peer` runs and waits until it can take part in a cluster. */
   isWaiting(peer: NodeId): boolean {
-    return this.#founding.isWaiting(peer, this.#host.nowMs());
+    return this.#founding.isWaiting(peer, this.#context.nowMs());
   }
 
   /** The greatest feature level that a member supports; `null` if it has not introduced itself lately. */
   featureLevelOf(id: NodeId): number | null {
-    return this.#founding.featureLevelOf(id, this.#host.nowMs());
+    return this.#founding.featureLevelOf(id, this.#context.nowMs());
   }
 
   /** What an operator has to do; `null` when nothing is wrong. */
   get advice(): string | null {
-    const nowMs = this.#host.nowMs();
+    const nowMs = this.#context.nowMs();
     const unconnected = this.#founding.peers.flatMap((id) => {
-      const problem = this.#host.problemWith(id);
+      const problem = this.#context.environment.transport.problemWith(id);
       const isMisaddressed = nowMs - (this.#oneWaySinceMs.get(id) ?? nowMs) >= misaddressedAfterMs;
       return problem === null ? [] : [[id, { ...problem, isMisaddressed }] as const];
     });
     const silent = this.#founding.peers.filter(
       (id) => nowMs - (this.#silentSinceMs.get(id) ?? nowMs) >= misaddressedAfterMs,
     );
-    const active = this.#founding.peers.filter((id) => this.#host.hears(id));
+    const active = this.#founding.peers.filter((id) => this.#reports.hears(id));
     if (this.#damage !== undefined && !this.isFounded) {
       return `This member has damaged data, and rejoins when a majority of the members works without it. Until then, its files stay as they are. ${this.#damage}`;
     }
@@ -185,12 +146,12 @@ export class FoundingDriver {
 
   /** What an operator has to do at the next start of this member; `null` if nothing. */
   get reminder(): string | null {
-    return this.#founding.reminder(this.#host.nowMs());
+    return this.#founding.reminder(this.#context.nowMs());
   }
 
   /** Random, and equal on all members of the cluster; `null` until this member takes part in one. */
   get clusterIdentity(): string | null {
-    return this.#founding.identity(this.#clusterId);
+    return this.#founding.identity(this.#context.settings.clusterId);
   }
 
   /** Whether a message other than an introduction counts. Its sender learns why when it does not. */
@@ -201,9 +162,10 @@ export class FoundingDriver {
   }
 
   /** This member's log says so, after the entry at `appliedIndex`. */
-  applied(appliedIndex: number, membership: Membership): void {
+  applied({ appliedIndex, membership }: Pick<RaftStatus, 'appliedIndex' | 'membership'>): void {
     this.#founding.applied(appliedIndex, membership);
     this.#connectToUnconfigured();
+    this.#reports.forget((id) => this.hasLeft(id));
   }
 
   #connectToUnconfigured(): void {
@@ -212,11 +174,11 @@ export class FoundingDriver {
       if (this.#founding.knows(id)) continue;
       this.#connectedTo.delete(id);
       this.#introducedAtMs.delete(id);
-      this.#host.disconnect(id);
+      this.#context.environment.transport.disconnect(id);
     }
-    for (const { id, address } of this.#founding.unconfigured(this.#host.nowMs())) {
+    for (const { id, address } of this.#founding.unconfigured(this.#context.nowMs())) {
       this.#connectedTo.add(id);
-      this.#host.connect(id, address);
+      this.#context.environment.transport.connect(id, address);
     }
   }
 
@@ -226,21 +188,19 @@ export class FoundingDriver {
 
   /** A peer that was away may not know this member, or have lost its data. */
   connected(peer: NodeId): void {
-    if (this.isFounded) this.#host.send(peer, this.#introduction);
+    if (this.isFounded) this.#context.send(peer, this.#introduction);
   }
 
   receive(from: NodeId, incarnation: string, introduction: Introduction, machine: string): void {
     const wasFounded = this.isFounded;
     const wasDisplaced = this.#founding.displacedBy.length > 0;
-    this.#founding.heard(from, incarnation, introduction, this.#host.nowMs(), machine);
+    this.#founding.heard(from, incarnation, introduction, this.#context.nowMs(), machine);
     const { displacedBy } = this.#founding;
-    if (!wasDisplaced && displacedBy.length > 0) this.#storage.displace(displacedBy).catch(this.#host.failed);
+    if (!wasDisplaced && displacedBy.length > 0)
+      this.#context.environment.storage.displace(displacedBy).catch(this.#context.fail);
     this.#connectToUnconfigured();
     if (this.isServing && this.#founding.isJoining({ id: from, incarnation }, introduction))
-      this.#host.joins(
-        { id: from, incarnation, address: introduction.address, role: introduction.role },
-        introduction.lostDirectory,
-      );
+      this.#askToAdd(from, incarnation, introduction);
     if (!wasFounded) this.#advance();
     // A founded peer that is behind may not know members that joined meanwhile, and would reject them.
     else if (!introduction.founded || introduction.appliedIndex < this.#founding.appliedIndex) {
@@ -248,17 +208,24 @@ export class FoundingDriver {
     }
   }
 
+  /** The leader adds the peer, or takes on its new address. */
+  #askToAdd(id: NodeId, incarnation: string, { address, role, lostDirectory }: Introduction): void {
+    // The leader of an older release would skip the role, and add a voter.
+    if (role && this.#context.state.featureLevel < memberRolesLevel) return;
+    askLeader(this.#context, { join: { id, incarnation, address, role }, lostDirectory });
+  }
+
   tick(): void {
-    const nowMs = this.#host.nowMs();
+    const nowMs = this.#context.nowMs();
     if (nowMs < this.#lookAtMs) return;
-    this.#lookAtMs = nowMs + (this.isFounded ? lookEveryMs : this.#introduceEveryMs);
+    this.#lookAtMs = nowMs + (this.isFounded ? lookEveryMs : this.#context.settings.raftHeartbeatMs);
     if (!this.isFounded) {
       this.#advance();
       for (const peer of this.#founding.peers) this.#introduceTo(peer);
     }
     for (const peer of this.#founding.peers) {
-      const isConnected = this.#host.problemWith(peer) === null;
-      const isHeard = this.#host.hears(peer);
+      const isConnected = this.#context.environment.transport.problemWith(peer) === null;
+      const isHeard = this.#reports.hears(peer);
       noteSince(this.#oneWaySinceMs, peer, !isConnected && isHeard, nowMs);
       noteSince(this.#silentSinceMs, peer, isConnected && !isHeard, nowMs);
       if (this.isFounded && (!isHeard || this.#founding.wantsToJoin)) this.#introduceTo(peer);
@@ -269,24 +236,25 @@ export class FoundingDriver {
   #advance(): void {
     if (this.isFounded) {
       const message = this.#founding.isFounderDirectory ? 'the cluster is founded' : 'joining an existing cluster';
-      this.#logger.info({ identity: this.clusterIdentity }, message);
+      this.#context.environment.logger.info({ identity: this.clusterIdentity }, message);
       this.#introduceToAll();
       this.#silentSinceMs.clear();
-      this.#host.founded();
+      this.#context.wake();
       return;
     }
-    const founders = this.#isStoring ? null : this.#founding.proposal(this.#host.nowMs());
+    const founders = this.#isStoring ? null : this.#founding.proposal(this.#context.nowMs());
     if (!founders) return;
     this.#isStoring = true;
     this.#generation = this.#founding.grantedGeneration;
-    this.#storage.found(founders, this.#generation).then(() => {
+    this.#context.environment.storage.found(founders, this.#generation).then(() => {
       if (this.#damage !== undefined)
-        this.#logger.warn('moved the damaged data to a folder damaged-… in the data directory');
+        this.#context.environment.logger.warn('moved the damaged data to a folder damaged-… in the data directory');
       this.#founding.stored(founders);
-      this.#host.founding(founders.map(({ id }) => id));
+      this.#context.raft.begin(founders.map(({ id }) => id));
+      this.applied(this.#context.raft.status());
       if (this.isFounded) this.#advance();
       else this.#introduceToAll();
-    }, this.#host.failed);
+    }, this.#context.fail);
   }
 
   #introduceToAll(): void {
@@ -295,16 +263,17 @@ export class FoundingDriver {
   }
 
   get #introduction(): Introduction {
-    const introduction = this.#founding.introduction(this.#host.nowMs());
-    return { ...introduction, led: this.#host.isLed(), featureLevel: this.#featureLevel };
+    const introduction = this.#founding.introduction(this.#context.nowMs());
+    const { standing, settings } = this.#context;
+    return { ...introduction, led: standing.leaderId !== null, featureLevel: settings.featureLevel ?? latestLevel };
   }
 
   #introduceTo(peer: NodeId): void {
-    const nowMs = this.#host.nowMs();
+    const nowMs = this.#context.nowMs();
     const lastMs = this.#introducedAtMs.get(peer) ?? Number.NEGATIVE_INFINITY;
-    if (nowMs - lastMs < this.#introduceEveryMs || !this.#founding.knows(peer)) return;
+    if (nowMs - lastMs < this.#context.settings.raftHeartbeatMs || !this.#founding.knows(peer)) return;
     this.#introducedAtMs.set(peer, nowMs);
-    this.#host.send(peer, this.#introduction);
+    this.#context.send(peer, this.#introduction);
   }
 }
 

@@ -2,48 +2,50 @@ import { names } from '../../model/advice/advice-text.ts';
 import { RegistryError } from '../../model/errors.ts';
 import type { Command } from '../../model/machine.ts';
 import { memberIds } from '../../raft/membership.ts';
-import type { NodeId, RaftStatus } from '../../raft/types.ts';
+import type { NodeId } from '../../raft/types.ts';
 import { firstLevel, levelOf } from '../../registry/levels.ts';
-
-export interface LevelHost {
-  raft(): Pick<RaftStatus, 'role' | 'termOpened' | 'membership'>;
-  /** Of the state. */
-  featureLevel(): number;
-  /** What a running member supports, this one included; `null` if it does not run, or is not known to. */
-  supportedBy(id: NodeId): number | null;
-  propose(command: Command): void;
-}
+import type { MemberContext, Reports } from '../context/member-context.ts';
+import type { FoundingDriver } from './founding-driver.ts';
 
 /**
  * Decides when the feature level rises (`src/registry/levels.ts`). A member that does not run counts as one of the first release:
  * it may be replaced by an older one. Members that do not vote yet count too, because they can vote before the entry is applied.
  */
 export class LevelKeeper {
-  readonly #host: LevelHost;
+  readonly #context: MemberContext;
+  readonly #reports: Reports;
+  readonly #founding: FoundingDriver;
 
-  constructor(host: LevelHost) {
-    this.#host = host;
+  constructor(context: MemberContext, reports: Reports, founding: FoundingDriver) {
+    this.#context = context;
+    this.#reports = reports;
+    this.#founding = founding;
+  }
+
+  /** 0 for a member that is not known to run. */
+  #supportedBy(id: NodeId): number {
+    return this.#reports.featureLevelOf(id) ?? this.#founding.featureLevelOf(id) ?? 0;
   }
 
   #supported(): readonly (readonly [NodeId, number])[] {
-    return memberIds(this.#host.raft().membership).map((id) => [id, this.#host.supportedBy(id) ?? 0]);
+    return memberIds(this.#context.raft.status().membership).map((id) => [id, this.#supportedBy(id)]);
   }
 
   /** The level that all members support, if it is higher than that of the state; otherwise `undefined`. */
   get next(): number | undefined {
     const common = Math.min(...this.#supported().map(([, level]) => level));
-    return common > this.#host.featureLevel() ? common : undefined;
+    return common > this.#context.state.featureLevel ? common : undefined;
   }
 
   /** Whether this member's release can apply the log. Members of the first releases do not report their level. */
   canApplyLog(id: NodeId): boolean {
-    return Math.max(firstLevel, this.#host.supportedBy(id) ?? 0) >= this.#host.featureLevel();
+    return Math.max(firstLevel, this.#supportedBy(id)) >= this.#context.state.featureLevel;
   }
 
   /** @throws RegistryError for a command that a member may not know yet */
   check(command: Command): void {
     const level = levelOf(command);
-    if (level <= this.#host.featureLevel()) return;
+    if (level <= this.#context.state.featureLevel) return;
     const older = this.#supported().flatMap(([id, supported]) => (supported < level ? [id] : []));
     throw new RegistryError(
       'service_unavailable',
@@ -54,9 +56,9 @@ export class LevelKeeper {
 
   /** Raises the level while this member leads. */
   tick(): void {
-    const { role, termOpened } = this.#host.raft();
+    const { role, termOpened } = this.#context.raft.status();
     if (role !== 'leader' || !termOpened) return;
     const { next } = this;
-    if (next !== undefined) this.#host.propose({ type: 'raise-level', featureLevel: next });
+    if (next !== undefined) this.#context.propose({ type: 'raise-level', featureLevel: next });
   }
 }

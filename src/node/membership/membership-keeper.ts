@@ -2,19 +2,15 @@ import type { Logger } from 'pino';
 import { removeCommand } from '../../model/advice/advice-text.ts';
 import type { MemberRole } from '../../model/member-role.ts';
 import { generationOf, isJoint, isMember, learnerRoleOf, memberIds } from '../../raft/membership.ts';
-import type {
-  Founder,
-  JoinedMember,
-  Membership,
-  NextMembership,
-  NodeId,
-  RaftCore,
-  RaftStatus,
-} from '../../raft/types.ts';
+import type { Founder, JoinedMember, Membership, NextMembership, NodeId, RaftStatus } from '../../raft/types.ts';
+import { memberRolesLevel } from '../../registry/levels.ts';
 import { isAddress } from '../../transport/address.ts';
 import { RepeatedReasons } from '../../transport/grpc/repeated-reasons.ts';
 import type { OperatorRequest } from '../../transport/transport.ts';
+import type { MemberContext, Reports } from '../context/member-context.ts';
+import type { FoundingDriver } from './founding-driver.ts';
 import { directoriesOf } from './known-members.ts';
+import type { LevelKeeper } from './level-keeper.ts';
 
 /** A learner with fewer missing entries than this can vote without delaying writes. */
 const maxMissingEntries = 1_000;
@@ -24,22 +20,10 @@ const lostAfterMs = 3_000;
 
 const tickMs = 1_000;
 
-export interface MembershipHost {
-  readonly core: Pick<RaftCore, 'changeMembership' | 'transferLeadership' | 'status'>;
-  /** Until a standby replaces a voter that does not respond; never if absent. */
-  readonly replaceAfterMs?: number | undefined;
-  /** The addresses in `--peers`. */
-  readonly peers?: ReadonlyMap<NodeId, string> | undefined;
-  founders(): readonly Founder[];
-  /** Whether all members understand roles and generations. */
-  hasRoles(): boolean;
-  /** Otherwise the member stops as soon as it has the log. */
-  canApplyLog(id: NodeId): boolean;
-  /** The member whose place this one takes; empty for none, and `null` until it has reported. */
-  replacedBy(id: NodeId): NodeId | null;
-  isDrained(id: NodeId): boolean;
-  /** Adds an entry to the log that changes nothing. */
-  writeEntry(): void;
+interface MembershipParts {
+  readonly reports: Reports;
+  readonly founding: Pick<FoundingDriver, 'founders'>;
+  readonly levels: Pick<LevelKeeper, 'canApplyLog'>;
 }
 
 /**
@@ -47,7 +31,8 @@ export interface MembershipHost {
  * wrongly configured one cannot stop the others.
  */
 export class MembershipKeeper {
-  readonly #host: MembershipHost;
+  readonly #context: MemberContext;
+  readonly #parts: MembershipParts;
   readonly #logger: Logger;
   /** A refused member asks again and again, and may use any number of names. */
   readonly #refusals = new RepeatedReasons();
@@ -60,9 +45,15 @@ export class MembershipKeeper {
   /** For each voter, the first entry after an operator asked to remove it. It counts for at most 3 seconds. */
   readonly #probes = new Map<string, { readonly index: number; ticks: number }>();
 
-  constructor(host: MembershipHost, logger: Logger) {
-    this.#host = host;
-    this.#logger = logger;
+  constructor(context: MemberContext, parts: MembershipParts) {
+    this.#context = context;
+    this.#parts = parts;
+    this.#logger = context.environment.logger;
+  }
+
+  /** Whether all members understand roles and generations. */
+  get #hasRoles(): boolean {
+    return this.#context.state.featureLevel >= memberRolesLevel;
   }
 
   /**
@@ -70,12 +61,14 @@ export class MembershipKeeper {
    * @param lostDirectory the incarnation that it had before
    */
   join(peer: JoinedMember, lostDirectory?: string): void {
-    const status = this.#host.core.status();
+    const status = this.#context.raft.status();
     const { membership } = status;
     if (status.role !== 'leader' || isJoint(membership)) return;
     const { id, incarnation, address } = peer;
     const known = membership.joined.find((each) => each.id === id);
-    const earlier = directoriesOf(this.#host.founders(), membership).find((each) => each.id === id)?.incarnation;
+    const earlier = directoriesOf(this.#parts.founding.founders, membership).find(
+      (each) => each.id === id,
+    )?.incarnation;
     // A late request names an earlier directory, and must not replace the successor of that one.
     const rejoins = earlier !== undefined && earlier === lostDirectory;
     const isNew = earlier === undefined;
@@ -102,9 +95,7 @@ export class MembershipKeeper {
     if (id === '') return 'it has no name';
     if (!isAddress(address)) return 'its address in its --peers is not a HOST:PORT';
     if (role !== undefined && role !== 'standby' && role !== 'replica') return 'its role is unknown';
-    return (needsRoles || role) && !this.#host.hasRoles()
-      ? 'not all members have run a release with this feature yet'
-      : null;
+    return (needsRoles || role) && !this.#hasRoles ? 'not all members have run a release with this feature yet' : null;
   }
 
   /**
@@ -128,8 +119,8 @@ export class MembershipKeeper {
   /** A founder that is away now does not learn of new members. Later, they may be the only ones that can tell it. */
   #joinedWithFounders(membership: Membership): readonly JoinedMember[] {
     let { joined } = membership;
-    for (const { id } of this.#host.hasRoles() ? this.#host.founders() : []) {
-      const address = this.#host.peers?.get(id);
+    for (const { id } of this.#hasRoles ? this.#parts.founding.founders : []) {
+      const address = this.#context.settings.peers?.get(id);
       if (!address || !isMember(membership, id) || joined.some((each) => each.id === id && each.address)) continue;
       joined = this.#joinedWith({ joined }, id, { address, isConfigured: true });
     }
@@ -142,7 +133,7 @@ export class MembershipKeeper {
     id: NodeId,
     change: Partial<JoinedMember>,
   ): readonly JoinedMember[] {
-    const incarnation = this.#host.founders().find((each) => each.id === id)?.incarnation ?? '';
+    const incarnation = this.#parts.founding.founders.find((each) => each.id === id)?.incarnation ?? '';
     const before = joined.find((each) => each.id === id) ?? { id, incarnation, address: '' };
     const others = joined.filter((each) => each !== before);
     return [...others, { ...before, ...change }].sort((one, other) => (one.id < other.id ? -1 : 1));
@@ -155,7 +146,7 @@ export class MembershipKeeper {
 
   /** Lets learners vote that have received almost the whole log, and standbys replace lost voters. Called once a second. */
   tick(): void {
-    const status = this.#host.core.status();
+    const status = this.#context.raft.status();
     const { membership, progress, commitIndex } = status;
     this.#committed = { earlier: this.#committed.last, last: commitIndex };
     for (const [key, probe] of this.#probes) if (++probe.ticks >= 3) this.#probes.delete(key);
@@ -166,11 +157,11 @@ export class MembershipKeeper {
     const working = this.#working(membership.learners, status);
     const caughtUp = progress.flatMap(({ id, mode, matchIndex }) => {
       const isUpToDate = mode === 'replicate' && status.lastIndex - matchIndex < maxMissingEntries;
-      return isUpToDate && working.includes(id) && this.#host.canApplyLog(id) ? [id] : [];
+      return isUpToDate && working.includes(id) && this.#parts.levels.canApplyLog(id) ? [id] : [];
     });
     const ready: NodeId[] = [];
     for (const id of caughtUp) {
-      const old = this.#host.replacedBy(id);
+      const old = this.#parts.reports.replacedBy(id);
       if (old === null) continue;
       if (isMember(membership, old)) {
         if (this.#replace(old, id, status)) return;
@@ -189,9 +180,9 @@ export class MembershipKeeper {
 
   /** @param ready those that get their vote in the same change */
   #mayVote(id: NodeId, old: NodeId, ready: readonly NodeId[], membership: Membership): boolean {
-    const advice = adviceOnReplacement(id, membership, this.#host.founders(), this.#host);
+    const advice = adviceOnReplacement(id, membership, this.#parts.founding.founders, this.#parts.reports);
     if (advice !== null && this.#refusals.isDue('replaces')) this.#logger.warn({ peer: id }, advice);
-    return advice === null && (old === '' || !ready.some((other) => this.#host.replacedBy(other) === old));
+    return advice === null && (old === '' || !ready.some((other) => this.#parts.reports.replacedBy(other) === old));
   }
 
   #promote(ready: readonly NodeId[], membership: Membership): void {
@@ -205,7 +196,7 @@ export class MembershipKeeper {
   /** The two swap their roles in one change, so the cluster keeps its size. */
   #replaceLostVoter(standby: NodeId, status: RaftStatus): void {
     const { membership } = status;
-    const { replaceAfterMs = Number.POSITIVE_INFINITY } = this.#host;
+    const { replaceAfterMs = Number.POSITIVE_INFINITY } = this.#context.settings;
     const returning = membership.learners.filter((id) => learnerRoleOf(membership, id) === 'returning');
     const lost = [...returning, ...membership.voters].find((id) => this.#isSilent(id, replaceAfterMs, status));
     if (lost === undefined) return;
@@ -236,8 +227,8 @@ export class MembershipKeeper {
     if (isReplica || isNewLearner(membership, old)) return false;
     const others = without(membership.voters, old);
     if (!canLoseReplacement(others, this.#working(others, status))) return false;
-    const successor = old === status.id ? successorOf(status, this.#host) : null;
-    if (successor !== null) this.#host.core.transferLeadership(successor);
+    const successor = old === status.id ? successorOf(status, this.#parts.reports) : null;
+    if (successor !== null) this.#context.raft.transferLeadership(successor);
     else {
       const learners = without(without(membership.learners, id), old);
       const joined = this.#joinedWith(membership, id, { role: undefined });
@@ -252,16 +243,16 @@ export class MembershipKeeper {
       this.join(join, lostDirectory);
       return;
     }
-    const status = this.#host.core.status();
+    const status = this.#context.raft.status();
     if (status.role !== 'leader') return;
-    if (remove && !isMember(status.membership, remove)) this.#host.writeEntry();
+    if (remove && !isMember(status.membership, remove)) this.#context.propose({ type: 'advance-clock' });
     if (problemWith({ remove, lead }, status.membership) !== null) return;
     if (lead) {
       // Nothing can be written until it leads, so it has to run and to have the latest entries.
       const isReady = status.progress.some((p) => p.id === lead && p.recentlyActive && p.mode === 'replicate');
-      if (isReady && this.#working([lead], status).length > 0) this.#host.core.transferLeadership(lead);
+      if (isReady && this.#working([lead], status).length > 0) this.#context.raft.transferLeadership(lead);
     } else if (this.#isSafeWithout(remove, status)) {
-      const successor = remove === status.id ? successorOf(status, this.#host) : null;
+      const successor = remove === status.id ? successorOf(status, this.#parts.reports) : null;
       // Without a leader, writes would wait for an election timeout. The successor is asked next.
       if (successor !== null) this.#handOver(successor, status);
       else if (this.#othersRunNow(remove, status)) this.#remove(remove, status.membership);
@@ -275,7 +266,7 @@ export class MembershipKeeper {
   #handOver(successor: NodeId, status: RaftStatus): void {
     const requested = memberIds(status.membership).filter((id) => this.#probes.has(keyOf(id, status)));
     if (!requested.includes(status.id)) this.#othersRunNow(status.id, status);
-    else if (requested.length === 1) this.#host.core.transferLeadership(successor);
+    else if (requested.length === 1) this.#context.raft.transferLeadership(successor);
   }
 
   /**
@@ -289,7 +280,7 @@ export class MembershipKeeper {
     const index = this.#probes.get(key)?.index ?? lastIndex + 1;
     if (!this.#probes.has(key)) {
       this.#probes.set(key, { index, ticks: 0 });
-      this.#host.writeEntry();
+      this.#context.propose({ type: 'advance-clock' });
     }
     const others = without(membership.voters, id);
     const stored = [...progress, { id: status.id, matchIndex: status.stableIndex }];
@@ -316,7 +307,7 @@ export class MembershipKeeper {
   }
 
   #change({ voters, learners, joined }: Membership, change: Partial<NextMembership>, what: string): void {
-    const result = this.#host.core.changeMembership({ voters, learners, joined, ...change });
+    const result = this.#context.raft.changeMembership({ voters, learners, joined, ...change });
     if (result === 'begun') this.#logger.info(`changing the members of the cluster: ${what}`);
   }
 }
@@ -345,9 +336,9 @@ export function adviceOnReplacement(
   id: NodeId,
   membership: Membership,
   founders: readonly Founder[],
-  host: Pick<MembershipHost, 'replacedBy'>,
+  reports: Pick<Reports, 'replacedBy'>,
 ): string | null {
-  const old = isNewLearner(membership, id) ? host.replacedBy(id) : null;
+  const old = isNewLearner(membership, id) ? reports.replacedBy(id) : null;
   if (old && isNewLearner(membership, old)) {
     return `${id} gets no vote, because its --replaces names ${old}, which does not vote yet. If ${old} is lost, first restart ${id} with the --replaces that ${old} had. Then run ${removeCommand(old)}.`;
   }
@@ -357,7 +348,9 @@ export function adviceOnReplacement(
     return `${id} gets no vote, because its --replaces names "${old}", which was never a member. Restart it with the correct name. ${otherwise}`;
   }
   // A member that was only removed still needs its replacement.
-  const first = memberIds(membership).find((each) => !isNewLearner(membership, each) && host.replacedBy(each) === old);
+  const first = memberIds(membership).find(
+    (each) => !isNewLearner(membership, each) && reports.replacedBy(each) === old,
+  );
   if (first === undefined) return null;
   return `${id} gets no vote, because ${first} has already replaced ${old}. Run ${removeCommand(id)}. ${otherwise}`;
 }
@@ -372,11 +365,11 @@ export function isRejoining(membership: Membership, id: NodeId): boolean {
  * Who can lead in place of this leader; `null` if this member does not lead, or nobody else can. Drained members come last,
  * because they may stop soon.
  */
-export function successorOf({ role, progress }: RaftStatus, host: Pick<MembershipHost, 'isDrained'>): NodeId | null {
+export function successorOf({ role, progress }: RaftStatus, reports: Pick<Reports, 'isDrained'>): NodeId | null {
   if (role !== 'leader') return null;
   const ready = progress.filter((peer) => peer.recentlyActive && peer.mode === 'replicate' && !peer.learner);
   ready.sort((one, other) => other.matchIndex - one.matchIndex);
-  return (ready.find(({ id }) => !host.isDrained(id)) ?? ready[0])?.id ?? null;
+  return (ready.find(({ id }) => !reports.isDrained(id)) ?? ready[0])?.id ?? null;
 }
 
 /**

@@ -1,13 +1,13 @@
-import type { Clock } from '../../base/clock.ts';
 import { names } from '../../model/advice/advice-text.ts';
 import { canCommit, keepsUp } from '../../model/advice/commit-ability.ts';
 import { useRecover } from '../../model/advice/next-step.ts';
 import { RegistryError } from '../../model/errors.ts';
 import type { ClusterStatus, MemberStatus } from '../../model/service.ts';
 import { isMember } from '../../raft/membership.ts';
-import type { NodeId, RaftStatus } from '../../raft/types.ts';
+import type { NodeId } from '../../raft/types.ts';
 import type { OperatorRequest } from '../../transport/transport.ts';
-import type { LocalCluster } from '../status/local-cluster.ts';
+import type { MemberContext } from '../context/member-context.ts';
+import type { FoundingDriver } from './founding-driver.ts';
 import { problemWith } from './membership-keeper.ts';
 
 const askEveryMs = 200;
@@ -15,89 +15,111 @@ const askEveryMs = 200;
 /** Enough for a report to reach another member, and for that member's report to come back. */
 const exchangeOfReportsMs = 500;
 
-/** What an operator wants: a member removed, or another leader. */
-export type Wish = { readonly remove: NodeId } | { readonly lead: NodeId };
-
-export interface OperatorHost {
-  readonly clock: Clock;
-  readonly timeoutMs: number;
-  status(): RaftStatus;
-  /** Resolves when this member has what the cluster had committed. @throws RegistryError */
-  level(): Promise<void>;
-  members(): Promise<readonly MemberStatus[]>;
-  /** Sends to the leader, which may be this member, if there is one. */
-  ask(request: OperatorRequest): void;
+/** Sends a request to the leader, which may be this member. Without a leader, it is lost. */
+export function askLeader(context: MemberContext, request: Partial<OperatorRequest>): void {
+  const { leaderId } = context.standing;
+  if (leaderId !== null)
+    context.send(leaderId, { type: 'operator-request', remove: '', lead: '', join: null, ...request });
+  context.wake();
 }
 
-/**
- * Asks the leader until the wish has come true, whoever leads meanwhile.
- * @throws RegistryError if it is impossible, dangerous, or takes too long
- */
-export async function carryOut(wish: Wish, host: OperatorHost): Promise<void> {
-  const request = { type: 'operator-request', remove: '', lead: '', join: null, ...wish } as const;
-  const { remove, lead } = request;
-  const members = await host.members();
-  // A member that has just started may not have heard from all others yet. Then the leader decides.
-  // It also decides about members that do not keep up, because they can catch up in time, such as after an election.
-  if (remove && members.every(({ reachable, version }) => reachable || version))
-    refuseLossOfQuorum(remove, members, canCommit);
-  // While this member joins, it has an earlier membership, in which those that joined later seem to be removed.
-  await host.level();
-  const { membership: current } = host.status();
-  const problem = problemWith(request, current);
-  if (problem !== null) throw new RegistryError(isMember(current, remove) ? 'validation_error' : 'not_found', problem);
-  if (remove === host.status().id) {
-    throw new RegistryError('validation_error', `${remove} cannot confirm that it was removed. Ask another member.`);
+interface OperatorParts {
+  readonly founding: Pick<FoundingDriver, 'hasLeft'>;
+  readonly registry: { catchUp(): Promise<void> };
+  readonly cluster: { drained: boolean; readonly successor: NodeId | null; status(): Promise<ClusterStatus> };
+}
+
+/** Carries out the requests of operators. Each throws a RegistryError if it is impossible, dangerous, or takes too long. */
+export class OperatorRequests {
+  readonly #context: MemberContext;
+  readonly #parts: OperatorParts;
+
+  constructor(context: MemberContext, parts: OperatorParts) {
+    this.#context = context;
+    this.#parts = parts;
   }
-  const untilMs = host.clock.monotonicMs() + host.timeoutMs;
-  let leftAtIndex = Number.POSITIVE_INFINITY;
-  while (host.clock.monotonicMs() < untilMs) {
-    const { membership, leaderId, appliedIndex, lastIndex } = host.status();
-    // A majority does not need its vote when it has stored that the removal is committed. This comes with entries that the leader
-    // adds afterwards, and not with those that were in the log before.
-    if (lead ? leaderId === lead : appliedIndex > leftAtIndex) return;
-    if (remove && !isMember(membership, remove)) leftAtIndex = Math.min(leftAtIndex, lastIndex);
-    host.ask(request);
-    await new Promise<void>((resolve) => host.clock.after(askEveryMs, resolve));
+
+  removeMember(id: NodeId): Promise<void> {
+    return this.#askUntilDone({ remove: id });
   }
-  const within = `within ${host.timeoutMs / 1_000} s`;
-  // The removal can be in the leader's log, so this is no refusal, whatever the reason.
-  const failed = lead
-    ? `${lead} did not become the leader ${within}.`
-    : `The removal of ${remove} was not confirmed ${within}, and may still happen.`;
-  const reason = remove ? lossOfQuorum(remove, await host.members(), keepsUp) : null;
-  throw new RegistryError('outcome_unknown', `${failed} ${reason ?? 'See "chora-manifest status", and try again.'}`);
-}
 
-export interface DrainHost {
-  readonly clock: Clock;
-  readonly cluster: Pick<LocalCluster, 'drained' | 'status' | 'successor'>;
-  /** Sends this member's report to the others. */
-  report(): void;
-  carryOut(wish: Wish): Promise<void>;
-}
+  transferLeader(id: NodeId): Promise<void> {
+    return this.#askUntilDone({ lead: id });
+  }
 
-/** Drains this member, or ends that. @throws RegistryError; the member is then as it was before */
-export async function drain(isDrained: boolean, { clock, cluster, report, carryOut }: DrainHost): Promise<void> {
-  const set = (drained: boolean) => {
-    cluster.drained = drained;
-    // At once: the operator can drain the next member before the next regular report.
-    report();
-  };
-  if (!isDrained) return set(false);
-  const earlier = refuseNeededMember(await cluster.status(), () => true);
-  const { drained: before } = cluster;
-  set(true);
-  try {
-    // A tool can drain all members at the same time. Then those with the first names go first.
-    await new Promise<void>((resolve) => clock.after(exchangeOfReportsMs, resolve));
-    const status = await cluster.status();
-    refuseNeededMember(status, (id) => id < status.node || earlier.includes(id));
-    const { successor } = cluster;
-    if (successor !== null) await carryOut({ lead: successor });
-  } catch (error) {
-    set(before);
-    throw error;
+  /** Asks whoever leads meanwhile. */
+  async #askUntilDone({ remove = '', lead = '' }): Promise<void> {
+    const { raft, settings } = this.#context;
+    const members = await this.#members();
+    // A member that has just started may not have heard from all others yet. Then the leader decides.
+    // It also decides about members that do not keep up, because they can catch up in time, such as after an election.
+    if (remove && members.every(({ reachable, version }) => reachable || version))
+      refuseLossOfQuorum(remove, members, canCommit);
+    // While this member joins, it has an earlier membership, in which those that joined later seem to be removed.
+    await this.#parts.registry.catchUp();
+    const { membership: current } = raft.status();
+    const problem = problemWith({ remove, lead }, current);
+    if (problem !== null)
+      throw new RegistryError(isMember(current, remove) ? 'validation_error' : 'not_found', problem);
+    if (remove === raft.status().id) {
+      throw new RegistryError('validation_error', `${remove} cannot confirm that it was removed. Ask another member.`);
+    }
+    const untilMs = this.#context.nowMs() + settings.requestTimeoutMs;
+    let leftAtIndex = Number.POSITIVE_INFINITY;
+    while (this.#context.nowMs() < untilMs) {
+      const { membership, leaderId, appliedIndex, lastIndex } = raft.status();
+      // A majority does not need its vote when it has stored that the removal is committed. This comes with entries that the leader
+      // adds afterwards, and not with those that were in the log before.
+      if (lead ? leaderId === lead : appliedIndex > leftAtIndex) return;
+      if (remove && !isMember(membership, remove)) leftAtIndex = Math.min(leftAtIndex, lastIndex);
+      askLeader(this.#context, { remove, lead });
+      await this.#sleep(askEveryMs);
+    }
+    const within = `within ${settings.requestTimeoutMs / 1_000} s`;
+    // The removal can be in the leader's log, so this is no refusal, whatever the reason.
+    const failed = lead
+      ? `${lead} did not become the leader ${within}.`
+      : `The removal of ${remove} was not confirmed ${within}, and may still happen.`;
+    const reason = remove ? lossOfQuorum(remove, await this.#members(), keepsUp) : null;
+    throw new RegistryError('outcome_unknown', `${failed} ${reason ?? 'See "chora-manifest status", and try again.'}`);
+  }
+
+  async #members(): Promise<readonly MemberStatus[]> {
+    const { members } = await this.#parts.cluster.status();
+    // Nobody reports to a removed member, so all others would seem to be stopped.
+    return this.#parts.founding.hasLeft(this.#context.settings.nodeId) ? [] : members;
+  }
+
+  /**
+   * Drains this member, or ends that. After an error, the member is as it was before.
+   * @param report sends this member's report to the others
+   */
+  async drain(isDrained: boolean, report: () => void): Promise<void> {
+    const { cluster } = this.#parts;
+    const set = (drained: boolean) => {
+      cluster.drained = drained;
+      // At once: the operator can drain the next member before the next regular report.
+      report();
+    };
+    if (!isDrained) return set(false);
+    const earlier = refuseNeededMember(await cluster.status(), () => true);
+    const { drained: before } = cluster;
+    set(true);
+    try {
+      // A tool can drain all members at the same time. Then those with the first names go first.
+      await this.#sleep(exchangeOfReportsMs);
+      const status = await cluster.status();
+      refuseNeededMember(status, (id) => id < status.node || earlier.includes(id));
+      const { successor } = cluster;
+      if (successor !== null) await this.transferLeader(successor);
+    } catch (error) {
+      set(before);
+      throw error;
+    }
+  }
+
+  #sleep(durationMs: number): Promise<void> {
+    return new Promise((resolve) => this.#context.environment.clock.after(durationMs, resolve));
   }
 }
 

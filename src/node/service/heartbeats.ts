@@ -133,7 +133,7 @@ export class Heartbeats {
     let turn: Promise<void> | null = null;
     return () => {
       if (turn === null || asked % lookupsPerTurn === 0) {
-        turn = (turn ?? this.#readiness.level(options)).then(() => this.#turns.next({ client: options.client }));
+        turn = (turn ?? this.#readiness.catchUp(options)).then(() => this.#turns.next({ client: options.client }));
       }
       asked++;
       return turn;
@@ -162,7 +162,7 @@ export class Heartbeats {
   async #renewOne(
     target: HeartbeatTarget,
     options: WriteOptions,
-    level = () => this.#readiness.level(options),
+    level = () => this.#readiness.catchUp(options),
   ): Promise<RenewedLease> {
     checkWriter(target.name, options);
     let isUpToDate = false;

@@ -1,4 +1,3 @@
-import type { Clock, Random } from '../../base/clock.ts';
 import type { Requester, Turns } from '../../base/runtime/turns.ts';
 import { HistoryReader } from '../../history/archive/history-reader.ts';
 import { instanceFilterOf } from '../../history/past-changes.ts';
@@ -23,7 +22,7 @@ import type {
   WatchQuery,
 } from '../../model/service.ts';
 import { toRecord } from '../../registry/catalog/views.ts';
-import type { RegistryState } from '../../registry/registry-state.ts';
+import type { MemberContext } from '../context/member-context.ts';
 import type { Quotas } from '../log/quotas.ts';
 import type { Readiness } from './readiness.ts';
 import {
@@ -46,15 +45,9 @@ const mostInstancesToWait = 500;
 /** Long polls get a new overview at most this often, however much changes. */
 const overviewAgeMs = 1_000;
 
-export interface ReadsHost {
-  state(): RegistryState;
-  leader(): string | null;
-  nowMs(): number;
-}
-
 /** Responds to reads and watches from this member's state, once it is as new as the client asks for. */
 export class LocalReads {
-  readonly #host: ReadsHost;
+  readonly #context: MemberContext;
   readonly #readiness: Readiness;
   readonly #quotas: Quotas;
   readonly #watching: Watching;
@@ -64,30 +57,24 @@ export class LocalReads {
   readonly #graphs: SharedRead<DependencyGraph>;
   readonly #overviews: SharedRead<Overview>;
 
-  constructor(
-    host: ReadsHost,
-    readiness: Readiness,
-    turns: Turns,
-    watches: WatchHub,
-    quotas: Quotas,
-    clock: Clock,
-    random: Random,
-  ) {
-    this.#host = host;
+  constructor(context: MemberContext, readiness: Readiness, watches: WatchHub, quotas: Quotas) {
+    const { clock, random } = context.environment;
+    const currentState = () => context.state;
+    this.#context = context;
     this.#readiness = readiness;
-    this.#turns = turns;
+    this.#turns = context.turns;
     this.#quotas = quotas;
     const graphs = new GraphMaker();
-    this.#graphs = new SharedRead(host, (state) => graphs.makingOf(state), this.#turns, clock);
+    this.#graphs = new SharedRead(currentState, (state) => graphs.makingOf(state), this.#turns, clock);
     this.#overviews = new SharedRead(
-      host,
+      currentState,
       (state) => state.describing(watches.history),
       this.#turns,
       clock,
       overviewAgeMs,
     );
     this.#watching = new Watching(
-      { state: () => host.state(), ready: (options) => this.#readiness.ready(options) },
+      { state: currentState, ready: (options) => this.#readiness.ready(options) },
       watches,
       clock,
       this.#turns,
@@ -103,14 +90,14 @@ export class LocalReads {
   ): Promise<ReadResponse<readonly InstanceRecord[]>> {
     let isReserved = false;
     const reserveIfLarge = () => {
-      const size = filter.instance_id === undefined ? this.#host.state().sizeOf(name) : 1;
+      const size = filter.instance_id === undefined ? this.#context.state.sizeOf(name) : 1;
       isReserved = size > mostInstancesToWait;
       return isReserved ? options.reserve?.(memoryOfRecords(size, this.#quotas.used)) : undefined;
     };
     const inService = () => ({ ...filter, services: [name] });
     const { staleness, requester } = await this.#readyToAnswer(inService, options, reserveIfLarge);
     const { revision, leader } = this.position();
-    const instances = await this.#turns.inSlices(this.#host.state().queryingOf(name, filter), requester);
+    const instances = await this.#turns.inSlices(this.#context.state.queryingOf(name, filter), requester);
     const value = await this.#recordsOf(instances, isReserved ? {} : options, requester);
     return { value, revision, leader, staleness_ms: staleness };
   }
@@ -120,7 +107,7 @@ export class LocalReads {
     const after = (cursor === undefined ? null : parseCursor(cursor)) ?? undefined;
     const { staleness, requester } = await this.#readyToAnswer(() => filter, options);
     const answer = this.#answer(null, staleness);
-    const querying = this.#host.state().querying(filter, limit, offset, after);
+    const querying = this.#context.state.querying(filter, limit, offset, after);
     const { instances, total, hasMore } = await this.#turns.inSlices(querying, requester);
     const last = instances.at(-1);
     const next = hasMore && last ? cursorAfter(last.registration) : null;
@@ -146,7 +133,7 @@ export class LocalReads {
     const { limit = maxLimit, cursor = '', ...filter } = query;
     const { name, services: names } = filter;
     const { staleness, requester } = await this.#readyToAnswer(() => ({ name, services: names }), options);
-    const summaries = this.#host.state().summaries(filter, limit, parseCursor(cursor)?.name);
+    const summaries = this.#context.state.summaries(filter, limit, parseCursor(cursor)?.name);
     const { services, total, hasMore } = await this.#turns.inSlices(summaries, requester);
     const answer = this.#answer(null, staleness);
     await options.reserve?.(bytesPerSummary * services.length);
@@ -168,7 +155,7 @@ export class LocalReads {
   async search({ text, limit = defaultSearchLimit }: SearchQuery, options: ServedOptions = {}) {
     const { staleness, requester } = await this.#readyToAnswer(() => ({}), options);
     const answer = this.#answer(null, staleness);
-    return { ...answer, value: await this.#turns.inSlices(this.#host.state().searching(text, limit), requester) };
+    return { ...answer, value: await this.#turns.inSlices(this.#context.state.searching(text, limit), requester) };
   }
 
   async dependencies(options: ServedOptions = {}): Promise<ReadResponse<DependencyGraph>> {
@@ -191,7 +178,7 @@ export class LocalReads {
   ): Promise<ReadResponse<T>> {
     const staleness = await this.#readiness.ready(options);
     const { check } = this.#requesterOf(options);
-    const readyMs = this.#host.nowMs();
+    const readyMs = this.#context.nowMs();
     const { value, revision, atMs } = await reads.result();
     await options.reserve?.(bytesOf(value));
     check?.();
@@ -216,16 +203,16 @@ export class LocalReads {
     if (options.hold) await this.#hold(filter, options);
     this.#complete();
     const requester = this.#requesterOf(options);
-    if (!this.#host.state().isTidy) await this.#turns.inSlices(this.#host.state().tidying(), requester);
+    if (!this.#context.state.isTidy) await this.#turns.inSlices(this.#context.state.tidying(), requester);
     const staleness = await this.#readiness.ready(options);
-    const readyMs = this.#host.nowMs();
+    const readyMs = this.#context.nowMs();
     const reserving = reserveInOneService
       ? reserveInOneService()
-      : options.reserve?.(bytesPerSearchedService * this.#host.state().serviceCount);
+      : options.reserve?.(bytesPerSearchedService * this.#context.state.serviceCount);
     if (reserving) await reserving;
     await options.turn?.(reserveInOneService !== undefined);
     requester.check?.();
-    const waitedMs = this.#host.nowMs() - readyMs;
+    const waitedMs = this.#context.nowMs() - readyMs;
     return { staleness: staleness === null ? null : Math.ceil(staleness + waitedMs), requester };
   }
 
@@ -239,9 +226,9 @@ export class LocalReads {
   /** Its work ends when the request times out or the client goes away. */
   #requesterOf(options: ServedOptions): Requester {
     const timeoutMs = this.#readiness.timeoutMs(options);
-    const untilMs = this.#host.nowMs() + timeoutMs;
+    const untilMs = this.#context.nowMs() + timeoutMs;
     const check = () => {
-      if (this.#host.nowMs() < untilMs && !options.isGone?.()) return;
+      if (this.#context.nowMs() < untilMs && !options.isGone?.()) return;
       throw new RegistryError(
         'service_unavailable',
         `The query did not end within ${timeoutMs} ms. Retry in a moment, ask another member, or ask for less, for example for one service.`,
@@ -253,7 +240,7 @@ export class LocalReads {
 
   /** Nobody waits for it: with a million instances it takes a second, and a search that goes in order less. */
   #complete(): void {
-    const state = this.#host.state();
+    const state = this.#context.state;
     if (state.isComplete || this.#isCompleting) return;
     this.#isCompleting = true;
     void this.#turns.inSlices(state.completing()).finally(() => {
@@ -262,12 +249,12 @@ export class LocalReads {
   }
 
   /** Resolves when this member has applied all writes that were acknowledged before. */
-  level(): Promise<void> {
-    return this.#readiness.level({});
+  catchUp(): Promise<void> {
+    return this.#readiness.catchUp({});
   }
 
   position() {
-    return { revision: this.#host.state().revision, leader: this.#host.leader() };
+    return { revision: this.#context.state.revision, leader: this.#context.standing.leaderId };
   }
 
   #answer<T>(value: T, staleness_ms: number | null): ReadResponse<T> {

@@ -1,9 +1,5 @@
 import { createHash } from 'node:crypto';
-import type { Clock, Random } from '../../base/clock.ts';
-import type { Backlog } from '../../base/runtime/backlog.ts';
-import { Turns } from '../../base/runtime/turns.ts';
 import { RegistryError } from '../../model/errors.ts';
-import type { TtlPolicy } from '../../model/lease-times.ts';
 import type {
   CommandResult,
   DeregisterCommand,
@@ -32,13 +28,16 @@ import {
 } from '../../model/validation/validation.ts';
 import { formatTimestamp } from '../../registry/catalog/views.ts';
 import { maxActorCharacters } from '../../registry/commands.ts';
+import type { MemberContext } from '../context/member-context.ts';
 import { checkWriter, type WriteOptions } from '../context/members-service.ts';
+import type { PauseDetector } from '../leases/pause-detector.ts';
 import type { Quotas } from '../log/quotas.ts';
 import type { ReplicatedLog } from '../log/replicated-log.ts';
+import type { LevelKeeper } from '../membership/level-keeper.ts';
 import { ClientShares, type EndRegistration } from './client-shares.ts';
 import { Heartbeats } from './heartbeats.ts';
-import { LocalReads, type ReadsHost } from './local-reads.ts';
-import { type FoundingState, Readiness, type ReadinessSettings } from './readiness.ts';
+import { LocalReads } from './local-reads.ts';
+import { type FoundingState, Readiness } from './readiness.ts';
 import { Updates } from './updates.ts';
 import type { WatchHub } from './watch-hub.ts';
 
@@ -47,70 +46,36 @@ const maxIdDraws = 8;
 
 type RequestedCommand = RegisterCommand | DeregisterCommand | SetMaintenanceCommand;
 
-export interface LocalRegistryHost extends ReadsHost {
-  founding(): FoundingState;
-  /**
-   * @param arrivedMs now by default
-   * @throws RegistryError when a write that arrived then may have waited while this process was paused
-   */
-  rejectOldWrite(arrivedMs: number | undefined): void;
-  /** @throws RegistryError for a command that a member may not know yet */
-  checkLevel(command: RequestedCommand): void;
-  readonly backlog: Backlog;
-}
-
-export interface LocalRegistrySettings extends ReadinessSettings {
-  readonly nodeId: string;
-  readonly ttlPolicy: TtlPolicy;
-  readonly validateDependencies: boolean;
+interface RegistryParts {
+  readonly log: ReplicatedLog;
+  readonly founding: FoundingState;
+  readonly pauses: Pick<PauseDetector, 'rejectOldWrite'>;
+  readonly levels: Pick<LevelKeeper, 'check'>;
+  readonly watches: WatchHub;
+  readonly quotas: Quotas;
 }
 
 /** The registry as this member offers it: writes go through the log, and `LocalReads` reads its own state. */
 export class LocalRegistry extends LocalReads implements RegistryService {
-  readonly #host: LocalRegistryHost;
-  readonly #settings: LocalRegistrySettings;
-  readonly #log: ReplicatedLog;
+  readonly #context: MemberContext;
+  readonly #parts: RegistryParts;
   readonly #readiness: Readiness;
-  readonly #random: Random;
-  readonly #quotas: Quotas;
   readonly #shares = new ClientShares();
   readonly #heartbeats: Heartbeats;
   readonly #updates: Updates;
-  readonly #clock: Clock;
 
-  constructor(
-    host: LocalRegistryHost,
-    settings: LocalRegistrySettings,
-    log: ReplicatedLog,
-    watches: WatchHub,
-    quotas: Quotas,
-    clock: Clock,
-    random: Random,
-  ) {
-    const turns = new Turns(clock);
-    const readiness = new Readiness(() => host.founding(), settings, log, clock, turns);
-    super(host, readiness, turns, watches, quotas, clock, random);
-    this.#host = host;
-    this.#settings = settings;
-    this.#log = log;
+  constructor(context: MemberContext, parts: RegistryParts) {
+    const readiness = new Readiness(context, parts.founding, parts.log);
+    super(context, readiness, parts.watches, parts.quotas);
+    this.#context = context;
+    this.#parts = parts;
     this.#readiness = readiness;
-    this.#clock = clock;
-    this.#random = random;
-    this.#quotas = quotas;
-    this.#heartbeats = new Heartbeats(() => host.state(), log, readiness, turns, host.backlog);
-    this.#updates = new Updates(
-      {
-        state: () => host.state(),
-        nowMs: () => host.nowMs(),
-        notUpdatable: (update, instance) => this.#heartbeats.notRenewable(update, instance),
-        submit: (command, update, options) => this.#submitUpdate(command, update, options),
-      },
-      settings.validateDependencies,
-    );
+    this.#heartbeats = new Heartbeats(() => context.state, parts.log, readiness, context.turns, context.backlog);
+    this.#updates = new Updates(context, this.#heartbeats, (...update) => this.#submitUpdate(...update));
   }
 
   async register(input: unknown, options: WriteOptions = {}): Promise<RegistrationResult> {
-    const registration = parseRegistration(input, this.#settings.ttlPolicy, (name) => this.#makeId(name));
+    const registration = parseRegistration(input, this.#context.settings.ttlPolicy, (name) => this.#makeId(name));
     checkWriter(registration.name, options);
     let end: EndRegistration;
     try {
@@ -118,26 +83,26 @@ export class LocalRegistry extends LocalReads implements RegistryService {
     } catch (error) {
       if (this.#readiness.isUpToDate) throw error;
       // An old state can be full although the registry is not, and clients do not try another member after 429.
-      await this.#readiness.level(options);
+      await this.#readiness.catchUp(options);
       end = this.#beginRegistration(registration, options);
     }
-    const endWithLease = () => end(this.#host.state().find(registration.name, registration.id));
+    const endWithLease = () => end(this.#context.state.find(registration.name, registration.id));
     try {
       const { lease_id: leaseId } = input as RegistrationBody;
       // After a loss of data, services that need each other could otherwise never register again.
-      const validateDependencies = this.#settings.validateDependencies && leaseId === undefined;
+      const validateDependencies = this.#context.settings.validateDependencies && leaseId === undefined;
       const command = { type: 'register', registration, validateDependencies, leaseId } as const;
       // Members can have another setting, and a repeated registration can have a lease.
       const result = await this.#submit(command, options, { type: 'register', registration });
       if (result.type !== 'registered') throw refusal(result, registration);
       endWithLease();
       // A repeated registration is not carried out again, and the instance can have been removed since.
-      const isListed = this.#host.state().leaseIdOf(registration.name, registration.id) !== null;
+      const isListed = this.#context.state.leaseIdOf(registration.name, registration.id) !== null;
       return isListed ? result.result : { ...result.result, status: 'down' };
     } catch (error) {
       // Otherwise a client that never waits for responses could fill the registry.
       if (error instanceof RegistryError && error.code === 'outcome_unknown')
-        this.#clock.after(this.#settings.requestTimeoutMs, endWithLease);
+        this.#context.environment.clock.after(this.#context.settings.requestTimeoutMs, endWithLease);
       else end();
       throw error;
     }
@@ -147,7 +112,7 @@ export class LocalRegistry extends LocalReads implements RegistryService {
   #beginRegistration(registration: Registration, { client }: ServedOptions): EndRegistration {
     const holder = client === undefined ? undefined : this.#shares.of(client);
     // The leader checks the quotas again, with the registrations of all members.
-    const added = this.#quotas.check(registration, this.#shares.inProgress, holder);
+    const added = this.#parts.quotas.check(registration, this.#shares.inProgress, holder);
     return client === undefined ? () => {} : this.#shares.begin(client, registration, added);
   }
 
@@ -160,13 +125,13 @@ export class LocalRegistry extends LocalReads implements RegistryService {
     const ended = type === 'updated' ? previous : type === 'deregistered' || type === 'expired' ? instance : null;
     if (!ended) return;
     this.#shares.ended(ended);
-    this.#host.backlog.ended(ended.leaseId);
+    this.#context.backlog.ended(ended.leaseId);
   }
 
   /** The state was replaced by a snapshot. */
   restored(): void {
     this.#shares.clear();
-    this.#host.backlog.forgetLeases();
+    this.#context.backlog.forgetLeases();
   }
 
   /**
@@ -174,10 +139,10 @@ export class LocalRegistry extends LocalReads implements RegistryService {
    * list; so an id that is listed, or still gets 410, is drawn again.
    */
   #makeId(name: string): string {
-    const state = this.#host.state();
+    const state = this.#context.state;
     let id = '';
     for (let draw = 0; draw < maxIdDraws; draw++) {
-      id = `${name}-${this.#random.hex(8)}`;
+      id = `${name}-${this.#context.environment.random.hex(8)}`;
       if (!state.find(name, id) && !state.tombstone(name, id)) break;
     }
     return id;
@@ -197,8 +162,8 @@ export class LocalRegistry extends LocalReads implements RegistryService {
   async update(input: unknown, options: WriteOptions = {}): Promise<InstanceRecord> {
     const update = parseUpdate(input);
     checkWriter(update.name, options);
-    const untilMs = this.#host.nowMs() + this.#readiness.timeoutMs(options);
-    await this.#readiness.level(options);
+    const untilMs = this.#context.nowMs() + this.#readiness.timeoutMs(options);
+    await this.#readiness.catchUp(options);
     return this.#updates.update(update, options, untilMs);
   }
 
@@ -216,8 +181,8 @@ export class LocalRegistry extends LocalReads implements RegistryService {
     checkWriter(name, options);
     const command = { type: 'set-maintenance', ...update } as const;
     // An older leader could not say which members to upgrade.
-    await this.#readiness.level(options);
-    this.#host.checkLevel(command);
+    await this.#readiness.catchUp(options);
+    this.#parts.levels.check(command);
     const result = await this.#submit(command, options);
     if (result.type !== 'maintenance') throw refusal(result, update);
     const { draining, weight, revision } = result;
@@ -234,14 +199,14 @@ export class LocalRegistry extends LocalReads implements RegistryService {
 
   /** @param write what the client asked for: another copy with the same idempotency key changes nothing */
   async #submit(command: RequestedCommand, options: WriteOptions, write: unknown = command): Promise<CommandResult> {
-    this.#host.rejectOldWrite(options.arrivedMs);
+    this.#parts.pauses.rejectOldWrite(options.arrivedMs);
     if (!this.#readiness.isServing) {
       return this.#readiness.untilServing(options).then(() => this.#submit(command, options, write));
     }
     const { idempotencyKey } = options;
     const requestId = idempotencyKey === undefined ? undefined : requestIdOf(write, idempotencyKey);
-    const actor = options.isMember ? `member ${this.#settings.nodeId}` : options.client;
-    return this.#log.write(
+    const actor = options.isMember ? `member ${this.#context.settings.nodeId}` : options.client;
+    return this.#parts.log.write(
       { ...command, actor: actor?.slice(0, maxActorCharacters) },
       this.#readiness.timeoutMs(options),
       requestId,

@@ -2,15 +2,12 @@ import type { Clock } from '../../base/clock.ts';
 import type { Turns } from '../../base/runtime/turns.ts';
 import { RegistryError } from '../../model/errors.ts';
 import type { CallOptions, ServedOptions } from '../../model/service.ts';
+import type { MemberContext } from '../context/member-context.ts';
+import type { MemberSettings } from '../context/settings.ts';
 import { isUpToDate, type ReplicatedLog } from '../log/replicated-log.ts';
 
 /** Between two checks whether the cluster is founded. */
 const checkEveryMs = 20;
-
-export interface ReadinessSettings {
-  readonly requestTimeoutMs: number;
-  readonly leaderWaitMs: number;
-}
 
 /** What a member has to know of its founding before it serves a client. */
 export interface FoundingState {
@@ -21,32 +18,26 @@ export interface FoundingState {
 
 /** Lets requests wait until this member may serve them. */
 export class Readiness {
-  readonly #founding: () => FoundingState;
-  readonly #settings: ReadinessSettings;
+  readonly #founding: FoundingState;
+  readonly #settings: MemberSettings;
   readonly #log: ReplicatedLog;
   readonly #clock: Clock;
   readonly #turns: Turns;
 
-  constructor(
-    founding: () => FoundingState,
-    settings: ReadinessSettings,
-    log: ReplicatedLog,
-    clock: Clock,
-    turns: Turns,
-  ) {
+  constructor({ settings, environment, turns }: MemberContext, founding: FoundingState, log: ReplicatedLog) {
     this.#founding = founding;
     this.#settings = settings;
     this.#log = log;
-    this.#clock = clock;
+    this.#clock = environment.clock;
     this.#turns = turns;
   }
 
   get isServing(): boolean {
-    return this.#founding().isServing;
+    return this.#founding.isServing;
   }
 
   get isUpToDate(): boolean {
-    return isUpToDate(this.#log.levelAtMs, this.#clock.monotonicMs());
+    return isUpToDate(this.#log.caughtUpAtMs, this.#clock.monotonicMs());
   }
 
   /** @throws RegistryError with what an operator has to do, if this member still belongs to no cluster */
@@ -54,7 +45,7 @@ export class Readiness {
     const untilMs = this.#clock.monotonicMs() + Math.min(this.timeoutMs(options), this.#settings.leaderWaitMs);
     while (!this.isServing) {
       if (this.#clock.monotonicMs() >= untilMs) {
-        const reason = this.#founding().advice ?? 'The cluster is not founded yet.';
+        const reason = this.#founding.advice ?? 'The cluster is not founded yet.';
         throw new RegistryError('service_unavailable', reason, { retryAfterSeconds: 1 });
       }
       await new Promise<void>((resolve) => this.#clock.after(checkEveryMs, resolve));
@@ -62,7 +53,7 @@ export class Readiness {
   }
 
   /** Resolves when this member has applied all writes that were acknowledged before. */
-  async level(options: CallOptions): Promise<void> {
+  async catchUp(options: CallOptions): Promise<void> {
     if (!this.isServing) await this.untilServing(options);
     await this.#log.read(this.timeoutMs(options), this.#settings.leaderWaitMs);
   }
@@ -73,20 +64,20 @@ export class Readiness {
   async ready(options: ServedOptions): Promise<number | null> {
     if (!this.isServing) await this.untilServing(options);
     if ((options.consistency ?? 'linearizable') === 'linearizable') {
-      await this.level(options);
+      await this.catchUp(options);
       return null;
     }
     // Linearizable reads gather in their round to the leader.
     await this.#turns.end();
-    const { levelAtMs } = this.#log;
-    if (levelAtMs === null) {
+    const { caughtUpAtMs } = this.#log;
+    if (caughtUpAtMs === null) {
       throw new RegistryError(
         'service_unavailable',
         'This member has not caught up with a leader since it started, so the age of its state is unknown. Retry in a moment or ask another member.',
         { retryAfterSeconds: 1 },
       );
     }
-    return Math.ceil(this.#clock.monotonicMs() - levelAtMs);
+    return Math.ceil(this.#clock.monotonicMs() - caughtUpAtMs);
   }
 
   timeoutMs({ timeoutMs = this.#settings.requestTimeoutMs }: CallOptions): number {

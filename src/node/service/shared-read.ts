@@ -9,14 +9,8 @@ export interface Made<T> {
   readonly revision: number;
 }
 
-export interface SharedReadHost {
-  state(): RegistryState;
-  nowMs(): number;
-}
-
 /** A result that takes a while to make: made once for each revision, for all who ask for it. */
 export class SharedRead<T> {
-  readonly #host: SharedReadHost;
   readonly #clock: Clock;
   readonly #work: SharedWork<Made<T> & { readonly atMs: number }>;
   readonly #maxAgeMs: number;
@@ -24,21 +18,20 @@ export class SharedRead<T> {
 
   /** @param maxAgeMs after which it is made again for the same revision: time alone can change it */
   constructor(
-    host: SharedReadHost,
+    state: () => RegistryState,
     making: (state: RegistryState) => Sliced<Made<T>>,
     turns: Turns,
     clock: Clock,
     maxAgeMs = Number.POSITIVE_INFINITY,
   ) {
-    this.#host = host;
     this.#clock = clock;
     this.#maxAgeMs = maxAgeMs;
     this.#work = new SharedWork(
       async () => {
-        const atMs = host.nowMs();
-        const isCurrent = this.#latest?.revision === host.state().revision && this.#ageMs() < maxAgeMs;
+        const atMs = clock.monotonicMs();
+        const isCurrent = this.#latest?.revision === state().revision && this.#ageMs() < maxAgeMs;
         if (!this.#latest || !isCurrent) {
-          this.#latest = { ...(await turns.inSlices(making(host.state()))), madeMs: atMs };
+          this.#latest = { ...(await turns.inSlices(making(state()))), madeMs: atMs };
         }
         return { value: this.#latest.value, revision: this.#latest.revision, atMs };
       },
@@ -58,6 +51,6 @@ export class SharedRead<T> {
   }
 
   #ageMs(): number {
-    return this.#latest ? this.#host.nowMs() - this.#latest.madeMs : Number.POSITIVE_INFINITY;
+    return this.#latest ? this.#clock.monotonicMs() - this.#latest.madeMs : Number.POSITIVE_INFINITY;
   }
 }

@@ -3,28 +3,25 @@ import type { CommandResult, Instance, RegisterCommand } from '../../model/machi
 import type { InstanceRecord, InstanceUpdate } from '../../model/records.ts';
 import { updated } from '../../model/validation/validation.ts';
 import { toRecord } from '../../registry/catalog/views.ts';
-import type { RegistryState } from '../../registry/registry-state.ts';
+import type { MemberContext } from '../context/member-context.ts';
 import type { WriteOptions } from '../context/members-service.ts';
+import type { Heartbeats } from './heartbeats.ts';
 
-export interface UpdatesHost {
-  state(): RegistryState;
-  nowMs(): number;
-  /** Why an instance that is not listed, or has another lease, cannot be updated. */
-  notUpdatable(update: InstanceUpdate, instance: Instance | undefined): RegistryError;
-  /** @throws RegistryError if the command is refused */
-  submit(command: RegisterCommand, update: InstanceUpdate, options: WriteOptions): Promise<CommandResult>;
-}
+/** @throws RegistryError if the command is refused */
+type Submit = (command: RegisterCommand, update: InstanceUpdate, options: WriteOptions) => Promise<CommandResult>;
 
 /** Reads an instance, changes it, and writes it if nobody else has changed it in between. Otherwise tries again. */
 export class Updates {
-  readonly #host: UpdatesHost;
-  readonly #validateDependencies: boolean;
+  readonly #context: MemberContext;
+  readonly #heartbeats: Heartbeats;
+  readonly #submit: Submit;
   /** The last update in progress for each instance. They wait for each other: of several at once, only one could succeed. */
   readonly #last = new Map<string, Promise<InstanceRecord>>();
 
-  constructor(host: UpdatesHost, validateDependencies: boolean) {
-    this.#host = host;
-    this.#validateDependencies = validateDependencies;
+  constructor(context: MemberContext, heartbeats: Heartbeats, submit: Submit) {
+    this.#context = context;
+    this.#heartbeats = heartbeats;
+    this.#submit = submit;
   }
 
   /** To be called when this member is up to date. @param untilMs when the request times out */
@@ -42,17 +39,17 @@ export class Updates {
 
   async #write(update: InstanceUpdate, options: WriteOptions, untilMs: number): Promise<InstanceRecord> {
     const { name, id, lease_id } = update;
-    while (this.#host.nowMs() < untilMs) {
-      const instance = this.#host.state().find(name, id);
+    while (this.#context.nowMs() < untilMs) {
+      const instance = this.#context.state.find(name, id);
       if (!instance || (lease_id !== undefined && lease_id !== instance.leaseId)) {
-        throw this.#host.notUpdatable(update, instance);
+        throw this.#heartbeats.notRenewable(update, instance);
       }
       // Also if it changes nothing: the registry must remember its idempotency key, or a late copy could undo a newer write.
       const command = this.#commandFor(instance, update);
-      const result = await this.#host.submit(command, update, { ...options, timeoutMs: untilMs - this.#host.nowMs() });
+      const result = await this.#submit(command, update, { ...options, timeoutMs: untilMs - this.#context.nowMs() });
       if (result.type !== 'registered') continue;
       const written = { ...instance, registration: command.registration, revision: result.result.revision };
-      return toRecord(this.#host.state().find(name, id) ?? written);
+      return toRecord(this.#context.state.find(name, id) ?? written);
     }
     throw new RegistryError(
       'service_unavailable',
@@ -64,7 +61,8 @@ export class Updates {
   #commandFor({ registration: before, revision }: Instance, update: InstanceUpdate): RegisterCommand {
     const registration = updated(before, update);
     const isAdded = (dependency: string) => !before.metadata.dependencies?.includes(dependency);
-    const validateDependencies = this.#validateDependencies && (registration.metadata.dependencies ?? []).some(isAdded);
+    const validateDependencies =
+      this.#context.settings.validateDependencies && (registration.metadata.dependencies ?? []).some(isAdded);
     return { type: 'register', registration, validateDependencies, updatesRevision: revision };
   }
 }

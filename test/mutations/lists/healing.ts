@@ -58,8 +58,8 @@ export const healingMutations: readonly Mutation[] = [
     problem: null,
     title: 'Members with damaged data found a new cluster',
     file: 'src/node/membership/founding-driver.ts',
-    search: 'joins: joins || opened.damage !== undefined,',
-    replacement: 'joins,',
+    search: 'joins: settings.joins || opened.damage !== undefined,',
+    replacement: 'joins: settings.joins,',
     caughtBy: [simulator],
   },
   {

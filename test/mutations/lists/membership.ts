@@ -81,7 +81,7 @@ export const membershipMutations: readonly Mutation[] = [
     problem: null,
     title: 'A leader that is to be replaced waits for ever',
     file: 'src/node/membership/membership-keeper.ts',
-    search: 'if (successor !== null) this.#host.core.transferLeadership(successor);\n    else {',
+    search: 'if (successor !== null) this.#context.raft.transferLeadership(successor);\n    else {',
     replacement: 'if (successor === null) {',
     caughtBy,
   },

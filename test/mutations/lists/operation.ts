@@ -59,9 +59,9 @@ export const operationMutations: readonly Mutation[] = [
     problem: null,
     title: 'An update that changes nothing is not remembered, so its late copy undoes a newer one',
     file: 'src/node/service/updates.ts',
-    search: '      const result = await this.#host.submit(',
+    search: '      const result = await this.#submit(',
     replacement:
-      '      if (JSON.stringify(command.registration) === JSON.stringify(instance.registration)) return toRecord(instance);\n      const result = await this.#host.submit(',
+      '      if (JSON.stringify(command.registration) === JSON.stringify(instance.registration)) return toRecord(instance);\n      const result = await this.#submit(',
     caughtBy: [
       { test: 'test/node/service/local-registry.test.ts', named: 'undoes no newer one when it arrives again' },
     ],
@@ -78,7 +78,7 @@ export const operationMutations: readonly Mutation[] = [
     problem: null,
     title: 'Chunks that wait for a slow link are sent again',
     file: 'src/node/log/snapshot-keeper.ts',
-    search: "if (this.#host.environment.transport.queuedBytes(peer, 'snapshots') === 0) ",
+    search: "if (this.#context.environment.transport.queuedBytes(peer, 'snapshots') === 0) ",
     replacement: '',
     caughtBy: [
       { test: 'test/node/log/snapshot-transfers.test.ts', named: 'sends each chunk once' },

@@ -17,8 +17,8 @@ export const overloadMutations: readonly Mutation[] = [
     problem: null,
     title: 'The lease clock ignores an overloaded follower',
     file: 'src/node/peer-inbox.ts',
-    search: 'if (message.served) this',
-    replacement: 'if (message.served && from === "") this',
+    search: 'if (message.served) parts',
+    replacement: 'if (message.served && from === "") parts',
     caughtBy: [simulator],
   },
   {

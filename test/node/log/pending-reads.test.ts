@@ -110,16 +110,16 @@ test('a member that is up to date waits for its entries, and one that catches up
 });
 
 test('reads before catch-up: this member is level only from the moment a round that it asked for is applied, dated at the question', async () => {
-  expect(world.calls.levelAtMs).toBeNull();
+  expect(world.calls.caughtUpAtMs).toBeNull();
   read();
   world.nowMs = 5;
   world.turn();
   world.nowMs = 40;
   confirm(0, 11);
-  expect(world.calls.levelAtMs).toBeNull();
+  expect(world.calls.caughtUpAtMs).toBeNull();
   world.appliedIndex = 11;
   world.calls.endReads();
-  expect(world.calls.levelAtMs).toBe(5);
+  expect(world.calls.caughtUpAtMs).toBe(5);
 });
 
 test('a member that applies entries two seconds late still counts as up to date', async () => {
@@ -131,7 +131,7 @@ test('a member that applies entries two seconds late still counts as up to date'
     world.turn();
     for (const context of world.asked.splice(0)) confirm(context - firstContext, world.nowMs);
     world.calls.endReads();
-    if (world.nowMs > 5_000) expect(isUpToDate(world.calls.levelAtMs, world.nowMs)).toBe(true);
+    if (world.nowMs > 5_000) expect(isUpToDate(world.calls.caughtUpAtMs, world.nowMs)).toBe(true);
   }
 });
 

@@ -1,4 +1,5 @@
 import { beforeEach, describe, expect, test } from 'vitest';
+import { systemClock } from '../../../src/base/runtime/system-environment.ts';
 import { RegistryError } from '../../../src/model/errors.ts';
 import type { Command } from '../../../src/model/machine.ts';
 import { maxEntriesMissed, Proposals } from '../../../src/node/log/proposals.ts';
@@ -8,6 +9,7 @@ import { decodeCommand, encodeCommand } from '../../../src/registry/commands.ts'
 import { RegistryState } from '../../../src/registry/registry-state.ts';
 import type { ForwardedCommand } from '../../../src/transport/transport.ts';
 import { registration } from '../../registry/machine-driver.ts';
+import { testContext, testReports } from '../test-context.ts';
 
 function write(requestId: string, command?: Command): ForwardedCommand {
   const made = command ?? {
@@ -30,19 +32,19 @@ class Core {
   refuses: Refusal | null = null;
   log: Entry[] = [];
   blocks = 0;
-  heapBytes = 2 ** 32;
+  readonly reports = { ...testReports() };
   readonly state = new RegistryState();
-  readonly quotas = new Quotas(
-    { nowMs: () => 0, state: () => this.state, smallestHeapBytes: () => this.heapBytes },
-    { maxInstances: 4, maxStateBytes: 2 ** 30 },
-  );
   nowMs = 0;
   readonly rejected: [to: string, requestIds: readonly string[]][] = [];
-  readonly proposals = new Proposals({
+  readonly context = testContext({
+    // A leader with this heap keeps 2,500 bytes of decoded commands.
+    settings: { maxInstances: 4, maxStateBytes: 2 ** 30, heapLimitBytes: 80_000 },
+    environment: { clock: { ...systemClock, wallMs: () => stamp.wallMs } },
+    state: this.state,
     // Each look at the clock takes 2 ms.
     nowMs: () => (this.nowMs += 2),
-    reject: (to, { requestIds }) => this.rejected.push([to, requestIds]),
-    core: () => ({
+    send: (to, message) => message.type === 'forward-rejected' && this.rejected.push([to, message.requestIds]),
+    raft: {
       standing: () => ({
         term: this.term,
         role: this.role,
@@ -57,8 +59,11 @@ class Core {
         for (const data of commands) this.append(data);
         return { ok: true, firstIndex, term: this.term };
       },
-    }),
-    stamp: () => stamp,
+    },
+  });
+  readonly quotas = new Quotas(this.context, this.reports);
+  readonly proposals = new Proposals(this.context, {
+    leases: { stampMs: () => stamp.leaseMs },
     levels: {
       next: undefined,
       check: ({ type }) => {
@@ -66,7 +71,6 @@ class Core {
       },
     },
     quotas: this.quotas,
-    maxKeptBytes: 2_500,
   });
 
   append(data: Uint8Array): void {
@@ -139,7 +143,11 @@ describe('a leader', () => {
 
   test('keeps decoded commands up to a limit of memory, and decodes the others again', () => {
     core.propose(write('r1'), write('r2'));
-    const isKept = () => core.applyNext().stamp === stamp;
+    const data = encodeCommand('decoded', { type: 'advance-clock' }, stamp);
+    const isKept = () => {
+      core.log = core.log.map((entry) => ({ ...entry, data }));
+      return core.applyNext().requestId !== 'decoded';
+    };
     expect([isKept(), isKept()]).toEqual([true, false]);
     core.propose(write('r3'));
     expect(isKept()).toBe(true);
@@ -228,7 +236,7 @@ test('registrations in progress count against the quotas until they are applied'
 });
 
 test('writes wait while earlier ones take too much of a small heap, and heartbeats do not', () => {
-  core.heapBytes = 100_000;
+  core.reports.smallestHeapBytes = 100_000;
   let count = 0;
   const outcomeOf = (command: Command) => {
     const [rejected] = core.propose(write(`r${count++}`, command));

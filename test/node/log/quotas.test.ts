@@ -1,8 +1,10 @@
 import { beforeEach, expect, test } from 'vitest';
 import type { RegistryError } from '../../../src/model/errors.ts';
 import type { Metadata } from '../../../src/model/records.ts';
-import { nothing, type QuotaSettings, Quotas, sizeOfRegistration } from '../../../src/node/log/quotas.ts';
+import type { MemberSettings } from '../../../src/node/context/settings.ts';
+import { nothing, Quotas, sizeOfRegistration } from '../../../src/node/log/quotas.ts';
 import { MachineDriver, registration } from '../../registry/machine-driver.ts';
+import { testContext, testReports } from '../test-context.ts';
 
 let machine: MachineDriver;
 
@@ -10,10 +12,10 @@ beforeEach(() => {
   machine = new MachineDriver();
 });
 
-const quotas = (settings: Partial<QuotaSettings>, heapBytes = 2 ** 32) =>
+const quotas = (settings: Partial<MemberSettings>, heapBytes = 2 ** 32) =>
   new Quotas(
-    { nowMs: () => 0, state: () => machine.state, smallestHeapBytes: () => heapBytes },
-    { maxInstances: 1_000, maxStateBytes: null, ...settings },
+    testContext({ settings: { maxInstances: 1_000, ...settings }, state: machine.state }),
+    testReports({ smallestHeapBytes: heapBytes }),
   );
 
 const long = (bytes: number): Metadata => ({ note: 'x'.repeat(bytes) });
@@ -21,7 +23,7 @@ const long = (bytes: number): Metadata => ({ note: 'x'.repeat(bytes) });
 test('above a quota new instances are rejected with the option that raises it', () => {
   machine.register('billing', 'one');
   machine.register('billing', 'two');
-  const check = (settings: Partial<QuotaSettings>) => () =>
+  const check = (settings: Partial<MemberSettings>) => () =>
     quotas(settings).check(registration('billing', 'three'), nothing);
   expect(check({ maxInstances: 3 })).not.toThrow();
   const full = expect.objectContaining({ code: 'rate_limit_exceeded', retryAfterSeconds: 10 } as RegistryError);

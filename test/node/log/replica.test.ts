@@ -1,14 +1,12 @@
 import { expect, test } from 'vitest';
-import { Backlog } from '../../../src/base/runtime/backlog.ts';
-import { systemClock, systemRandom } from '../../../src/base/runtime/system-environment.ts';
-import { silentMetrics } from '../../../src/node/context/member-metrics.ts';
+import { systemClock } from '../../../src/base/runtime/system-environment.ts';
 import { Replica } from '../../../src/node/log/replica.ts';
 import { initialMembership } from '../../../src/raft/membership.ts';
 import { Raft } from '../../../src/raft/raft.ts';
 import type { HeartbeatRequest } from '../../../src/raft/types.ts';
-import { memoryStorage } from '../../../src/storage/memory-files.ts';
 import type { PeerMessage } from '../../../src/transport/transport.ts';
 import { entriesOf, testConfig } from '../../raft/harness/fixtures.ts';
+import { testContext } from '../test-context.ts';
 
 /** A member that starts with 100 committed entries. Each is applied in three slices of 1 ms. */
 function memberBehind() {
@@ -27,12 +25,8 @@ function memberBehind() {
     return () => {};
   };
   const clock = { ...systemClock, monotonicMs: () => world.nowMs, after };
-  const replica = new Replica({
-    nodeId: 'a',
-    limits: { maxPendingWrites: 10, maxPendingBytes: 10_000, requestTimeoutMs: 5_000, leaderWaitMs: 1_500 },
-    environment: { clock, random: systemRandom, storage: memoryStorage(), metrics: silentMetrics },
-    raft,
-    backlog: new Backlog(),
+  const context = testContext({ environment: { clock }, raft, send: (_to, message) => world.sent.push(message) });
+  const replica = new Replica(context, {
     machine: {
       get appliedIndex() {
         return raft.status().appliedIndex;
@@ -52,13 +46,7 @@ function memberBehind() {
     proposals: { receive: () => {}, flush: () => false },
     snapshots: { wanted: () => {}, takeIfDue: () => {} },
     load: { synced: () => {}, written: () => {} },
-    isFounded: () => true,
-    hasLeft: () => false,
-    send: (_to, message) => world.sent.push(message),
-    turned: () => {},
-    failed: (error) => {
-      throw error;
-    },
+    founding: { isFounded: true, hasLeft: () => false },
   });
   return { world, raft, replica };
 }

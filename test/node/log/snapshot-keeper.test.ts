@@ -1,46 +1,16 @@
-import { pino } from 'pino';
 import { expect, test, vi } from 'vitest';
-import { systemClock, systemRandom } from '../../../src/base/runtime/system-environment.ts';
 import { checksum } from '../../../src/codec/checksum.ts';
-import { defaultTtlPolicy } from '../../../src/model/lease-times.ts';
-import { silentMetrics } from '../../../src/node/context/member-metrics.ts';
-import type { MemberSettings } from '../../../src/node/context/settings.ts';
 import { SnapshotKeeper } from '../../../src/node/log/snapshot-keeper.ts';
 import { initialMembership } from '../../../src/raft/membership.ts';
 import { Raft } from '../../../src/raft/raft.ts';
 import { RegistryState } from '../../../src/registry/registry-state.ts';
 import { encodeCapture } from '../../../src/registry/snapshot.ts';
 import { memoryStorage } from '../../../src/storage/memory-files.ts';
-import { MemoryNetwork } from '../../../src/transport/memory-transport.ts';
 import type { PeerMessage, SnapshotChunk } from '../../../src/transport/transport.ts';
 import { from, testConfig } from '../../raft/harness/fixtures.ts';
+import { testContext } from '../test-context.ts';
 
 const voters = initialMembership(['a', 'b', 'c']);
-
-const settings: MemberSettings = {
-  nodeId: 'a',
-  clusterId: 'test',
-  initialVoters: voters.voters,
-  joins: false,
-  peerAddress: '',
-  tickMs: 1,
-  electionTimeoutMs: 10,
-  raftHeartbeatMs: 2,
-  snapshotEveryEntries: 10_000,
-  snapshotEveryBytes: 1e9,
-  keepEntries: 100,
-  ttlPolicy: defaultTtlPolicy,
-  validateDependencies: false,
-  requestTimeoutMs: 1_000,
-  leaderWaitMs: 1_000,
-  maxPendingWrites: 100,
-  heapLimitBytes: 2 ** 32,
-  maxInstances: 1_000_000,
-  maxStateBytes: null,
-  version: '0.0.0',
-  restAddress: '',
-  grpcAddress: '',
-};
 
 /** A chunk of the snapshot of an empty registry. */
 function chunkOf(index: number, term: number, chunkIndex = 0, chunkCount = 1): SnapshotChunk {
@@ -62,25 +32,15 @@ async function emptyMember() {
   const raft = new Raft({ ...testConfig, id: 'a' }, restored);
   const sent: PeerMessage[] = [];
   const failures: unknown[] = [];
-  const keeper = new SnapshotKeeper({
-    settings,
-    environment: {
-      clock: systemClock,
-      random: systemRandom,
-      storage,
-      transport: new MemoryNetwork((delayMs, deliver) => systemClock.after(delayMs, deliver)).transport('a'),
-      logger: pino({ level: 'silent' }),
-      metrics: silentMetrics,
-    },
-    raft,
-    state: () => new RegistryState(),
-    wholeState: async () => new RegistryState(),
-    term: () => raft.status().term,
-    send: (_, message) => sent.push(message),
-    dropped: () => {},
-    wake: () => {},
-    failed: (error) => failures.push(error),
-  });
+  const keeper = new SnapshotKeeper(
+    testContext({
+      settings: { tickMs: 1 },
+      environment: { storage },
+      raft,
+      send: (_, message) => sent.push(message),
+      fail: (error) => failures.push(error),
+    }),
+  );
   const acks = (index: number) =>
     sent.filter((message) => message.type === 'snapshot-ack' && message.snapshotIndex === index);
   return { keeper, raft, acks, failures };

@@ -1,45 +1,38 @@
-import { type Logger, pino } from 'pino';
+import type { Logger } from 'pino';
 import { expect, test, vi } from 'vitest';
-import type { MemberSettings } from '../../../src/node/context/settings.ts';
-import { FoundingDriver, type FoundingHost } from '../../../src/node/membership/founding-driver.ts';
+import { FoundingDriver } from '../../../src/node/membership/founding-driver.ts';
 import { initialMembership } from '../../../src/raft/membership.ts';
 import type { OpenedStorage, Storage } from '../../../src/storage/storage.ts';
-import type { ConnectionProblem } from '../../../src/transport/transport.ts';
+import type { ConnectionProblem, Transport } from '../../../src/transport/transport.ts';
+import type { ContextOverrides } from '../test-context.ts';
+import { testContext, testReports } from '../test-context.ts';
 
 const founders = [
   { id: 'a', incarnation: 'a1' },
   { id: 'b', incarnation: 'b1' },
 ];
 
-function driverOf(host: FoundingHost, raftHeartbeatMs = 100): FoundingDriver {
-  return new FoundingDriver(
-    host,
-    { nodeId: 'a', clusterId: 'test', initialVoters: ['a', 'b'], raftHeartbeatMs } as unknown as MemberSettings,
-    { identity: { incarnation: 'a1' }, founders, restored: { hardState: { term: 1 } } } as unknown as OpenedStorage,
-    {} as Storage,
-    pino({ enabled: false }),
-  );
+/** The founder `a`, which follows `b`. */
+function driverOf(overrides: ContextOverrides = {}, transport: Partial<Transport> = {}, hears = () => true) {
+  const context = testContext({
+    nowMs: () => 0,
+    ...overrides,
+    settings: { initialVoters: ['a', 'b'], raftHeartbeatMs: 100, ...overrides.settings },
+    environment: {
+      storage: {} as Storage,
+      transport: { connect() {}, problemWith: () => null, ...transport } as Transport,
+    },
+  });
+  context.standing = { ...context.standing, leaderId: 'b' };
+  const opened = { identity: { incarnation: 'a1' }, founders, restored: { hardState: { term: 1 } } };
+  return new FoundingDriver(context, testReports({ hears }), opened as unknown as OpenedStorage);
 }
 
 test('does not blame --peers while a peer is starting or slow: its messages arrive before it accepts connections', () => {
   let nowMs = 0;
   let isHeard = true;
   let problem: ConnectionProblem | null = { kind: 'unanswered', message: 'it does not answer at h:1 (ECONNREFUSED)' };
-  const host: FoundingHost = {
-    nowMs: () => nowMs,
-    send: () => {},
-    problemWith: () => problem,
-    hears: () => isHeard,
-    membership: () => initialMembership(['a']),
-    isLed: () => true,
-    failed: () => {},
-    founding: () => {},
-    founded: () => {},
-    joins: () => {},
-    connect: () => {},
-    disconnect: () => {},
-  };
-  const driver = driverOf(host);
+  const driver = driverOf({ nowMs: () => nowMs }, { problemWith: () => problem }, () => isHeard);
   const adviceAfter = (seconds: number) => {
     for (const untilMs = nowMs + seconds * 1_000; nowMs < untilMs; nowMs += 100) driver.tick();
     return driver.advice;
@@ -63,12 +56,12 @@ test('does not blame --peers while a peer is starting or slow: its messages arri
 
 test('tells a founded peer that is behind who takes part: otherwise it would reject a leader that joined meanwhile', () => {
   const send = vi.fn();
-  const driver = driverOf({ nowMs: () => 0, send, connect: () => {}, isLed: () => true } as unknown as FoundingHost);
+  const driver = driverOf({ send });
   const membership = {
     ...initialMembership(['a', 'b', 'd']),
     joined: [{ id: 'd', incarnation: 'd1', address: 'd:1' }],
   };
-  driver.applied(9, membership);
+  driver.applied({ appliedIndex: 9, membership });
   const introduction = {
     type: 'introduction',
     configured: ['a', 'b'],
@@ -89,9 +82,9 @@ test('keeps no connections to members that a faulty peer has invented and no lon
   const connected = new Set<string>();
   const connect = (id: string) => connected.add(id);
   const disconnect = (id: string) => connected.delete(id);
-  const driver = driverOf({ nowMs: () => 0, send: () => {}, connect, disconnect } as unknown as FoundingHost);
+  const driver = driverOf({}, { connect, disconnect });
   const real = { id: 'c', incarnation: 'c1', address: 'c.test:1' };
-  driver.applied(9, { ...initialMembership(['a', 'b', 'c']), joined: [real] });
+  driver.applied({ appliedIndex: 9, membership: { ...initialMembership(['a', 'b', 'c']), joined: [real] } });
   const says = {
     type: 'introduction',
     configured: [],
@@ -108,12 +101,16 @@ test('keeps no connections to members that a faulty peer has invented and no lon
 });
 
 test('adds no member that has the data of another cluster, such as one that returns after a restore', () => {
-  const joins = vi.fn();
-  const host = { nowMs: () => 0, send: () => {}, connect: () => {}, hears: () => true, isLed: () => true, joins };
-  const driver = driverOf(host as unknown as FoundingHost);
+  const joining: unknown[] = [];
+  const driver = driverOf({
+    send: (_, message) => message.type === 'operator-request' && joining.push(message.join?.id),
+  });
   const membership = initialMembership(['a', 'b']);
   // e joined earlier, and has moved.
-  driver.applied(9, { ...membership, learners: ['e'], joined: [{ id: 'e', incarnation: 'e1', address: 'old:1' }] });
+  driver.applied({
+    appliedIndex: 9,
+    membership: { ...membership, learners: ['e'], joined: [{ id: 'e', incarnation: 'e1', address: 'old:1' }] },
+  });
   const introduction = {
     type: 'introduction',
     configured: ['a'],
@@ -125,13 +122,12 @@ test('adds no member that has the data of another cluster, such as one that retu
     const says = { ...introduction, founders: itsFounders, address: `${id}:1`, membership, appliedIndex: 1 };
     driver.receive(id, `${id}1`, says, '');
   }
-  expect(joins.mock.calls.map(([{ id }]) => id)).toEqual(['d', 'e']);
+  expect(joining).toEqual(['d', 'e']);
 });
 
 test('remembers a member with other data until it introduces itself again, however short the heartbeats of the leader are', () => {
   let nowMs = 0;
-  const host = { nowMs: () => nowMs, send: () => {}, connect: () => {}, hears: () => false, problemWith: () => null };
-  const driver = driverOf({ ...host, isLed: () => true } as unknown as FoundingHost, 10);
+  const driver = driverOf({ nowMs: () => nowMs, settings: { raftHeartbeatMs: 10 } }, {}, () => false);
   const introduction = { type: 'introduction', configured: ['a', 'b'], founders: [], founded: false } as const;
   const rest = { joins: false, address: 'b:1', membership: null, appliedIndex: 0 };
   driver.receive('b', 'b2', { ...introduction, ...rest }, '');
@@ -143,19 +139,18 @@ test('remembers a member with other data until it introduces itself again, howev
 
 test('a member that joins does not log that the cluster is founded', async () => {
   const info = vi.fn();
-  const founded = vi.fn();
-  const host = { nowMs: () => 0, send: () => {}, connect: () => {}, isLed: () => false, founding: () => {}, founded };
-  const driver = new FoundingDriver(
-    host as unknown as FoundingHost,
-    { nodeId: 'd', initialVoters: ['a', 'd'], joins: true, raftHeartbeatMs: 100 } as unknown as MemberSettings,
-    { identity: { incarnation: 'd1' }, founders: [], restored: { hardState: { term: 0 } } } as unknown as OpenedStorage,
-    { found: async () => {} } as unknown as Storage,
-    { info } as unknown as Logger,
-  );
+  const wake = vi.fn();
+  const context = testContext({
+    settings: { nodeId: 'd', initialVoters: ['a', 'd'], joins: true },
+    environment: { storage: { found: async () => {} } as unknown as Storage, logger: { info } as unknown as Logger },
+    wake,
+  });
+  const opened = { identity: { incarnation: 'd1' }, founders: [], restored: { hardState: { term: 0 } } };
+  const driver = new FoundingDriver(context, testReports(), opened as unknown as OpenedStorage);
   const joined = [{ id: 'd', incarnation: 'd1', address: 'd:1' }];
   const membership = { ...initialMembership(['a', 'b']), learners: ['d'], joined };
   const introduction = { type: 'introduction', configured: ['a', 'b'], founders, founded: true, joins: false } as const;
   driver.receive('a', 'a1', { ...introduction, address: 'a:1', membership, appliedIndex: 9 }, '');
-  await vi.waitFor(() => expect(founded).toHaveBeenCalled());
+  await vi.waitFor(() => expect(wake).toHaveBeenCalled());
   expect(info.mock.calls.map(([, message]) => message)).toEqual(['joining an existing cluster']);
 });

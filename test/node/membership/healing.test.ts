@@ -1,14 +1,15 @@
-import { pino } from 'pino';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { MembershipKeeper, memberRoleOf } from '../../../src/node/membership/membership-keeper.ts';
 import { changed, completed, memberIds } from '../../../src/raft/membership.ts';
 import type { JoinedMember, LearnerRole, NextMembership, RaftStatus } from '../../../src/raft/types.ts';
+import { memberRolesLevel } from '../../../src/registry/levels.ts';
 import { decodeMember, encodeMember, format, memberPath } from '../../../src/storage/member-file.ts';
 import { decodeBatch, encodeBatch } from '../../../src/transport/peer-codec.ts';
 import type { Introduction, PeerMessage } from '../../../src/transport/transport.ts';
 import { waitFor } from '../../process/wait-for.ts';
 import { membership } from '../../raft/harness/fixtures.ts';
 import { ids, MemoryCluster } from '../memory-cluster.ts';
+import { testContext, testReports } from '../test-context.ts';
 
 const joiner = (id: string, role?: LearnerRole): JoinedMember => ({ id, incarnation: 'new', address: `${id}:1`, role });
 
@@ -42,19 +43,17 @@ function leading(...joining: readonly JoinedMember[]) {
     state.members = completed(changed(state.members, next));
     return 'begun' as const;
   };
-  const keeper = new MembershipKeeper(
-    {
-      core: { status, changeMembership, transferLeadership: vi.fn() },
-      replaceAfterMs: 10_000,
-      founders: () => ids.map((id) => ({ id, incarnation: 'old' })),
-      hasRoles: () => state.hasRoles,
-      canApplyLog: () => true,
-      replacedBy: (id) => replaces.get(id) ?? '',
-      isDrained: () => false,
-      writeEntry: () => void lastIndex++,
-    },
-    pino({ level: 'silent' }),
-  );
+  const context = testContext({
+    settings: { replaceAfterMs: 10_000 },
+    raft: { status, changeMembership, transferLeadership: vi.fn() },
+    propose: () => void lastIndex++,
+  });
+  vi.spyOn(context.state, 'featureLevel', 'get').mockImplementation(() => memberRolesLevel - (state.hasRoles ? 0 : 1));
+  const keeper = new MembershipKeeper(context, {
+    reports: testReports({ replacedBy: (id) => replaces.get(id) ?? '' }),
+    founding: { founders: ids.map((id) => ({ id, incarnation: 'old' })) },
+    levels: { canApplyLog: () => true },
+  });
   for (const member of joining) keeper.join(member);
   const pass = (seconds: number, ...silent: string[]) => {
     state.silent = silent;

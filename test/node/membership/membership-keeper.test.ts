@@ -1,20 +1,21 @@
-import { pino } from 'pino';
 import { expect, test, vi } from 'vitest';
+import type { Reports } from '../../../src/node/context/member-context.ts';
 import {
   adviceOnReplacement,
   canLoseNewVoter,
-  type MembershipHost,
   MembershipKeeper,
   memberRoleOf,
 } from '../../../src/node/membership/membership-keeper.ts';
 import { initialMembership } from '../../../src/raft/membership.ts';
-import type { PeerProgress, RaftStatus } from '../../../src/raft/types.ts';
+import type { Founder, PeerProgress, RaftStatus } from '../../../src/raft/types.ts';
+import { memberRolesLevel } from '../../../src/registry/levels.ts';
+import { testContext, testReports } from '../test-context.ts';
 
 /** The keeper of the leader `a`. The other voters have the whole log, unless `peers` says otherwise. */
 function leading(
   voters: readonly string[],
   peers: Readonly<Record<string, Partial<PeerProgress>>> = {},
-  host: Partial<MembershipHost> = {},
+  { founders = [], ...reports }: Partial<Reports> & { readonly founders?: readonly Founder[] } = {},
 ) {
   const progress = [...new Set([...voters.slice(1), ...Object.keys(peers)])].map((id) => {
     return { id, mode: 'replicate', recentlyActive: true, learner: !voters.includes(id), matchIndex: 9, ...peers[id] };
@@ -26,20 +27,15 @@ function leading(
     changeMembership: vi.fn(),
     transferLeadership: vi.fn(),
   };
-  const logger = pino({ level: 'silent' });
-  const keeper = new MembershipKeeper(
-    {
-      core,
-      founders: () => [],
-      hasRoles: () => true,
-      canApplyLog: () => true,
-      replacedBy: () => '',
-      isDrained: () => false,
-      writeEntry: vi.fn(),
-      ...host,
-    },
-    logger,
-  );
+  const propose = vi.fn();
+  const context = testContext({ raft: core, propose });
+  const { logger } = context.environment;
+  vi.spyOn(context.state, 'featureLevel', 'get').mockReturnValue(memberRolesLevel);
+  const keeper = new MembershipKeeper(context, {
+    reports: testReports(reports),
+    founding: { founders },
+    levels: { canApplyLog: () => true },
+  });
   const ask = (wish: { remove?: string; lead?: string }) =>
     keeper.request({ type: 'operator-request', remove: '', lead: '', join: null, ...wish });
   /** The leader adds an entry, and these members store it. */
@@ -48,11 +44,11 @@ function leading(
     if (status.stableIndex === status.lastIndex - 1) status.stableIndex++;
     for (const peer of progress) if (ids.includes(peer.id)) peer.matchIndex = status.lastIndex;
   };
-  return { keeper, core, status, logger, ask, store };
+  return { keeper, core, status, logger, propose, ask, store };
 }
 
 test('refusing a member under many names does not fill the log', () => {
-  const { keeper, core, logger } = leading(['a'], {}, { founders: () => [{ id: 'a', incarnation: 'old' }] });
+  const { keeper, core, logger } = leading(['a'], {}, { founders: [{ id: 'a', incarnation: 'old' }] });
   const warned = vi.spyOn(logger, 'warn');
   keeper.join({ id: 'a', incarnation: 'new', address: 'a:8503' });
   for (let i = 0; i < 1_000; i++) keeper.join({ id: `n-${i}`, incarnation: 'new', address: `invalid-${i}` });
@@ -89,8 +85,8 @@ test.each([
   ['b', 'c'],
   ['bc', 'b'],
 ])('with %s drained, a leader that is replaced or removed hands over to %s', (drained, successor) => {
-  const host = { replacedBy: () => 'a', isDrained: (id: string) => drained.includes(id) };
-  const { keeper, core, status, ask } = leading(['a', 'b', 'c'], { n: {} }, host);
+  const reports = { replacedBy: () => 'a', isDrained: (id: string) => drained.includes(id) };
+  const { keeper, core, status, ask } = leading(['a', 'b', 'c'], { n: {} }, reports);
   status.membership.learners = ['n'];
   keeper.tick();
   ask({ remove: 'a' });
@@ -126,13 +122,12 @@ test('a leader whose own disk hangs does not remove a member that the cluster ne
 });
 
 test('a voter that failed a moment ago, and still seems active, does not count for a removal', () => {
-  const writeEntry = vi.fn();
-  const { core, ask, store } = leading(['a', 'b', 'c'], {}, { writeEntry });
+  const { core, propose, ask, store } = leading(['a', 'b', 'c']);
   ask({ remove: 'b' });
   store('b');
   ask({ remove: 'b' });
   expect(core.changeMembership).not.toHaveBeenCalled();
-  expect(writeEntry).toHaveBeenCalledOnce();
+  expect(propose).toHaveBeenCalledOnce();
   store('c');
   ask({ remove: 'b' });
   expect(core.changeMembership).toHaveBeenCalledWith(expect.objectContaining({ voters: ['a', 'c'] }));
@@ -180,7 +175,7 @@ test('a removal that is repeated later does not rely on what the voters stored f
 });
 
 /** `x` was removed. */
-const founders = () => [{ id: 'x', incarnation: '' }];
+const founders = [{ id: 'x', incarnation: '' }];
 
 /** What the leader `a` does when the learner `n` has caught up. */
 function afterTick(voters: readonly string[], replaces: string | null, stopped: readonly string[] = []) {
@@ -237,12 +232,12 @@ test.each([
 });
 
 test('the replacement of an unfinished replacement gets no vote, and the advice says why', () => {
-  const host = { replacedBy: (id: string) => ({ m: 'c', n: 'm' })[id] ?? '' };
-  const { keeper, core, status } = leading([...'abc'], { m: { recentlyActive: false }, n: {} }, host);
+  const reports = { replacedBy: (id: string) => ({ m: 'c', n: 'm' })[id] ?? '' };
+  const { keeper, core, status } = leading([...'abc'], { m: { recentlyActive: false }, n: {} }, reports);
   status.membership.learners = ['m', 'n'];
   keeper.tick();
   expect(core.changeMembership).not.toHaveBeenCalled();
-  expect(adviceOnReplacement('n', status.membership, [], host)).toMatch(
+  expect(adviceOnReplacement('n', status.membership, [], reports)).toMatch(
     /^n gets no vote, because .* m, which does not/,
   );
 });

@@ -50,7 +50,7 @@ test('replaces every founder, one after another, and keeps all data', async () =
     ['f', 'c'],
   ] as const) {
     await join(next);
-    await cluster.member(next).carryOut({ remove: old });
+    await cluster.member(next).removeMember(old);
     expect(voters(next)).not.toContain(old);
     await cluster.stop(old);
   }
@@ -144,9 +144,9 @@ test('a member that was away while all others were replaced finds its way back',
   await founded();
   await cluster.stop('c');
   await Promise.all([join('d'), join('e')]);
-  await cluster.member('d').carryOut({ remove: 'a' });
+  await cluster.member('d').removeMember('a');
   await cluster.stop('a');
-  await cluster.member('e').carryOut({ remove: 'b' });
+  await cluster.member('e').removeMember('b');
   await cluster.stop('b');
   await cluster.member('d').registry.register(registration('web'));
   await cluster.start('c');
@@ -157,7 +157,7 @@ test('a member that was away receives the log from a leader that joined meanwhil
   await founded();
   await cluster.stop('c');
   await Promise.all([join('d'), join('e')]);
-  await cluster.member('a').carryOut({ lead: 'd' });
+  await cluster.member('a').transferLeader('d');
   await cluster.start('c');
   await votersAre((voters) => voters.includes('d'), 'c');
 });
@@ -175,8 +175,8 @@ test('members that joined elect one of them although one was away all the time',
   await founded();
   await cluster.stop('c');
   await Promise.all([join('d'), join('e')]);
-  await cluster.member('d').carryOut({ remove: 'a' });
-  await cluster.member('d').carryOut({ remove: 'b' });
+  await cluster.member('d').removeMember('a');
+  await cluster.member('d').removeMember('b');
   await cluster.stop();
   await cluster.start('c');
   await cluster.startWith(['c', 'd', 'e'], 'd');
@@ -193,7 +193,7 @@ test('a new member can ask any member of the cluster to add it', async () => {
   await cluster.stop('d');
   await cluster.startWith([follower, 'd'], 'd');
   await expect.poll(() => cluster.member('d').status().leaderId, { timeout: 10_000 }).not.toBeNull();
-  await cluster.member('d').carryOut({ lead: 'd' });
+  await cluster.member('d').transferLeader('d');
 });
 
 test('a new member that fails does not stop a cluster in which another one is lost', async () => {
@@ -210,7 +210,7 @@ test('a new member that fails does not stop a cluster in which another one is lo
   await cluster.member('a').registry.register(registration('web'));
 
   await cluster.startWith([...ids, 'd'], 'd');
-  await cluster.member('a').carryOut({ remove: 'c' });
+  await cluster.member('a').removeMember('c');
   await votersAre((voters) => voters.join() === 'a,b,d', 'a');
 });
 
@@ -219,8 +219,8 @@ test('a member that joined learns that it was removed, also when it comes back l
   await join('d');
   await join('e');
   await cluster.stop('e');
-  await cluster.member('a').carryOut({ remove: 'd' });
-  await cluster.member('a').carryOut({ remove: 'e' });
+  await cluster.member('a').removeMember('d');
+  await cluster.member('a').removeMember('e');
   await cluster.startWith(['a', 'b', 'c', 'e'], 'e');
   for (const id of ['d', 'e']) {
     const advice = async () => (await cluster.member(id).cluster.status()).advice ?? '';
@@ -232,7 +232,7 @@ test('a founder that comes back learns that it was removed from members that are
   await founded();
   await join('d');
   await cluster.stop('b');
-  await cluster.member('a').carryOut({ remove: 'b' });
+  await cluster.member('a').removeMember('b');
   for (const id of ['a', 'c', 'd']) {
     await cluster.stop(id);
     await cluster.startWith(['a', 'c', 'd'], id);
@@ -248,7 +248,7 @@ test('removes the instance of a removed member, which would be listed as expired
   await join('d');
   const instance = { name: 'manifest', id: 'manifest-d', version: '1.0.0', interfaces: { CLI: 'x' } };
   await cluster.member('d').registry.register(instance, { isMember: true });
-  await cluster.member('a').carryOut({ remove: 'd' });
+  await cluster.member('a').removeMember('d');
   expect((await cluster.member('a').registry.list({ name: 'manifest' })).value.total).toBe(0);
 });
 
@@ -257,8 +257,8 @@ test('a removed member says so, and disturbs nobody', async () => {
   await join('d');
   const removed = (await cluster.leader()) === 'a' ? 'b' : 'a';
   const other = 'c';
-  await expect(cluster.member(removed).carryOut({ remove: removed })).rejects.toThrow('Ask another member.');
-  await cluster.member(other).carryOut({ remove: removed });
+  await expect(cluster.member(removed).removeMember(removed)).rejects.toThrow('Ask another member.');
+  await cluster.member(other).removeMember(removed);
   const advice = async () => (await cluster.member(removed).cluster.status()).advice ?? '';
   await expect.poll(advice, { timeout: 10_000 }).toContain(`${removed} was removed from the cluster`);
   const { registry } = cluster.member(removed);
@@ -275,9 +275,9 @@ test('hands the leadership to the member that an operator names, also to remove 
   await founded();
   const leader = await cluster.leader();
   const [next = '', other = ''] = ['a', 'b', 'c'].filter((id) => id !== leader);
-  await cluster.member(other).carryOut({ lead: next });
+  await cluster.member(other).transferLeader(next);
   expect(cluster.member(other).status().leaderId).toBe(next);
-  await cluster.member(other).carryOut({ remove: next });
+  await cluster.member(other).removeMember(next);
   expect(voters(other)).toEqual([leader, other].sort());
 });
 
@@ -287,7 +287,7 @@ test('a request to let a stopped member lead does not delay writes', async () =>
   const [stopped = '', other = ''] = ['a', 'b', 'c'].filter((id) => id !== leader);
   await cluster.stop(stopped);
   await isMissed(stopped);
-  const request = cluster.member(other).carryOut({ lead: stopped });
+  const request = cluster.member(other).transferLeader(stopped);
   const refusal = expect(request).rejects.toThrow(`${stopped} did not become the leader`);
   let isOver = false;
   void refusal.finally(() => {
@@ -304,14 +304,14 @@ test('a request to let a stopped member lead does not delay writes', async () =>
 test('refuses what is impossible or would stop the cluster', async () => {
   await founded();
   const a = cluster.member('a');
-  await expect(a.carryOut({ remove: 'x' })).rejects.toThrow('There is no member "x". The members are a, b, c.');
-  await expect(a.carryOut({ lead: 'x' })).rejects.toThrow('There is no member "x"');
+  await expect(a.removeMember('x')).rejects.toThrow('There is no member "x". The members are a, b, c.');
+  await expect(a.transferLeader('x')).rejects.toThrow('There is no member "x"');
   const running = async () => (await a.cluster.status()).members.flatMap(({ id, reachable }) => (reachable ? id : []));
   await expect.poll(running, { timeout: 10_000 }).toEqual(['a', 'b', 'c']);
   await cluster.stop('c');
   await expect.poll(running, { timeout: 10_000 }).toEqual(['a', 'b']);
-  await expect(a.carryOut({ remove: 'b' })).rejects.toThrow('First start c, or remove it.');
-  await a.carryOut({ remove: 'c' });
+  await expect(a.removeMember('b')).rejects.toThrow('First start c, or remove it.');
+  await a.removeMember('c');
   expect(voters('a')).toEqual(['a', 'b']);
 });
 
@@ -427,10 +427,10 @@ test('a removed member that is asked for another removal does not say that the m
   const [a, d] = [cluster.member('a'), cluster.member('d')];
   const others = async () => (await d.cluster.status()).members.filter(({ id }) => id !== 'd');
   await expect.poll(async () => (await others()).every(({ version }) => version), { timeout: 10_000 }).toBe(true);
-  await a.carryOut({ remove: 'd' });
+  await a.removeMember('d');
   // Nobody reports to it any more.
   await expect.poll(async () => (await others()).some(({ reachable }) => reachable), { timeout: 10_000 }).toBe(false);
-  await expect(d.carryOut({ remove: 'b' })).rejects.toThrow('This member was removed from the cluster.');
+  await expect(d.removeMember('b')).rejects.toThrow('This member was removed from the cluster.');
 });
 
 test('the status of a new leader is up to date as soon as the others have read from it', async () => {
@@ -439,7 +439,7 @@ test('the status of a new leader is up to date as soon as the others have read f
   const next = ids.find((id) => id !== earlier) ?? '';
   const status = () => cluster.member(next).cluster.status();
   await expect.poll(async () => (await status()).failures_tolerated, { timeout: 10_000 }).toBe(1);
-  await cluster.member(next).carryOut({ lead: next });
+  await cluster.member(next).transferLeader(next);
   for (const id of ids) await cluster.member(id).registry.list({});
   const { members, failures_tolerated } = await status();
   expect(members.flatMap(({ id, role }) => (role === 'leader' ? id : []))).toEqual([next]);

@@ -1,9 +1,38 @@
 import { expect, test } from 'vitest';
+import type { Clock } from '../../../src/base/clock.ts';
 import { systemClock } from '../../../src/base/runtime/system-environment.ts';
-import type { MemberStatus } from '../../../src/model/service.ts';
-import { carryOut, type OperatorHost, refuseLossOfQuorum } from '../../../src/node/membership/operator-requests.ts';
+import type { ClusterStatus, MemberStatus } from '../../../src/model/service.ts';
+import { OperatorRequests, refuseLossOfQuorum } from '../../../src/node/membership/operator-requests.ts';
 import { initialMembership } from '../../../src/raft/membership.ts';
 import type { RaftStatus } from '../../../src/raft/types.ts';
+import type { OperatorRequest } from '../../../src/transport/transport.ts';
+import { testContext } from '../test-context.ts';
+
+interface World {
+  readonly clock: Clock;
+  readonly timeoutMs: number;
+  status(): RaftStatus;
+  catchUp(): Promise<void>;
+  members(): Promise<readonly MemberStatus[]>;
+  ask(request: OperatorRequest): void;
+}
+
+function removeMember(id: string, { clock, timeoutMs, status, catchUp, members, ask }: World): Promise<void> {
+  const context = testContext({
+    settings: { requestTimeoutMs: timeoutMs },
+    environment: { clock },
+    raft: { status },
+    send: (_, message) => ask(message as OperatorRequest),
+  });
+  context.standing = { ...context.standing, leaderId: 'a' };
+  const cluster = {
+    drained: false,
+    successor: null,
+    status: async () => ({ members: await members() }) as ClusterStatus,
+  };
+  const parts = { founding: { hasLeft: () => false }, registry: { catchUp }, cluster };
+  return new OperatorRequests(context, parts).removeMember(id);
+}
 
 test('a removal is confirmed by an entry that was added after it, because earlier ones do not tell that it is committed', async () => {
   const before = initialMembership(['a', 'b', 'c', 'd']);
@@ -17,15 +46,15 @@ test('a removal is confirmed by an entry that was added after it, because earlie
     { membership: after, appliedIndex: 13, lastIndex: 13 },
   ];
   let asked = 0;
-  const host: OperatorHost = {
+  const world: World = {
     clock: { ...systemClock, after: (_, callback) => systemClock.after(0, callback) },
     timeoutMs: 1_000,
     status: () => ({ id: 'a', leaderId: 'a', ...steps[asked++] }) as unknown as RaftStatus,
-    level: async () => {},
+    catchUp: async () => {},
     members: async () => ['a', 'b', 'c'].map((id) => ({ id, voter: true, reachable: true }) as MemberStatus),
     ask: () => {},
   };
-  await carryOut({ remove: 'd' }, host);
+  await removeMember('d', world);
   expect(asked).toBe(steps.length);
 });
 
@@ -35,26 +64,26 @@ test('a member that joins does not take those for removed that joined after the 
   let status = { membership: founders, appliedIndex: 0, lastIndex: 0 };
   const asked: string[] = [];
   let nowMs = 0;
-  const host: OperatorHost = {
+  const world: World = {
     clock: { ...systemClock, monotonicMs: () => nowMs++, after: (_, callback) => systemClock.after(0, callback) },
     timeoutMs: 5,
     status: () => ({ id: 'e', leaderId: 'a', ...status }) as unknown as RaftStatus,
-    level: async () => {
+    catchUp: async () => {
       status = { membership: current, appliedIndex: 48, lastIndex: 48 };
     },
     members: async () => [{ id: 'a', voter: true, reachable: true } as MemberStatus],
     ask: ({ remove }) => asked.push(remove),
   };
-  await expect(carryOut({ remove: 'd' }, host)).rejects.toThrow('The removal of d was not confirmed');
+  await expect(removeMember('d', world)).rejects.toThrow('The removal of d was not confirmed');
   expect(asked).toContain('d');
 });
 
-function hostWithout(...stopped: readonly string[]): OperatorHost {
+function worldWithout(...stopped: readonly string[]): World {
   return {
     clock: systemClock,
     timeoutMs: 1_000,
     status: () => ({ id: 'a', leaderId: 'a', membership: initialMembership(['a', 'b', 'c']) }) as unknown as RaftStatus,
-    level: async () => {},
+    catchUp: async () => {},
     members: async () =>
       ['a', 'b', 'c'].map(
         (id) => ({ id, voter: true, reachable: !stopped.includes(id), version: '1.0.0' }) as MemberStatus,
@@ -64,22 +93,22 @@ function hostWithout(...stopped: readonly string[]): OperatorHost {
 }
 
 test('the member to remove says who must run first, because the command line reports its response', async () => {
-  await expect(carryOut({ remove: 'a' }, hostWithout('c'))).rejects.toThrow('First start c, or remove it.');
+  await expect(removeMember('a', worldWithout('c'))).rejects.toThrow('First start c, or remove it.');
 });
 
 test('refuses to remove a member that is needed because another one waits with a new data directory', async () => {
-  const host = hostWithout();
-  const members = (await host.members()).map((each) => (each.id === 'c' ? { ...each, role: 'waiting' } : each));
-  await expect(carryOut({ remove: 'b' }, { ...host, members: async () => members })).rejects.toThrow(
+  const world = worldWithout();
+  const members = (await world.members()).map((each) => (each.id === 'c' ? { ...each, role: 'waiting' } : each));
+  await expect(removeMember('b', { ...world, members: async () => members })).rejects.toThrow(
     'the cluster would stop. First follow the advice of "chora-manifest status" for c, or remove it.',
   );
 });
 
 test('refuses to remove a member that is needed because the disk of another one does not respond', async () => {
-  const host = hostWithout();
+  const world = worldWithout();
   const hanging = { figures: { sync_ms: 5_000 } } as MemberStatus;
-  const members = (await host.members()).map((each) => (each.id === 'c' ? { ...each, ...hanging } : each));
-  await expect(carryOut({ remove: 'b' }, { ...host, members: async () => members })).rejects.toThrow(
+  const members = (await world.members()).map((each) => (each.id === 'c' ? { ...each, ...hanging } : each));
+  await expect(removeMember('b', { ...world, members: async () => members })).rejects.toThrow(
     'the cluster would stop. First follow the advice of "chora-manifest status" for c, or remove it.',
   );
 });
@@ -88,14 +117,12 @@ test.each([
   ['receives nothing from the leader', { role: 'pre-candidate', lag: 12 }],
   ['is far behind', { role: 'follower', lag: 50_000 }],
 ])('a dry run and a removal that is not confirmed name a voter that %s', async (_, state) => {
-  const host = hostWithout();
-  const members = (await host.members()).map((each) => (each.id === 'c' ? { ...each, ...state } : each));
+  const world = worldWithout();
+  const members = (await world.members()).map((each) => (each.id === 'c' ? { ...each, ...state } : each));
   const reason = 'the cluster would stop. First follow the advice of "chora-manifest status" for c, or remove it.';
   expect(() => refuseLossOfQuorum('b', members)).toThrow(reason);
   expect(() => refuseLossOfQuorum('c', members)).not.toThrow();
-  await expect(
-    carryOut({ remove: 'b' }, { ...host, timeoutMs: 1, members: async () => members }),
-  ).rejects.toMatchObject({
+  await expect(removeMember('b', { ...world, timeoutMs: 1, members: async () => members })).rejects.toMatchObject({
     code: 'outcome_unknown',
     message: expect.stringContaining(reason),
   });
@@ -103,47 +130,47 @@ test.each([
 
 test('refers to the restore when a majority is lost, because no member can be removed then', async () => {
   for (const remove of ['b', 'c']) {
-    await expect(carryOut({ remove }, hostWithout('b', 'c'))).rejects.toThrow(
+    await expect(removeMember(remove, worldWithout('b', 'c'))).rejects.toThrow(
       /^Fewer than a majority .* Start b and c\. If they are lost for good, see "Recover from a lost majority"/,
     );
   }
 });
 
 test('does not advise to remove another member if the majority is lost because members wait with new data directories', async () => {
-  const host = hostWithout('c');
-  const members = (await host.members()).map((each) => (each.id === 'b' ? { ...each, role: 'waiting' } : each));
-  await expect(carryOut({ remove: 'b' }, { ...host, members: async () => members })).rejects.toMatchObject({
+  const world = worldWithout('c');
+  const members = (await world.members()).map((each) => (each.id === 'b' ? { ...each, role: 'waiting' } : each));
+  await expect(removeMember('b', { ...world, members: async () => members })).rejects.toMatchObject({
     code: 'service_unavailable',
     message: expect.stringContaining('none can be removed. Follow the advice of "chora-manifest status".'),
   });
 });
 
 test('reports a lost majority as unavailable, because the request is valid', async () => {
-  await expect(carryOut({ remove: 'c' }, hostWithout('b', 'c'))).rejects.toMatchObject({ code: 'service_unavailable' });
+  await expect(removeMember('c', worldWithout('b', 'c'))).rejects.toMatchObject({ code: 'service_unavailable' });
 });
 
 test('does not report a refusal if the majority is lost after the leader was asked', async () => {
-  let { members } = hostWithout('c');
+  let { members } = worldWithout('c');
   const ask = () => {
-    ({ members } = hostWithout('b', 'c'));
+    ({ members } = worldWithout('b', 'c'));
   };
-  const host = { ...hostWithout(), timeoutMs: 100, members: () => members(), ask };
-  await expect(carryOut({ remove: 'c' }, host)).rejects.toMatchObject({
+  const world = { ...worldWithout(), timeoutMs: 100, members: () => members(), ask };
+  await expect(removeMember('c', world)).rejects.toMatchObject({
     code: 'outcome_unknown',
     message: expect.stringMatching(/may still happen\..* Start b and c\./),
   });
 });
 
 test('says that the only member cannot be removed, and names no others to start', async () => {
-  const host: OperatorHost = {
+  const world: World = {
     clock: systemClock,
     timeoutMs: 1_000,
-    level: async () => {},
+    catchUp: async () => {},
     status: () => ({ id: 'a', leaderId: 'a', membership: initialMembership(['a']) }) as unknown as RaftStatus,
     members: async () => [{ id: 'a', voter: true, reachable: true, version: '1.0.0' } as MemberStatus],
     ask: () => {},
   };
-  await expect(carryOut({ remove: 'a' }, host)).rejects.toMatchObject({
+  await expect(removeMember('a', world)).rejects.toMatchObject({
     code: 'validation_error',
     message: expect.stringContaining('a is the only voting member.'),
   });

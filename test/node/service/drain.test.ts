@@ -26,7 +26,7 @@ async function drain(id: string, isDrained = true): Promise<void> {
 
 test.each([
   ['stops', (leader: string) => cluster.stop(leader)],
-  ['is removed', (leader: string, other: string) => cluster.member(other).carryOut({ remove: leader })],
+  ['is removed', (leader: string, other: string) => cluster.member(other).removeMember(leader)],
 ])('a leader that %s does not hand over to a drained member', async (_title, leave) => {
   const [leader = '', drained = '', other = ''] = await start();
   await drain(drained);

@@ -8,8 +8,7 @@ import { RegistryWorld } from '../registry-world.ts';
 test('clients share a limit of heartbeats in batches that are in progress', async () => {
   const world = new RegistryWorld();
   const turns = new Turns(systemClock);
-  const timeouts = { requestTimeoutMs: 5_000, leaderWaitMs: 1_500 };
-  const readiness = new Readiness(() => world.founding, timeouts, world, systemClock, turns);
+  const readiness = new Readiness(world.context, world.founding, world);
   const heartbeats = new Heartbeats(() => world.machine.state, world, readiness, turns, world.backlog, 100);
   const send = (client: string, length: number) =>
     heartbeats.renewAll(Array(length).fill({ name: 'billing', id: 'unknown' }), { client }).then(
