@@ -1,37 +1,20 @@
 import { isLoopback } from '../../base/loopback.ts';
-import type { DependencyGraph } from '../../model/dependencies.ts';
 import { RegistryError } from '../../model/errors.ts';
-import type { FigureHistory } from '../../model/figures.ts';
-import type { HistoryPage, HistoryQuery } from '../../model/history.ts';
-import type { Overview, SearchHit, SearchQuery, WatcherRecord } from '../../model/overview.ts';
+import type { HistoryQuery } from '../../model/history.ts';
 import { parametersOf } from '../../model/queries/query-parameters.ts';
 import type {
-  DeregistrationResult,
-  HeartbeatResult,
-  HeartbeatsResult,
   HeartbeatTarget,
   InstanceRecord,
   InstanceUpdate,
-  MaintenanceResult,
   MaintenanceUpdate,
   RegistrationResult,
-  WatchEvent,
 } from '../../model/records.ts';
 import type {
   CallOptions,
-  CatalogPage,
-  CatalogQuery,
-  ClusterStatus,
-  HealthReport,
-  InstanceFilter,
-  InstancePage,
   ListQuery,
-  MemberStatus,
   ReadOptions,
   ReadResponse,
   ServiceSummary,
-  StatusOptions,
-  WatchOptions,
   WatchQuery,
 } from '../../model/service.ts';
 import type { Member, Transport } from '../calls/member.ts';
@@ -42,175 +25,128 @@ import { failureOf, type RestRequest, type RestResponse, read, request, send, te
 const represented = { prefer: 'return=representation' } as const;
 
 /** One member over REST, with `fetch`: works in Node.js, browsers and other runtimes. */
-class RestMember implements Member {
-  readonly #url: MemberUrl;
+function restMember(given: string): Member {
+  const address = new MemberUrl(given);
 
-  constructor(url: string) {
-    this.#url = new MemberUrl(url);
-  }
-
-  async #request(rest: RestRequest, options: CallOptions): Promise<RestResponse> {
-    const url = this.#url.current;
+  async function respond(options: CallOptions = {}, rest: RestRequest): Promise<RestResponse> {
+    const url = address.current;
     try {
       return await request(url, rest, options);
     } catch (error) {
       // Errors that a member sent have no URL.
       const { code, details } = error as RegistryError;
-      if (details?.url === url && !options.signal?.aborted) this.#url.failed(url, code === 'outcome_unknown');
+      if (details?.url === url && !options.signal?.aborted) address.failed(url, code === 'outcome_unknown');
       throw error;
     }
   }
 
-  async register(registration: unknown, options: CallOptions = {}): Promise<RegistrationResult> {
-    const { status, body } = await this.#request(
-      {
-        method: 'POST',
-        path: '/v1/services',
-        body: registration,
-        returns: ['name', 'id', 'lease_id', 'heartbeat_interval'],
-      },
-      options,
-    );
-    return { ...(body as RegistrationResult), created: status === 201 };
+  async function call<Body>(options: CallOptions | undefined, rest: RestRequest): Promise<Body> {
+    return (await respond(options, rest)).body as Body;
   }
 
-  async heartbeat(target: unknown, options: CallOptions = {}): Promise<HeartbeatResult> {
-    const rest = { method: 'PUT', path: '/v1/heartbeat', body: target, headers: represented } as const;
-    return (await this.#request({ ...rest, returns: ['lease_renewed'] }, options)).body as HeartbeatResult;
-  }
-
-  async heartbeats(instances: readonly unknown[], options: CallOptions = {}): Promise<HeartbeatsResult> {
-    const rest = { method: 'POST', path: '/v1/heartbeats', body: { instances }, returns: ['failed'] } as const;
-    return (await this.#request(rest, options)).body as HeartbeatsResult;
-  }
-
-  async deregister(target: unknown, options: CallOptions = {}): Promise<DeregistrationResult> {
-    const { name, id, lease_id } = target as HeartbeatTarget;
-    const query = new URLSearchParams(lease_id === undefined ? {} : { lease_id: String(lease_id) });
-    const rest = { method: 'DELETE', path: pathOf(name, id), query, headers: represented } as const;
-    return (await this.#request({ ...rest, returns: ['deregistered_at'] }, options)).body as DeregistrationResult;
-  }
-
-  async update(update: unknown, options: CallOptions = {}): Promise<InstanceRecord> {
-    const { name, id, ...body } = update as InstanceUpdate;
-    const rest = { method: 'PATCH', path: pathOf(name, id), body, returns: ['name', 'id', 'interfaces'] } as const;
-    return (await this.#request(rest, options)).body as InstanceRecord;
-  }
-
-  async setMaintenance(update: unknown, options: CallOptions = {}): Promise<MaintenanceResult> {
-    const { name, id, ...body } = update as MaintenanceUpdate;
-    const path = `${pathOf(name, id)}/maintenance`;
-    const rest = { method: 'PATCH', path, body, returns: ['draining', 'weight'] } as const;
-    return (await this.#request(rest, options)).body as MaintenanceResult;
-  }
-
-  async getInstances(
-    name: string,
-    filter: InstanceFilter = {},
+  /** A read of the registry's state. @throws RegistryError also if it is another program's response */
+  async function get<Value>(
     options: ReadOptions = {},
-  ): Promise<ReadResponse<readonly InstanceRecord[]>> {
-    const query = withReadOptions(queryOf(filter), options);
-    const response = await this.#request({ method: 'GET', path: `${pathOf(name)}/instances`, query }, options);
-    return readResponseOf(response, response.body as readonly InstanceRecord[]);
+    { query = new URLSearchParams(), ...rest }: Omit<RestRequest, 'method'>,
+    valueIn = (response: RestResponse) => response.body as Value,
+  ): Promise<ReadResponse<Value>> {
+    const response = await respond(options, { method: 'GET', query: withReadOptions(query, options), ...rest });
+    const { headers, body } = response;
+    const revision = headers.get('x-manifest-index');
+    if (revision === null || typeof body !== 'object') throw noRegistry('The server');
+    const staleness = headers.get('x-manifest-staleness-ms');
+    return {
+      value: valueIn(response),
+      revision: Number(revision),
+      leader: headers.get('x-manifest-leader'),
+      staleness_ms: staleness === null ? null : Number(staleness),
+    };
   }
 
-  async list(query: ListQuery = {}, options: ReadOptions = {}): Promise<ReadResponse<InstancePage>> {
-    const parameters = withReadOptions(queryOf(query), options);
-    const response = await this.#request({ method: 'GET', path: '/v1/services', query: parameters }, options);
-    return readResponseOf(response, {
-      instances: response.body as readonly InstanceRecord[],
-      total: Number(response.headers.get('x-total-count') ?? 0),
-      next: response.headers.get('x-manifest-cursor'),
-    });
-  }
+  return {
+    async register(body, options) {
+      const returns = ['name', 'id', 'lease_id', 'heartbeat_interval'];
+      const response = await respond(options, { method: 'POST', path: '/v1/services', body, returns });
+      return { ...(response.body as RegistrationResult), created: response.status === 201 };
+    },
+    heartbeat: (body, options) =>
+      call(options, { method: 'PUT', path: '/v1/heartbeat', body, headers: represented, returns: ['lease_renewed'] }),
+    heartbeats: (instances, options) =>
+      call(options, { method: 'POST', path: '/v1/heartbeats', body: { instances }, returns: ['failed'] }),
+    async deregister(target, options) {
+      const { name, id, lease_id } = target as HeartbeatTarget;
+      const query = new URLSearchParams(lease_id === undefined ? {} : { lease_id: String(lease_id) });
+      const path = pathOf(name, id);
+      return call(options, { method: 'DELETE', path, query, headers: represented, returns: ['deregistered_at'] });
+    },
+    async update(update, options) {
+      const { name, id, ...body } = update as InstanceUpdate;
+      return call(options, { method: 'PATCH', path: pathOf(name, id), body, returns: ['name', 'id', 'interfaces'] });
+    },
+    async setMaintenance(update, options) {
+      const { name, id, ...body } = update as MaintenanceUpdate;
+      const path = `${pathOf(name, id)}/maintenance`;
+      return call(options, { method: 'PATCH', path, body, returns: ['draining', 'weight'] });
+    },
 
-  async catalog(query: CatalogQuery = {}, options: ReadOptions = {}): Promise<ReadResponse<CatalogPage>> {
-    const parameters = withReadOptions(queryOf(query), options);
-    const response = await this.#request({ method: 'GET', path: '/v1/catalog', query: parameters }, options);
-    return readResponseOf(response, {
-      services: response.body as readonly ServiceSummary[],
-      total: Number(response.headers.get('x-total-count') ?? 0),
-      next: response.headers.get('x-manifest-cursor'),
-    });
-  }
+    getInstances: async (name, filter = {}, options) =>
+      get(options, { query: queryOf(filter), path: `${pathOf(name)}/instances` }),
+    list: async (query = {}, options) =>
+      get(options, { path: '/v1/services', query: queryOf(query) }, (response) => ({
+        instances: response.body as readonly InstanceRecord[],
+        ...totalAndNext(response),
+      })),
+    catalog: async (query = {}, options) =>
+      get(options, { path: '/v1/catalog', query: queryOf(query) }, (response) => ({
+        services: response.body as readonly ServiceSummary[],
+        ...totalAndNext(response),
+      })),
+    history: async (query = {}, options) => get(options, { path: '/v1/history', query: queryOf(query) }),
+    search({ text, limit }, options) {
+      const query = new URLSearchParams({ q: text, ...(limit !== undefined && { limit: String(limit) }) });
+      return get(options, { path: '/v1/search', query });
+    },
+    dependencies: (options) => get(options, { path: '/v1/dependencies' }),
+    overview: (options) => get(options, { path: '/v1/overview', returns: ['problems'] }),
 
-  async history(query: HistoryQuery = {}, options: ReadOptions = {}): Promise<ReadResponse<HistoryPage>> {
-    const parameters = withReadOptions(queryOf(query), options);
-    const response = await this.#request({ method: 'GET', path: '/v1/history', query: parameters }, options);
-    return readResponseOf(response, response.body as HistoryPage);
-  }
-
-  async search({ text, limit }: SearchQuery, options: ReadOptions = {}): Promise<ReadResponse<readonly SearchHit[]>> {
-    const query = withReadOptions(new URLSearchParams({ q: text }), options);
-    if (limit !== undefined) query.set('limit', String(limit));
-    const response = await this.#request({ method: 'GET', path: '/v1/search', query }, options);
-    return readResponseOf(response, response.body as readonly SearchHit[]);
-  }
-
-  async dependencies(options: ReadOptions = {}): Promise<ReadResponse<DependencyGraph>> {
-    const query = withReadOptions(new URLSearchParams(), options);
-    const response = await this.#request({ method: 'GET', path: '/v1/dependencies', query }, options);
-    return readResponseOf(response, response.body as DependencyGraph);
-  }
-
-  async overview(options: ReadOptions = {}): Promise<ReadResponse<Overview>> {
-    const query = withReadOptions(new URLSearchParams(), options);
-    const response = await this.#request(
-      { method: 'GET', path: '/v1/overview', query, returns: ['problems'] },
-      options,
-    );
-    return readResponseOf(response, response.body as Overview);
-  }
-
-  async *watch(query: WatchQuery, options: WatchOptions = {}): AsyncGenerator<WatchEvent, void> {
-    const { signal = new AbortController().signal } = options;
-    const parameters = withReadOptions(queryOf(query), options);
-    const rest = { method: 'GET', path: '/v1/watch', query: parameters, headers: eventStream } as const;
-    const url = this.#url.current;
-    try {
-      const response = await send(url, rest, options, signal).catch((error: unknown) => {
-        // The time limit for the first event aborts the signal.
-        this.#url.failed(url, signal.aborted);
-        throw error;
-      });
-      const isStream = response.headers.get('content-type')?.startsWith('text/event-stream');
-      if (isStream && response.body) yield* eventsIn(response.body, signal);
-      else {
-        read(url, response, await textOf(response, signal));
-        throw noRegistry(url);
+    async *watch(query, options = {}) {
+      const { signal = new AbortController().signal } = options;
+      const parameters = withReadOptions(queryOf(query), options);
+      const rest = { method: 'GET', path: '/v1/watch', query: parameters, headers: eventStream } as const;
+      const url = address.current;
+      try {
+        const response = await send(url, rest, options, signal).catch((error: unknown) => {
+          // The time limit for the first event aborts the signal.
+          address.failed(url, signal.aborted);
+          throw error;
+        });
+        const isStream = response.headers.get('content-type')?.startsWith('text/event-stream');
+        if (isStream && response.body) yield* eventsIn(response.body, signal);
+        else {
+          read(url, response, await textOf(response, signal));
+          throw noRegistry(url);
+        }
+      } catch (error) {
+        if (signal.aborted) return;
+        throw error instanceof RegistryError ? error : failureOf(url, error, undefined);
       }
-    } catch (error) {
-      if (signal.aborted) return;
-      throw error instanceof RegistryError ? error : failureOf(url, error, undefined);
-    }
-  }
+    },
 
-  async status(options: StatusOptions = {}): Promise<ClusterStatus> {
-    const query = new URLSearchParams(options.stateHash ? { hash: 'true' } : {});
-    const rest = { method: 'GET', path: '/v1/cluster', query, returns: ['members'] } as const;
-    return (await this.#request(rest, options)).body as ClusterStatus;
-  }
+    status(options) {
+      const query = new URLSearchParams(options?.stateHash ? { hash: 'true' } : {});
+      return call(options, { method: 'GET', path: '/v1/cluster', query, returns: ['members'] });
+    },
+    health: (options) => call(options, { method: 'GET', path: '/v1/health', expects: 503, returns: ['status'] }),
+    figures: (options) => call(options, { method: 'GET', path: '/v1/cluster/figures', returns: ['members'] }),
+    async watchers(service, options) {
+      const body = await call(options, { method: 'GET', path: `${pathOf(service)}/watchers` });
+      if (!Array.isArray(body)) throw noRegistry(address.current);
+      return body;
+    },
 
-  async health(options: CallOptions = {}): Promise<HealthReport> {
-    const rest = { method: 'GET', path: '/v1/health', expects: 503, returns: ['status'] } as const;
-    return (await this.#request(rest, options)).body as HealthReport;
-  }
-
-  async watchers(service: string, options: CallOptions = {}): Promise<readonly WatcherRecord[]> {
-    const { body } = await this.#request({ method: 'GET', path: `${pathOf(service)}/watchers` }, options);
-    if (!Array.isArray(body)) throw noRegistry(this.#url.current);
-    return body;
-  }
-
-  async figures(options: CallOptions = {}): Promise<FigureHistory> {
-    const rest = { method: 'GET', path: '/v1/cluster/figures', returns: ['members'] } as const;
-    return (await this.#request(rest, options)).body as FigureHistory;
-  }
-
-  /** The runtime closes idle connections by itself. */
-  close(): void {
-    this.#url.close();
-  }
+    // The runtime closes idle connections by itself.
+    close: () => address.close(),
+  };
 }
 
 /** Errors are JSON. Without the second type, a member takes a browser for an EventSource, and hides their status. */
@@ -220,7 +156,7 @@ export const restTransport: Transport = {
   connect(address) {
     // A password in it would end up in error messages.
     const isUrl = /^https?:\/\/[^@?#\s]+$/i.test(address) && URL.canParse(address);
-    if (isUrl) return new RestMember(address.replace(/\/+$/, '').replace(/\/v1$/, ''));
+    if (isUrl) return restMember(address.replace(/\/+$/, '').replace(/\/v1$/, ''));
     const mistake = /[@?#]/.test(address) ? 'without user name, password, query and fragment' : `not "${address}"`;
     throw new RegistryError(
       'invalid_parameter',
@@ -228,7 +164,7 @@ export const restTransport: Transport = {
       { field: 'members' },
     );
   },
-  addressOf: ({ rest_address }: MemberStatus) => rest_address,
+  addressOf: ({ rest_address }) => rest_address,
   isLocal: (address) => URL.canParse(address) && isLoopback(new URL(address).hostname),
   isAsSafe: (address, discovered) => isHttps(discovered) || !isHttps(address),
 };
@@ -268,17 +204,8 @@ function withReadOptions(query: URLSearchParams, { consistency, hold }: ReadOpti
   return query;
 }
 
-/** @throws RegistryError if it is another program's response */
-function readResponseOf<T>({ headers, body }: RestResponse, value: T): ReadResponse<T> {
-  const revision = headers.get('x-manifest-index');
-  if (revision === null || typeof body !== 'object') throw noRegistry('The server');
-  const staleness = headers.get('x-manifest-staleness-ms');
-  return {
-    value,
-    revision: Number(revision),
-    leader: headers.get('x-manifest-leader'),
-    staleness_ms: staleness === null ? null : Number(staleness),
-  };
+function totalAndNext({ headers }: RestResponse): { total: number; next: string | null } {
+  return { total: Number(headers.get('x-total-count') ?? 0), next: headers.get('x-manifest-cursor') };
 }
 
 function noRegistry(url: string): RegistryError {

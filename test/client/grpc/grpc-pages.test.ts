@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { recordBytes } from '../../../src/api/grpc/record-bytes.ts';
-import { maxResponseBytes } from '../../../src/client/grpc/grpc-member.ts';
+import { maxResponseBytes } from '../../../src/client/grpc/channel.ts';
 import { maxLimit } from '../../../src/model/queries/queries.ts';
 import { FakeRegistry } from '../../api/fake-registry.ts';
 

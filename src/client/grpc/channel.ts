@@ -1,0 +1,134 @@
+import { Client, type ClientOptions, credentials, Metadata, type MethodDefinition } from '@grpc/grpc-js';
+import { RegistryError } from '../../model/errors.ts';
+import type { WatchEvent } from '../../model/records.ts';
+import type { CallOptions } from '../../model/service.ts';
+import { clusterServiceName, registryServiceName, serviceOf } from '../../wire/protocol.ts';
+import { fromWatchResponse, type WatchRequest, type WatchResponse } from '../../wire/watch-messages.ts';
+import { longestTimerMs } from '../calls/environment.ts';
+import { Connection } from './connection.ts';
+import { failureOf, isSilence } from './failures.ts';
+
+/** Numbers in metadata take over five times as much as in JSON: a page can have 56 MB, and one of the history twice as much. */
+export const maxResponseBytes = 128 * 1024 * 1024;
+
+const channelOptions: ClientOptions = {
+  'grpc.max_receive_message_length': maxResponseBytes,
+  // A restarted member must be found soon; the library's own waits grow to two minutes.
+  'grpc.initial_reconnect_backoff_ms': 100,
+  'grpc.max_reconnect_backoff_ms': 2_000,
+  // A member that restarts in another container has a new address; the library looks it up again after 30 s.
+  'grpc.dns_min_time_between_resolutions_ms': 1_000,
+  // The library asks for DNS TXT records. Without a response, this keeps the process alive for half a minute.
+  'grpc.service_config_disable_resolution': 1,
+  // A machine that disappeared without closing its connections is noticed within these.
+  // Proxies built on grpc-go accept this: they count only pings without data in between, and watches get an event every 15 s.
+  'grpc.keepalive_time_ms': 10_000,
+  'grpc.keepalive_timeout_ms': 5_000,
+  // Calls move on to another member by this client's own rules, which know what is safe to repeat.
+  'grpc.enable_retries': 0,
+  // Members are on the local network. Container engines set http_proxy in every container.
+  'grpc.enable_http_proxy': 0,
+  // Otherwise a new channel would use the connection of an earlier one.
+  'grpc.use_local_subchannel_pool': 1,
+};
+
+const methods = { ...serviceOf(registryServiceName), ...serviceOf(clusterServiceName) };
+
+/** Sends calls to one address, over one connection at a time. */
+export class Channel {
+  readonly #address: string;
+  #connection: Connection;
+  /** Earlier connections that still have calls. */
+  readonly #replaced = new Set<Client>();
+  #isClosed = false;
+
+  constructor(address: string) {
+    this.#address = address;
+    this.#connection = connect(address);
+  }
+
+  /** @param name of a method in the protobuf files */
+  call<Response>(name: string, request: unknown, options: CallOptions = {}): Promise<Response> {
+    const { path, requestSerialize, responseDeserialize } = methods[name] as MethodDefinition<unknown, Response>;
+    const { signal, timeoutMs } = options;
+    const connection = this.#connectionForCall();
+    return new Promise((resolve, reject) => {
+      const call = connection.client.makeUnaryRequest(
+        path,
+        requestSerialize,
+        responseDeserialize,
+        request,
+        metadataOf(options),
+        // The library throws an uncaught exception for a deadline that is too far away.
+        timeoutMs === undefined ? {} : { deadline: Date.now() + Math.min(timeoutMs, longestTimerMs) },
+        (error, response) => {
+          signal?.removeEventListener('abort', cancel);
+          // A load balancer may have dropped a connection that does not respond.
+          if (error && isSilence(error)) this.#replace(connection);
+          if (error) reject(failureOf(error, this.#address));
+          else if (response === undefined) reject(new RegistryError('internal_error', 'The response is empty.'));
+          else resolve(response);
+        },
+      );
+      const cancel = connection.follow(call);
+      signal?.addEventListener('abort', cancel);
+      if (signal?.aborted) cancel();
+    });
+  }
+
+  /** Ends without an error when the signal is aborted. */
+  async *watch(request: WatchRequest, options: CallOptions): AsyncGenerator<WatchEvent, void> {
+    const { path, requestSerialize, responseDeserialize } = methods.Watch as MethodDefinition<unknown, WatchResponse>;
+    const metadata = metadataOf(options);
+    const connection = this.#connectionForCall();
+    const { client } = connection;
+    const call = client.makeServerStreamRequest(path, requestSerialize, responseDeserialize, request, metadata);
+    const cancel = connection.follow(call);
+    options.signal?.addEventListener('abort', cancel);
+    if (options.signal?.aborted) cancel();
+    try {
+      for await (const response of call) {
+        const event = fromWatchResponse(response);
+        if (event) yield event;
+      }
+    } catch (error) {
+      if (!options.signal?.aborted) throw failureOf(error, this.#address);
+    } finally {
+      options.signal?.removeEventListener('abort', cancel);
+      cancel();
+    }
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    for (const client of [this.#connection.client, ...this.#replaced]) client.close();
+  }
+
+  /** Later calls get a new connection. Calls and watches that have begun stay on the old one. */
+  #replace(old: Connection): void {
+    if (this.#isClosed || old !== this.#connection) return;
+    this.#replaced.add(old.client);
+    old.whenIdle(() => {
+      this.#replaced.delete(old.client);
+      old.client.close();
+    });
+    this.#connection = connect(this.#address);
+  }
+
+  #connectionForCall(): Connection {
+    if (this.#connection.hasTooManyCancelled) this.#replace(this.#connection);
+    return this.#connection;
+  }
+}
+
+function connect(address: string): Connection {
+  return new Connection(new Client(address, credentials.createInsecure(), channelOptions));
+}
+
+function metadataOf({ requestId, idempotencyKey, authToken }: CallOptions): Metadata {
+  const metadata = new Metadata();
+  if (requestId !== undefined) metadata.set('x-request-id', requestId);
+  if (idempotencyKey !== undefined) metadata.set('idempotency-key', idempotencyKey);
+  if (authToken !== undefined) metadata.set('authorization', `Bearer ${authToken}`);
+  return metadata;
+}
