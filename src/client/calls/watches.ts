@@ -26,6 +26,8 @@ export const silenceMs = 20_000;
 export interface WatchCallOptions extends WatchOptions {
   /** Called when the watch breaks, before it goes on elsewhere, and again for each member that cannot serve it. */
   readonly onInterrupted?: ((error: RegistryError) => void) | undefined;
+  /** Once an address accepts connections, wait for the first event without a time limit. @internal */
+  readonly waitsForLeader?: boolean | undefined;
 }
 
 /** Continues each watch at another member when one fails. */
@@ -76,13 +78,14 @@ export class Watches {
     const patienceMs = atLeast(0, 'timeoutMs', options.timeoutMs ?? this.#attempts.timeoutMs);
     const deadlineMs = this.#attempts.nowMs() + patienceMs;
     let hasBegun = false;
+    let isPatient = false;
     let last: RegistryError | null = null;
     const reasons = new Map<string, string>();
     const foreign = new Set<KnownMember>();
     while (!stop.aborted) {
       // Like a call, a new watch tries once at once: the member may work again since an earlier call failed.
       if (last !== null) {
-        const leftMs = hasBegun ? Number.POSITIVE_INFINITY : deadlineMs - this.#attempts.nowMs();
+        const leftMs = hasBegun || isPatient ? Number.POSITIVE_INFINITY : deadlineMs - this.#attempts.nowMs();
         const restMs = this.#members.restMs(this.#members.choose());
         if (leftMs > 0) await sleep(this.#environment, Math.min(leftMs, restMs), stop);
         if (stop.aborted) return;
@@ -118,6 +121,8 @@ export class Watches {
         void this.#members.discover(known);
         if (this.#members.choose().failures > 0) throw last;
       }
+      // Only an error from before a connection existed has this code.
+      if (options.waitsForLeader && last.details?.code === undefined) isPatient = true;
       options.onInterrupted?.(last);
     }
   }

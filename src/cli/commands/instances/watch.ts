@@ -1,9 +1,5 @@
 import type { Command } from 'commander';
-import type { WatchCallOptions } from '../../../client/calls/watches.ts';
-import type { ManifestClient } from '../../../client/index.ts';
-import { RegistryError } from '../../../model/errors.ts';
 import type { WatchEvent, WatchedRecord } from '../../../model/records.ts';
-import type { WatchQuery } from '../../../model/service.ts';
 import { addConnectionOptions, type ConnectionFlags, lastingClientFor } from '../../options/connection-options.ts';
 import { addFilterOptions, type FilterFlags, filterFrom } from '../../options/filter-options.ts';
 import { wholeNumberOf } from '../../options/flag-values.ts';
@@ -73,7 +69,7 @@ async function watch(names: readonly string[], flags: WatchFlags, io: CommandIo)
     if (!isInterrupted) io.writeError(`watch interrupted, reconnecting: ${message}\n`);
     isInterrupted = true;
   };
-  for await (const event of watchWithRetries(client, query, { signal: end.signal, onInterrupted })) {
+  for await (const event of client.watch(query, { signal: end.signal, onInterrupted, waitsForLeader: true })) {
     if (isInterrupted) io.writeError('watch continues\n');
     isInterrupted = false;
     if (event.type === 'progress') continue;
@@ -81,32 +77,6 @@ async function watch(names: readonly string[], flags: WatchFlags, io: CommandIo)
       hint(io, `The registry is at revision ${event.revision}, before ${from}. All existing instances follow.\n`);
     }
     io.write(render(event, flags, io));
-  }
-}
-
-/** As `client.watch`, but also waits at the beginning for a registry that is not available. */
-async function* watchWithRetries(
-  client: ManifestClient,
-  query: WatchQuery,
-  options: WatchCallOptions,
-): AsyncGenerator<WatchEvent, void> {
-  let hasBegun = false;
-  let isReachable = false;
-  const onInterrupted = (error: RegistryError) => {
-    // Only an error from before a connection existed has this code.
-    isReachable ||= error.details?.code === undefined;
-    options.onInterrupted?.(error);
-  };
-  while (!options.signal?.aborted) {
-    try {
-      for await (const event of client.watch(query, { ...options, onInterrupted })) {
-        hasBegun = true;
-        yield event;
-      }
-    } catch (error) {
-      const mayPass = error instanceof RegistryError && error.code === 'service_unavailable';
-      if (hasBegun || !isReachable || !mayPass) throw error;
-    }
   }
 }
 
