@@ -23,7 +23,7 @@ const changesPerStore = Number(process.argv[2] ?? 3);
 
 const machine = new MachineDriver();
 machine.openTerm(1, false);
-const history = new EventHistory(machine.state, eventsInMemory, 2 ** 30);
+const history = new EventHistory(machine.state.position, eventsInMemory, 2 ** 30);
 const metadata = { description: 'A service that is there to be measured', tags: ['core', 'payments'], region: 'eu-1' };
 const startMs = machine.wallMs;
 const events = Array.from({ length: instances }, (_, i) => {

@@ -1,8 +1,8 @@
 import type { RegistryEvent } from '../model/machine.ts';
 import { memoryOf } from '../model/stored/logged-registration.ts';
-import type { RegistryState } from '../registry/registry-state.ts';
+import type { Position } from '../registry/command-executor.ts';
 
-export type HistoryStart = Pick<RegistryState, 'revision' | 'wallMs'>;
+export type HistoryStart = Pick<Position, 'revision' | 'wallMs'>;
 
 /**
  * The latest events, for watchers that come back. Every revision after `startRevision` has exactly one event, so a

@@ -1,5 +1,4 @@
 import { Pace, type Sliced } from '../base/slices.ts';
-import type { RegistryState } from '../registry/registry-state.ts';
 import { type DependencyEdge, type DependencyGraph, maxMissing, type ServiceNode } from './dependencies.ts';
 
 /** Arrows followed in one go: what takes more of them is done in slices. */
@@ -18,13 +17,6 @@ export class GraphMaker {
 
   constructor(sliceSteps = defaultSliceSteps) {
     this.#sliceSteps = sliceSteps;
-  }
-
-  /** The graph of the state after it was put in order. */
-  *makingOf(state: RegistryState): Sliced<{ readonly value: DependencyGraph; readonly revision: number }> {
-    yield* state.tidying();
-    const { revision } = state;
-    return { revision, value: yield* this.making(state.services()) };
   }
 
   /** @param services by name */

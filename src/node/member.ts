@@ -64,7 +64,7 @@ export class Member {
     const { opened, state } = await loadData(settings, environment);
     await environment.archive?.open();
     const member = new Member(settings, environment, opened, state);
-    await member.#parts.watches.recall(state);
+    await member.#parts.watches.recall(state.position);
     await environment.transport.start(
       { clusterId: settings.clusterId, nodeId: settings.nodeId, incarnation: opened.identity.incarnation },
       {
@@ -136,7 +136,7 @@ export class Member {
 
   /** Of the state, as far as this member has applied the log. */
   get featureLevel(): number {
-    return this.#context.state.featureLevel;
+    return this.#context.state.position.featureLevel;
   }
 
   /** Watches and held queries that this member serves. */

@@ -121,7 +121,7 @@ export class Parts implements StateMachine {
 
     const budget = memoryBudget(settings.heapLimitBytes);
     this.watches = new WatchHub(
-      context.state,
+      context.state.position,
       new Turns(clock),
       {
         historyBytes: budget.history,
@@ -162,7 +162,7 @@ export class Parts implements StateMachine {
     const { requestId, result, events } = step.value;
     for (const event of events) this.#notice(event);
     // The first entry sets the revision at which the cluster was founded.
-    if (entry.index === 1) this.watches.reset(this.#context.state);
+    if (entry.index === 1) this.watches.reset(this.#context.state.position);
     return requestId === null ? null : { requestId, command: decoded.command, result };
   }
 
@@ -183,7 +183,7 @@ export class Parts implements StateMachine {
 
   async restore(): Promise<void> {
     this.#context.state = await this.snapshots.restored();
-    this.watches.reset(this.#context.state);
+    this.watches.reset(this.#context.state.position);
     this.local.restored();
     this.#context.environment.logger.info({ index: this.appliedIndex }, 'restored a snapshot received from the leader');
   }

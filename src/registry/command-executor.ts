@@ -44,16 +44,27 @@ export function revisionAtFounding(wallMs: number): number {
 /** Between the clocks of members that give the same lease another age. */
 const maxClockDifferenceMs = 1_000;
 
-/** What each command does to the instances, and the counters that it needs. Only `RegistryState` uses it, and describes the counters. */
+/** Where the state stands. */
+export type Position = Readonly<
+  Pick<CommandExecutor, 'term' | 'featureLevel' | 'revision' | 'foundingRevision' | 'wallMs' | 'leaseMs'>
+>;
+
+/** What each command does to the instances, and the counters that it needs. Only `RegistryState` uses it. */
 export class CommandExecutor {
   /** Of the entry that is being applied, or was applied last. */
   entryIndex = 0;
+  /** Greatest term that was opened by an applied entry. */
   term = 0;
+  /** What the log can contain (`levels.ts`). */
   featureLevel = firstLevel;
+  /** Grows with every change that a reader can see. */
   revision = 0;
+  /** Revision at which the cluster was founded. Those of earlier clusters are lower. */
   foundingRevision = 0;
   nextLeaseId = 1;
+  /** Wall clock of the last command, milliseconds since the Unix epoch. For display only: it may go back. */
   wallMs = 0;
+  /** Greatest lease clock stamp, milliseconds of serving time. */
   leaseMs = 0;
   /** Of the current slice of the entry that is being applied. */
   events: RegistryEvent[] = [];

@@ -1,20 +1,12 @@
-import { inOneGo, Pace, type Sliced } from '../base/slices.ts';
-import type { EventHistory } from '../history/event-history.ts';
-import type { ServiceNode } from '../model/dependencies.ts';
+import { Pace, type Sliced } from '../base/slices.ts';
 import type { ApplyOutcome, Instance, RegistryEvent, Stamp, Tombstone } from '../model/machine.ts';
-import type { SearchHit } from '../model/overview.ts';
-import type { Registration } from '../model/records.ts';
-import type { CatalogQuery, InstanceFilter, InstanceKey } from '../model/service.ts';
-import { makingOverview, type OverviewOfRevision } from '../views/overview-maker.ts';
-import { Catalog, type ServicesSelection, type StatusCounts } from './catalog/catalog.ts';
-import type { Selection } from './catalog/page.ts';
-import { CommandExecutor, indexPartsOf } from './command-executor.ts';
+import { Catalog, type ReadonlyCatalog } from './catalog/catalog.ts';
+import { CommandExecutor, indexPartsOf, type Position } from './command-executor.ts';
 import { type DecodedCommand, decodeCommand } from './commands.ts';
-import { type Deadline, deadline } from './leases.ts';
 import { latestLevel } from './levels.ts';
 import { LogFingerprint } from './log-fingerprint.ts';
 import { defaultRegistryLimits, type RegistryLimits, RequestMemory, Tombstones } from './memories.ts';
-import { hashOf, type RegistryCapture } from './snapshot.ts';
+import type { RegistryCapture } from './snapshot.ts';
 
 /** Parts of a snapshot taken over in one go. */
 const sliceParts = 500;
@@ -25,6 +17,10 @@ const sliceParts = 500;
  */
 export class RegistryState {
   readonly #limits: RegistryLimits;
+  /** The instances. Only commands change them. */
+  readonly catalog: ReadonlyCatalog;
+  /** The same object for all entries: its values change while they are applied. */
+  readonly position: Position;
   readonly #catalog = new Catalog();
   readonly #tombstones: Tombstones;
   readonly #requests: RequestMemory;
@@ -38,6 +34,8 @@ export class RegistryState {
     this.#tombstones = new Tombstones(this.#limits);
     this.#requests = new RequestMemory(this.#limits);
     this.#executor = new CommandExecutor(this.#catalog, this.#tombstones, supportedLevel);
+    this.catalog = this.#catalog;
+    this.position = this.#executor;
   }
 
   /** Rebuilds a state from what a snapshot held, in slices. */
@@ -61,13 +59,8 @@ export class RegistryState {
     yield* takingEach(capture.instances, (instance) => state.#catalog.add(instance), indexPartsOf);
     yield* takingEach(capture.tombstones, (tombstone) => state.#tombstones.add(tombstone));
     yield* takingEach(capture.requests, (request) => state.#requests.remember(request));
-    yield* state.tidying();
+    yield* state.#catalog.tidying();
     return state;
-  }
-
-  /** As `restoring`, in one go. */
-  static restore(capture: RegistryCapture, limits: Partial<RegistryLimits> = {}): RegistryState {
-    return inOneGo(RegistryState.restoring(capture, limits));
   }
 
   /** Index of the last entry that this state includes completely. */
@@ -80,26 +73,6 @@ export class RegistryState {
     return this.#executor.entryIndex !== this.#appliedIndex;
   }
 
-  /** Greatest term that was opened by an applied entry. */
-  get term(): number {
-    return this.#executor.term;
-  }
-
-  /** What the log can contain (`levels.ts`). */
-  get featureLevel(): number {
-    return this.#executor.featureLevel;
-  }
-
-  /** Grows with every change that a reader can see. */
-  get revision(): number {
-    return this.#executor.revision;
-  }
-
-  /** Revision at which the cluster was founded. Those of earlier clusters are lower. */
-  get foundingRevision(): number {
-    return this.#executor.foundingRevision;
-  }
-
   /** Whether this cluster has had the revision. Otherwise it comes from another cluster, or this member lags behind. */
   hasReached(revision: number): boolean {
     return revision >= this.#executor.foundingRevision && revision <= this.#executor.revision;
@@ -110,16 +83,6 @@ export class RegistryState {
     return this.#executor.isLeaseOfLostData(leaseId, instance);
   }
 
-  /** Wall clock of the last command, milliseconds since the Unix epoch. For display only: it may go back. */
-  get wallMs(): number {
-    return this.#executor.wallMs;
-  }
-
-  /** Greatest lease clock stamp, milliseconds of serving time. */
-  get leaseMs(): number {
-    return this.#executor.leaseMs;
-  }
-
   /**
    * Stands for all entries up to `index`: members that report different ones have different histories. `null` if this state
    * does not include the entry, or applied it too long ago.
@@ -128,123 +91,13 @@ export class RegistryState {
     return this.#fingerprint.at(index);
   }
 
-  find(name: string, id: string): Instance | undefined {
-    return this.#catalog.find(name, id);
-  }
-
-  findLease(leaseId: number): Instance | undefined {
-    return this.#catalog.byLease(leaseId);
-  }
-
-  /** The lease that an instance has; `null` when it is not listed. Cheaper than `find`, and asked for each heartbeat. */
-  leaseIdOf(name: string, id: string): number | null {
-    return this.#catalog.entry(name, id)?.instance.leaseId ?? null;
-  }
-
-  /** What happens to an instance next if no heartbeat comes, as far as the state knows; `null` when it is not listed. */
-  deadlineOf(leaseId: number): Deadline | null {
-    const entry = this.#catalog.entryOfLease(leaseId);
-    return entry ? deadline(entry.instance) : null;
-  }
-
-  /** Cheaper than `find`. */
-  registrationOf(name: string, id: string): Registration | undefined {
-    return this.#catalog.entry(name, id)?.instance.registration;
-  }
-
   tombstone(name: string, id: string): Tombstone | undefined {
     return this.#tombstones.find(name, id);
-  }
-
-  /** Instances of one service, healthy ones first, then by id. */
-  instancesOf(name: string): readonly Instance[] {
-    return this.#catalog.instancesOf(name);
-  }
-
-  /** A page of all instances that match, by name and id, and how many match in all. */
-  query(filter: InstanceFilter, limit: number, offset: number, after?: InstanceKey): Selection {
-    return this.#catalog.select(filter, limit, offset, after);
-  }
-
-  /** To be done before `querying`, lest its first step is a long one. Changes nothing that anybody sees. */
-  tidying(): Sliced<void> {
-    return this.#catalog.tidying();
-  }
-
-  /** Whether `tidying` has nothing to do. */
-  get isTidy(): boolean {
-    return this.#catalog.isTidy;
-  }
-
-  /** Whether every index knows what it should; a search that finds one that does not takes longer. */
-  get isComplete(): boolean {
-    return this.#catalog.isComplete;
-  }
-
-  /** Makes it so, in slices. Changes nothing that anybody sees. */
-  completing(): Sliced<void> {
-    return this.#catalog.completing();
-  }
-
-  /** As `instancesOf`, in slices: finds what is listed at its first step. */
-  queryingOf(name: string, filter: InstanceFilter): Sliced<readonly Instance[]> {
-    return this.#catalog.selectingOf(name, filter);
-  }
-
-  /** As `query`, in slices: finds what is listed at its first step. */
-  querying(filter: InstanceFilter, limit: number, offset: number, after?: InstanceKey): Sliced<Selection> {
-    return this.#catalog.selecting(filter, limit, offset, after);
-  }
-
-  /** What each service is as a whole, by name. */
-  services(): readonly ServiceNode[] {
-    return this.#catalog.nodes();
-  }
-
-  /** A page of services with their counts, in slices. @param after name of the last service of the previous page */
-  summaries(query: CatalogQuery, limit: number, after = ''): Sliced<ServicesSelection> {
-    return this.#catalog.summaries(query, limit, after);
-  }
-
-  /**
-   * What is registered and what needs attention, in slices. To be done after `tidying`.
-   * @param history all events that were applied to this state, as far as they are kept
-   */
-  describing(history: EventHistory): Sliced<OverviewOfRevision> {
-    return makingOverview(this.#catalog, this, history);
-  }
-
-  /** What contains a text, best hits first, in slices. */
-  searching(text: string, limit: number): Sliced<readonly SearchHit[]> {
-    return this.#catalog.searching(text, limit);
-  }
-
-  /** Estimated heap that the instances take. The same for equal states, on every member. */
-  get memoryBytes(): number {
-    return this.#catalog.memoryBytes;
   }
 
   /** Estimated heap of what is remembered for a while. */
   get rememberedBytes(): { readonly requests: number; readonly tombstones: number } {
     return { requests: this.#requests.bytes, tombstones: this.#tombstones.bytes };
-  }
-
-  /** Number of instances of a service. */
-  sizeOf(name: string): number {
-    return this.#catalog.service(name)?.size ?? 0;
-  }
-
-  get serviceCount(): number {
-    return this.#catalog.services;
-  }
-
-  counts(): StatusCounts {
-    return this.#catalog.counts();
-  }
-
-  /** Every listed instance, by ascending lease id. May be read on after a change: new instances come last. */
-  instances(): Iterable<Instance> {
-    return this.#catalog.all();
   }
 
   /**
@@ -268,16 +121,6 @@ export class RegistryState {
     const tombstones = this.#tombstones.all();
     const requests = this.#requests.all();
     return { header, instances: yield* this.#catalog.reading(), tombstones, requests };
-  }
-
-  /** As `capturing`, in one go. */
-  capture(): RegistryCapture {
-    return inOneGo(this.capturing());
-  }
-
-  /** SHA-256, hexadecimal, of the state's encoding: equal on all members at equal indexes. */
-  hash(): string {
-    return hashOf(this.capture());
   }
 
   /** Moves past an entry that carries no command. */

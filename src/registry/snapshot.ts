@@ -82,14 +82,7 @@ export function* encodeCapture(
   if (text.length > 0) yield Buffer.from(text);
 }
 
-/** SHA-256 of the snapshot's bytes, hexadecimal. */
-export function hashOf(capture: RegistryCapture): string {
-  const hash = createHash('sha256');
-  for (const chunk of encodeCapture(capture)) hash.update(chunk);
-  return hash.digest('hex');
-}
-
-/** As `hashOf`, with pauses, so that a large state does not block the event loop. Its first step is done at once. */
+/** SHA-256 of the snapshot's bytes, hexadecimal. Its first step is done at once, the others after pauses. */
 export async function hashInSlices(capturing: Sliced<RegistryCapture>, pause: () => Promise<void>): Promise<string> {
   let capture = capturing.next();
   for (; !capture.done; capture = capturing.next()) await pause();
@@ -134,7 +127,7 @@ export function withHeader(chunk: Uint8Array, changes: Partial<CaptureHeader>): 
   return Buffer.concat([Buffer.from(header), chunk.subarray(chunk.indexOf(0x0a))]);
 }
 
-/** Reads a snapshot's chunks, in order, back into what `RegistryState.restore` takes. */
+/** Reads a snapshot's chunks, in order, back into what `RegistryState.restoring` takes. */
 export class CaptureDecoder {
   /** What the last chunk left over: the beginning of a line. */
   #rest: Uint8Array = new Uint8Array();

@@ -2,7 +2,7 @@ import { Leading } from '../base/leading.ts';
 import { Pace, type Sliced, sorting } from '../base/slices.ts';
 import type { Instance, RegistryEvent } from '../model/machine.ts';
 import type { FailedRegion } from '../model/overview.ts';
-import type { Catalog } from '../registry/catalog/catalog.ts';
+import type { ReadonlyCatalog } from '../registry/catalog/catalog.ts';
 import type { ListedService } from '../registry/catalog/listed-service.ts';
 import { formatTimestamp } from '../registry/catalog/views.ts';
 import { unhealthySince } from './service-past.ts';
@@ -60,7 +60,7 @@ export class FailedRegions {
   }
 
   /** Those with the most failed instances first. */
-  *finding(catalog: Catalog, nowMs: number): Sliced<readonly FailedRegion[]> {
+  *finding(catalog: ReadonlyCatalog, nowMs: number): Sliced<readonly FailedRegion[]> {
     const failed = new Leading<FailedRegion>(maxRegions, (one, other) => one.instances > other.instances);
     if (this.#failures.size === 0) return failed.items;
     let allLeft = 0;

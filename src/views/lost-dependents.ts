@@ -1,6 +1,6 @@
 import { Pace, type Sliced } from '../base/slices.ts';
 import type { EventHistory } from '../history/event-history.ts';
-import type { Catalog } from '../registry/catalog/catalog.ts';
+import type { ReadonlyCatalog } from '../registry/catalog/catalog.ts';
 
 /** Services and dependencies looked at in one go. */
 const sliceLooks = 2_000;
@@ -14,7 +14,7 @@ export type LostDependents = ReadonlyMap<string, ReadonlySet<string>>;
  * @param failing services of which an instance failed recently
  */
 export function* findingLostDependents(
-  catalog: Catalog,
+  catalog: ReadonlyCatalog,
   failing: ReadonlySet<string>,
   history: EventHistory,
 ): Sliced<LostDependents> {

@@ -3,9 +3,10 @@ import { Pace, type Sliced } from '../base/slices.ts';
 import type { EventHistory } from '../history/event-history.ts';
 import type { Instance, RegistryEvent } from '../model/machine.ts';
 import type { Overview, Problem, ProblemKind } from '../model/overview.ts';
-import type { Catalog } from '../registry/catalog/catalog.ts';
+import type { ReadonlyCatalog } from '../registry/catalog/catalog.ts';
 import type { ListedService } from '../registry/catalog/listed-service.ts';
 import { formatTimestamp } from '../registry/catalog/views.ts';
+import type { Position } from '../registry/command-executor.ts';
 import { deadline } from '../registry/leases.ts';
 import { countsOfEnvironments, findingAbsentFromProduction } from './environments.ts';
 import { FailedRegions } from './failed-regions.ts';
@@ -42,14 +43,6 @@ const looksAtFailures = 20;
 const looksAtHistory = 200;
 
 const noFailures: RecentFailures = { expired: [], flapping: new Set() };
-
-/** Where the state stands. */
-export interface Moment {
-  readonly revision: number;
-  readonly foundingRevision: number;
-  readonly wallMs: number;
-  readonly leaseMs: number;
-}
 
 type ProblemSummary = Pick<
   Problem,
@@ -98,7 +91,11 @@ interface Candidate {
  * @param now changes while slices are done
  * @param history of the same state
  */
-export function* makingOverview(catalog: Catalog, now: Moment, history: EventHistory): Sliced<OverviewOfRevision> {
+export function* makingOverview(
+  catalog: ReadonlyCatalog,
+  now: Position,
+  history: EventHistory,
+): Sliced<OverviewOfRevision> {
   // With a later one, it would count as current although it missed a change between two slices.
   const firstRevision = now.revision;
   const worst = new Leading<Candidate>(maxDetailedProblems, isWorse);
@@ -215,7 +212,7 @@ export function* makingOverview(catalog: Catalog, now: Moment, history: EventHis
   return { value: overview, revision: firstRevision };
 }
 
-function* servicesToCheck(catalog: Catalog, failing: ReadonlySet<string>, needs: Needs): Iterable<string> {
+function* servicesToCheck(catalog: ReadonlyCatalog, failing: ReadonlySet<string>, needs: Needs): Iterable<string> {
   let left = maxMissing;
   for (const name of catalog.dependents.missing) {
     if (left-- === 0) break;
@@ -228,13 +225,13 @@ function* servicesToCheck(catalog: Catalog, failing: ReadonlySet<string>, needs:
 }
 
 /** Services that depended on it until their last instance expired. */
-function lostOf(catalog: Catalog, service: string, lost: LostDependents): readonly string[] {
+function lostOf(catalog: ReadonlyCatalog, service: string, lost: LostDependents): readonly string[] {
   // Some may have registered again during a pause.
   return [...(lost.get(service) ?? [])].filter((name) => !catalog.has(name));
 }
 
 /** The first of thousands. */
-function* findingDependents(catalog: Catalog, service: string): Sliced<readonly string[]> {
+function* findingDependents(catalog: ReadonlyCatalog, service: string): Sliced<readonly string[]> {
   const { instances } = yield* catalog.selecting({ dependency: service }, maxDependentInstances, 0);
   const names = new Set(instances.map(({ registration }) => registration.name));
   names.delete(service);
@@ -242,7 +239,7 @@ function* findingDependents(catalog: Catalog, service: string): Sliced<readonly 
 }
 
 /** Those of the last instance if none is left. */
-function dependenciesOf(catalog: Catalog, service: string, history: EventHistory): readonly string[] {
+function dependenciesOf(catalog: ReadonlyCatalog, service: string, history: EventHistory): readonly string[] {
   const listed = catalog.service(service);
   if (listed) return listed.node().dependencies;
   const [last] = history.ofService(service);
@@ -250,7 +247,7 @@ function dependenciesOf(catalog: Catalog, service: string, history: EventHistory
 }
 
 /** Whether it was there and has no instance to call any more. What was never registered explains no failure. */
-function isGone(catalog: Catalog, service: string, history: EventHistory): boolean {
+function isGone(catalog: ReadonlyCatalog, service: string, history: EventHistory): boolean {
   const listed = catalog.service(service);
   if (listed) return !hasInstanceToCall(listed.counts);
   const [last] = history.ofService(service);
@@ -269,7 +266,7 @@ function isDownInProduction(service: ListedService): boolean {
 
 /** `null` if the service has no problem. */
 function candidateOf(
-  catalog: Catalog,
+  catalog: ReadonlyCatalog,
   service: string,
   failures: RecentFailures,
   { lost, absent }: Needs,
@@ -362,7 +359,7 @@ function hasMostlyFailed({ kind, affected_total, environments: [first], ...summa
 }
 
 /** What is known without a look at each instance, and the instances of this moment. */
-function partsOf(catalog: Catalog, candidate: Candidate, lost: LostDependents, history: EventHistory) {
+function partsOf(catalog: ReadonlyCatalog, candidate: Candidate, lost: LostDependents, history: EventHistory) {
   const { summary, canBeCalled, downIn, failures } = candidate;
   const { service: name, kind } = summary;
   const service = catalog.service(name);

@@ -1,6 +1,7 @@
 import { Pace, type Sliced } from '../base/slices.ts';
 import type { Instance } from '../model/machine.ts';
 import type { SearchHit } from '../model/overview.ts';
+import type { ReadonlyCatalog } from '../registry/catalog/catalog.ts';
 import type { ListedService } from '../registry/catalog/listed-service.ts';
 
 /** Texts compared in one go. */
@@ -20,8 +21,25 @@ const sharedKinds = ['tag', 'owner', 'region'] as const;
 
 const kinds: readonly SearchHit['kind'][] = ['service', ...sharedKinds, 'instance'];
 
+/** What contains a text, best hits first, in slices. Finds each service as it is when the search comes to it. */
+export function* searching(catalog: ReadonlyCatalog, text: string, limit: number): Sliced<readonly SearchHit[]> {
+  const search = new TextSearch(text, limit);
+  yield* search.inServices(servicesOf(catalog));
+  yield* search.inMissing(catalog.dependents.missing);
+  if (!search.isFull) yield* search.inInstances(servicesOf(catalog));
+  return search.hits;
+}
+
+/** By name. May be read on after a change. */
+function* servicesOf(catalog: ReadonlyCatalog): Iterable<ListedService> {
+  for (const name of [...catalog.names]) {
+    const service = catalog.service(name);
+    if (service) yield service;
+  }
+}
+
 /** Finds what contains a text, without regard to upper and lower case, and keeps the best hits. */
-export class TextSearch {
+class TextSearch {
   readonly #text: string;
   readonly #lowerCase: string;
   /** `2.0` does not mean `1.2.0`, whose instances could fill all places. */
@@ -41,9 +59,8 @@ export class TextSearch {
     return this.#hits.map(({ hit }) => hit);
   }
 
-  /** How many more hits it takes. */
-  get left(): number {
-    return this.#limit - this.#hits.length;
+  get isFull(): boolean {
+    return this.#hits.length >= this.#limit;
   }
 
   /** Finds services, tags, owners and regions, and instances with exactly this id. */
@@ -58,7 +75,7 @@ export class TextSearch {
       const { name } = service;
       if (this.#isIn(name)) this.#add({ kind: 'service', service: name, match: name, status: service.status });
       const entry = service.find(this.#text);
-      if (entry) this.addInstance(entry.instance);
+      if (entry) this.#addInstance(entry.instance);
       if (pace.isOver()) yield;
       for (const kind of sharedKinds) {
         for (const value of service.valuesOf(kind)) {
@@ -84,6 +101,18 @@ export class TextSearch {
     }
   }
 
+  /** Fills the remaining places with other instances whose id, address or version contains the text. */
+  *inInstances(services: Iterable<ListedService>): Sliced<void> {
+    const pace = new Pace(2_000);
+    for (const service of services) {
+      for (const instance of service.sorted()) {
+        if (instance.registration.id !== this.#text) this.#addInstance(instance);
+        if (this.isFull) return;
+        if (pace.isOver(4 + this.costOfLong(instance))) yield;
+      }
+    }
+  }
+
   /** Time to search long texts, in short ones. */
   #costOf(characters: number): number {
     return Math.floor((characters * (this.#text.length + lowerCaseCharacters)) / productPerText);
@@ -100,12 +129,7 @@ export class TextSearch {
     return Math.floor(addresses / addressesPerLook) + this.#costOf(characters);
   }
 
-  /** Whether this is another instance whose id, an address or version contains the text. */
-  isInInstance(instance: Instance): boolean {
-    return instance.registration.id !== this.#text && this.#textOf(instance) !== undefined;
-  }
-
-  addInstance(instance: Instance): void {
+  #addInstance(instance: Instance): void {
     const { name: service, id } = instance.registration;
     const match = this.#textOf(instance);
     if (match !== undefined) this.#add({ kind: 'instance', service, instance: id, match, status: instance.status });

@@ -53,6 +53,7 @@ import {
 } from '../../src/model/validation/validation.ts';
 import { Catalog } from '../../src/registry/catalog/catalog.ts';
 import { makingOverview } from '../../src/views/overview-maker.ts';
+import { searching } from '../../src/views/search.ts';
 import { waitFor } from '../process/wait-for.ts';
 import { graphOf, meetsConditions, summariesOf } from '../registry/graph-of.ts';
 
@@ -330,7 +331,7 @@ export class FakeRegistry implements RegistryService, ClusterService {
     await this.#enter(options);
     const catalog = new Catalog();
     for (const record of this.#instances.values()) catalog.add(instanceOf(record));
-    return this.#answer(inOneGo(catalog.searching(text, limit)), options);
+    return this.#answer(inOneGo(searching(catalog, text, limit)), options);
   }
 
   async dependencies(options: ServedOptions = {}): Promise<ReadResponse<DependencyGraph>> {
@@ -356,7 +357,14 @@ export class FakeRegistry implements RegistryService, ClusterService {
       });
     }
     const nowMs = startMs + this.#seconds * 1_000;
-    const moment = { revision: this.#revision, foundingRevision: 0, wallMs: nowMs, leaseMs: nowMs };
+    const moment = {
+      term: 1,
+      featureLevel: 1,
+      revision: this.#revision,
+      foundingRevision: 0,
+      wallMs: nowMs,
+      leaseMs: nowMs,
+    };
     return this.#answer(
       inOneGo(makingOverview(catalog, moment, new EventHistory({ revision: 0, wallMs: startMs }, 1, 1))).value,
       options,

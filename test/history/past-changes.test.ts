@@ -11,7 +11,7 @@ let history: EventHistory;
 
 function newHistory(maxEvents = 100_000): EventHistory {
   const { state, wallMs } = machine;
-  return new EventHistory({ revision: state.revision, wallMs }, maxEvents, 2 ** 30);
+  return new EventHistory({ revision: state.position.revision, wallMs }, maxEvents, 2 ** 30);
 }
 
 beforeEach(() => {

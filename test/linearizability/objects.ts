@@ -1,6 +1,7 @@
 import type { Command, CommandResult, Instance } from '../../src/model/machine.ts';
 import { encodeCommand } from '../../src/registry/commands.ts';
 import { RegistryState } from '../../src/registry/registry-state.ts';
+import { instancesOf } from '../registry/instances.ts';
 import type { Draw } from './generate.ts';
 import type { AppendMapInput, AppendMapOutput } from './models/append-map.ts';
 import type { RegisterInput, RegisterOutput, RegisterValue } from './models/register.ts';
@@ -50,15 +51,15 @@ export class RegistryObject {
       case 'deregister':
         return this.#deregister(input.name, input.id, input.leaseId);
       case 'get': {
-        const instance = this.#state.find(input.name, input.id);
-        const { revision } = this.#state;
+        const instance = this.#state.catalog.find(input.name, input.id);
+        const { revision } = this.#state.position;
         return instance ? { type: 'record', record: recordOf(instance), revision } : { type: 'absent', revision };
       }
       case 'list':
         return {
           type: 'records',
-          records: this.#state.instancesOf(input.name).map(recordOf),
-          revision: this.#state.revision,
+          records: instancesOf(this.#state.catalog, input.name).map(recordOf),
+          revision: this.#state.position.revision,
         };
     }
   }
@@ -66,16 +67,16 @@ export class RegistryObject {
   /** A change that no client asks for: an expiry, a cold start, time that passes. */
   meddle(draw: Draw): void {
     this.#leaseMs += Math.floor(draw() * 400);
-    const listed = [...this.#state.instances()];
+    const listed = [...this.#state.catalog.all()];
     if (draw() < 0.05) {
-      this.#run({ type: 'open-term', term: this.#state.term + 1, coldStart: true });
+      this.#run({ type: 'open-term', term: this.#state.position.term + 1, coldStart: true });
       return;
     }
     const victim = listed[Math.floor(draw() * listed.length)];
     if (!victim || draw() < 0.3) return;
     const { leaseId, lastHeartbeatIndex: heartbeatIndex } = victim;
     const to = draw() < 0.5 ? 'unhealthy' : 'removed';
-    this.#run({ type: 'expire', term: this.#state.term, items: [{ leaseId, heartbeatIndex, to }] });
+    this.#run({ type: 'expire', term: this.#state.position.term, items: [{ leaseId, heartbeatIndex, to }] });
   }
 
   #run(command: Command): CommandResult {
@@ -94,7 +95,7 @@ export class RegistryObject {
   }
 
   #heartbeat(name: string, id: string, leaseId: number | undefined): RegistryOutput {
-    const instance = this.#state.find(name, id);
+    const instance = this.#state.catalog.find(name, id);
     if (!instance) {
       const tombstone = this.#state.tombstone(name, id);
       return tombstone ? { type: 'gone', cause: tombstone.cause } : { type: 'not_found' };

@@ -12,6 +12,7 @@ import type { RegistryState } from '../../src/registry/registry-state.ts';
 import { DurableStorage } from '../../src/storage/durable-storage.ts';
 import { DiskFiles } from '../../src/storage/files.ts';
 import { ReadOnlyFiles } from '../../src/storage/read-only-files.ts';
+import { hashOf } from '../registry/machine-driver.ts';
 import { unpackOldData } from './old-data.ts';
 
 const logger = pino({ level: 'silent' });
@@ -55,7 +56,7 @@ it('keeps every value of each instance, the tombstones, and the old files', asyn
   const { instances, gone } = unpackOldData('one', directory);
   const before = oldFilesIn(at('node-1'));
   const state = await migrated(at('node-1'));
-  const found = [...state.instances()].filter(({ registration }) => registration.name !== 'manifest');
+  const found = [...state.catalog.all()].filter(({ registration }) => registration.name !== 'manifest');
   expect(found).toHaveLength(19);
   for (const { registration, status, leaseId, revision, registeredAtMs, lastHeartbeatMs } of found) {
     expect(instances).toContainEqual({
@@ -74,18 +75,18 @@ it('keeps every value of each instance, the tombstones, and the old files', asyn
 it('gives equal logs the same state, wherever their snapshots end', async () => {
   unpackOldData('lagging', directory);
   const [behind, withoutSnapshot, withSnapshot] = await migratedThree();
-  expect(withoutSnapshot?.hash()).toBe(withSnapshot?.hash());
+  expect(withoutSnapshot && hashOf(withoutSnapshot)).toBe(withSnapshot && hashOf(withSnapshot));
   expect(behind?.appliedIndex).toBeLessThan(withSnapshot?.appliedIndex ?? 0);
 });
 
 it('ranks a log of a later term above a longer one', async () => {
   unpackOldData('killed', directory);
   const [middle, longest, newest] = await migratedThree();
-  expect(longest?.sizeOf('lost')).toBe(48);
-  for (const key of ['appliedIndex', 'revision'] as const) {
-    expect(longest?.[key]).toBeLessThan(middle?.[key] ?? 0);
-    expect(middle?.[key]).toBeLessThan(newest?.[key] ?? 0);
-  }
+  expect(longest?.catalog.service('lost')?.size).toBe(48);
+  expect(longest?.appliedIndex).toBeLessThan(middle?.appliedIndex ?? 0);
+  expect(middle?.appliedIndex).toBeLessThan(newest?.appliedIndex ?? 0);
+  expect(longest?.position.revision).toBeLessThan(middle?.position.revision ?? 0);
+  expect(middle?.position.revision).toBeLessThan(newest?.position.revision ?? 0);
 });
 
 it('loses nothing if the process is killed at any step', async () => {
@@ -104,13 +105,13 @@ it('loses nothing if the process is killed at any step', async () => {
   }
   await migrate(at('node-1'), alone, logger);
   vi.restoreAllMocks();
-  const hash = (await migrated(at('node-1'))).hash();
+  const hash = hashOf(await migrated(at('node-1')));
   expect(copies.length).toBeGreaterThan(20);
   for (const copy of copies) {
     // The old release either has all its files, or does not start.
     if (fs.existsSync(join(copy, 'CURRENT'))) expect(oldFilesIn(copy)).toMatchObject(before);
     else expect(fs.readdirSync(copy)).toContain('migrated.ldb');
-    expect((await migrated(copy)).hash()).toBe(hash);
+    expect(hashOf(await migrated(copy))).toBe(hash);
     expect(oldFilesIn(join(copy, 'format-5'))).toEqual(before);
     expect(fs.readdirSync(copy)).not.toContain('migration');
     fs.rmSync(copy, { recursive: true });
@@ -158,7 +159,7 @@ it('does not migrate while the old release runs', async () => {
   await expect(migrate(at('node-1'), alone, logger)).rejects.toThrow('Another process uses the data directory');
   old.kill();
   await once(old, 'exit');
-  expect((await migrated(at('node-1'))).sizeOf('web')).toBe(18);
+  expect((await migrated(at('node-1'))).catalog.service('web')?.size).toBe(18);
 });
 
 it('does not ignore old files that were put back after the migration', async () => {

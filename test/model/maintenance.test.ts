@@ -6,7 +6,8 @@ import { differences } from '../../src/model/differences.ts';
 import type { RegistryEvent } from '../../src/model/machine.ts';
 import type { MaintenanceUpdate } from '../../src/model/records.ts';
 import { toRecord } from '../../src/registry/catalog/views.ts';
-import { MachineDriver, throughSnapshot } from '../registry/machine-driver.ts';
+import { instancesOf } from '../registry/instances.ts';
+import { hashOf, MachineDriver, throughSnapshot } from '../registry/machine-driver.ts';
 
 let machine: MachineDriver;
 
@@ -20,20 +21,20 @@ const set = (id: string, change: Omit<MaintenanceUpdate, 'name' | 'id'>) =>
   machine.apply({ type: 'set-maintenance', name: 'web', id, ...change });
 
 const shown = (id: string, state = machine.state) => {
-  const instance = state.find('web', id);
+  const instance = state.catalog.find('web', id);
   const { draining, weight } = instance ? toRecord(instance) : {};
   return { draining, weight };
 };
 
 test('lists draining instances last, also when others are unhealthy', () => {
   set('a', { draining: true });
-  machine.expire(machine.state.leaseIdOf('web', 'b') ?? 0, 'unhealthy');
-  expect(machine.state.instancesOf('web').map(({ registration }) => registration.id)).toEqual(['c', 'b', 'a']);
+  machine.expire(machine.state.catalog.leaseIdOf('web', 'b') ?? 0, 'unhealthy');
+  expect(instancesOf(machine.state.catalog, 'web').map(({ registration }) => registration.id)).toEqual(['c', 'b', 'a']);
 });
 
 test('changes only what is set, and is an event for watchers unless nothing changes', () => {
   const { result, events } = set('a', { draining: true });
-  const { revision } = machine.state;
+  const { revision } = machine.state.position;
   expect(result).toEqual({ type: 'maintenance', draining: true, weight: 100, revision });
   expect(toChangeEvent(events[0] as RegistryEvent, {})).toMatchObject({
     type: 'updated',
@@ -47,14 +48,14 @@ test('changes only what is set, and is an event for watchers unless nothing chan
 test('survives heartbeats, new registrations, expiry to unhealthy and snapshots, and ends with the instance', () => {
   const expected = { draining: true, weight: 7 };
   set('a', expected);
-  machine.heartbeat(machine.state.leaseIdOf('web', 'a') ?? 0);
-  machine.expire(machine.state.leaseIdOf('web', 'a') ?? 0, 'unhealthy');
+  machine.heartbeat(machine.state.catalog.leaseIdOf('web', 'a') ?? 0);
+  machine.expire(machine.state.catalog.leaseIdOf('web', 'a') ?? 0, 'unhealthy');
   expect(shown('a')).toEqual(expected);
   machine.register('web', 'a');
   expect(shown('a')).toEqual(expected);
   const restored = throughSnapshot(machine.state);
   expect(shown('a', restored)).toEqual(expected);
-  expect(restored.hash()).toBe(machine.state.hash());
+  expect(hashOf(restored)).toBe(hashOf(machine.state));
   machine.deregister('web', 'a');
   machine.register('web', 'a');
   expect(shown('a')).toEqual({});

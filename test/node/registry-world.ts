@@ -63,7 +63,7 @@ export class RegistryWorld implements ReplicatedLog {
       founding: this.founding,
       pauses: { rejectOldWrite: () => this.rejectOldWrite() },
       levels: { check: () => this.checkLevel() },
-      watches: new WatchHub(this.machine.state, new Turns(systemClock)),
+      watches: new WatchHub(this.machine.state.position, new Turns(systemClock)),
       quotas: new Quotas(this.context, testReports()),
     });
   }

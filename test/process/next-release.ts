@@ -27,10 +27,15 @@ const changes: Readonly<Record<string, readonly Change[]>> = {
   ],
   'src/node/membership/level-keeper.ts': [
     ['import { firstLevel,', '$& latestLevel,'],
-    ['export class LevelKeeper {', '$& get hasNotes() { return this.#host.featureLevel() === latestLevel; }'],
-    ['const { next } = this;', "$& if (this.hasNotes) this.#host.propose({ type: 'add-note', note: 'command' });"],
+    [
+      'export class LevelKeeper {',
+      '$& get hasNotes() { return this.#context.state.position.featureLevel === latestLevel; }',
+    ],
+    ['const { next } = this;', "$& if (this.hasNotes) this.#context.propose({ type: 'add-note', note: 'command' });"],
   ],
-  'src/node/log/proposals.ts': [["{ type: 'open-term',", "$& note: this.#host.levels.hasNotes ? 'field' : undefined,"]],
+  'src/node/log/proposals.ts': [
+    ["{ type: 'open-term',", "$& note: this.#parts.levels.hasNotes ? 'field' : undefined,"],
+  ],
   'src/registry/command-executor.ts': [
     ['export class CommandExecutor {', '$& notes = [];'],
     [
@@ -53,7 +58,7 @@ const changes: Readonly<Record<string, readonly Change[]>> = {
     ],
     ['return { header,', '$& notes: this.#notes,'],
   ],
-  'src/node/status/local-cluster.ts': [['feature_level: state.featureLevel,', '$& notes: state.notes,']],
+  'src/node/status/local-cluster.ts': [['feature_level: state.position.featureLevel,', '$& notes: state.notes,']],
 };
 
 /** Builds a changed copy of the sources in an empty directory, and returns the path of its program. */

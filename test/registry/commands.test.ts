@@ -9,10 +9,9 @@ import {
   requestIdOf,
   stamping,
 } from '../../src/registry/commands.ts';
-import { RegistryState } from '../../src/registry/registry-state.ts';
 import { CaptureDecoder, encodeCapture } from '../../src/registry/snapshot.ts';
 import { SeededRandom } from '../transport/random-messages.ts';
-import { MachineDriver, registration } from './machine-driver.ts';
+import { captureOf, hashOf, MachineDriver, registration, stateOf } from './machine-driver.ts';
 import { RandomLog } from './random-commands.ts';
 
 const log = new RandomLog(11);
@@ -239,8 +238,8 @@ test('the actor of a command is kept with its changes, also on disk, and does no
 test('the state keeps no sentences, also if a snapshot has them', () => {
   const machine = new MachineDriver();
   expect(machine.deregister('svc', 'one')).toStrictEqual({ type: 'refused', code: 'service_not_found' });
-  const text = Buffer.concat([...encodeCapture(machine.state.capture())]).toString();
+  const text = Buffer.concat([...encodeCapture(captureOf(machine.state))]).toString();
   const decoder = new CaptureDecoder();
   decoder.push(Buffer.from(text.replace('"service_not_found"', '$&,"message":"No instance."')));
-  expect(RegistryState.restore(decoder.finish()).hash()).toBe(machine.state.hash());
+  expect(hashOf(stateOf(decoder.finish()))).toBe(hashOf(machine.state));
 });

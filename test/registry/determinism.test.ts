@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import type { RegistryLimits } from '../../src/registry/memories.ts';
 import { RegistryState } from '../../src/registry/registry-state.ts';
-import { bytesOf, throughSnapshot } from './machine-driver.ts';
+import { bytesOf, captureOf, hashOf, stateOf, throughSnapshot } from './machine-driver.ts';
 import { RandomLog } from './random-commands.ts';
 
 /** Small, so that thousands of commands make the memories forget again and again. */
@@ -20,16 +20,16 @@ describe.each(seeds)('with seed %i', (seed) => {
     const bytes = log.next(first);
     data.push(bytes);
     outcomes.push(JSON.stringify(first.apply(index, bytes)));
-    hashes.push(first.hash());
+    hashes.push(hashOf(first));
   }
 
   test('a second member is in the same state after every single entry, and gave the same results', () => {
     const second = new RegistryState(limits);
     data.forEach((bytes, position) => {
       expect(JSON.stringify(second.apply(position + 1, bytes))).toBe(outcomes[position]);
-      expect(second.hash()).toBe(hashes[position]);
+      expect(hashOf(second)).toBe(hashes[position]);
     });
-    expect(bytesOf(second.capture()).equals(bytesOf(first.capture()))).toBe(true);
+    expect(bytesOf(captureOf(second)).equals(bytesOf(captureOf(first)))).toBe(true);
   });
 
   test('a snapshot at any point and the rest of the log give the same states and results as the whole log', () => {
@@ -37,13 +37,13 @@ describe.each(seeds)('with seed %i', (seed) => {
     for (let at = 0; at < entries; at += 1 + log.random.integer(150)) {
       while (whole.appliedIndex < at) whole.apply(whole.appliedIndex + 1, data[whole.appliedIndex] ?? new Uint8Array());
       const restored = throughSnapshot(whole, limits);
-      expect(restored.hash()).toBe(whole.hash());
+      expect(hashOf(restored)).toBe(hashOf(whole));
       data.slice(at).forEach((bytes, offset) => {
         const outcome = restored.apply(at + offset + 1, bytes);
         if (offset < 100) expect(JSON.stringify(outcome)).toBe(outcomes[at + offset]);
       });
-      expect(restored.hash()).toBe(hashes.at(-1));
-      expect(restored.counts()).toEqual(first.counts());
+      expect(hashOf(restored)).toBe(hashes.at(-1));
+      expect(restored.catalog.counts()).toEqual(first.catalog.counts());
     }
   });
 
@@ -70,26 +70,26 @@ describe.each(seeds)('with seed %i', (seed) => {
     let revision = 0;
     const leases = new Set<number>();
     data.forEach((bytes, position) => {
-      const { leaseMs } = state;
+      const { leaseMs } = state.position;
       for (const event of state.apply(position + 1, bytes).events) {
         expect(event.revision).toBe(++revision);
         if (event.previous?.leaseId === event.instance.leaseId) continue;
         expect(leases.has(event.instance.leaseId)).toBe(false);
         leases.add(event.instance.leaseId);
       }
-      expect(state.revision).toBe(revision);
-      expect(state.leaseMs).toBeGreaterThanOrEqual(leaseMs);
+      expect(state.position.revision).toBe(revision);
+      expect(state.position.leaseMs).toBeGreaterThanOrEqual(leaseMs);
     });
   });
 
   test('a capture shows the state at its moment, however the state goes on', () => {
     const state = new RegistryState(limits);
     for (let index = 1; index <= 700; index++) state.apply(index, data[index - 1] ?? new Uint8Array());
-    const capture = state.capture();
+    const capture = captureOf(state);
     for (let index = 701; index <= data.length; index++) state.apply(index, data[index - 1] ?? new Uint8Array());
-    expect(state.hash()).not.toBe(hashes[699]);
-    expect(bytesOf(capture).equals(bytesOf(RegistryState.restore(capture, limits).capture()))).toBe(true);
-    expect(RegistryState.restore(capture, limits).hash()).toBe(hashes[699]);
+    expect(hashOf(state)).not.toBe(hashes[699]);
+    expect(bytesOf(capture).equals(bytesOf(captureOf(stateOf(capture, limits))))).toBe(true);
+    expect(hashOf(stateOf(capture, limits))).toBe(hashes[699]);
   });
 });
 
@@ -97,7 +97,7 @@ test('states that differ in anything that is remembered have different hashes', 
   const log = new RandomLog(99);
   const state = new RegistryState(limits);
   for (let index = 1; index <= 200; index++) state.apply(index, log.next(state));
-  const capture = state.capture();
+  const capture = captureOf(state);
   const [instance] = capture.instances;
   const [tombstone] = capture.tombstones;
   const [request] = capture.requests;
@@ -109,6 +109,6 @@ test('states that differ in anything that is remembered have different hashes', 
     { ...capture, tombstones: [{ ...tombstone, cause: tombstone.cause === 'expired' ? 'deregistered' : 'expired' }] },
     { ...capture, requests: [{ ...request, requestId: 'another' }, ...capture.requests.slice(1)] },
   ] as const;
-  const hashes = others.map((other) => RegistryState.restore(other, limits).hash());
-  expect(new Set([state.hash(), ...hashes]).size).toBe(others.length + 1);
+  const hashes = others.map((other) => hashOf(stateOf(other, limits)));
+  expect(new Set([hashOf(state), ...hashes]).size).toBe(others.length + 1);
 });

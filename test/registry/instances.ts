@@ -1,4 +1,7 @@
+import { inOneGo } from '../../src/base/slices.ts';
 import type { Instance } from '../../src/model/machine.ts';
+import type { InstanceFilter } from '../../src/model/service.ts';
+import type { ReadonlyCatalog } from '../../src/registry/catalog/catalog.ts';
 import { registration } from './machine-driver.ts';
 
 export function listed(name: string, id: string, leaseId: number, more: Partial<Instance> = {}): Instance {
@@ -13,4 +16,8 @@ export function listed(name: string, id: string, leaseId: number, more: Partial<
     revision: leaseId,
     ...more,
   };
+}
+
+export function instancesOf(catalog: ReadonlyCatalog, name: string, filter: InstanceFilter = {}): Instance[] {
+  return inOneGo(catalog.selectingOf(name, filter));
 }

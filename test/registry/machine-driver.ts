@@ -1,3 +1,5 @@
+import { createHash } from 'node:crypto';
+import { inOneGo } from '../../src/base/slices.ts';
 import type { ApplyOutcome, Command, CommandResult, Instance, Stamp } from '../../src/model/machine.ts';
 import type { Metadata, Registration, RegistrationResult, Ttl } from '../../src/model/records.ts';
 import { encodeCommand } from '../../src/registry/commands.ts';
@@ -57,7 +59,7 @@ export class MachineDriver {
   }
 
   /** Expires a lease as a leader of `term` would that knew the state as it is now. */
-  expire(leaseId: number, to: 'unhealthy' | 'removed', term = this.state.term): ApplyOutcome {
+  expire(leaseId: number, to: 'unhealthy' | 'removed', term = this.state.position.term): ApplyOutcome {
     const heartbeatIndex = this.lease(leaseId).lastHeartbeatIndex;
     return this.apply({ type: 'expire', term, items: [{ leaseId, heartbeatIndex, to }] });
   }
@@ -72,18 +74,33 @@ export class MachineDriver {
   }
 
   lease(leaseId: number): Instance {
-    const instance = this.state.findLease(leaseId);
+    const instance = this.state.catalog.byLease(leaseId);
     if (!instance) throw new Error(`Lease ${leaseId} is not listed.`);
     return instance;
   }
 
   statusOf(name: string, id: string): string | undefined {
-    return this.state.find(name, id)?.status;
+    return this.state.catalog.find(name, id)?.status;
   }
 }
 
 export function bytesOf(capture: RegistryCapture): Buffer {
   return Buffer.concat([...encodeCapture(capture)]);
+}
+
+export function captureOf(state: RegistryState): RegistryCapture {
+  return inOneGo(state.capturing());
+}
+
+export function stateOf(capture: RegistryCapture, limits: Partial<RegistryLimits> = {}): RegistryState {
+  return inOneGo(RegistryState.restoring(capture, limits));
+}
+
+/** Equal on all members at equal indexes. */
+export function hashOf(state: RegistryState): string {
+  return createHash('sha256')
+    .update(bytesOf(captureOf(state)))
+    .digest('hex');
 }
 
 /** Reads a snapshot that came in chunks of `chunkBytes`. */
@@ -97,5 +114,5 @@ export function decodeCapture(bytes: Uint8Array, chunkBytes = bytes.length): Reg
 
 /** A state that went through a snapshot's bytes. */
 export function throughSnapshot(state: RegistryState, limits: Partial<RegistryLimits> = {}): RegistryState {
-  return RegistryState.restore(decodeCapture(bytesOf(state.capture())), limits);
+  return stateOf(decodeCapture(bytesOf(captureOf(state))), limits);
 }

@@ -31,7 +31,7 @@ export class RandomLog {
 
   /** Bytes of the next entry. @param state what the proposing leader knows, so that expiries name real leases */
   next(state: RegistryState): Uint8Array {
-    const given = this.#registered && state.find(this.#registered.name, this.#registered.id)?.leaseId;
+    const given = this.#registered && state.catalog.find(this.#registered.name, this.#registered.id)?.leaseId;
     if (given && !this.#leases.includes(given)) this.#leases.push(given);
     const command = this.#command(state);
     this.#registered = command.type === 'register' ? command.registration : null;
@@ -59,7 +59,7 @@ export class RandomLog {
     const dice = random.integer(100);
     if (dice < 30) {
       const registration = this.registration();
-      const revision = state.find(registration.name, registration.id)?.revision;
+      const revision = state.catalog.find(registration.name, registration.id)?.revision;
       const updatesRevision =
         revision === undefined || random.boolean() ? {} : { updatesRevision: revision - random.integer(2) };
       const fence = random.boolean() ? {} : { leaseId: random.oneOf(this.#leases.slice(-40) as [number, ...number[]]) };
@@ -85,14 +85,14 @@ export class RandomLog {
 
   #someLeases(state: RegistryState): number[] {
     // By looking only: what the state has handed out, it treats with more care.
-    const listed = this.#leases.filter((id) => state.deadlineOf(id) !== null);
+    const listed = this.#leases.filter((id) => state.catalog.entryOfLease(id));
     const gone = Array.from({ length: this.random.integer(3) }, () => this.random.oneOf(this.#leases) + 1);
     const some = [...listed, ...gone].filter(() => this.random.integer(3) === 0);
     return [...new Set(some)].sort((a, b) => a - b);
   }
 
   #checkd(state: RegistryState, leaseId: number): ExpiryItem {
-    const lastHeartbeatIndex = state.deadlineOf(leaseId)?.heartbeatIndex ?? 0;
+    const lastHeartbeatIndex = state.catalog.entryOfLease(leaseId)?.instance.lastHeartbeatIndex ?? 0;
     const heartbeatIndex = this.random.integer(4) === 0 ? Math.max(0, lastHeartbeatIndex - 1) : lastHeartbeatIndex;
     return { leaseId, heartbeatIndex, to: this.random.boolean() ? 'unhealthy' : 'removed' };
   }

@@ -2,7 +2,7 @@ import { beforeEach, describe, expect, test } from 'vitest';
 import { inOneGo } from '../../src/base/slices.ts';
 import type { Command, RegistryEvent } from '../../src/model/machine.ts';
 import { RegistryState } from '../../src/registry/registry-state.ts';
-import { entry, MachineDriver, registration, throughSnapshot, ttl } from './machine-driver.ts';
+import { captureOf, entry, MachineDriver, registration, throughSnapshot, ttl } from './machine-driver.ts';
 
 let machine: MachineDriver;
 
@@ -87,7 +87,7 @@ describe('a registration', () => {
       revision: 1,
       created: true,
     });
-    expect(machine.state.find('billing', 'one')).toEqual({
+    expect(machine.state.catalog.find('billing', 'one')).toEqual({
       registration: registration('billing', 'one'),
       leaseId: 1,
       status: 'up',
@@ -112,8 +112,8 @@ describe('a registration', () => {
       result: { created: false, lease_id: first.lease_id + 1, registered_at: first.registered_at, version: '2.0.0' },
     });
     expect(events).toMatchObject([{ type: 'updated', instance: { leaseId: 2, lastHeartbeatMs: machine.wallMs } }]);
-    expect(machine.state.findLease(first.lease_id)).toBeUndefined();
-    expect(machine.state.counts()).toEqual({ total: 1, up: 1, unhealthy: 0, unknown: 0 });
+    expect(machine.state.catalog.byLease(first.lease_id)).toBeUndefined();
+    expect(machine.state.catalog.counts()).toEqual({ total: 1, up: 1, unhealthy: 0, unknown: 0 });
   });
 
   test('that updates a listed instance keeps its lease, status and times', () => {
@@ -144,13 +144,13 @@ describe('a registration', () => {
       ).result;
     const first = machine.register('billing', 'one');
     expect(again(1, 'repeated')).toMatchObject({ type: 'registered', result: { lease_id: 2 } });
-    const { revision } = machine.state;
+    const { revision } = machine.state.position;
     expect(again(first.lease_id)).toMatchObject({
       type: 'refused',
       code: 'lease_mismatch',
       details: { current_lease_id: 2 },
     });
-    expect(machine.state.revision).toBe(revision);
+    expect(machine.state.position.revision).toBe(revision);
     expect(again(1, 'repeated')).toMatchObject({ type: 'registered', result: { lease_id: 2 } });
     machine.deregister('billing', 'one');
     expect(again(first.lease_id)).toMatchObject({ type: 'registered', result: { lease_id: 3 } });
@@ -175,7 +175,7 @@ describe('a registration', () => {
     const { lease_id } = machine.register('billing', 'one');
     machine.expire(lease_id, 'unhealthy');
     expect(machine.register('billing', 'one').status).toBe('up');
-    expect(machine.state.counts()).toEqual({ total: 1, up: 1, unhealthy: 0, unknown: 0 });
+    expect(machine.state.catalog.counts()).toEqual({ total: 1, up: 1, unhealthy: 0, unknown: 0 });
   });
 
   test('after a deregistration is a new instance with a new beginning', () => {
@@ -193,7 +193,7 @@ describe('dependencies', () => {
 
   test('that are not listed refuse a registration that is to be validated, and change nothing', () => {
     machine.register('users', 'one');
-    const before = machine.state.revision;
+    const before = machine.state.position.revision;
     const { result, events } = machine.apply({
       type: 'register',
       registration: registration('billing', 'one', declared),
@@ -204,7 +204,11 @@ describe('dependencies', () => {
       code: 'dependency_not_found',
       details: { missing_dependencies: ['orders'] },
     });
-    expect([events, machine.state.revision, machine.statusOf('billing', 'one')]).toEqual([[], before, undefined]);
+    expect([events, machine.state.position.revision, machine.statusOf('billing', 'one')]).toEqual([
+      [],
+      before,
+      undefined,
+    ]);
   });
 
   test('are named up to a limit, because the result is remembered', () => {
@@ -270,15 +274,15 @@ describe('heartbeats', () => {
 
   test('change neither revision nor history while the status stays', () => {
     machine.register('billing', 'one');
-    const { revision } = machine.state;
+    const { revision } = machine.state.position;
     const { events } = machine.apply({ type: 'heartbeats', leaseIds: [1] });
-    expect([events, machine.state.revision, machine.lease(1).revision]).toEqual([[], revision, revision]);
+    expect([events, machine.state.position.revision, machine.lease(1).revision]).toEqual([[], revision, revision]);
   });
 
   test('bring an unhealthy instance back, which every reader may see', () => {
     machine.register('billing', 'one');
     machine.expire(1, 'unhealthy');
-    const { revision } = machine.state;
+    const { revision } = machine.state.position;
     const { events } = machine.apply({ type: 'heartbeats', leaseIds: [1] });
     expect(events).toMatchObject([{ type: 'status', revision: revision + 1, instance: { status: 'up' } }]);
     expect(machine.lease(1).revision).toBe(revision + 1);
@@ -292,10 +296,10 @@ describe('heartbeats', () => {
     machine.expire(2, 'removed');
     machine.register('billing', 'replaced');
     machine.pass(1_000);
-    const { revision } = machine.state;
+    const { revision } = machine.state.position;
     expect(machine.heartbeat(1, 2, 3)).toEqual({ type: 'heartbeats', leases: [null, null, null] });
-    expect(machine.state.counts().total).toBe(1);
-    expect(machine.state.revision).toBe(revision);
+    expect(machine.state.catalog.counts().total).toBe(1);
+    expect(machine.state.position.revision).toBe(revision);
     expect(machine.lease(4).lastHeartbeatMs).toBeLessThan(machine.wallMs);
     expect(machine.state.tombstone('billing', 'deregistered')).toMatchObject({ cause: 'deregistered', leaseId: 1 });
     expect(machine.state.tombstone('billing', 'removed')).toMatchObject({ cause: 'expired', leaseId: 2 });
@@ -309,7 +313,7 @@ describe('a deregistration', () => {
     const { result, events } = machine.apply({ type: 'deregister', name: 'billing', id: 'one', leaseId: 1 });
     expect(result).toEqual({ type: 'deregistered', deregisteredAtMs: machine.wallMs });
     expect(events).toMatchObject([{ type: 'deregistered', revision: 2, instance: { leaseId: 1, status: 'up' } }]);
-    expect(machine.state.find('billing', 'one')).toBeUndefined();
+    expect(machine.state.catalog.find('billing', 'one')).toBeUndefined();
   });
 
   test('under a lease that was replaced is refused, and the new process stays listed', () => {
@@ -391,15 +395,15 @@ describe('an expiry', () => {
     machine.deregister('billing', 'three');
     const items = checked.map((item) => ({ ...item, to: 'unhealthy' as const }));
     machine.apply({ type: 'expire', term: 1, items });
-    expect(machine.state.counts()).toEqual({ total: 2, up: 1, unhealthy: 1, unknown: 0 });
+    expect(machine.state.catalog.counts()).toEqual({ total: 2, up: 1, unhealthy: 1, unknown: 0 });
   });
 
   test('that was proposed twice changes the status once', () => {
     machine.register('billing', 'one');
     machine.expire(1, 'unhealthy');
-    const { revision } = machine.state;
+    const { revision } = machine.state.position;
     expect(machine.expire(1, 'unhealthy').events).toEqual([]);
-    expect(machine.state.revision).toBe(revision);
+    expect(machine.state.position.revision).toBe(revision);
   });
 });
 
@@ -410,7 +414,7 @@ describe('a term', () => {
     machine.pass(5_000);
     expect(machine.openTerm(2, false).events).toEqual([]);
     expect(machine.lease(1)).toBe(before);
-    expect(machine.state.term).toBe(2);
+    expect(machine.state.position.term).toBe(2);
   });
 
   test('empty list after restart: that opens after a cold start turns everybody unknown, listed as before, with a full period to report', () => {
@@ -423,7 +427,7 @@ describe('a term', () => {
       'status unknown',
       'status unknown',
     ]);
-    expect(machine.state.counts()).toEqual({ total: 2, up: 0, unhealthy: 0, unknown: 2 });
+    expect(machine.state.catalog.counts()).toEqual({ total: 2, up: 0, unhealthy: 0, unknown: 2 });
     for (const leaseId of [1, 2]) {
       expect(machine.lease(leaseId)).toMatchObject({
         leaseRenewedAtMs: machine.leaseMs,
@@ -437,10 +441,10 @@ describe('a term', () => {
     machine.register('billing', 'one');
     machine.openTerm(2, true);
     machine.pass(50_000);
-    const { revision } = machine.state;
+    const { revision } = machine.state.position;
     expect(machine.openTerm(3, true).events).toEqual([]);
     expect(machine.lease(1).leaseRenewedAtMs).toBe(machine.leaseMs);
-    expect(machine.state.revision).toBe(revision);
+    expect(machine.state.position.revision).toBe(revision);
   });
 
   test('that opens after a cold start makes void what was decided before it', () => {
@@ -465,7 +469,7 @@ describe('a term', () => {
   test('never falls', () => {
     machine.openTerm(5, false);
     machine.openTerm(4, false);
-    expect(machine.state.term).toBe(5);
+    expect(machine.state.position.term).toBe(5);
   });
 });
 
@@ -507,14 +511,14 @@ describe('a request id', () => {
     const second = machine.apply(register('one'), 'again');
     expect(second).toEqual({ requestId: 'again', result: first.result, events: [] });
     expect(machine.lease(1).leaseRenewedAtMs).toBe(1_000);
-    expect(machine.state.revision).toBe(1);
+    expect(machine.state.position.revision).toBe(1);
   });
 
   test('duplicate retry: of a registration that was undone since does not bring the instance back', () => {
     machine.apply(register('one'), 'slow');
     machine.deregister('billing', 'one');
     machine.apply(register('one'), 'slow');
-    expect(machine.state.find('billing', 'one')).toBeUndefined();
+    expect(machine.state.catalog.find('billing', 'one')).toBeUndefined();
   });
 
   test('duplicate retry: of a deregistration gets the first answer again, not that there is nothing to deregister', () => {
@@ -545,17 +549,17 @@ describe('a request id', () => {
 
   test('of heartbeats takes no memory, for renewing twice is renewing once', () => {
     machine.apply(register('one'));
-    const before = machine.state.capture().requests.length;
+    const before = captureOf(machine.state).requests.length;
     machine.apply({ type: 'heartbeats', leaseIds: [1] }, 'beat');
     machine.apply({ type: 'heartbeats', leaseIds: [1] }, 'beat');
-    expect(machine.state.capture().requests).toHaveLength(before);
+    expect(captureOf(machine.state).requests).toHaveLength(before);
     expect(machine.lease(1).lastHeartbeatIndex).toBe(machine.state.appliedIndex);
   });
 
   test("is null for a leader's own commands, which are not remembered", () => {
     expect(machine.openTerm(2, false).requestId).toBeNull();
     expect(machine.apply({ type: 'advance-clock' }, '').result).toEqual({ type: 'done' });
-    expect(machine.state.capture().requests).toEqual([]);
+    expect(captureOf(machine.state).requests).toEqual([]);
   });
 });
 
@@ -571,7 +575,7 @@ describe('the revision', () => {
       machine.expire(2, 'removed'),
     ].flatMap(({ events }) => events.map(({ revision }) => revision));
     expect(revisions).toEqual([1, 2, 3, 4, 5, 6, 7, 8]);
-    expect(machine.state.revision).toBe(8);
+    expect(machine.state.position.revision).toBe(8);
   });
 
   test('stays with clock entries, memberships, refusals and voided expiries', () => {
@@ -580,7 +584,7 @@ describe('the revision', () => {
     machine.state.skip(machine.state.appliedIndex + 1);
     machine.deregister('b', 'one');
     machine.apply({ type: 'expire', term: 1, items: [{ leaseId: 1, heartbeatIndex: 0, to: 'removed' }] });
-    expect(machine.state.revision).toBe(1);
+    expect(machine.state.position.revision).toBe(1);
   });
 });
 
@@ -591,7 +595,7 @@ describe('stamps', () => {
     machine.pass(-600);
     machine.register('billing', 'two');
     expect(machine.lease(2).leaseRenewedAtMs).toBe(leaseMs);
-    expect(machine.state.leaseMs).toBe(leaseMs);
+    expect(machine.state.position.leaseMs).toBe(leaseMs);
   });
 
   test('of the wall clock recover after a leader with a wrong clock', () => {
@@ -612,7 +616,7 @@ describe('stamps', () => {
     machine.wallMs += 86_400_000;
     machine.heartbeat(1);
     expect(machine.lease(1)).toMatchObject({ lastHeartbeatMs: machine.wallMs, leaseRenewedAtMs: machine.leaseMs });
-    expect(machine.state.leaseMs).toBe(machine.leaseMs);
+    expect(machine.state.position.leaseMs).toBe(machine.leaseMs);
   });
 });
 
@@ -649,7 +653,8 @@ describe('an entry that concerns many instances', () => {
 
   test.each(commands)('is applied in slices, and counts as applied only at the end: $type', (command) => {
     const { state } = machine;
-    const { appliedIndex, term } = state;
+    const { appliedIndex } = state;
+    const { term } = state.position;
     const events: RegistryEvent[] = [];
     const applying = state.applying(appliedIndex + 1, entry('', command, stamp));
     let slices = 1;
@@ -657,9 +662,9 @@ describe('an entry that concerns many instances', () => {
     for (; !step.done; step = applying.next()) {
       slices++;
       events.push(...step.value);
-      expect([state.appliedIndex, state.term, state.isApplying]).toEqual([appliedIndex, term, true]);
-      expect(events.at(-1)?.revision ?? state.revision).toBe(state.revision);
-      expect(() => state.capture()).toThrow('applied only in part');
+      expect([state.appliedIndex, state.position.term, state.isApplying]).toEqual([appliedIndex, term, true]);
+      expect(events.at(-1)?.revision ?? state.position.revision).toBe(state.position.revision);
+      expect(() => captureOf(state)).toThrow('applied only in part');
     }
     events.push(...step.value.events);
     expect(slices).toBeGreaterThanOrEqual(5);
@@ -682,7 +687,7 @@ test('instances with many indexed values are removed in short slices', () => {
 });
 
 test('the catalog has the time of the last change of each service, unless a snapshot was taken since', () => {
-  const changedAt = () => inOneGo(machine.state.summaries({}, 2)).services.map(({ changed_at }) => changed_at);
+  const changedAt = () => inOneGo(machine.state.catalog.summaries({}, 2)).services.map(({ changed_at }) => changed_at);
   const { lease_id } = machine.register('web', 'a');
   const other = machine.register('web', 'b');
   machine.pass(10_000);
@@ -693,5 +698,7 @@ test('the catalog has the time of the last change of each service, unless a snap
   machine.pass(10_000);
   machine.expire(other.lease_id, 'removed');
   expect(changedAt()).toEqual(['2023-11-14T22:13:40.000Z']);
-  expect(inOneGo(throughSnapshot(machine.state).summaries({}, 1)).services).toMatchObject([{ changed_at: null }]);
+  expect(inOneGo(throughSnapshot(machine.state).catalog.summaries({}, 1)).services).toMatchObject([
+    { changed_at: null },
+  ]);
 });

@@ -17,6 +17,6 @@ test.each(['before', 'after'])(
     machine.pass(10_000);
     machine.heartbeat(lease_id);
     if (when === 'before') machine.deregister('web', 'b');
-    expect(inOneGo(machine.state.describing(machine.history)).value.problems).toEqual([]);
+    expect(inOneGo(machine.overview()).value.problems).toEqual([]);
   },
 );

@@ -1,7 +1,16 @@
 import { describe, expect, test } from 'vitest';
 import { RegistryState } from '../../src/registry/registry-state.ts';
 import { CaptureDecoder, encodeCapture, type RegistryCapture } from '../../src/registry/snapshot.ts';
-import { bytesOf, decodeCapture, entry, MachineDriver, registration } from './machine-driver.ts';
+import {
+  bytesOf,
+  captureOf,
+  decodeCapture,
+  entry,
+  hashOf,
+  MachineDriver,
+  registration,
+  stateOf,
+} from './machine-driver.ts';
 import { RandomLog } from './random-commands.ts';
 
 function someState(): RegistryState {
@@ -12,26 +21,26 @@ function someState(): RegistryState {
 }
 
 const state = someState();
-const bytes = bytesOf(state.capture());
+const bytes = bytesOf(captureOf(state));
 
 describe('a snapshot', () => {
   test.each([1, 2, 3, 7, 100, 4_096])('comes back from chunks of %i bytes as it was', (chunkBytes) => {
     const { header, ...parts } = decodeCapture(bytes, chunkBytes);
-    const { header: expected, ...expectedParts } = state.capture();
+    const { header: expected, ...expectedParts } = captureOf(state);
     expect(header).toMatchObject(expected);
     expect(parts).toEqual(expectedParts);
   });
 
   test('of an empty state comes back', () => {
     const empty = new RegistryState();
-    expect(RegistryState.restore(decodeCapture(bytesOf(empty.capture()))).hash()).toBe(empty.hash());
+    expect(hashOf(stateOf(decodeCapture(bytesOf(captureOf(empty)))))).toBe(hashOf(empty));
   });
 
   test('late heartbeat: restored knows who is gone, and since when', () => {
     const machine = new MachineDriver();
     machine.register('billing', 'one');
     machine.deregister('billing', 'one');
-    const restored = RegistryState.restore(decodeCapture(bytesOf(machine.state.capture())));
+    const restored = stateOf(decodeCapture(bytesOf(captureOf(machine.state))));
     expect(machine.state.tombstone('billing', 'one')).toMatchObject({ cause: 'deregistered', leaseId: 1 });
     expect(restored.tombstone('billing', 'one')).toEqual(machine.state.tombstone('billing', 'one'));
   });
@@ -45,24 +54,24 @@ describe('a snapshot', () => {
     } as const;
     const first = machine.apply(register, 'again');
     machine.deregister('billing', 'one');
-    const restored = RegistryState.restore(decodeCapture(bytesOf(machine.state.capture())));
+    const restored = stateOf(decodeCapture(bytesOf(captureOf(machine.state))));
     const stamp = { wallMs: machine.wallMs, leaseMs: machine.leaseMs };
     const second = restored.apply(restored.appliedIndex + 1, entry('again', register, stamp));
     expect(second).toEqual({ requestId: 'again', result: first.result, events: [] });
-    expect(restored.find('billing', 'one')).toBeUndefined();
+    expect(restored.catalog.find('billing', 'one')).toBeUndefined();
   });
 
   test('of many parts is read, and becomes a state, in slices', () => {
     const machine = new MachineDriver();
     for (let i = 0; i < 1_200; i++) machine.register('svc', `i-${i}`);
     const decoder = new CaptureDecoder();
-    expect([...decoder.pushing(bytesOf(machine.state.capture()))].length).toBeGreaterThanOrEqual(12);
+    expect([...decoder.pushing(bytesOf(captureOf(machine.state)))].length).toBeGreaterThanOrEqual(12);
     const restoring = RegistryState.restoring(decoder.finish());
     let pauses = 0;
     let step = restoring.next();
     for (; !step.done; step = restoring.next()) pauses++;
     expect(pauses).toBeGreaterThanOrEqual(4);
-    expect(step.value.hash()).toBe(machine.state.hash());
+    expect(hashOf(step.value)).toBe(hashOf(machine.state));
   });
 
   test('becomes a state in smaller slices when its instances have many tags', () => {
@@ -70,7 +79,7 @@ describe('a snapshot', () => {
     for (let i = 0; i < 50; i++) {
       machine.register('svc', `i-${i}`, { tags: Array.from({ length: 1_000 }, (_, tag) => `${i}-${tag}`) });
     }
-    const restoring = RegistryState.restoring(machine.state.capture());
+    const restoring = RegistryState.restoring(captureOf(machine.state));
     expect([...restoring].length).toBeGreaterThanOrEqual(10);
   });
 
@@ -83,7 +92,7 @@ describe('a snapshot', () => {
       return machine;
     };
     // Of another state, since a capture leaves copies behind.
-    const expected = bytesOf(newMachine().state.capture());
+    const expected = bytesOf(captureOf(newMachine().state));
     const machine = newMachine();
     const capturing = machine.state.capturing();
     let changes = 0;
@@ -103,13 +112,13 @@ describe('a snapshot', () => {
     }
     expect(changes).toBeGreaterThan(1);
     expect(bytesOf(step.value).equals(expected)).toBe(true);
-    expect(RegistryState.restore(machine.state.capture()).hash()).toBe(machine.state.hash());
+    expect(hashOf(stateOf(captureOf(machine.state)))).toBe(hashOf(machine.state));
   });
 
   test('that ends with a full chunk has no empty one behind it', () => {
     const machine = new MachineDriver();
     machine.register('svc', 'great', { text: 'x'.repeat(256 * 1_024) });
-    const capture = { ...machine.state.capture(), requests: [] };
+    const capture = { ...captureOf(machine.state), requests: [] };
     const chunks = [...encodeCapture(capture)];
     expect(chunks).toHaveLength(1);
     expect(decodeCapture(Buffer.concat(chunks)).instances).toEqual(capture.instances);
@@ -119,7 +128,7 @@ describe('a snapshot', () => {
     const machine = new MachineDriver();
     const metadata = { description: 'x'.repeat(400) };
     for (let i = 0; i < 1_500; i++) machine.register('billing', `i${i}`, metadata);
-    const chunks = [...encodeCapture(machine.state.capture())];
+    const chunks = [...encodeCapture(captureOf(machine.state))];
     expect(chunks.length).toBeGreaterThan(2);
     for (const chunk of chunks.slice(0, -1)) {
       expect(chunk.length).toBeGreaterThanOrEqual(256 * 1_024);
@@ -127,7 +136,7 @@ describe('a snapshot', () => {
     }
     const decoder = new CaptureDecoder();
     for (const chunk of chunks) decoder.push(chunk);
-    expect(RegistryState.restore(decoder.finish()).hash()).toBe(machine.state.hash());
+    expect(hashOf(stateOf(decoder.finish()))).toBe(hashOf(machine.state));
   });
 
   test('that was cut short at any byte is refused', () => {
@@ -142,13 +151,13 @@ describe('a snapshot', () => {
       damaged[position] = (damaged[position] ?? 0) ^ 0x24;
       let hash: string;
       try {
-        hash = RegistryState.restore(decodeCapture(damaged)).hash();
+        hash = hashOf(stateOf(decodeCapture(damaged)));
       } catch (error) {
         // To parse the version of each instance would take seconds, and files have checksums.
         expect(String(error)).toMatch(/^Error: The snapshot (is|has|does)|^TypeError: Invalid Version/);
         continue;
       }
-      expect(hash).not.toBe(state.hash());
+      expect(hash).not.toBe(hashOf(state));
     }
   });
 });

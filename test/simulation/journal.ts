@@ -3,6 +3,7 @@ import type { Entry } from '../../src/raft/types.ts';
 import { decodeCommand } from '../../src/registry/commands.ts';
 import { RegistryState } from '../../src/registry/registry-state.ts';
 import type { RegistryCapture } from '../../src/registry/snapshot.ts';
+import { captureOf, hashOf, stateOf } from '../registry/machine-driver.ts';
 
 /** A service's instances from `revision` on. */
 interface ServiceVersion {
@@ -65,7 +66,7 @@ export class Journal {
   readonly #revisions: { readonly atMs: number; readonly revision: number }[] = [{ atMs: 0, revision: 0 }];
 
   apply(entry: Entry, proposedAtMs: number, atMs: number): JournalEntry {
-    if (this.#entries.length % captureEvery === 0) this.#captures.push(this.state.capture());
+    if (this.#entries.length % captureEvery === 0) this.#captures.push(captureOf(this.state));
     this.#entries.push(entry);
     const { command, stamp } = decodeCommand(entry.data);
     const outcome = this.state.apply(entry.index, entry.data);
@@ -77,7 +78,7 @@ export class Journal {
         if (leases[position]) append(this.#renewals, leaseId, { atMs, index: entry.index, proposedAtMs });
       });
     }
-    const { revision } = this.state;
+    const { revision } = this.state.position;
     this.#revisionsByIndex.push(revision);
     if (revision !== this.#revisions.at(-1)?.revision) this.#revisions.push({ atMs, revision });
     return { index: entry.index, atMs, proposedAtMs, command, stamp, outcome, revision };
@@ -121,7 +122,7 @@ export class Journal {
 
   /** After the entry at `index`. */
   revisionAtIndex(index: number): number {
-    return this.#revisionsByIndex[index] ?? this.state.revision;
+    return this.#revisionsByIndex[index] ?? this.state.position.revision;
   }
 
   changesOf(name: string, id: string): readonly KeyChange[] {
@@ -152,12 +153,12 @@ export class Journal {
   }
 
   #computeHashAt(index: number): string {
-    if (index === this.#entries.length) return this.state.hash();
+    if (index === this.#entries.length) return hashOf(this.state);
     const captured = Math.floor(index / captureEvery);
     const capture = this.#captures[captured] ?? this.#captures.at(-1);
-    const state = capture ? RegistryState.restore(capture) : new RegistryState();
+    const state = capture ? stateOf(capture) : new RegistryState();
     for (const entry of this.#entries.slice(state.appliedIndex, index)) state.apply(entry.index, entry.data);
-    return state.hash();
+    return hashOf(state);
   }
 }
 

@@ -60,7 +60,7 @@ export class Ledger {
 
   /** What a read that begins now must at least show. */
   get floor(): number {
-    return this.#journal.state.revision;
+    return this.#journal.state.position.revision;
   }
 
   registered(target: Target, version: string, calledAtMs: number, outcome: CallOutcome<RegistrationResult>): void {

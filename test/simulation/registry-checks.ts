@@ -193,7 +193,7 @@ export class RegistryChecks {
   #checkOpening(coldStart: boolean, entry: Entry, { watched }: Proposal): void {
     if (coldStart) {
       this.coldStarts++;
-      for (const { leaseId, status } of this.#journal.state.instances()) {
+      for (const { leaseId, status } of this.#journal.state.catalog.all()) {
         if (status !== 'unknown') this.#world.violate('cold-start', `lease ${leaseId} is ${status} after a cold start`);
         this.#unreported.add(leaseId);
       }
@@ -213,7 +213,7 @@ export class RegistryChecks {
 
   #checkUnreported(index: number): void {
     for (const leaseId of this.#unreported) {
-      const instance = this.#journal.state.findLease(leaseId);
+      const instance = this.#journal.state.catalog.byLease(leaseId);
       if (!instance) this.#unreported.delete(leaseId);
       else if (instance.status === 'up') {
         this.#world.violate(

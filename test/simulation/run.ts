@@ -279,7 +279,7 @@ class Run {
     // What is under way may still come; then a lease is checked up to a second late, twice, and its expiry is an entry.
     const boundMs =
       Math.max(requestTimeoutMs, callTimeoutMs) + 3_000 + (ttlPolicy.removeAfterSeconds * 1_000 + 5_000) / minRate;
-    const listed = () => this.#cluster.journal.state.counts().total;
+    const listed = () => this.#cluster.journal.state.catalog.counts().total;
     await this.#pass(boundMs, () => listed() === 0 && this.#network.underWay === 0);
     if (listed() > 0 && !this.#world.violation) {
       this.#world.violate(
@@ -331,14 +331,14 @@ class Run {
     if (!this.#holders.areLevel) {
       this.#world.violate(
         'hold-progress',
-        `a held read is not answered, and ${this.#cluster.journal.state.revision} is reached: ${this.#holders.describe()}`,
+        `a held read is not answered, and ${this.#cluster.journal.state.position.revision} is reached: ${this.#holders.describe()}`,
       );
       return;
     }
     if (!this.#watchers.areLevel) {
       this.#world.violate(
         'watch-progress',
-        `nothing more comes to a watcher, and ${this.#cluster.journal.state.revision} is reached: ${this.#watchers.describe()}`,
+        `nothing more comes to a watcher, and ${this.#cluster.journal.state.position.revision} is reached: ${this.#watchers.describe()}`,
       );
       return;
     }

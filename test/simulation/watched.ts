@@ -173,7 +173,8 @@ export class Watched {
   #notBefore(revision: number): void {
     if (revision < (this.#floor ?? 0))
       this.#violate(`it begins at ${revision}, and ${this.#floor} was applied before it`);
-    if (revision > this.#journal.state.revision) this.#violate(`it begins at ${revision}, which nobody has reached`);
+    if (revision > this.#journal.state.position.revision)
+      this.#violate(`it begins at ${revision}, which nobody has reached`);
   }
 
   #nextAfter(revision: number): RegistryEvent | null {

@@ -92,7 +92,7 @@ export class Watchers {
     const machine = this.#network.anyMachine();
     const { position: from } = watched;
     const initial = this.#random.chance(0.5);
-    watched.begins({ initial, floor: consistency === 'stale' ? null : this.#cluster.journal.state.revision });
+    watched.begins({ initial, floor: consistency === 'stale' ? null : this.#cluster.journal.state.position.revision });
     this.counts.watches++;
     const stream = new Stream(
       this.#world,

@@ -14,9 +14,6 @@ const exceptions = [
   'node/context/settings.ts → node/backup/backup.ts',
   'node/context/settings.ts → node/service/watch-hub.ts',
   'node/status/local-cluster.ts → node/service/subscription.ts',
-  'registry/catalog/catalog.ts → views/search.ts',
-  'registry/registry-state.ts → history/event-history.ts',
-  'registry/registry-state.ts → views/overview-maker.ts',
 ];
 
 /** Folders that still have too many files. */

@@ -3,7 +3,7 @@ import { inOneGo } from '../../src/base/slices.ts';
 import { RecordedMachine } from '../registry/recorded-machine.ts';
 
 let machine: RecordedMachine;
-const problems = () => inOneGo(machine.state.describing(machine.history)).value.problems;
+const problems = () => inOneGo(machine.overview()).value.problems;
 const production = { environment: 'production' } as const;
 const staging = { environment: 'staging' } as const;
 

@@ -2,11 +2,12 @@ import { beforeEach, expect, test, vi } from 'vitest';
 import { inOneGo } from '../../src/base/slices.ts';
 import { EventHistory } from '../../src/history/event-history.ts';
 import type { Overview } from '../../src/model/overview.ts';
+import { makingOverview } from '../../src/views/overview-maker.ts';
 import { registration } from '../registry/machine-driver.ts';
 import { RecordedMachine } from '../registry/recorded-machine.ts';
 
 let machine: RecordedMachine;
-const overview = (): Overview => inOneGo(machine.state.describing(machine.history)).value;
+const overview = (): Overview => inOneGo(machine.overview()).value;
 const problems = () => overview().problems.map(({ service, kind }) => [service, kind]);
 
 beforeEach(() => {
@@ -37,8 +38,12 @@ test('says since when it knows the failures, until its history covers an hour', 
   machine.register('web', 'a');
   const { state } = machine;
   const since = (agoMs: number) => {
-    const history = new EventHistory({ revision: state.revision, wallMs: state.wallMs - agoMs }, 10, 1_000);
-    return inOneGo(state.describing(history)).value.failures_known_since;
+    const history = new EventHistory(
+      { revision: state.position.revision, wallMs: state.position.wallMs - agoMs },
+      10,
+      1_000,
+    );
+    return inOneGo(makingOverview(state.catalog, state.position, history)).value.failures_known_since;
   };
   expect(since(20_000)).toBe('2023-11-14T22:13:00.000Z');
   expect(since(3_600_000)).toBeNull();
@@ -131,7 +136,7 @@ test('only counts most missing services if a few registrations name many', () =>
 
 /** The overview, and in how many slices it was made. */
 function inSlices(): { readonly slices: number; readonly value: Overview } {
-  const making = machine.state.describing(machine.history);
+  const making = machine.overview();
   let slices = 1;
   let step = making.next();
   for (; !step.done; step = making.next()) slices++;
@@ -149,8 +154,8 @@ test('looks at the failed instances of one service in several slices', () => {
 // Otherwise default reads would get it again, and long polls would not return.
 test('does not have the revision of a change that it missed between two slices', () => {
   for (let i = 0; i < 500; i++) machine.expire(machine.register('web', `a-${i}`).lease_id, 'removed');
-  const making = machine.state.describing(machine.history);
-  const { revision } = machine.state;
+  const making = machine.overview();
+  const { revision } = machine.state.position;
   let step = making.next();
   for (let i = 0; !step.done; step = making.next()) machine.register('shop', 'a', { dependencies: [`typo-${i++}`] });
   expect(step.value.revision).toBe(revision);
@@ -175,9 +180,9 @@ test('reads the many events of one service in several slices', () => {
       }
     }
   }
-  machine.history = new CountingHistory(machine.state, 50_000, 1e9);
+  machine.history = new CountingHistory(machine.state.position, 50_000, 1e9);
   for (let i = 0; i < 10_000; i++) machine.register('web', 'restarts');
-  for (const _ of machine.state.describing(machine.history)) {
+  for (const _ of machine.overview()) {
     expect(events).toBeLessThan(3_000);
     events = 0;
   }
@@ -331,7 +336,7 @@ function start(id: string, address: string): number {
   const own = { ...registration('web', id), interfaces: { REST: address, CLI: 'web' } };
   machine.apply({ type: 'register', registration: own, validateDependencies: false });
   machine.pass(100);
-  return machine.state.find('web', id)?.leaseId ?? 0;
+  return machine.state.catalog.find('web', id)?.leaseId ?? 0;
 }
 
 test('lists an instance that failed before its first heartbeat, although others have the same address', () => {

@@ -1,6 +1,7 @@
 import { beforeEach, expect, test } from 'vitest';
 import { inOneGo } from '../../src/base/slices.ts';
 import type { SearchHit } from '../../src/model/overview.ts';
+import { searching } from '../../src/views/search.ts';
 import { MachineDriver, registration } from '../registry/machine-driver.ts';
 
 let machine: MachineDriver;
@@ -9,7 +10,8 @@ beforeEach(() => {
   machine.openTerm(1, false);
 });
 
-const search = (text: string, limit = 100): readonly SearchHit[] => inOneGo(machine.state.searching(text, limit));
+const search = (text: string, limit = 100): readonly SearchHit[] =>
+  inOneGo(searching(machine.state.catalog, text, limit));
 const found = (text: string, limit?: number) => search(text, limit).map(({ kind, match }) => `${kind} ${match}`);
 
 test('exact matches come first, then services, tags, owners and instances, each with those first that begin with the text', () => {
@@ -57,7 +59,7 @@ test('tags, owners and regions have the number of their services', () => {
 
 test('instances that end between two slices do no harm', () => {
   for (let i = 0; i < 20_000; i++) machine.register(`s-${i}`, 'one');
-  const work = machine.state.searching('s-1', 100);
+  const work = searching(machine.state.catalog, 's-1', 100);
   let pauses = 0;
   let step = work.next();
   for (; !step.done; step = work.next()) machine.deregister(`s-${pauses++}`, 'one');
@@ -76,7 +78,7 @@ test.each([
   }
   // Each of them takes a millisecond.
   const half = 'a'.repeat(250);
-  expect([...machine.state.searching(`${half}b${half}`, 10)].length).toBeGreaterThan(20);
+  expect([...searching(machine.state.catalog, `${half}b${half}`, 10)].length).toBeGreaterThan(20);
 });
 
 test('searches instances with many addresses in short slices', () => {
@@ -85,7 +87,7 @@ test('searches instances with many addresses in short slices', () => {
     const command = { type: 'register', validateDependencies: false } as const;
     machine.apply({ ...command, registration: { ...registration('s', `${i}`), interfaces } });
   }
-  expect([...machine.state.searching('nothing', 10)].length).toBeGreaterThan(5);
+  expect([...searching(machine.state.catalog, 'nothing', 10)].length).toBeGreaterThan(5);
 });
 
 test('finds a missing service that others depend on, until it is registered', () => {

@@ -40,7 +40,7 @@ export async function encodeBackup(
   const { appliedIndex: index, term } = capture.header;
   const members = memberIds(membership).map((id): MemberPlace => {
     const instance = memberInstance(id);
-    const { REST: rest, gRPC: grpc } = state.registrationOf(instance.name, instance.id)?.interfaces ?? {};
+    const { REST: rest, gRPC: grpc } = state.catalog.registrationOf(instance.name, instance.id)?.interfaces ?? {};
     return { id, peer: membership.joined.find((each) => each.id === id)?.address || peers?.get(id), rest, grpc };
   });
   const described: BackupOrigin = { ...origin, members };

@@ -79,7 +79,7 @@ export class LeaseKeeper {
 
   /** Lease clock for a new command's stamp, in milliseconds. */
   stampMs(state: RegistryState): number {
-    if (!this.#leadership) return state.leaseMs;
+    if (!this.#leadership) return state.position.leaseMs;
     this.#leadership.stampedMs = this.#leadership.nowMs;
     return this.#leadership.nowMs;
   }
@@ -107,7 +107,7 @@ export class LeaseKeeper {
   /** @param elapsedMs since the tick before, on this process's monotonic clock */
   tick(elapsedMs: number, raft: RaftStatus, state: RegistryState): void {
     // `state.term` follows the log: until the term's opening entry is applied, a cold start may be in it.
-    if (raft.role !== 'leader' || !raft.termOpened || state.term !== raft.term) {
+    if (raft.role !== 'leader' || !raft.termOpened || state.position.term !== raft.term) {
       this.#leadership = null;
       this.#overdue = [];
       return;
@@ -144,8 +144,8 @@ export class LeaseKeeper {
   }
 
   #begin(term: number, state: RegistryState): Leadership {
-    const nowMs = state.leaseMs;
-    const inherited = state.instances()[Symbol.iterator]();
+    const nowMs = state.position.leaseMs;
+    const inherited = state.catalog.all()[Symbol.iterator]();
     const wheel = new DeadlineWheel(nowMs);
     const leadership: Leadership = { term, wheel, inherited, nowMs, stampedMs: nowMs, ticks: 0, pace: new LeasePace() };
     this.#leadership = leadership;
@@ -160,8 +160,9 @@ export class LeaseKeeper {
     for (const leaseId of this.#overdue) {
       if (looks === maxLooksPerTick || items.length === maxExpiriesPerTick) break;
       looks++;
-      const next = state.deadlineOf(leaseId);
-      if (!next) continue;
+      const entry = state.catalog.entryOfLease(leaseId);
+      if (!entry) continue;
+      const next = deadline(entry.instance);
       const { to, atLeaseMs, heartbeatIndex } = next;
       if (atLeaseMs <= leadership.nowMs) {
         // A lost heartbeat may have been one of this instance, so it gets a whole period without a loss.
@@ -178,7 +179,7 @@ export class LeaseKeeper {
 /** Also while writes and removals are remembered: too many of them stop all writes that could carry the clock. */
 function needsClock(state: RegistryState): boolean {
   const { requests, tombstones } = state.rememberedBytes;
-  return state.counts().total > 0 || requests > 0 || tombstones > 0;
+  return state.catalog.size > 0 || requests > 0 || tombstones > 0;
 }
 
 /** Puts the next of the leases that this leader found into the wheel. */

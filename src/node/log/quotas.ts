@@ -53,7 +53,7 @@ export class Quotas {
 
   get used(): Amount {
     const state = this.#context.state;
-    return { instances: state.counts().total, bytes: state.memoryBytes };
+    return { instances: state.catalog.size, bytes: state.catalog.memoryBytes };
   }
 
   /**
@@ -65,7 +65,7 @@ export class Quotas {
    * @throws RegistryError `rate_limit_exceeded` when there is no room for this registration
    */
   check(registration: Registration, reserved: Amount, holder?: Amount): Amount {
-    const listed = this.#context.state.registrationOf(registration.name, registration.id);
+    const listed = this.#context.state.catalog.registrationOf(registration.name, registration.id);
     const added = listed ? growthOf(registration, listed) : sizeOfRegistration(registration);
     // Only members write it. They are found also while the registry is full.
     if (registration.name === membersService) return added;
@@ -93,7 +93,7 @@ export class Quotas {
     const state = this.#context.state;
     if (command.type === 'deregister') {
       // It frees more memory than it takes, and a stopped service must not stay listed.
-      const listed = state.leaseIdOf(command.name, command.id);
+      const listed = state.catalog.leaseIdOf(command.name, command.id);
       if (listed !== null && (command.leaseId ?? listed) === listed) return;
     }
     const { requests, tombstones } = state.rememberedBytes;

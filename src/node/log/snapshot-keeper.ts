@@ -56,8 +56,8 @@ export class SnapshotKeeper {
   constructor(context: MemberContext) {
     this.#context = context;
     this.#storage = context.environment.storage;
-    this.#currentWallMs = context.state.wallMs;
-    this.#pace = new SnapshotPace(context.settings, context.state.counts().total, context.environment.random);
+    this.#currentWallMs = context.state.position.wallMs;
+    this.#pace = new SnapshotPace(context.settings, context.state.catalog.size, context.environment.random);
   }
 
   /** The snapshot that a restart would begin with. */
@@ -81,7 +81,7 @@ export class SnapshotKeeper {
       );
     }
     this.#taking = true;
-    this.#pace.begin(this.#context.state.counts().total);
+    this.#pace.begin(this.#context.state.catalog.size);
     this.#inTurn(async () => {
       try {
         await this.#take();
@@ -97,7 +97,7 @@ export class SnapshotKeeper {
     if (index !== null && index === this.current?.index) return this.#context.state.appliedIndex > index;
     const now = () => ({
       members: memberIds(raft.status().membership).length,
-      instances: this.#context.state.counts().total,
+      instances: this.#context.state.catalog.size,
     });
     const snapshotBytes = () => this.#storage.currentSnapshot()?.sizeBytes ?? 0;
     if (!this.#pace.mayBegin(environment.clock.monotonicMs(), now, snapshotBytes)) return false;
@@ -362,8 +362,8 @@ export class SnapshotKeeper {
   async restored(): Promise<RegistryState> {
     const { environment, settings } = this.#context;
     const state = await readSnapshot(this.#storage, environment.clock, settings.featureLevel);
-    this.#currentWallMs = state.wallMs;
-    this.#pace.begin(state.counts().total);
+    this.#currentWallMs = state.position.wallMs;
+    this.#pace.begin(state.catalog.size);
     return state;
   }
 

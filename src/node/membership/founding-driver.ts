@@ -211,7 +211,7 @@ export class FoundingDriver {
   /** The leader adds the peer, or takes on its new address. */
   #askToAdd(id: NodeId, incarnation: string, { address, role, lostDirectory }: Introduction): void {
     // The leader of an older release would skip the role, and add a voter.
-    if (role && this.#context.state.featureLevel < memberRolesLevel) return;
+    if (role && this.#context.state.position.featureLevel < memberRolesLevel) return;
     askLeader(this.#context, { join: { id, incarnation, address, role }, lostDirectory });
   }
 

@@ -34,18 +34,18 @@ export class LevelKeeper {
   /** The level that all members support, if it is higher than that of the state; otherwise `undefined`. */
   get next(): number | undefined {
     const common = Math.min(...this.#supported().map(([, level]) => level));
-    return common > this.#context.state.featureLevel ? common : undefined;
+    return common > this.#context.state.position.featureLevel ? common : undefined;
   }
 
   /** Whether this member's release can apply the log. Members of the first releases do not report their level. */
   canApplyLog(id: NodeId): boolean {
-    return Math.max(firstLevel, this.#supportedBy(id)) >= this.#context.state.featureLevel;
+    return Math.max(firstLevel, this.#supportedBy(id)) >= this.#context.state.position.featureLevel;
   }
 
   /** @throws RegistryError for a command that a member may not know yet */
   check(command: Command): void {
     const level = levelOf(command);
-    if (level <= this.#context.state.featureLevel) return;
+    if (level <= this.#context.state.position.featureLevel) return;
     const older = this.#supported().flatMap(([id, supported]) => (supported < level ? [id] : []));
     throw new RegistryError(
       'service_unavailable',

@@ -53,7 +53,7 @@ export class MembershipKeeper {
 
   /** Whether all members understand roles and generations. */
   get #hasRoles(): boolean {
-    return this.#context.state.featureLevel >= memberRolesLevel;
+    return this.#context.state.position.featureLevel >= memberRolesLevel;
   }
 
   /**

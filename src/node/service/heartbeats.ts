@@ -178,7 +178,7 @@ export class Heartbeats {
       await level();
       isUpToDate = true;
     }
-    throw this.notRenewable(target, this.#state().find(target.name, target.id));
+    throw this.notRenewable(target, this.#state().catalog.find(target.name, target.id));
   }
 
   /**
@@ -194,7 +194,7 @@ export class Heartbeats {
 
   /** The lease that a heartbeat for `target` renews; `null` if this member knows none. */
   #leaseOf({ name, id, lease_id }: HeartbeatTarget): number | null {
-    const leaseId = this.#state().leaseIdOf(name, id);
+    const leaseId = this.#state().catalog.leaseIdOf(name, id);
     return lease_id === undefined || lease_id === leaseId ? leaseId : null;
   }
 

@@ -22,6 +22,9 @@ import type {
   WatchQuery,
 } from '../../model/service.ts';
 import { toRecord } from '../../registry/catalog/views.ts';
+import { makingGraph } from '../../views/graph.ts';
+import { makingOverview } from '../../views/overview-maker.ts';
+import { searching } from '../../views/search.ts';
 import type { MemberContext } from '../context/member-context.ts';
 import type { Quotas } from '../log/quotas.ts';
 import type { Readiness } from './readiness.ts';
@@ -65,10 +68,15 @@ export class LocalReads {
     this.#turns = context.turns;
     this.#quotas = quotas;
     const graphs = new GraphMaker();
-    this.#graphs = new SharedRead(currentState, (state) => graphs.makingOf(state), this.#turns, clock);
+    this.#graphs = new SharedRead(
+      currentState,
+      (state) => makingGraph(state.catalog, state.position, graphs),
+      this.#turns,
+      clock,
+    );
     this.#overviews = new SharedRead(
       currentState,
-      (state) => state.describing(watches.history),
+      (state) => makingOverview(state.catalog, state.position, watches.history),
       this.#turns,
       clock,
       overviewAgeMs,
@@ -90,14 +98,14 @@ export class LocalReads {
   ): Promise<ReadResponse<readonly InstanceRecord[]>> {
     let isReserved = false;
     const reserveIfLarge = () => {
-      const size = filter.instance_id === undefined ? this.#context.state.sizeOf(name) : 1;
+      const size = filter.instance_id === undefined ? (this.#context.state.catalog.service(name)?.size ?? 0) : 1;
       isReserved = size > mostInstancesToWait;
       return isReserved ? options.reserve?.(memoryOfRecords(size, this.#quotas.used)) : undefined;
     };
     const inService = () => ({ ...filter, services: [name] });
     const { staleness, requester } = await this.#readyToAnswer(inService, options, reserveIfLarge);
     const { revision, leader } = this.position();
-    const instances = await this.#turns.inSlices(this.#context.state.queryingOf(name, filter), requester);
+    const instances = await this.#turns.inSlices(this.#context.state.catalog.selectingOf(name, filter), requester);
     const value = await this.#recordsOf(instances, isReserved ? {} : options, requester);
     return { value, revision, leader, staleness_ms: staleness };
   }
@@ -107,7 +115,7 @@ export class LocalReads {
     const after = (cursor === undefined ? null : parseCursor(cursor)) ?? undefined;
     const { staleness, requester } = await this.#readyToAnswer(() => filter, options);
     const answer = this.#answer(null, staleness);
-    const querying = this.#context.state.querying(filter, limit, offset, after);
+    const querying = this.#context.state.catalog.selecting(filter, limit, offset, after);
     const { instances, total, hasMore } = await this.#turns.inSlices(querying, requester);
     const last = instances.at(-1);
     const next = hasMore && last ? cursorAfter(last.registration) : null;
@@ -133,7 +141,7 @@ export class LocalReads {
     const { limit = maxLimit, cursor = '', ...filter } = query;
     const { name, services: names } = filter;
     const { staleness, requester } = await this.#readyToAnswer(() => ({ name, services: names }), options);
-    const summaries = this.#context.state.summaries(filter, limit, parseCursor(cursor)?.name);
+    const summaries = this.#context.state.catalog.summaries(filter, limit, parseCursor(cursor)?.name);
     const { services, total, hasMore } = await this.#turns.inSlices(summaries, requester);
     const answer = this.#answer(null, staleness);
     await options.reserve?.(bytesPerSummary * services.length);
@@ -155,7 +163,10 @@ export class LocalReads {
   async search({ text, limit = defaultSearchLimit }: SearchQuery, options: ServedOptions = {}) {
     const { staleness, requester } = await this.#readyToAnswer(() => ({}), options);
     const answer = this.#answer(null, staleness);
-    return { ...answer, value: await this.#turns.inSlices(this.#context.state.searching(text, limit), requester) };
+    return {
+      ...answer,
+      value: await this.#turns.inSlices(searching(this.#context.state.catalog, text, limit), requester),
+    };
   }
 
   async dependencies(options: ServedOptions = {}): Promise<ReadResponse<DependencyGraph>> {
@@ -203,12 +214,13 @@ export class LocalReads {
     if (options.hold) await this.#hold(filter, options);
     this.#complete();
     const requester = this.#requesterOf(options);
-    if (!this.#context.state.isTidy) await this.#turns.inSlices(this.#context.state.tidying(), requester);
+    if (!this.#context.state.catalog.isTidy)
+      await this.#turns.inSlices(this.#context.state.catalog.tidying(), requester);
     const staleness = await this.#readiness.ready(options);
     const readyMs = this.#context.nowMs();
     const reserving = reserveInOneService
       ? reserveInOneService()
-      : options.reserve?.(bytesPerSearchedService * this.#context.state.serviceCount);
+      : options.reserve?.(bytesPerSearchedService * this.#context.state.catalog.services);
     if (reserving) await reserving;
     await options.turn?.(reserveInOneService !== undefined);
     requester.check?.();
@@ -241,9 +253,9 @@ export class LocalReads {
   /** Nobody waits for it: with a million instances it takes a second, and a search that goes in order less. */
   #complete(): void {
     const state = this.#context.state;
-    if (state.isComplete || this.#isCompleting) return;
+    if (state.catalog.isComplete || this.#isCompleting) return;
     this.#isCompleting = true;
-    void this.#turns.inSlices(state.completing()).finally(() => {
+    void this.#turns.inSlices(state.catalog.completing()).finally(() => {
       this.#isCompleting = false;
     });
   }
@@ -254,7 +266,7 @@ export class LocalReads {
   }
 
   position() {
-    return { revision: this.#context.state.revision, leader: this.#context.standing.leaderId };
+    return { revision: this.#context.state.position.revision, leader: this.#context.standing.leaderId };
   }
 
   #answer<T>(value: T, staleness_ms: number | null): ReadResponse<T> {

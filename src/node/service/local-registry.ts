@@ -86,7 +86,7 @@ export class LocalRegistry extends LocalReads implements RegistryService {
       await this.#readiness.catchUp(options);
       end = this.#beginRegistration(registration, options);
     }
-    const endWithLease = () => end(this.#context.state.find(registration.name, registration.id));
+    const endWithLease = () => end(this.#context.state.catalog.find(registration.name, registration.id));
     try {
       const { lease_id: leaseId } = input as RegistrationBody;
       // After a loss of data, services that need each other could otherwise never register again.
@@ -97,7 +97,7 @@ export class LocalRegistry extends LocalReads implements RegistryService {
       if (result.type !== 'registered') throw refusal(result, registration);
       endWithLease();
       // A repeated registration is not carried out again, and the instance can have been removed since.
-      const isListed = this.#context.state.leaseIdOf(registration.name, registration.id) !== null;
+      const isListed = this.#context.state.catalog.leaseIdOf(registration.name, registration.id) !== null;
       return isListed ? result.result : { ...result.result, status: 'down' };
     } catch (error) {
       // Otherwise a client that never waits for responses could fill the registry.
@@ -143,7 +143,7 @@ export class LocalRegistry extends LocalReads implements RegistryService {
     let id = '';
     for (let draw = 0; draw < maxIdDraws; draw++) {
       id = `${name}-${this.#context.environment.random.hex(8)}`;
-      if (!state.find(name, id) && !state.tombstone(name, id)) break;
+      if (!state.catalog.find(name, id) && !state.tombstone(name, id)) break;
     }
     return id;
   }

@@ -29,7 +29,7 @@ export class SharedRead<T> {
     this.#work = new SharedWork(
       async () => {
         const atMs = clock.monotonicMs();
-        const isCurrent = this.#latest?.revision === state().revision && this.#ageMs() < maxAgeMs;
+        const isCurrent = this.#latest?.revision === state().position.revision && this.#ageMs() < maxAgeMs;
         if (!this.#latest || !isCurrent) {
           this.#latest = { ...(await turns.inSlices(making(state()))), madeMs: atMs };
         }

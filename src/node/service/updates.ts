@@ -40,7 +40,7 @@ export class Updates {
   async #write(update: InstanceUpdate, options: WriteOptions, untilMs: number): Promise<InstanceRecord> {
     const { name, id, lease_id } = update;
     while (this.#context.nowMs() < untilMs) {
-      const instance = this.#context.state.find(name, id);
+      const instance = this.#context.state.catalog.find(name, id);
       if (!instance || (lease_id !== undefined && lease_id !== instance.leaseId)) {
         throw this.#heartbeats.notRenewable(update, instance);
       }
@@ -49,7 +49,7 @@ export class Updates {
       const result = await this.#submit(command, update, { ...options, timeoutMs: untilMs - this.#context.nowMs() });
       if (result.type !== 'registered') continue;
       const written = { ...instance, registration: command.registration, revision: result.result.revision };
-      return toRecord(this.#context.state.find(name, id) ?? written);
+      return toRecord(this.#context.state.catalog.find(name, id) ?? written);
     }
     throw new RegistryError(
       'service_unavailable',

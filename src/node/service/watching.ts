@@ -71,11 +71,11 @@ export class Watching {
     const { from, initial, ...filter } = query;
     const { client } = options;
     const withState = from === undefined && initial === true;
-    if (withState) await this.#turns.inSlices(this.#host.state().tidying(), { client });
+    if (withState) await this.#turns.inSlices(this.#host.state().catalog.tidying(), { client });
     await this.#host.ready(options);
     if (withState) await options.turn?.();
     // In the same breath as the state is looked at, so that nothing falls in between.
-    let subscription = this.#subscribe(filter, from ?? this.#host.state().revision, options);
+    let subscription = this.#subscribe(filter, from ?? this.#host.state().position.revision, options);
     // A watcher that has heard nothing yet is told at once how far it has come.
     let isProgressDue = !withState;
     try {
@@ -93,11 +93,15 @@ export class Watching {
           const state = this.#host.state();
           const { position } = subscription;
           // A member that need not be up to date can be behind a position of its own cluster.
-          const isBehind = options.consistency === 'stale' && position >= state.foundingRevision;
+          const isBehind = options.consistency === 'stale' && position >= state.position.foundingRevision;
           const new_cluster = isBehind || state.hasReached(position) ? undefined : true;
-          subscription = this.#subscribe(filter, state.revision, options);
+          subscription = this.#subscribe(filter, state.position.revision, options);
           isProgressDue = false;
-          yield* this.#deliverState(filter, client, { type: 'compacted', revision: state.revision, new_cluster });
+          yield* this.#deliverState(filter, client, {
+            type: 'compacted',
+            revision: state.position.revision,
+            new_cluster,
+          });
           continue;
         }
         const hasDelivered = due.revisions.length > 0 && (yield* this.#deliver(due, subscription, filter, client));
@@ -174,18 +178,20 @@ export class Watching {
     opening?: WatchEvent,
   ): AsyncGenerator<WatchEvent, void> {
     const state = this.#host.state();
-    const { revision } = state;
+    const { revision } = state.position;
     const { services, name } = filter;
-    const free = this.#hub.reserve(state.query({ services, name }, 0, 0).total, client);
+    const free = this.#hub.reserve(state.catalog.select({ services, name }, 0, 0).total, client);
     const kept: { instances: readonly Instance[] | null } = { instances: [] };
     const forget = this.#hub.whenOutdated(() => {
       kept.instances = null;
     });
     try {
       // No variable of this function may keep the instances.
-      await this.#turns.inSlices(state.querying(filter, Number.MAX_SAFE_INTEGER, 0), { client }).then((found) => {
-        kept.instances &&= found.instances;
-      });
+      await this.#turns
+        .inSlices(state.catalog.selecting(filter, Number.MAX_SAFE_INTEGER, 0), { client })
+        .then((found) => {
+          kept.instances &&= found.instances;
+        });
       if (opening) yield opening;
       for (let delivered = 0; delivered !== kept.instances?.length; ) {
         const instance = kept.instances?.[delivered];
@@ -208,7 +214,7 @@ export class Watching {
     isLongPoll = false,
   ): Subscription {
     const watcher = { client, sinceMs: this.#clock.wallMs(), acceptsStale: consistency === 'stale', isLongPoll };
-    return this.#hub.subscribe(filter, from || this.#host.state().foundingRevision, watcher);
+    return this.#hub.subscribe(filter, from || this.#host.state().position.foundingRevision, watcher);
   }
 
   /**
@@ -222,7 +228,7 @@ export class Watching {
     types?: readonly ChangeType[],
   ): Promise<void> {
     // A revision that this registry has not reached comes from another one: its answer is of no use any more.
-    if (after > this.#host.state().revision) return;
+    if (after > this.#host.state().position.revision) return;
     const untilMs = this.#clock.monotonicMs() + waitMs + this.#random.integer(Math.ceil(waitMs * jitterShare) + 1);
     const subscription = this.#subscribe(filter, after, options, true);
     const { client } = options;

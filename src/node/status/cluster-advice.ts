@@ -328,7 +328,7 @@ export class ClusterAdvice {
 
   /** Names a member that has less memory than this one, and not enough. Also after it failed. */
   #memoryAdvice(): string | null {
-    const { memoryBytes } = this.#host.state();
+    const { memoryBytes } = this.#host.state().catalog;
     const isHalfFull = (heapBytes: number) => memoryBytes > memoryBudget(heapBytes).state / 2;
     const [id, heard] =
       this.#reports.others.find(([, { report }]) => {

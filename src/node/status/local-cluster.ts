@@ -261,7 +261,7 @@ export class LocalCluster implements ClusterService {
     const { voters, votersOutgoing, learners } = raft.membership;
     const ids = memberIds(raft.membership);
     const reports = new Map(ids.map((id) => [id, this.#reports.of(id)]));
-    const shown = { applied_index: state.appliedIndex, revision: state.revision, hash: null };
+    const shown = { applied_index: state.appliedIndex, revision: state.position.revision, hash: null };
     const leader = raft.leaderId === null ? undefined : reports.get(raft.leaderId)?.report;
     const leaderCommit = leader?.commitIndex ?? null;
     const founding = this.#host.founding();
@@ -330,7 +330,7 @@ export class LocalCluster implements ClusterService {
       leader_since: timestampOf(leader?.term === raft.term ? leader.leadsSinceMs : 0),
       term: raft.term,
       failures_tolerated: tolerated,
-      feature_level: state.featureLevel,
+      feature_level: state.position.featureLevel,
       members,
       state: options.stateHash ? await this.#hashing.result() : shown,
     };
@@ -338,7 +338,7 @@ export class LocalCluster implements ClusterService {
 
   async health(): Promise<HealthReport> {
     const raft = this.#host.raft();
-    const counts = this.#host.state().counts();
+    const counts = this.#host.state().catalog.counts();
     const storage = this.#host.storage();
     // Tools take the next member away when this one is ready.
     const rejoining = isRejoining(raft.membership, this.#settings.nodeId) ? 'rejoining: does not vote yet' : null;
@@ -386,7 +386,8 @@ export class LocalCluster implements ClusterService {
   /** In slices, while the state changes: the result names the index that it belongs to. */
   async #hashState(): Promise<HashedState> {
     const state = await this.#host.wholeState();
-    const { appliedIndex: applied_index, revision } = state;
+    const applied_index = state.appliedIndex;
+    const { revision } = state.position;
     if (this.#lastHashed?.applied_index !== applied_index) {
       const hash = await hashInSlices(state.capturing(), () => this.#host.pause());
       this.#lastHashed = { applied_index, revision, hash };

@@ -3,9 +3,8 @@ import { lowerBound, SortedKeys } from '../../base/sorted-keys.ts';
 import type { ServiceNode } from '../../model/dependencies.ts';
 import type { Instance } from '../../model/machine.ts';
 import { HealthyFirst } from '../../model/maintenance.ts';
-import type { SearchHit } from '../../model/overview.ts';
 import { matches, matchingCost } from '../../model/queries/filters.ts';
-import type { QueryableStatus } from '../../model/records.ts';
+import type { QueryableStatus, Registration } from '../../model/records.ts';
 import type {
   CatalogConditions,
   CatalogQuery,
@@ -15,7 +14,6 @@ import type {
 } from '../../model/service.ts';
 import { memoryOf } from '../../model/stored/logged-registration.ts';
 import { estimateCatalogMemory } from '../../model/stored/memory-estimate.ts';
-import { TextSearch } from '../../views/search.ts';
 import { Dependents } from './dependents.ts';
 import { LeaseTable } from './lease-table.ts';
 import { type Entry, handOut, ListedService } from './listed-service.ts';
@@ -27,9 +25,6 @@ import { ValueIndexes } from './value-indexes.ts';
 
 /** Instances looked at in one go: what takes more of them is done in slices, so that nothing else waits for it. */
 const defaultSliceLooks = 2_000;
-
-/** Time to look for a text in an instance, relative to a look. */
-const searchCost = 4;
 
 /** Time to make the summary of a service, relative to a look. */
 const summaryCost = 20;
@@ -54,6 +49,9 @@ export interface ServicesSelection {
   readonly total: number;
   readonly hasMore: boolean;
 }
+
+/** The catalog without the methods that change its instances. */
+export type ReadonlyCatalog = Omit<Catalog, 'add' | 'renew' | 'replace' | 'remove'>;
 
 /**
  * The listed instances and the indexes over them.
@@ -113,7 +111,7 @@ export class Catalog {
     return this.#byValue.countsOf('region');
   }
 
-  /** By ascending lease id. */
+  /** By ascending lease id. May be read on after a change: new instances come last. */
   *all(): Iterable<Instance> {
     for (const entry of this.#byLease.values()) yield handOut(entry);
   }
@@ -121,11 +119,6 @@ export class Catalog {
   /** As `all`, in slices: the instances as of the first step. */
   reading(): Sliced<Instance[]> {
     return this.#byLease.reading(this.#sliceLooks);
-  }
-
-  /** As `reading`, in one go. */
-  everybody(): readonly Instance[] {
-    return inOneGo(this.reading());
   }
 
   byLease(leaseId: number): Instance | undefined {
@@ -148,12 +141,17 @@ export class Catalog {
     return this.#services.get(name)?.find(id);
   }
 
-  /** In one go. */
-  instancesOf(name: string, filter: InstanceFilter = {}): Instance[] {
-    return inOneGo(this.selectingOf(name, filter));
+  /** `null` if the instance is not listed. Cheaper than `find`, and called for each heartbeat. */
+  leaseIdOf(name: string, id: string): number | null {
+    return this.entry(name, id)?.instance.leaseId ?? null;
   }
 
-  /** In one go. */
+  /** Cheaper than `find`. */
+  registrationOf(name: string, id: string): Registration | undefined {
+    return this.entry(name, id)?.instance.registration;
+  }
+
+  /** As `selecting`, in one go. */
   select(filter: InstanceFilter, limit: number, offset: number, after?: InstanceKey): Selection {
     return inOneGo(this.selecting(filter, limit, offset, after));
   }
@@ -169,6 +167,11 @@ export class Catalog {
 
   service(name: string): ListedService | undefined {
     return this.#services.get(name);
+  }
+
+  /** Of all services, sorted. To be read before the next change. */
+  get names(): readonly string[] {
+    return this.#names.all();
   }
 
   /** In no order. May be read on after a change. */
@@ -190,7 +193,7 @@ export class Catalog {
    * A page of services by name, each with its counts, in slices: the state as of the last step.
    * @param after name of the last service of the previous page
    */
-  *summaries(query: CatalogQuery, limit: number, after: string): Sliced<ServicesSelection> {
+  *summaries(query: CatalogQuery, limit: number, after = ''): Sliced<ServicesSelection> {
     const pace = new Pace(this.#sliceLooks);
     // Services keep their summaries until they change, so the last step has to make only a few.
     for (const service of this.#pageOfServices(query, limit, after).services) {
@@ -354,34 +357,9 @@ export class Catalog {
     const looksInOrder = total === null ? this.size : ((offset + limit + 1) / total) * this.size;
     const few = this.#fewCandidates(filter, looksInOrder);
     if (few) yield* this.#searchFew(few, filter, page);
-    else if (total === null) yield* this.#searchInOrder(this.#inOrder(filter), conditionOf(filter), page, false);
-    else yield* this.#searchInOrder(this.#inOrder(filter, after?.name), conditionOf(filter), page, true);
+    else if (total === null) yield* this.#searchInOrder(this.#inOrder(filter), filter, page, false);
+    else yield* this.#searchInOrder(this.#inOrder(filter, after?.name), filter, page, true);
     return total === null ? page.selection() : { ...page.selection(), total };
-  }
-
-  /** What contains a text, best hits first, in slices. Finds services, tags, owners and regions as they are when it comes to them. */
-  *searching(text: string, limit: number): Sliced<readonly SearchHit[]> {
-    const search = new TextSearch(text, limit);
-    yield* search.inServices(this.#listed([...this.#names.all()]));
-    yield* search.inMissing(this.dependents.missing);
-    if (search.left > 0) {
-      const page = new Page(search.left, 0, undefined);
-      const condition = {
-        cost: (each: Instance) => searchCost + search.costOfLong(each),
-        isMet: (each: Instance) => search.isInInstance(each),
-        isMetByAll: false,
-      };
-      yield* this.#searchInOrder(this.#inOrder({}), condition, page, true);
-      for (const instance of page.selection().instances) search.addInstance(instance);
-    }
-    return search.hits;
-  }
-
-  *#listed(names: readonly string[]): Iterable<ListedService> {
-    for (const name of names) {
-      const service = this.#services.get(name);
-      if (service) yield service;
-    }
   }
 
   *#searchFew(few: readonly Instance[], filter: InstanceFilter, page: Page): Sliced<void> {
@@ -405,10 +383,12 @@ export class Catalog {
    */
   *#searchInOrder(
     services: Iterable<ListedService>,
-    { cost, isMet, isMetByAll }: Condition,
+    filter: InstanceFilter,
     page: Page,
     untilFull: boolean,
   ): Sliced<void> {
+    const isMetByAll = takesWholeServices(filter);
+    const cost = matchingCost(filter);
     const passesWhole = untilFull && isMetByAll;
     const unread: Iterator<TakenService> = services[Symbol.iterator]();
     /** What is left of the services and their lists, taken before the first pause. */
@@ -426,7 +406,7 @@ export class Catalog {
           taken ??= takenFrom(unread, passesWhole ? page.wanted : Number.POSITIVE_INFINITY);
           yield;
         }
-        if (isMetByAll || isMet(instance)) page.take(instance);
+        if (isMetByAll || matches(instance, filter)) page.take(instance);
         if (untilFull && page.isFull) return;
       }
     }
@@ -470,18 +450,6 @@ export class Catalog {
       if (service) yield service;
     }
   }
-}
-
-interface Condition {
-  /** Time to check it, relative to a simple one. */
-  readonly cost: (instance: Instance) => number;
-  readonly isMet: (instance: Instance) => boolean;
-  readonly isMetByAll: boolean;
-}
-
-function conditionOf(filter: InstanceFilter): Condition {
-  const isMet = (instance: Instance) => matches(instance, filter);
-  return { cost: matchingCost(filter), isMet, isMetByAll: takesWholeServices(filter) };
 }
 
 /** Whether every instance of a service matches when its name does. */

@@ -21,7 +21,9 @@ beforeEach(async () => {
 });
 
 const renewedIds = () =>
-  [...world.machine.state.instances()].flatMap((each) => (each.leaseRenewedAtMs === 7_000 ? each.registration.id : []));
+  [...world.machine.state.catalog.all()].flatMap((each) =>
+    each.leaseRenewedAtMs === 7_000 ? each.registration.id : [],
+  );
 
 /** With a limit of 0, each request is one too many. */
 const optionsWith = (limits: object) => ({

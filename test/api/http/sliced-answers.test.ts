@@ -13,7 +13,7 @@ import { MachineDriver } from '../../registry/machine-driver.ts';
 
 const driver = new MachineDriver();
 for (let i = 0; i < 1_234; i++) driver.register(`svc-${i % 7}`, `i-${i}`, { description: `ü "${i}"`, shard: i });
-const records = driver.state.query({}, 10_000, 0).instances.map(toRecord);
+const records = driver.state.catalog.select({}, 10_000, 0).instances.map(toRecord);
 
 /** Turns of the loop that others get while `work` is done. */
 async function turnsDuring<T>(work: Promise<T>): Promise<{ readonly result: T; readonly turns: number }> {

@@ -132,9 +132,9 @@ describe('a leader', () => {
     follow(20_000, 1);
     world.heartbeat(...leaseIds.slice(5_000));
     follow(9_900, 1);
-    expect(world.state.counts().unhealthy).toBe(0);
+    expect(world.state.catalog.counts().unhealthy).toBe(0);
     follow(1_000, 1);
-    expect(world.state.counts().unhealthy).toBe(5_001);
+    expect(world.state.catalog.counts().unhealthy).toBe(5_001);
     expect(advice()).toBeNull();
   });
 

@@ -31,7 +31,7 @@ beforeEach(async () => {
   machine.openTerm(1, false);
   history = new EventHistory({ revision: 0, wallMs: 0 }, 10, 2 ** 30);
   for (let i = 1; i <= 400; i++) {
-    if (i === 51) archive.continueFrom(machine.state);
+    if (i === 51) archive.continueFrom(machine.state.position);
     machine.wallMs += 10;
     const changed = registration(i % 2 === 0 ? 'web' : 'billing', `i-${i}`);
     const { events } = machine.apply({ type: 'register', registration: changed, validateDependencies: false });
@@ -172,9 +172,9 @@ test('memory is reserved before changes are read from disk, so that many readers
 });
 
 test('a member that starts with a snapshot has the latest changes before it in memory', async () => {
-  const hub = new WatchHub(machine.state, new Turns(systemClock), {}, archive);
+  const hub = new WatchHub(machine.state.position, new Turns(systemClock), {}, archive);
   expect([...hub.history.ofService('web')]).toEqual([]);
-  await hub.recall(machine.state);
+  await hub.recall(machine.state.position);
   expect([...hub.history.ofService('web')].map(({ revision }) => revision)).toEqual(downTo(52, 400, 2));
   expect([hub.history.startRevision, hub.history.lastRevision]).toEqual([50, 400]);
 });
@@ -188,8 +188,8 @@ test('a member that starts reads no more changes from disk than its memory keeps
   }
   await archive.store();
   const read = vi.spyOn(archive, 'around');
-  const hub = new WatchHub(machine.state, new Turns(systemClock), { historyBytes: 2 * 1024 ** 2 }, archive);
-  await hub.recall(machine.state);
+  const hub = new WatchHub(machine.state.position, new Turns(systemClock), { historyBytes: 2 * 1024 ** 2 }, archive);
+  await hub.recall(machine.state.position);
   const kept = hub.history.lastRevision - hub.history.startRevision;
   expect(kept).toBeGreaterThan(1);
   // Each of these events has a page of its own.

@@ -20,7 +20,7 @@ function register(id: string): void {
 beforeEach(() => {
   machine = new MachineDriver();
   machine.openTerm(1, false);
-  history = new EventHistory(machine.state, 100, 2 ** 20);
+  history = new EventHistory(machine.state.position, 100, 2 ** 20);
   reader = new HistoryReader(() => history, new Turns(systemClock));
   register('a');
 });
@@ -66,7 +66,7 @@ test('a query that nobody waits for any more is skipped, and an equal one of ano
 
 test('a history that a snapshot replaced is read again, also at the same revision', async () => {
   expect(await reader.read({}, { client: 'one client' })).toMatchObject({ page: { total: 1, begins_after: 0 } });
-  history = new EventHistory(machine.state, 100, 2 ** 20);
+  history = new EventHistory(machine.state.position, 100, 2 ** 20);
   expect(await reader.read({}, { client: 'one client' })).toMatchObject({
     page: { total: 0, begins_after: 1 },
     revision: 1,

@@ -23,8 +23,8 @@ test('a walk by cursor shows what stays listed exactly once, whatever comes and 
   const seen: string[] = [];
   let after = parseCursor('') ?? undefined;
   for (let page = 0; after; page++) {
-    const { instances, hasMore, total } = driver.state.query({}, 7, 0, after);
-    expect(total).toBe(driver.state.counts().total);
+    const { instances, hasMore, total } = driver.state.catalog.select({}, 7, 0, after);
+    expect(total).toBe(driver.state.catalog.counts().total);
     seen.push(...instances.map(({ registration }) => registration.name));
     after = hasMore ? instances.at(-1)?.registration : undefined;
     // One comes before the walker's place, one behind it; what came before goes again.

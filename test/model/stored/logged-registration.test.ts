@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { registrationFromJson, registrationToJson } from '../../../src/model/stored/logged-registration.ts';
-import { MachineDriver, registration } from '../../registry/machine-driver.ts';
+import { captureOf, MachineDriver, registration } from '../../registry/machine-driver.ts';
 
 const billing = registration('billing', 'one', { tags: ['a'], note: 'ü, 語 and \ud800' });
 const json = registrationToJson(billing);
@@ -36,9 +36,9 @@ describe('a registration in the log', () => {
 test('a registration goes from the log into the snapshots that follow without being written anew', () => {
   const driver = new MachineDriver();
   driver.register('billing', 'one');
-  const { registration: listed } = driver.state.find('billing', 'one') ?? { registration: billing };
+  const { registration: listed } = driver.state.catalog.find('billing', 'one') ?? { registration: billing };
   driver.heartbeat(1);
   // The same object, and so the text that it keeps.
-  expect(driver.state.capture().instances[0]?.registration).toBe(listed);
+  expect(captureOf(driver.state).instances[0]?.registration).toBe(listed);
   expect(registrationToJson(listed)).toBe(registrationToJson(registration('billing', 'one')));
 });

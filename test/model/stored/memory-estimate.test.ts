@@ -4,7 +4,7 @@ import { memoryOf, registrationFromJson } from '../../../src/model/stored/logged
 import { encodeCommand } from '../../../src/registry/commands.ts';
 import { RegistryState } from '../../../src/registry/registry-state.ts';
 import { heapUsed } from '../../garbage.ts';
-import { MachineDriver, registration } from '../../registry/machine-driver.ts';
+import { captureOf, MachineDriver, registration, stateOf } from '../../registry/machine-driver.ts';
 
 const numbered = (count: number, name: string) => Array.from({ length: count }, (_, i) => `${name}-${i}`);
 
@@ -22,9 +22,9 @@ test.each<[string, Metadata, number]>([
   ['little', { a: 1 }, 860],
 ])('a record with %s is estimated close to what it takes', (_, metadata, measured) => {
   const driver = new MachineDriver();
-  const empty = driver.state.memoryBytes;
+  const empty = driver.state.catalog.memoryBytes;
   driver.register('billing', 'one', metadata);
-  const estimated = driver.state.memoryBytes - empty;
+  const estimated = driver.state.catalog.memoryBytes - empty;
   expect(estimated).toBeGreaterThan(0.75 * measured);
   // A service and its first index entries are part of it.
   expect(estimated).toBeLessThan(1.5 * measured + 4_000);
@@ -33,16 +33,16 @@ test.each<[string, Metadata, number]>([
 test('the estimate depends on nothing but the state', () => {
   const driver = new MachineDriver();
   for (const id of numbered(20, 'i')) driver.register('billing', id, { tags: [id, 'core'] });
-  const between = driver.state.memoryBytes;
+  const between = driver.state.catalog.memoryBytes;
   driver.register('billing', 'i-3', { tags: ['other'], note: 'long'.repeat(100) });
   driver.register('ledger', 'one', { dependencies: ['billing'] });
-  expect(driver.state.memoryBytes).toBeGreaterThan(between);
-  expect(RegistryState.restore(driver.state.capture()).memoryBytes).toBe(driver.state.memoryBytes);
+  expect(driver.state.catalog.memoryBytes).toBeGreaterThan(between);
+  expect(stateOf(captureOf(driver.state)).catalog.memoryBytes).toBe(driver.state.catalog.memoryBytes);
   driver.register('billing', 'i-3', { tags: ['i-3', 'core'] });
   driver.deregister('ledger', 'one');
-  expect(driver.state.memoryBytes).toBe(between);
+  expect(driver.state.catalog.memoryBytes).toBe(between);
   for (const id of numbered(20, 'i')) driver.deregister('billing', id);
-  expect(driver.state.memoryBytes).toBe(0);
+  expect(driver.state.catalog.memoryBytes).toBe(0);
 });
 
 test('a registration takes as much from the log as before it is written there', () => {
@@ -56,11 +56,11 @@ const ofLength = (count: number, first: number) => Array.from({ length: count },
 function heapPerEstimate(registrationOf: (i: number) => Registration): number {
   const before = heapUsed();
   const state = new RegistryState();
-  for (let i = 1; state.memoryBytes < 10_000_000; i++) {
+  for (let i = 1; state.catalog.memoryBytes < 10_000_000; i++) {
     const command = { type: 'register', registration: registrationOf(i), validateDependencies: false } as const;
     state.apply(i, encodeCommand('', command, { wallMs: 0, leaseMs: 0 }));
   }
-  return (heapUsed() - before) / state.memoryBytes;
+  return (heapUsed() - before) / state.catalog.memoryBytes;
 }
 
 // A member that restores a snapshot has two states. It ran out of memory within the quota.

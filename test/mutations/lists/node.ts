@@ -112,8 +112,8 @@ export const memberMutations: readonly Mutation[] = [
     problem: 29,
     title: 'A new leader begins its lease clock a minute ahead',
     file: 'src/node/leases/lease-keeper.ts',
-    search: '    const nowMs = state.leaseMs;',
-    replacement: '    const nowMs = state.leaseMs + 60_000;',
+    search: '    const nowMs = state.position.leaseMs;',
+    replacement: '    const nowMs = state.position.leaseMs + 60_000;',
     caughtBy: [{ test: 'test/node/leases/lease-keeper.test.ts', named: 'leases across leader change:' }],
   },
   {
@@ -128,7 +128,7 @@ export const memberMutations: readonly Mutation[] = [
     problem: 29,
     title: 'A new leader does not see the leases that it inherits',
     file: 'src/node/leases/lease-keeper.ts',
-    search: 'const inherited = state.instances()[Symbol.iterator]();',
+    search: 'const inherited = state.catalog.all()[Symbol.iterator]();',
     replacement: 'const inherited = null;',
     caughtBy: [{ test: 'test/node/leases/lease-keeper.test.ts' }, { simulatorSeeds: 30 }],
   },
@@ -311,7 +311,7 @@ export const memberMutations: readonly Mutation[] = [
     file: 'src/node/service/watching.ts',
     search: 'let quietSinceMs =',
     replacement:
-      'subscription.close(); subscription = this.#hub.subscribe(filter, from ?? this.#host.state().revision); let quietSinceMs =',
+      'subscription.close(); subscription = this.#hub.subscribe(filter, from ?? this.#host.state().position.revision); let quietSinceMs =',
     caughtBy: [
       { test: 'test/node/service/watching.test.ts', named: 'of the present state misses nothing' },
       { simulatorSeeds: 30 },
@@ -372,7 +372,7 @@ export const memberMutations: readonly Mutation[] = [
     search:
       'return { ...answer, value: { instances: await this.#recordsOf(instances, options, requester), total, next } };',
     replacement:
-      'return { ...answer, revision: this.#context.state.revision, value: { instances: await this.#recordsOf(instances, options, requester), total, next } };',
+      'return { ...answer, revision: this.#context.state.position.revision, value: { instances: await this.#recordsOf(instances, options, requester), total, next } };',
     caughtBy: [{ test: 'test/node/service/local-registry.test.ts', named: 'shows the list of its revision' }],
   },
   {
@@ -380,7 +380,7 @@ export const memberMutations: readonly Mutation[] = [
     title: 'A present state that takes several turns is said to be of the revision at its end',
     file: 'src/node/service/watching.ts',
     search: "    yield { type: 'synced', revision };",
-    replacement: "    yield { type: 'synced', revision: this.#host.state().revision };",
+    replacement: "    yield { type: 'synced', revision: this.#host.state().position.revision };",
     caughtBy: [{ test: 'test/node/service/watching.test.ts', named: 'takes several turns misses nothing' }],
   },
   {

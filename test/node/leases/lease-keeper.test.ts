@@ -28,8 +28,8 @@ describe('an instance without heartbeats', () => {
     expect(unhealthy.afterMs).toBeLessThan(3_500);
     expect(world.untilChange('short').to).toBe('gone');
     const long = world.untilChange('long');
-    expect(world.state.leaseMs).toBeGreaterThanOrEqual(150_000);
-    expect(world.state.leaseMs).toBeLessThan(151_000);
+    expect(world.state.position.leaseMs).toBeGreaterThanOrEqual(150_000);
+    expect(world.state.position.leaseMs).toBeLessThan(151_000);
     expect(long.to).toBe('unhealthy');
   });
 
@@ -189,7 +189,7 @@ describe('time is not counted', () => {
   test('wall-clock lease: by the wall clock, not even by a leader whose clock is a day ahead', () => {
     world.wallMs += 86_400_000;
     world.heartbeat();
-    expect(world.state.wallMs).toBeGreaterThan(1_700_000_000_000 + 86_400_000);
+    expect(world.state.position.wallMs).toBeGreaterThan(1_700_000_000_000 + 86_400_000);
     world.lead();
     expectTenSecondsLeft();
   });
@@ -295,9 +295,9 @@ describe('a wave of expiries', () => {
     const sizes = world.proposed.flatMap((command) => (command.type === 'expire' ? [command.items.length] : []));
     expect(before).toBeLessThanOrEqual(1);
     expect(sizes).toEqual([1_000, 1_000, 500]);
-    expect(world.state.counts()).toMatchObject({ unhealthy: 2_500 });
+    expect(world.state.catalog.counts()).toMatchObject({ unhealthy: 2_500 });
     world.pass(31_000);
-    expect(world.state.counts().total).toBe(0);
+    expect(world.state.catalog.counts().total).toBe(0);
     world.pass(2_000);
     expect(world.keeper.scheduled).toBe(0);
   });
@@ -307,7 +307,7 @@ describe('a wave of expiries', () => {
     while (world.expiries === 0) world.pass(tickMs);
     world.heartbeat(...leases.slice(-500));
     world.pass(1_000);
-    expect(world.state.counts()).toMatchObject({ up: 500, unhealthy: 2_000 });
+    expect(world.state.catalog.counts()).toMatchObject({ up: 500, unhealthy: 2_000 });
   });
 
   test('that the log refused is proposed again a second later', () => {
@@ -328,7 +328,7 @@ describe('the lease clock in the log', () => {
     world.pass(20_000);
     expect(clockEntries()).toBeGreaterThanOrEqual(18);
     expect(clockEntries()).toBeLessThanOrEqual(20);
-    expect(world.state.leaseMs).toBeGreaterThanOrEqual(19_000);
+    expect(world.state.position.leaseMs).toBeGreaterThanOrEqual(19_000);
   });
 
   test('is not written when other entries carry it, nor when nothing is listed', () => {
@@ -354,7 +354,7 @@ describe('the lease clock in the log', () => {
   test('goes on from the greatest stamp, and a member that does not lead stamps with that', () => {
     world.register('one');
     world.pass(10_000);
-    const { leaseMs } = world.state;
+    const { leaseMs } = world.state.position;
     world.raft = { ...world.raft, role: 'follower' };
     world.tick(tickMs);
     expect(world.keeper.stampMs(world.state)).toBe(leaseMs);

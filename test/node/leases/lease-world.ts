@@ -108,7 +108,7 @@ export class LeaseWorld {
     const whole = registration('svc', id, metadata);
     const command = { ...whole, ttl: { ...whole.ttl, ...ttl } };
     this.append({ type: 'register', registration: command, validateDependencies: false });
-    return this.state.find('svc', id)?.leaseId ?? 0;
+    return this.state.catalog.find('svc', id)?.leaseId ?? 0;
   }
 
   heartbeat(...leaseIds: readonly number[]): void {
@@ -117,7 +117,7 @@ export class LeaseWorld {
 
   /** `gone` for what is not listed. */
   statusOf(id: string): string {
-    return this.state.find('svc', id)?.status ?? 'gone';
+    return this.state.catalog.find('svc', id)?.status ?? 'gone';
   }
 
   /** How much lease time goes by until the instance has another status. */

@@ -246,7 +246,9 @@ test('writes wait while earlier ones take too much of a small heap, and heartbea
   const register = (id: string) =>
     outcomeOf({ type: 'register', registration: registration('svc', id), validateDependencies: false });
   const pass = (leaseMs: number) => {
-    core.append(encodeCommand('', { type: 'advance-clock' }, { wallMs: 5, leaseMs: core.state.leaseMs + leaseMs }));
+    core.append(
+      encodeCommand('', { type: 'advance-clock' }, { wallMs: 5, leaseMs: core.state.position.leaseMs + leaseMs }),
+    );
     core.state.apply(core.appliedIndex + 1, core.applyNext());
   };
   register('restarts');
@@ -298,10 +300,10 @@ test('the room of an instance that is replaced stays reserved although it is rem
   const again: Command = { type: 'register', registration: registration('svc', 'r1'), validateDependencies: false };
   core.propose(write('bye', { type: 'deregister', name: 'svc', id: 'r1', leaseId: null }), write('again', again));
   apply();
-  expect(core.state.counts().total).toBe(3);
+  expect(core.state.catalog.counts().total).toBe(3);
   expect(core.propose(write('r5')).map(({ error }) => error?.code)).toEqual(['rate_limit_exceeded']);
   apply();
-  expect(core.state.counts().total).toBe(4);
+  expect(core.state.catalog.counts().total).toBe(4);
 });
 
 test('what was received is proposed for a limited time in each turn, and rejected to its sender', () => {

@@ -49,7 +49,7 @@ test('the advice on a full registry does not lead to a quota that the heap canno
 test('the last eighth of the memory is for listed instances, which cannot exceed the quota either', () => {
   const id = (i: number) => `i-${i}`;
   for (let i = 0; i < 100; i++) machine.register('billing', id(i), long(1_000));
-  const { memoryBytes } = machine.state;
+  const { memoryBytes } = machine.state.catalog;
   const again = (bytes: number, quota: number) => () =>
     quotas({ maxStateBytes: quota }).check(registration('billing', id(7), long(bytes)), nothing);
   const add = (quota: number) => () =>
@@ -65,26 +65,26 @@ test('the last eighth of the memory is for listed instances, which cannot exceed
 test('index entries for new values count although the record has the same length', () => {
   const tags = (prefix: string) => ({ tags: Array.from({ length: 100 }, (_, i) => `${prefix}-${100 + i}`) });
   for (let i = 0; i < 10; i++) machine.register('billing', `i-${i}`, tags('a'));
-  const before = machine.state.memoryBytes;
+  const before = machine.state.catalog.memoryBytes;
   const added = quotas({}).check(registration('billing', 'i-1', tags('b')), nothing);
   machine.register('billing', 'i-1', tags('b'));
-  expect(machine.state.memoryBytes - before).toBeGreaterThan(0);
-  expect(added.bytes).toBeGreaterThanOrEqual(machine.state.memoryBytes - before);
+  expect(machine.state.catalog.memoryBytes - before).toBeGreaterThan(0);
+  expect(added.bytes).toBeGreaterThanOrEqual(machine.state.catalog.memoryBytes - before);
 });
 
 test('one client cannot take what is left for all others by making its records longer', () => {
   for (let i = 0; i < 100; i++) machine.register('billing', `i-${i}`);
-  const maxStateBytes = 2 * machine.state.memoryBytes;
+  const maxStateBytes = 2 * machine.state.catalog.memoryBytes;
   const limited = quotas({ maxStateBytes });
   const grow = (id: string, holderBytes: number) => {
     limited.check(registration('billing', id, long(500)), nothing, { instances: 100, bytes: holderBytes });
     machine.register('billing', id, long(500));
   };
   const growAll = () => {
-    for (let i = 0; i < 100; i++) grow(`i-${i}`, machine.state.memoryBytes);
+    for (let i = 0; i < 100; i++) grow(`i-${i}`, machine.state.catalog.memoryBytes);
   };
   expect(growAll).toThrow('half full');
-  expect(machine.state.memoryBytes / maxStateBytes).toBeCloseTo(0.75, 1);
+  expect(machine.state.catalog.memoryBytes / maxStateBytes).toBeCloseTo(0.75, 1);
   // Another client can still update its instance.
   expect(() => grow('i-99', 1_000)).not.toThrow();
 });
@@ -108,7 +108,7 @@ test('one client cannot take what is left for all others, and has no limit below
 
 test('a listed instance can change its record although its client holds much, and reserves only what it adds', () => {
   for (let i = 0; i < 8; i++) machine.register('billing', `i-${i}`);
-  const { memoryBytes } = machine.state;
+  const { memoryBytes } = machine.state.catalog;
   const mostlyFull = quotas({ maxInstances: 10, maxStateBytes: 1.5 * memoryBytes });
   const longer = registration('billing', 'i-3', long(10));
   const added = mostlyFull.check(longer, nothing, { instances: 8, bytes: memoryBytes });
@@ -118,7 +118,7 @@ test('a listed instance can change its record although its client holds much, an
 
 test('a listed instance can register with a new version of the same length although its client holds much', () => {
   for (let i = 0; i < 100; i++) machine.register('billing', `i-${i}`, { tags: ['a'] });
-  const { memoryBytes } = machine.state;
+  const { memoryBytes } = machine.state.catalog;
   const deploy = (tag: string, maxStateBytes: number) => () => {
     const next = { ...registration('billing', 'i-3', { tags: [tag] }), version: '1.0.1' };
     quotas({ maxStateBytes }).check(next, nothing, { instances: 100, bytes: memoryBytes });

@@ -8,13 +8,14 @@ import { encodeCapture } from '../../../src/registry/snapshot.ts';
 import { memoryStorage } from '../../../src/storage/memory-files.ts';
 import type { PeerMessage, SnapshotChunk } from '../../../src/transport/transport.ts';
 import { from, testConfig } from '../../raft/harness/fixtures.ts';
+import { captureOf } from '../../registry/machine-driver.ts';
 import { testContext } from '../test-context.ts';
 
 const voters = initialMembership(['a', 'b', 'c']);
 
 /** A chunk of the snapshot of an empty registry. */
 function chunkOf(index: number, term: number, chunkIndex = 0, chunkCount = 1): SnapshotChunk {
-  const capture = new RegistryState().capture();
+  const capture = captureOf(new RegistryState());
   const whole = Buffer.concat([...encodeCapture({ ...capture, header: { ...capture.header, appliedIndex: index } })]);
   const chunkBytes = Math.ceil(whole.length / chunkCount);
   const data = whole.subarray(chunkIndex * chunkBytes, (chunkIndex + 1) * chunkBytes);

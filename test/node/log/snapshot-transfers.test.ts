@@ -2,6 +2,7 @@ import { afterEach, beforeEach, expect, test } from 'vitest';
 import { checksum } from '../../../src/codec/checksum.ts';
 import { RegistryState } from '../../../src/registry/registry-state.ts';
 import { encodeCapture } from '../../../src/registry/snapshot.ts';
+import { captureOf } from '../../registry/machine-driver.ts';
 import { HandClock } from '../hand-clock.ts';
 import { ids, MemoryCluster } from '../memory-cluster.ts';
 
@@ -196,7 +197,7 @@ test('a read that waits for a snapshot is answered when the snapshot is restored
   expect(total).toBe(20);
 });
 
-const [emptySnapshot = Buffer.alloc(0)] = encodeCapture(new RegistryState().capture());
+const [emptySnapshot = Buffer.alloc(0)] = encodeCapture(captureOf(new RegistryState()));
 
 test.each([
   ['no header', Buffer.from('nonsense\n')],

@@ -48,7 +48,9 @@ function leading(...joining: readonly JoinedMember[]) {
     raft: { status, changeMembership, transferLeadership: vi.fn() },
     propose: () => void lastIndex++,
   });
-  vi.spyOn(context.state, 'featureLevel', 'get').mockImplementation(() => memberRolesLevel - (state.hasRoles ? 0 : 1));
+  vi.spyOn(context.state.position, 'featureLevel', 'get').mockImplementation(
+    () => memberRolesLevel - (state.hasRoles ? 0 : 1),
+  );
   const keeper = new MembershipKeeper(context, {
     reports: testReports({ replacedBy: (id) => replaces.get(id) ?? '' }),
     founding: { founders: ids.map((id) => ({ id, incarnation: 'old' })) },

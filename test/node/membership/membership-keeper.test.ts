@@ -30,7 +30,7 @@ function leading(
   const propose = vi.fn();
   const context = testContext({ raft: core, propose });
   const { logger } = context.environment;
-  vi.spyOn(context.state, 'featureLevel', 'get').mockReturnValue(memberRolesLevel);
+  vi.spyOn(context.state.position, 'featureLevel', 'get').mockReturnValue(memberRolesLevel);
   const keeper = new MembershipKeeper(context, {
     reports: testReports(reports),
     founding: { founders },

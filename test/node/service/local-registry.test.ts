@@ -3,6 +3,7 @@ import { GraphMaker } from '../../../src/model/dependency-graph.ts';
 import { RegistryError } from '../../../src/model/errors.ts';
 import { toRecord } from '../../../src/registry/catalog/views.ts';
 import { revisionAtFounding } from '../../../src/registry/command-executor.ts';
+import { instancesOf } from '../../registry/instances.ts';
 import { RegistryWorld } from '../registry-world.ts';
 
 const record = (id?: string) => ({ name: 'svc', ...(id ? { id } : {}), version: '1.0.0', interfaces: { CLI: 'svc' } });
@@ -16,7 +17,7 @@ beforeEach(() => {
 
 test('a search through all services begins only when there is memory for it', async () => {
   world.machine.register('svc', 'one');
-  const querying = vi.spyOn(world.machine.state, 'querying');
+  const querying = vi.spyOn(world.machine.state.catalog, 'selecting');
   const reserve = () => Promise.reject(new Error('no memory'));
   await expect(world.registry.list({ version: '2' }, { reserve })).rejects.toThrow('no memory');
   expect(querying).not.toHaveBeenCalled();
@@ -24,7 +25,7 @@ test('a search through all services begins only when there is memory for it', as
 
 test('a search in a large service begins only when there is memory for its result', async () => {
   for (let i = 0; i < 501; i++) world.machine.register('svc', `id-${i}`);
-  const querying = vi.spyOn(world.machine.state, 'queryingOf');
+  const querying = vi.spyOn(world.machine.state.catalog, 'selectingOf');
   const reserve = vi.fn(async () => expect(querying).not.toHaveBeenCalled());
   expect((await world.registry.getInstances('svc', {}, { reserve })).value).toHaveLength(501);
   expect(reserve).toHaveBeenCalledOnce();
@@ -42,7 +43,7 @@ describe('a registration without an id', () => {
     world.machine.deregister('svc', 'svc-bbbbbbbb');
     world.draws = ['aaaaaaaa', 'bbbbbbbb', 'cccccccc'];
     expect(await world.registry.register(record())).toMatchObject({ id: 'svc-cccccccc', created: true });
-    expect(world.machine.state.counts().total).toBe(2);
+    expect(world.machine.state.catalog.counts().total).toBe(2);
   });
 
   test('ends although the random source brings the same digits for ever', async () => {
@@ -58,14 +59,14 @@ describe('a registration with an idempotency key', () => {
     const first = await world.registry.register(record('one'), options);
     const newer = await world.registry.register(record('one'));
     expect(await world.registry.register(record('one'), options)).toEqual(first);
-    expect(world.machine.state.leaseIdOf('svc', 'one')).toBe(newer.lease_id);
+    expect(world.machine.state.catalog.leaseIdOf('svc', 'one')).toBe(newer.lease_id);
   });
 
   test('does not list an instance again that was removed since, and says so', async () => {
     const first = await world.registry.register(record('one'), options);
     await world.registry.deregister(target);
     expect(await world.registry.register(record('one'), options)).toEqual({ ...first, status: 'down' });
-    expect(world.machine.state.leaseIdOf('svc', 'one')).toBeNull();
+    expect(world.machine.state.catalog.leaseIdOf('svc', 'one')).toBeNull();
   });
 
   test('is the same if its dependencies are not checked again', async () => {
@@ -132,7 +133,7 @@ test('an update that changed nothing keeps the revision, and undoes no newer one
   const { revision } = await registry.register(record('one'));
   const update = () => registry.update({ ...target, version: '1.0.0' }, { idempotencyKey: 'a1b2' });
   expect(await update()).toMatchObject({ version: '1.0.0', revision });
-  expect(world.machine.state.revision).toBe(revision);
+  expect(world.machine.state.position.revision).toBe(revision);
   await registry.update({ ...target, version: '2.0.0' });
   expect(await update()).toMatchObject({ version: '2.0.0' });
 });
@@ -152,7 +153,7 @@ test('simultaneous updates of one instance all succeed, each with one entry', as
   const invalid = world.registry.update({ ...target, interfaces: { CLI: null } }).catch(({ code }) => code);
   await Promise.all(keys.map((key) => world.registry.update({ ...target, metadata: { [key]: true } })));
   expect(await invalid).toBe('validation_error');
-  expect(Object.keys(world.machine.state.registrationOf('svc', 'one')?.metadata ?? {})).toEqual(keys);
+  expect(Object.keys(world.machine.state.catalog.registrationOf('svc', 'one')?.metadata ?? {})).toEqual(keys);
   expect(world.entries).toBe(1 + keys.length);
 });
 
@@ -248,7 +249,7 @@ test('a client that does not wait for responses leaves room for others', async (
   }
   expect(codes).toEqual(new Set(['outcome_unknown', 'rate_limit_exceeded']));
   // Of 1,000.
-  expect(world.machine.state.counts().total).toBeLessThanOrEqual(500);
+  expect(world.machine.state.catalog.counts().total).toBeLessThanOrEqual(500);
 });
 
 test('updates that were rejected after a pause do not count for their client', async () => {
@@ -280,7 +281,7 @@ describe('a heartbeat', () => {
 
   test('for an instance that this member has not applied yet makes itself level before it says no', async () => {
     world.beforeLevel = () => {
-      if (!world.machine.state.find('svc', 'one')) world.machine.register('svc', 'one');
+      if (!world.machine.state.catalog.find('svc', 'one')) world.machine.register('svc', 'one');
     };
     expect(await world.registry.heartbeat(target)).toMatchObject({ status: 'up' });
     expect(world.levels).toBe(1);
@@ -337,7 +338,7 @@ describe('a heartbeat', () => {
     await expect(world.registry.heartbeat({ name: 'svc', id: 'two' })).rejects.toMatchObject({
       code: 'service_not_found',
     });
-    expect(world.machine.state.counts().total).toBe(0);
+    expect(world.machine.state.catalog.counts().total).toBe(0);
   });
 });
 
@@ -430,7 +431,7 @@ describe('a read', () => {
 
   test('that may be stale begins with all others that arrived in its turn of the loop', async () => {
     await world.registry.list({});
-    const querying = vi.spyOn(world.machine.state, 'querying');
+    const querying = vi.spyOn(world.machine.state.catalog, 'selecting');
     const begun: number[] = [];
     const reads = [1, 2].map(async () => {
       await world.registry.list({ limit: 1 }, { consistency: 'stale' });
@@ -468,8 +469,8 @@ describe('a read', () => {
   test('repairs the indexes in the background, one repair at a time', async () => {
     const { state } = world.machine;
     let slices = 0;
-    vi.spyOn(state, 'isComplete', 'get').mockReturnValue(false);
-    const completing = vi.spyOn(state, 'completing').mockImplementation(function* () {
+    vi.spyOn(state.catalog, 'isComplete', 'get').mockReturnValue(false);
+    const completing = vi.spyOn(state.catalog, 'completing').mockImplementation(function* () {
       for (slices = 0; slices < 100; slices++) yield;
     });
     for (let reads = 1; reads <= 2; reads++) {
@@ -484,7 +485,7 @@ describe('a read', () => {
 
   test('ends when it times out or its client goes away', async () => {
     let slices = 0;
-    vi.spyOn(world.machine.state, 'querying').mockImplementation(function* () {
+    vi.spyOn(world.machine.state.catalog, 'selecting').mockImplementation(function* () {
       for (;;) {
         slices++;
         yield;
@@ -533,12 +534,12 @@ describe('an answer that takes several turns', () => {
     let isOver = false;
     const { machine } = world;
     const write = () => {
-      shown[machine.state.revision] = show();
+      shown[machine.state.position.revision] = show();
       if (isOver) return;
       const turn = shown.length;
       machine.deregister('svc', `i-${turn}`);
       machine.register('svc', `i-${turn + 500}`, { shard: '1', dependencies: [`new-${turn}`] });
-      shown[machine.state.revision] = show();
+      shown[machine.state.position.revision] = show();
       setImmediate(write);
     };
     write();
@@ -554,28 +555,30 @@ describe('an answer that takes several turns', () => {
   test('shows the list of its revision, whatever is written meanwhile', async () => {
     const filter = { metadata: { shard: '1' } };
     const { answer, shown } = await whileWriting(world.registry.list({ ...filter, limit: 1_000 }), () => {
-      const { instances, total } = world.machine.state.query(filter, 1_000, 0);
+      const { instances, total } = world.machine.state.catalog.select(filter, 1_000, 0);
       return { instances: instances.map(toRecord), total };
     });
     expect(shown[answer.revision]).toBeDefined();
     expect(answer.value).toMatchObject(shown[answer.revision] as object);
-    expect(world.machine.state.revision).toBeGreaterThan(answer.revision + 2);
+    expect(world.machine.state.position.revision).toBeGreaterThan(answer.revision + 2);
   });
 
   test('shows the service of its revision, whatever is written meanwhile', async () => {
     const { answer, shown } = await whileWriting(world.registry.getInstances('svc', {}), () =>
-      world.machine.state.instancesOf('svc').map(toRecord),
+      instancesOf(world.machine.state.catalog, 'svc').map(toRecord),
     );
     expect(answer.value).toEqual(shown[answer.revision]);
-    expect(world.machine.state.revision).toBeGreaterThan(answer.revision + 2);
+    expect(world.machine.state.position.revision).toBeGreaterThan(answer.revision + 2);
   });
 
   test('shows the graph of its revision, whatever is written meanwhile', async () => {
     for (let i = 0; i < 3_000; i++) world.machine.register(`web-${i}`, 'one', { dependencies: [`web-${i + 1}`] });
-    const { answer, shown } = await whileWriting(world.registry.dependencies(), () => world.machine.state.services());
+    const { answer, shown } = await whileWriting(world.registry.dependencies(), () =>
+      world.machine.state.catalog.nodes(),
+    );
     expect(answer.value.services).toEqual(shown[answer.revision]);
     expect(answer.value.edges).toHaveLength(answer.value.services.flatMap(({ dependencies }) => dependencies).length);
-    expect(world.machine.state.revision).toBeGreaterThan(answer.revision + 2);
+    expect(world.machine.state.position.revision).toBeGreaterThan(answer.revision + 2);
   });
 });
 

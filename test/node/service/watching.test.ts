@@ -18,6 +18,7 @@ import { encodeCommand } from '../../../src/registry/commands.ts';
 import { RegistryState } from '../../../src/registry/registry-state.ts';
 import { isKept } from '../../garbage.ts';
 import { waitFor } from '../../process/wait-for.ts';
+import { instancesOf } from '../../registry/instances.ts';
 import { HandClock } from '../hand-clock.ts';
 
 const turn = () => new Promise((resolve) => setImmediate(resolve));
@@ -33,7 +34,7 @@ let watching: Watching;
 function begin(limits: Partial<WatchLimits> = {}, archive?: EventArchive): void {
   clock = new HandClock();
   state = new RegistryState();
-  hub = new WatchHub(state, new Turns(clock), limits, archive);
+  hub = new WatchHub(state.position, new Turns(clock), limits, archive);
   const host = { state: () => state, ready: async () => null };
   watching = new Watching(host, hub, clock, new Turns(clock), { integer: () => 0, hex: () => '' });
 }
@@ -88,7 +89,7 @@ test('a list of watchers is made only when there is memory for it', async () => 
 describe('a watch', () => {
   test('does not wait for those of another client that read the history', async () => {
     for (let i = 0; i < 3_000; i++) register('web');
-    const { foundingRevision: from } = state;
+    const { foundingRevision: from } = state.position;
     for (let i = 0; i < 100; i++) watch({ from, services: ['other'] }, { client: 'greedy' });
     await turns();
     const { events } = watch({ from, services: ['web'] }, { client: 'modest' });
@@ -178,7 +179,7 @@ describe('a watch', () => {
   ])('%s %s', async (_, __, revisions, new_cluster) => {
     begin({ historyEvents: 1 });
     apply({ type: 'open-term', term: 1, coldStart: false }, 10);
-    hub.reset(state);
+    hub.reset(state.position);
     for (const id of ['one', 'two', 'three']) register('web', id);
     for (const from of revisions) {
       const iterator = watching.watch({ from }, {});
@@ -201,7 +202,7 @@ describe('a watch', () => {
         if (event.type === 'current' || event.type === 'registered') known.add(event.record.id);
         if (event.type === 'deregistered') known.delete(event.record.id);
         if (event.type === 'synced') syncedAt = event.revision;
-        if ('revision' in event && event.revision === state.revision && syncedAt >= 0) ended.abort();
+        if ('revision' in event && event.revision === state.position.revision && syncedAt >= 0) ended.abort();
       }
     })();
     for (let i = 0; syncedAt < 0; i++) {
@@ -213,8 +214,8 @@ describe('a watch', () => {
     }
     register('web', 'last');
     await watched;
-    expect(known).toEqual(new Set(state.instancesOf('web').map(({ registration: { id } }) => id)));
-    expect(syncedAt).toBeLessThan(state.revision - 2);
+    expect(known).toEqual(new Set(instancesOf(state.catalog, 'web').map(({ registration: { id } }) => id)));
+    expect(syncedAt).toBeLessThan(state.position.revision - 2);
   });
 
   test('from a position that is no longer in memory continues with the archive, and then with new events', async () => {
@@ -268,7 +269,7 @@ describe('a watch', () => {
     if (isLive) register('web', 'second');
     await turns();
     register('web', 'missed');
-    const missed = new WeakRef(hub.history.at(state.revision));
+    const missed = new WeakRef(hub.history.at(state.position.revision));
     if (!isLive) await unread.next();
     await turns();
     for (let i = 0; i < 5; i++) register('web');
@@ -443,7 +444,7 @@ describe('a held query', () => {
 test('a watch that does not read the current state loses it when many registrations are replaced', async () => {
   begin({ historyBytes: 2_000 });
   for (const id of ['a', 'b', 'c']) register('billing', id);
-  const last = new WeakRef(state.find('billing', 'c')?.registration ?? {});
+  const last = new WeakRef(state.catalog.find('billing', 'c')?.registration ?? {});
   const events = watching.watch({ initial: true }, {});
   await events.next();
   for (let round = 0; round < 5; round++) {

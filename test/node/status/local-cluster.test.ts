@@ -5,7 +5,7 @@ import { RejectedHeartbeats } from '../../../src/node/status/rejected-heartbeats
 import type { RaftStatus } from '../../../src/raft/types.ts';
 import { latestLevel } from '../../../src/registry/levels.ts';
 import type { MemberReport } from '../../../src/transport/transport.ts';
-import { MachineDriver } from '../../registry/machine-driver.ts';
+import { hashOf, MachineDriver } from '../../registry/machine-driver.ts';
 
 const raftOf = (parts: Partial<RaftStatus>): RaftStatus => ({
   id: 'b',
@@ -557,27 +557,27 @@ describe('the status of the cluster', () => {
       cluster.status({ stateHash: true }),
       cluster.status({ stateHash: true }),
     ]);
-    expect(first.state).toEqual({ applied_index: 1, revision: 1, hash: machine.state.hash() });
+    expect(first.state).toEqual({ applied_index: 1, revision: 1, hash: hashOf(machine.state) });
     expect(second.state).toEqual(first.state);
     // At the end of the turn, before its one chunk, and before the end of the state.
     expect(pauses).toBe(3);
     machine.register('svc', 'two');
-    expect((await cluster.status({ stateHash: true })).state.hash).toBe(machine.state.hash());
+    expect((await cluster.status({ stateHash: true })).state.hash).toBe(hashOf(machine.state));
   });
 
   test('hashes the state after an entry that is being applied in slices', async () => {
     whole = new MachineDriver();
     whole.register('svc', 'one');
-    expect((await cluster.status({ stateHash: true })).state.hash).toBe(whole.state.hash());
+    expect((await cluster.status({ stateHash: true })).state.hash).toBe(hashOf(whole.state));
   });
 
   test('hashes one state at a time: requests during a computation share the next one', async () => {
-    const hashes = [machine.state.hash()];
+    const hashes = [hashOf(machine.state)];
     const asked: ReturnType<typeof cluster.status>[] = [];
     // Each request finds another applied index.
     for (let i = 0; i < 20; i++) {
       machine.register('svc', `number-${i}`);
-      hashes.push(machine.state.hash());
+      hashes.push(hashOf(machine.state));
       asked.push(cluster.status({ stateHash: true }));
       await Promise.resolve();
     }
@@ -897,7 +897,7 @@ test('the copy of a member on another machine does not replace it in the status'
 
 test('a member with less memory than the others is named when clients get 429 because of it', () => {
   machine.register('svc', 'one');
-  const { memoryBytes } = machine.state;
+  const { memoryBytes } = machine.state.catalog;
   // A small heap has room for a 32nd of its size.
   cluster.heard('c', reportOf({ heapLimitBytes: 32 * memoryBytes * 2.1 }));
   expect(cluster.advice).toBeNull();

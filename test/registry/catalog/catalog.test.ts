@@ -11,7 +11,7 @@ import { RegistryState } from '../../../src/registry/registry-state.ts';
 import { expectEqual } from '../../expect-equal.ts';
 import { SeededRandom } from '../../transport/random-messages.ts';
 import { meetsConditions, nodesOf, summariesOf } from '../graph-of.ts';
-import { listed } from '../instances.ts';
+import { instancesOf, listed } from '../instances.ts';
 import { registration } from '../machine-driver.ts';
 import { RandomLog } from '../random-commands.ts';
 
@@ -99,7 +99,7 @@ class RandomCatalog {
 
   /** One goes, or changes its status. */
   ebb(): void {
-    const all = this.catalog.everybody();
+    const all = [...this.catalog.all()];
     const one = all[this.random.integer(all.length)];
     if (one && this.random.integer(4) > 0) this.catalog.remove(one);
     else if (one) this.catalog.replace(one, { ...one, status: this.random.oneOf(['up', 'unhealthy', 'unknown']) });
@@ -194,7 +194,7 @@ describe.each([
           hasMore: limit < later.length,
         });
         const name = random.oneOf(nameList);
-        expectEqual(catalog.instancesOf(name, filter), naive.instancesOf(name, filter));
+        expectEqual(instancesOf(catalog, name, filter), naive.instancesOf(name, filter));
         expectEqual(naive.instances.filter((instance) => matches(instance, filter)).length, expected.length);
       }
     }
@@ -218,7 +218,7 @@ describe.each([
       };
       for (let changes = 0; changes < 5; changes++) change();
       const filter = world.filter();
-      const expected = new NaiveCatalog(catalog.everybody()).select(filter);
+      const expected = new NaiveCatalog([...catalog.all()]).select(filter);
       const offset = random.integer(3);
       const limit = 1 + random.integer(20);
       const selecting = catalog.selecting(filter, limit, offset);
@@ -229,7 +229,7 @@ describe.each([
         total: expected.length,
         hasMore: offset + limit < expected.length,
       });
-      expectEqual(catalog.counts(), new NaiveCatalog(catalog.everybody()).counts());
+      expectEqual(catalog.counts(), new NaiveCatalog([...catalog.all()]).counts());
     }
   });
 
@@ -395,7 +395,7 @@ describe('a catalog of thousands', () => {
   test('answers with one state of a service, whatever changes between two slices of its search', () => {
     const world = new Catalog(4);
     for (let i = 0; i < 15; i++) world.add(listed('svc', `i${i}`, i + 1, { status: i % 2 === 0 ? 'up' : 'unknown' }));
-    const before = world.instancesOf('svc');
+    const before = instancesOf(world, 'svc');
     const selecting = world.selectingOf('svc', {});
     let step = selecting.next();
     for (let pauses = 0; !step.done; step = selecting.next(), pauses++) {
@@ -404,14 +404,14 @@ describe('a catalog of thousands', () => {
       world.add(listed('svc', `new${pauses}`, 100 + pauses));
     }
     expect(step.value).toEqual(before);
-    expect(world.instancesOf('svc')).not.toEqual(before);
+    expect(instancesOf(world, 'svc')).not.toEqual(before);
   });
 
   test('looks up only the new instances of a large service when its list is read again', () => {
     const world = new Catalog();
     const ids = Array.from({ length: 1_000 }, (_, i) => `i${i}`);
     for (const [i, id] of ids.entries()) world.add(listed('svc', id, i + 1));
-    world.instancesOf('svc');
+    instancesOf(world, 'svc');
     world.remove(listed('svc', 'i500', 501));
     world.add(listed('svc', 'i500', 2_000));
     world.add(listed('svc', 'i5000', 2_001));
@@ -506,7 +506,7 @@ describe('a catalog in which values are few again', () => {
       );
     }
     inOneGo(world.tidying());
-    for (const one of world.everybody()) {
+    for (const one of [...world.all()]) {
       if (one.status === 'unknown' && one.leaseId % 40 !== 39) world.remove(one);
     }
     return world;
@@ -514,7 +514,7 @@ describe('a catalog in which values are few again', () => {
 
   /** Whether the page is that of one who looks at everything. @returns whether it was found without looking at lists */
   function findsAmongFew(world: Catalog, filter: InstanceFilter): boolean {
-    const expected = new NaiveCatalog(world.everybody()).select(filter);
+    const expected = new NaiveCatalog([...world.all()]).select(filter);
     const sorted = vi.spyOn(ListedService.prototype, 'sorted');
     expect(world.select(filter, 100, 0)).toEqual({ instances: expected, total: expected.length, hasMore: false });
     const looked = sorted.mock.calls.length > 0;
@@ -535,7 +535,7 @@ describe('a catalog in which values are few again', () => {
     let pauses = 0;
     for (const _ of world.completing()) {
       pauses++;
-      const fleet = world.everybody().filter(({ registration: { metadata } }) => metadata.tags);
+      const fleet = [...world.all()].filter(({ registration: { metadata } }) => metadata.tags);
       const one = fleet[pauses % fleet.length];
       if (one && pauses % 3 === 0) world.remove(one);
       else if (one) world.replace(one, { ...one, status: one.status === 'up' ? 'unknown' : 'up' });
@@ -564,7 +564,7 @@ describe('a catalog in which values are few again', () => {
     const world = fewAgain();
     const looking = world.completing();
     for (let slice = 0; slice < 10; slice++) looking.next();
-    world.everybody().forEach((one, i) => {
+    [...world.all()].forEach((one, i) => {
       if (one.status === 'up' && i % 20 !== 3) world.replace(one, { ...one, status: 'unhealthy' });
     });
     inOneGo(looking);
@@ -636,7 +636,7 @@ describe('a catalog', () => {
     let slices = 1;
     let step = making.next();
     for (; !step.done; step = making.next()) {
-      if (slices++ === 10) for (const instance of catalog.instancesOf('svc-0')) catalog.remove(instance);
+      if (slices++ === 10) for (const instance of instancesOf(catalog, 'svc-0')) catalog.remove(instance);
     }
     expect(slices).toBeGreaterThan(100);
     expect(step.value.total).toBe(999);
@@ -697,7 +697,7 @@ describe('a catalog', () => {
     const state = new RegistryState();
     for (let index = 1; index <= 2_000; index++) {
       state.apply(index, log.next(state));
-      expect(state.counts()).toEqual(new NaiveCatalog([...state.instances()]).counts());
+      expect(state.catalog.counts()).toEqual(new NaiveCatalog([...state.catalog.all()]).counts());
     }
   });
 
@@ -707,7 +707,7 @@ describe('a catalog', () => {
     statuses.forEach((status, position) => {
       catalog.add(listed('svc', `i${9 - position}`, position + 1, { status }));
     });
-    expect(catalog.instancesOf('svc').map(({ registration: { id }, status }) => `${id} ${status}`)).toEqual([
+    expect(instancesOf(catalog, 'svc').map(({ registration: { id }, status }) => `${id} ${status}`)).toEqual([
       'i6 up',
       'i8 up',
       'i4 unknown',
@@ -731,8 +731,8 @@ describe('a catalog', () => {
       catalog.add(instance);
     }
     looks = 0;
-    expect(catalog.instancesOf('svc', { instance_id: 'i77' })).toHaveLength(1);
-    expect(catalog.instancesOf('svc', { instance_id: 'nobody' })).toEqual([]);
+    expect(instancesOf(catalog, 'svc', { instance_id: 'i77' })).toHaveLength(1);
+    expect(instancesOf(catalog, 'svc', { instance_id: 'nobody' })).toEqual([]);
     expect(catalog.select({ status: 'up' }, 10, 0).total).toBe(500);
     expect(looks).toBeLessThan(15);
   });

@@ -4,7 +4,8 @@ import type { Instance } from '../../../src/model/machine.ts';
 import { Catalog } from '../../../src/registry/catalog/catalog.ts';
 import { RegistryState } from '../../../src/registry/registry-state.ts';
 import { SeededRandom } from '../../transport/random-messages.ts';
-import { listed } from '../instances.ts';
+import { instancesOf, listed } from '../instances.ts';
+import { captureOf } from '../machine-driver.ts';
 import { RandomLog } from '../random-commands.ts';
 
 const at = (ms: number) => ({ lastHeartbeatMs: ms, leaseRenewedAtMs: ms, lastHeartbeatIndex: ms });
@@ -36,7 +37,7 @@ describe('an instance that is renewed', () => {
     expect(entry.service.isInOrder).toBe(true);
     catalog.renew(entry, at(20));
     expect(entry.instance).toBe(own);
-    expect(catalog.instancesOf('billing')).toMatchObject([at(20)]);
+    expect(instancesOf(catalog, 'billing')).toMatchObject([at(20)]);
   });
 
   test('says everything that it said, but for its lease', () => {
@@ -45,7 +46,7 @@ describe('an instance that is renewed', () => {
     catalog.renew(entry, at(10));
     catalog.renew(entry, at(20));
     expect(entry.instance).toEqual({ ...before, ...at(20) });
-    expect(catalog.instancesOf('billing')).toEqual([entry.instance]);
+    expect(instancesOf(catalog, 'billing')).toEqual([entry.instance]);
   });
 
   test('stays for whoever added it', () => {
@@ -63,9 +64,9 @@ describe('an instance that is renewed', () => {
     'by its name': (catalog) => [catalog.find('billing', '1')],
     'by its lease': (catalog) => [catalog.byLease(1)],
     'with all': (catalog) => [...catalog.all()],
-    'with everybody': (catalog) => catalog.everybody(),
-    'with its service': (catalog) => catalog.instancesOf('billing'),
-    'with its service, by its id': (catalog) => catalog.instancesOf('billing', { instance_id: '1' }),
+    'with everybody': (catalog) => [...catalog.all()],
+    'with its service': (catalog) => instancesOf(catalog, 'billing'),
+    'with its service, by its id': (catalog) => instancesOf(catalog, 'billing', { instance_id: '1' }),
     'in a page of all': (catalog) => catalog.select({}, 10, 0).instances,
     'in a page of one status': (catalog) => catalog.select({ status: 'up' }, 10, 0).instances,
     'in a page of one id': (catalog) => catalog.select({ instance_id: '1' }, 10, 0).instances,
@@ -97,12 +98,12 @@ test.each([1, 2, 3, 4, 5])('whatever left a state never changes, however the sta
     keep(events.flatMap((event) => [event.instance, event.previous]));
     const leaseId = 1 + random.integer(300);
     const found = [
-      () => [state.findLease(leaseId)],
-      () => [state.find('billing', '1')],
-      () => state.instancesOf('orders'),
-      () => state.query({ status: 'up' }, 3, random.integer(3)).instances,
-      () => state.query({}, 100, 0).instances,
-      () => state.capture().instances,
+      () => [state.catalog.byLease(leaseId)],
+      () => [state.catalog.find('billing', '1')],
+      () => instancesOf(state.catalog, 'orders'),
+      () => state.catalog.select({ status: 'up' }, 3, random.integer(3)).instances,
+      () => state.catalog.select({}, 100, 0).instances,
+      () => captureOf(state).instances,
     ][random.integer(40)];
     if (found) keep(found());
   }

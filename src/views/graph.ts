@@ -1,0 +1,16 @@
+import type { Sliced } from '../base/slices.ts';
+import type { DependencyGraph } from '../model/dependencies.ts';
+import type { GraphMaker } from '../model/dependency-graph.ts';
+import type { ReadonlyCatalog } from '../registry/catalog/catalog.ts';
+import type { Position } from '../registry/command-executor.ts';
+
+/** The dependency graph of the catalog after it was put in order. */
+export function* makingGraph(
+  catalog: ReadonlyCatalog,
+  now: Position,
+  maker: GraphMaker,
+): Sliced<{ readonly value: DependencyGraph; readonly revision: number }> {
+  yield* catalog.tidying();
+  const { revision } = now;
+  return { revision, value: yield* maker.making(catalog.nodes()) };
+}
