@@ -72,6 +72,11 @@ export class Inviter {
     this.#changed = changed;
   }
 
+  /** The first invitation of a single member creates them. */
+  get clusterSecrets(): readonly string[] | null {
+    return this.#options.clusterSecrets;
+  }
+
   /** @throws RegistryError */
   async invite(request: InvitationRequest): Promise<Invitation> {
     // Both secrets give a valid admin token, and a new member gets both.

@@ -1,32 +1,30 @@
 import type { OperatorService } from '../../api/api-options.ts';
+import { isEveryInterface } from '../../config/addresses.ts';
 import type { MemberOptions } from '../../config/options.ts';
 import { RegistryError } from '../../model/errors.ts';
 import type { Member } from '../../node/member.ts';
 import type { Inviter } from './inviter.ts';
 import { explainNoMajority } from './no-majority.ts';
 
-export interface OperationsHost {
-  readonly options: MemberOptions;
-  readonly listensOnOneAddress: boolean;
-  readonly member: Member;
-  readonly inviter: Inviter;
-  clusterSecrets(): readonly string[] | null;
-  /** Adds this member to the instances of the service `manifest`, or removes it. */
-  setListed(isListed: boolean): Promise<void>;
-}
-
-/** What operators can ask of one member. */
-export function operationsOf(host: OperationsHost): OperatorService {
-  const { options, listensOnOneAddress, member, inviter, clusterSecrets, setListed } = host;
+/**
+ * What operators can ask of one member.
+ * @param setListed adds this member to the instances of the service `manifest`, or removes it
+ */
+export function operationsOf(
+  member: Member,
+  options: MemberOptions,
+  inviter: Inviter,
+  setListed: (isListed: boolean) => Promise<void>,
+): OperatorService {
   const { nodeId } = options;
   const withMajority = <T>(what: string, work: Promise<T>) =>
     work.catch(async (error: unknown) => {
       throw explainNoMajority(error, what, await member.cluster.status(), options);
     });
   return {
-    listensOnOneAddress,
+    listensOnOneAddress: !isEveryInterface(options.host),
     get clusterSecrets() {
-      return clusterSecrets();
+      return inviter.clusterSecrets;
     },
     backUp: () => withMajority('A backup', member.backUp()),
     removeMember: (remove) => withMajority('A removal', member.removeMember(remove)),

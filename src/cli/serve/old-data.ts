@@ -2,9 +2,19 @@ import { existsSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { shellWord } from '../../base/text/shell-word.ts';
 import { secretFileIn } from '../../config/secret-files.ts';
+import { writeSecretFile } from './secret-file.ts';
 
 /** Where `join`, `snapshot restore` and `recover` keep the options of a member. */
 export const optionsFileIn = (directory: string) => resolve(directory, 'options.json');
+
+export const tokenFileIn = (directory: string) => resolve(directory, 'auth-token');
+
+/** Has the digest of the invitation that filled this data directory. */
+export const invitationFileIn = (directory: string) => join(directory, 'invitation.sha256');
+
+export function storeOptions(directory: string, options: Readonly<Record<string, unknown>>): void {
+  writeSecretFile(optionsFileIn(directory), [JSON.stringify(options, null, 2)]);
+}
 
 /** `path`, or `path-2` and so on if it exists. */
 export function unusedPath(path: string): string {

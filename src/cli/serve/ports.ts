@@ -1,4 +1,5 @@
 import { createServer } from 'node:net';
+import type { MemberOptions } from '../../config/options.ts';
 import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
 
 /** A port to listen on, with the option that sets it. */
@@ -7,6 +8,14 @@ export interface ListeningPort {
   readonly option: string;
   /** If it differs from the address of the other ports. */
   readonly host?: string;
+}
+
+export function portsOf({ restPort, grpcPort, peerPort, peerHost }: MemberOptions, hasPeers = true): ListeningPort[] {
+  return [
+    { port: restPort, option: '--rest-port' },
+    { port: grpcPort, option: '--grpc-port' },
+    ...(hasPeers ? [{ port: peerPort, option: '--peer-port', host: peerHost }] : []),
+  ];
 }
 
 /** Checks all ports before anything is started. @throws CommandError that lists all ports that are not available */

@@ -12,7 +12,7 @@ import type { Backup } from '../../node/backup/backup-files.ts';
 import { givenFlags, type ServeFlags } from '../options/member-flags.ts';
 import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
 import { commonOptionNames, publicAddress } from './inviter.ts';
-import { optionsFileIn } from './old-data.ts';
+import { optionsFileIn, storeOptions, tokenFileIn } from './old-data.ts';
 import { tryToListen } from './ports.ts';
 import { writeSecretFile } from './secret-file.ts';
 
@@ -85,7 +85,7 @@ export class RestoredMember {
       ...Object.fromEntries(given.map(([name, { text }]) => [name, text])),
       'data-dir': this.#dataDir,
     };
-    const tokenFile = join(this.#dataDir, 'auth-token');
+    const tokenFile = tokenFileIn(this.#dataDir);
     // A member finds the secret in its data directory without an option.
     if (this.#secrets.has('cluster-secret'))
       for (const name of ['cluster-secret', 'cluster-secret-file']) delete stored[name];
@@ -97,7 +97,7 @@ export class RestoredMember {
     for (const name of ['backup-dir', 'auth-token-file', 'cluster-secret-file'])
       if (stored[name]) stored[name] = resolve(String(stored[name]));
     for (const [name, lines] of this.#secrets) writeSecretFile(join(this.#dataDir, name), lines);
-    writeSecretFile(optionsFileIn(this.#dataDir), [JSON.stringify(stored, null, 2)]);
+    storeOptions(this.#dataDir, stored);
     return this.#nextSteps(stored, backup);
   }
 

@@ -9,7 +9,7 @@ import { processBacklog } from '../../base/runtime/backlog.ts';
 import { processBudget } from '../../base/runtime/memory-budget.ts';
 import { heapLimitBytes } from '../../base/runtime/process-heap.ts';
 import { processMemoryBytes, systemClock, systemRandom } from '../../base/runtime/system-environment.ts';
-import { addressOf, hostNamesOf, isEveryInterface } from '../../config/addresses.ts';
+import { addressOf, hostNamesOf } from '../../config/addresses.ts';
 import type { MemberOptions } from '../../config/options.ts';
 import { EventArchive } from '../../history/archive/event-archive.ts';
 import { migrate } from '../../migration/migrate.ts';
@@ -107,14 +107,7 @@ export async function serveMember(
     backup_interval_seconds: backups ? options.backupEverySeconds : Number.NaN,
   }));
 
-  const { nodeId, restAddress, grpcAddress } = options;
-  const description = {
-    nodeId,
-    version,
-    restAddress,
-    grpcAddress,
-    heartbeatIntervalMs: options.heartbeatIntervalSeconds * 1_000,
-  };
+  const description = { ...settings, heartbeatIntervalMs: options.heartbeatIntervalSeconds * 1_000 };
   let self: SelfRegistration | null = null;
   const setListed = async (isListed: boolean) => {
     const before = self;
@@ -122,9 +115,7 @@ export async function serveMember(
     if (!isListed) await before?.stop(leaveMs);
     else if (!before) self?.start();
   };
-  let { clusterSecrets } = options;
   const inviter = new Inviter(member, transport, options, logger, (changed) => {
-    clusterSecrets = changed.clusterSecrets;
     settings.optionDigests = settingsOf(changed).optionDigests;
   });
 
@@ -137,14 +128,7 @@ export async function serveMember(
     passTokenOn: false,
     allowedHosts: hostNamesOf(options),
     memberAddresses: () => addresses.list(),
-    operations: operationsOf({
-      options,
-      listensOnOneAddress: !isEveryInterface(options.host),
-      member,
-      inviter,
-      clusterSecrets: () => clusterSecrets,
-      setListed,
-    }),
+    operations: operationsOf(member, options, inviter, setListed),
     logger,
     metrics,
     limits: { connections: connectionLimit() },

@@ -11,7 +11,7 @@ import type { GrpcTransport } from '../../../src/transport/grpc/grpc-transport.t
 async function admission(change: Partial<Membership>, replaces?: string): Promise<Admission | undefined> {
   const membership = { ...initialMembership(['a', 'b', 'c']), ...change };
   const member = {
-    registry: { level: async () => {} },
+    registry: { catchUp: async () => {} },
     status: () => ({ membership }),
     hasHad: (id: string) => isMember(membership, id),
   };

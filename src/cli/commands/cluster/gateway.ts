@@ -1,5 +1,6 @@
 import { type Command, Option } from 'commander';
 import type { Logger } from 'pino';
+import type { ZodType } from 'zod';
 import { addressOf } from '../../../config/addresses.ts';
 import { createLogger } from '../../../config/logger.ts';
 import { hostNames, isHostAndPort, listenHost, oneOf, port } from '../../../config/option-schemas.ts';
@@ -66,27 +67,20 @@ export function gatewayOptionsFrom(flags: GatewayFlags): GatewayOptions {
     if (!isHostAndPort(endpoint))
       problems.push(`--endpoints: "${endpoint}" must be HOST:PORT, such as "10.0.0.1:8502"`);
   }
-  const checked = {
-    host: listenHost.safeParse(flags.host),
-    port: port.safeParse(flags.port),
-    allowedHosts: hostNames.safeParse(flags.allowedHosts),
-    logLevel: oneOf(logLevels).safeParse(flags.logLevel),
+  const parse = <T>(what: string, schema: ZodType<T>, text: string) => {
+    const { data, error } = schema.safeParse(text);
+    if (error) problems.push(`${what}: ${error.issues[0]?.message}`);
+    return data as T;
   };
-  const { host, port: restPort, allowedHosts, logLevel } = checked;
-  if (!host.success) problems.push(`--host "${flags.host}": ${host.error.issues[0]?.message}`);
-  if (!restPort.success) problems.push(`--port "${flags.port}": ${restPort.error.issues[0]?.message}`);
-  if (!allowedHosts.success) problems.push(`--allowed-hosts: ${allowedHosts.error.issues[0]?.message}`);
-  if (!logLevel.success) problems.push(`--log-level "${flags.logLevel}": ${logLevel.error.issues[0]?.message}`);
-  if (!host.success || !restPort.success || !allowedHosts.success || !logLevel.success || problems.length > 0) {
-    throw new CommandError(`invalid options:\n  ${problems.join('\n  ')}`, exitCodes.usage);
-  }
-  return {
+  const options = {
     endpoints,
-    host: host.data,
-    port: restPort.data,
-    allowedHosts: allowedHosts.data,
-    logLevel: logLevel.data,
+    host: parse(`--host "${flags.host}"`, listenHost, flags.host),
+    port: parse(`--port "${flags.port}"`, port, flags.port),
+    allowedHosts: parse('--allowed-hosts', hostNames, flags.allowedHosts),
+    logLevel: parse(`--log-level "${flags.logLevel}"`, oneOf(logLevels), flags.logLevel),
   };
+  if (problems.length > 0) throw new CommandError(`invalid options:\n  ${problems.join('\n  ')}`, exitCodes.usage);
+  return options;
 }
 
 async function gateway(options: GatewayOptions): Promise<void> {

@@ -1,0 +1,200 @@
+import { createHash } from 'node:crypto';
+import { existsSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { join, resolve } from 'node:path';
+import { shellWord } from '../../base/text/shell-word.ts';
+import { addressOf, isEveryInterface } from '../../config/addresses.ts';
+import { parseConfig } from '../../config/config-file.ts';
+import { gatherOptions } from '../../config/given-options.ts';
+import { type OptionSpec, optionTable } from '../../config/option-table.ts';
+import type { MemberOptions } from '../../config/options.ts';
+import { renderPeers } from '../../config/peers.ts';
+import { readSavedFile } from '../../config/saved-file.ts';
+import { secretFileIn } from '../../config/secret-files.ts';
+import { makeDirectory, privateUmask } from '../../storage/make-directory.ts';
+import { memberPath } from '../../storage/member-file.ts';
+import { redeem } from '../../transport/tls/invitations.ts';
+import { givenFlags, memberOptionsFrom, type ServeFlags } from '../options/member-flags.ts';
+import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
+import type { Admission, JoinRequest } from './inviter.ts';
+import { invitationFileIn, movingAway, optionsFileIn, storeOptions, tokenFileIn } from './old-data.ts';
+import { checkPorts, portsOf } from './ports.ts';
+import { writeSecretFile } from './secret-file.ts';
+
+/** Options of `serve` that the operator of a new member cannot choose. */
+const ofCluster = [
+  'cluster-id',
+  'peers',
+  'join',
+  'replaces',
+  'role',
+  'storage',
+  'auth-token',
+  'cluster-secret',
+  'cluster-secret-file',
+];
+export const joinOptions = (optionTable as readonly OptionSpec[]).filter(({ name }) => !ofCluster.includes(name));
+const listenFlags = ['host', 'peer-host', 'peer-port'];
+const pathFlags = ['data-dir', 'backup-dir', 'auth-token-file'];
+
+export type JoinFlags = ServeFlags & { readonly peerAddress?: string };
+
+/** The files that `join` stores in the data directory of a new member: all that `serve` needs to start it. */
+export class InvitedMember {
+  /** The file with its options. */
+  readonly config: string;
+  readonly #flags: JoinFlags;
+  /** As the operator gave them, without those of the cluster. */
+  readonly #options: MemberOptions;
+  /** Exists until the operator has seen the end of the progress, which can take several starts. */
+  readonly #joiningFile: string;
+
+  /** @throws CommandError */
+  constructor(flags: JoinFlags) {
+    this.#flags = flags;
+    // `rejoin` needs the peers, which come with the invitation. `#redeem` stores the given value.
+    this.#options = memberOptionsFrom({ ...flags, rejoin: 'false' });
+    this.config = optionsFileIn(this.#options.dataDir);
+    this.#joiningFile = join(this.#options.dataDir, 'joining');
+  }
+
+  get isJoining(): boolean {
+    return existsSync(this.#joiningFile);
+  }
+
+  joined(): void {
+    rmSync(this.#joiningFile, { force: true });
+  }
+
+  /**
+   * Uses the invitation. If an earlier start has used it, only corrects the stored options.
+   * @returns whether it was used now
+   * @throws CommandError
+   */
+  async accept(address: string, invitation: string): Promise<boolean> {
+    const usedFile = invitationFileIn(this.#options.dataDir);
+    const digest = createHash('sha256').update(invitation).digest('hex');
+    if (existsSync(usedFile) && readFileSync(usedFile, 'utf8').trim() === digest) {
+      this.#storeNewDirectory();
+      this.#storeNewAddress();
+      return false;
+    }
+    try {
+      await prepare(this.#options);
+      await this.#redeem(address, invitation);
+      writeSecretFile(this.#joiningFile, []);
+      // Last, so that an interrupted first start never counts as complete.
+      writeSecretFile(usedFile, [digest]);
+      return true;
+    } catch (error) {
+      throw error instanceof CommandError ? error : new CommandError((error as Error).message);
+    }
+  }
+
+  async #redeem(address: string, invitation: string): Promise<void> {
+    const [flags, options] = [this.#flags, this.#options];
+    const given = gatherOptions({ flags: givenFlags(flags), environment: process.env }, []);
+    const isHostGiven = given.has('host') || given.has('peer-host');
+    let ownHost = options.peerHost;
+    let ownAddress = '';
+    const admission = (await redeem(address, invitation, (localAddress): JoinRequest => {
+      if (!isHostGiven || isEveryInterface(ownHost)) ownHost = localAddress;
+      ownAddress = flags.peerAddress ?? addressOf(ownHost, options.peerPort);
+      return { nodeId: given.get('node-id')?.text, address: ownAddress };
+    })) as Admission;
+    const { nodeId, inviter, clusterSecrets } = admission;
+    const authTokens = options.authTokens ?? admission.authTokens;
+    const tokenFile = tokenFileIn(options.dataDir);
+    const own = [...given].filter(([name]) => joinOptions.some((spec) => spec.name === name));
+    const stored: Record<string, string | number | boolean | null> = {
+      ...admission.options,
+      // A cluster that keeps its client ports on loopback must not get a member that opens them.
+      ...(isHostGiven ? {} : { [admission.isPublic ? 'host' : 'peer-host']: ownHost }),
+      ...(isEveryInterface(options.host) && {
+        'rest-address': `http://${addressOf(ownHost, options.restPort)}`,
+        'grpc-address': addressOf(ownHost, options.grpcPort),
+      }),
+      ...(!given.has('auth-token-file') && authTokens && { 'auth-token-file': tokenFile }),
+      ...Object.fromEntries(own.map(([name, { text }]) => [name, text])),
+      'node-id': nodeId,
+      'data-dir': options.dataDir,
+      join: true,
+      peers: renderPeers(new Map(Object.entries({ ...admission.peers, [inviter]: address, [nodeId]: ownAddress }))),
+    };
+    // Later starts can have another working directory.
+    for (const name of pathFlags) if (stored[name]) stored[name] = resolve(String(stored[name]));
+    writeSecretFile(secretFileIn(options.dataDir), clusterSecrets);
+    if (!given.has('auth-token-file') && authTokens) writeSecretFile(tokenFile, authTokens);
+    storeOptions(options.dataDir, stored);
+  }
+
+  /** An operator can have edited the file. Its problems were reported when it was read as options. */
+  #stored(): Record<string, unknown> {
+    return parseConfig(readSavedFile(this.config), this.config, () => {}) as Record<string, unknown>;
+  }
+
+  /** After the data directory was moved or copied, its options still name the old one, and the token in it. */
+  #storeNewDirectory(): void {
+    const dataDir = resolve(this.#options.dataDir);
+    const before = gatherOptions({ flags: {}, environment: {}, configFile: this.config }, []).get('data-dir')?.text;
+    if (before === undefined || before === dataDir) return;
+    const stored = this.#stored();
+    if (stored['auth-token-file'] === join(before, 'auth-token')) stored['auth-token-file'] = tokenFileIn(dataDir);
+    storeOptions(dataDir, { ...stored, 'data-dir': dataDir });
+  }
+
+  /** The invitation is used up, so a wrong address has to be corrected without it. @throws CommandError */
+  #storeNewAddress(): void {
+    const [flags, config] = [this.#flags, this.config];
+    const before = memberOptionsFrom({ config }, {});
+    const { nodeId, peers, peerHost, peerPort } = memberOptionsFrom({ ...flags, config });
+    const stored = peers.get(nodeId) ?? '';
+    // Another address is that of a NAT, or a host name.
+    const isDirect = stored === addressOf(before.peerHost, before.peerPort) && !isEveryInterface(peerHost);
+    const address = flags.peerAddress ?? (isDirect ? addressOf(peerHost, peerPort) : stored);
+    if (address === stored) return;
+    const listening = Object.entries(givenFlags(flags)).filter(([name]) => listenFlags.includes(name));
+    const changed = {
+      ...this.#stored(),
+      ...Object.fromEntries(listening),
+      peers: renderPeers(new Map([...peers, [nodeId, address]])),
+    };
+    // Otherwise, a mistake would prevent all later starts.
+    memberOptionsFrom({ ...flags, config, peers: changed.peers });
+    storeOptions(this.#options.dataDir, changed);
+  }
+}
+
+/** Finds mistakes before the invitation is used up. @throws CommandError, Error */
+async function prepare(options: MemberOptions): Promise<void> {
+  const { dataDir, host } = options;
+  if (existsSync(dataDir) && readdirSync(dataDir).some((name) => name !== 'lost+found')) {
+    const config = optionsFileIn(dataDir);
+    const restart = existsSync(config)
+      ? `. To start its member, run: chora-manifest serve --config ${shellWord(config)}`
+      : '';
+    // Other directories can have files that belong to something else.
+    const move = existsSync(join(dataDir, memberPath))
+      ? `\nIf its member has left the cluster, or the cluster was restored, stop that member. Then run this, and repeat "join":\n  ${movingAway(dataDir).command}`
+      : '';
+    throw new CommandError(
+      `the data directory ${dataDir} is not empty`,
+      exitCodes.failure,
+      `a new member needs an empty --data-dir${restart}${move}`,
+    );
+  }
+  process.umask(privateUmask);
+  await makeDirectory(dataDir);
+  // Only a write finds a full disk.
+  const probe = join(dataDir, 'probe');
+  try {
+    writeSecretFile(probe, []);
+    rmSync(probe);
+  } catch (error) {
+    throw new CommandError(
+      `cannot write to the data directory ${dataDir}: ${(error as Error).message}`,
+      exitCodes.failure,
+      'check its free space and its permissions, and run this command again',
+    );
+  }
+  await checkPorts(portsOf(options), host);
+}

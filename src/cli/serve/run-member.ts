@@ -1,0 +1,104 @@
+import { existsSync, realpathSync, statSync } from 'node:fs';
+import { dirname } from 'node:path';
+import type { DestinationStream, Logger } from 'pino';
+import { describeOptions, warningsOf } from '../../config/describe-options.ts';
+import { gatherOptions } from '../../config/given-options.ts';
+import { createLogger } from '../../config/logger.ts';
+import { configVariable } from '../../config/option-table.ts';
+import type { MemberOptions } from '../../config/options.ts';
+import { isOpenToOthers, privateUmask } from '../../storage/make-directory.ts';
+import { givenFlags, memberOptionsFrom, type ServeFlags } from '../options/member-flags.ts';
+import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
+import { endAtOnce, parentEnded, watchStopSignals, within } from '../terminal/stop-signals.ts';
+import { version } from '../terminal/version.ts';
+import { invitationFileIn } from './old-data.ts';
+import { checkPorts, portsOf } from './ports.ts';
+import type { RunningMember } from './serve-member.ts';
+import { explainStartFailure } from './start-failure.ts';
+
+/** Runs a member in this process, until a signal stops it. @throws CommandError */
+export async function runMember(
+  flags: ServeFlags,
+  started?: (member: RunningMember, options: MemberOptions) => void,
+  logDestination?: (options: MemberOptions) => DestinationStream,
+): Promise<void> {
+  refuseOptionsOfMovedDirectory(flags);
+  const options = memberOptionsFrom(flags);
+  process.umask(privateUmask);
+  const logger = createLogger(options.logLevel, { node: options.nodeId }, logDestination?.(options));
+  const signals = watchStopSignals();
+  // Log rotation sends it. Node would start its debugger, through which every local user could read the secrets.
+  process.on('SIGUSR1', () => {});
+  logger.info({ version, pid: process.pid, options: describeOptions(options) }, 'starting');
+  for (const warning of warningsOf(options)) logger.warn(warning);
+
+  void signals.again.then((signal) => endAtOnce(`ended at once after a second signal (${signal})`));
+  const stopped = Promise.race(flags.exitWithParent ? [signals.first, parentEnded()] : [signals.first]);
+  const starting = start(options, logger, isInDataDir(flags, options)).then((member) => {
+    logger.info({ rest: options.restAddress, grpc: options.grpcAddress }, 'serving');
+    const { dataDir, storage } = options;
+    if (storage === 'disk' && isOpenToOthers(dataDir)) {
+      logger.warn(`data-dir: other users of this machine can open ${dataDir}; run: chmod 700 ${dataDir}`);
+    }
+    started?.(member, options);
+    return member;
+  });
+
+  const ended = await Promise.race([stopped, starting.then(({ failed }) => failed)]);
+  const failure = ended instanceof Error ? new CommandError(`this member failed: ${ended.message}`) : null;
+  if (!failure) logger.info({ reason: ended }, 'stopping; a second signal ends the process at once');
+  const stopping = starting.then((member) => member.stop());
+  const inTime = await within(
+    // After a failure, the store may not close properly. What counts is that no file operation is left.
+    (failure ? stopping.catch(() => {}) : stopping).then(() => true),
+    options.shutdownGraceMs,
+    false,
+  );
+  if (!inTime) {
+    const reason = `not stopped within shutdown-grace-ms (${options.shutdownGraceMs} ms)`;
+    endAtOnce(`${failure ? `${failure.message}; ` : ''}ended at once: ${reason}`);
+  }
+  if (failure) throw failure;
+  logger.info('stopped');
+}
+
+/** The directory of the file with the options; `null` without one. */
+function configDirectoryOf(flags: ServeFlags): string | null {
+  const file = flags.config ?? process.env[configVariable];
+  // A pipe can be read only once, and a here-document has no path.
+  if (!file || !existsSync(file) || !statSync(file).isFile() || statSync(file).nlink === 0) return null;
+  return dirname(realpathSync(file));
+}
+
+function isInDataDir(flags: ServeFlags, { dataDir }: MemberOptions): boolean {
+  return existsSync(dataDir) && configDirectoryOf(flags) === realpathSync(dataDir);
+}
+
+/** `join` stores the options in the data directory. With those of a copy, the member would use the original. @throws CommandError */
+function refuseOptionsOfMovedDirectory(flags: ServeFlags): void {
+  const file = flags.config ?? process.env[configVariable];
+  const directory = configDirectoryOf(flags);
+  if (directory === null || !existsSync(invitationFileIn(directory))) return;
+  const sources = { flags: givenFlags(flags), environment: process.env, configFile: file };
+  const given = gatherOptions(sources, []).get('data-dir');
+  if (given?.form !== 'file' || (existsSync(given.text) && realpathSync(given.text) === directory)) return;
+  throw new CommandError(
+    `${file} is in the data directory ${directory}, but its "data-dir" is ${given.text}`,
+    exitCodes.usage,
+    'if you moved or copied the directory, correct "data-dir" and "auth-token-file" in this file',
+  );
+}
+
+async function start(options: MemberOptions, logger: Logger, needsDataDir: boolean): Promise<RunningMember> {
+  // A single member opens its peer port only with a secret.
+  const ports = portsOf(options, options.peers.size > 1 || options.clusterSecrets !== null);
+  await checkPorts(ports, options.host);
+  // Loaded after the options and ports are checked, so that mistakes are reported sooner.
+  const { serveMember } = await import('./serve-member.ts');
+  try {
+    return await serveMember(options, logger, needsDataDir);
+  } catch (error) {
+    logger.debug({ err: error }, 'could not start');
+    throw explainStartFailure(error, ports, options.host);
+  }
+}
