@@ -7,23 +7,20 @@ import { pino } from 'pino';
 import { systemClock } from '../../src/base/runtime/system-environment.ts';
 import { Turns } from '../../src/base/runtime/turns.ts';
 import { EventArchive } from '../../src/history/archive/event-archive.ts';
-import { HistoryReader } from '../../src/history/archive/history-reader.ts';
-import { EventHistory } from '../../src/history/event-history.ts';
+import { History } from '../../src/history/history.ts';
 import type { HistoryQuery } from '../../src/model/history.ts';
 import { MachineDriver, registration } from '../../test/registry/machine-driver.ts';
 import { median } from './percentiles.ts';
 
 const instances = 100_000;
 const hourMs = 3_600_000;
-/** As in a member. */
-const eventsInMemory = 50_000;
 const rounds = 9;
 /** A member stores once a second, which is after three of these changes. A higher number shows the CPU time under load. */
 const changesPerStore = Number(process.argv[2] ?? 3);
 
 const machine = new MachineDriver();
 machine.openTerm(1, false);
-const history = new EventHistory(machine.state.position, eventsInMemory, 2 ** 30);
+const { revision } = machine.state.position;
 const metadata = { description: 'A service that is there to be measured', tags: ['core', 'payments'], region: 'eu-1' };
 const startMs = machine.wallMs;
 const events = Array.from({ length: instances }, (_, i) => {
@@ -39,11 +36,11 @@ try {
   await database.open();
   const archive = new EventArchive(() => database, pino({ level: 'warn' }), { recentBytes: 0 });
   await archive.open();
-  archive.continueFrom({ revision: history.startRevision, wallMs: startMs });
+  const start = { revision, wallMs: startMs };
+  const stored = new History(start, new Turns(systemClock), {}, archive);
   const cpuBefore = process.cpuUsage();
   for (const [count, event] of events.entries()) {
-    history.add(event);
-    archive.add(event);
+    stored.append(event);
     if (count % changesPerStore === 0) await archive.store();
   }
   await archive.store({ sync: true });
@@ -67,10 +64,11 @@ try {
     const timesMs: number[] = [];
     let changes = 0;
     for (let round = 0; round < rounds; round++) {
-      // A new reader remembers no earlier query.
-      const reader = new HistoryReader(() => history, new Turns(systemClock), archive);
+      // A new history remembers no earlier query.
+      const history = new History(start, new Turns(systemClock), {}, archive);
+      for (const event of events) history.append(event);
       const beganMs = performance.now();
-      changes = (await reader.read(query, {})).page.changes.length;
+      changes = (await history.search(query)).page.changes.length;
       timesMs.push(performance.now() - beganMs);
     }
     console.log(`${name}: first page with ${changes} changes in ${median(timesMs).toFixed(1)} ms`);

@@ -1,8 +1,13 @@
 import type { RegistryEvent } from '../model/machine.ts';
 import { memoryOf } from '../model/stored/logged-registration.ts';
-import type { Position } from '../registry/command-executor.ts';
 
-export type HistoryStart = Pick<Position, 'revision' | 'wallMs'>;
+/** The state before the first event. */
+export interface HistoryStart {
+  readonly revision: number;
+  readonly wallMs: number;
+  /** Identifies the cluster that has these revisions: each founding and each restored backup has its own. */
+  readonly foundingRevision?: number;
+}
 
 /**
  * The latest events, for watchers that come back. Every revision after `startRevision` has exactly one event, so a
@@ -25,7 +30,6 @@ export class EventHistory {
   /** Events at the front that were forgotten and not yet cut off. */
   #forgotten = 0;
 
-  /** @param start the state before the first event */
   constructor(start: HistoryStart, maxEvents: number, maxBytes: number) {
     this.#startRevision = start.revision;
     this.#startMs = start.wallMs;

@@ -62,6 +62,20 @@ export interface ServedOptions extends ReadOptions {
   readonly turn?: ((isInOneService?: boolean) => Promise<void>) | undefined;
   /** Called with the estimated memory of the records before they are made. They wait until it resolves. */
   readonly reserve?: ((bytes: number) => Promise<void>) | undefined;
+  /** Counts memory that the call keeps. @returns gives it back earlier than the end of the call. @throws RegistryError `service_unavailable` */
+  readonly keep?: ((bytes: number) => () => void) | undefined;
+}
+
+/** The client of a watch or a long poll. */
+export interface Watcher {
+  /** Address of the client. Clients take turns. */
+  readonly client?: string | undefined;
+  /** When it began, by the wall clock. */
+  readonly sinceMs?: number | undefined;
+  /** Continues on a member that is not up to date. */
+  readonly acceptsStale?: boolean | undefined;
+  /** Ends with the first change. */
+  readonly isLongPoll?: boolean | undefined;
 }
 
 /** What the value of a key of the metadata can be compared with. Numbers and others are compared as text. */

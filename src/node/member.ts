@@ -8,6 +8,7 @@ import type { NodeId, RaftStanding, RaftStatus } from '../raft/types.ts';
 import type { RegistryState } from '../registry/registry-state.ts';
 import type { OpenedStorage } from '../storage/storage.ts';
 import type { PeerMessage } from '../transport/transport.ts';
+import { expiredMs } from '../views/service-past.ts';
 import { encodeBackup } from './backup/backup.ts';
 import type { MemberEnvironment } from './context/environment.ts';
 import type { MemberContext } from './context/member-context.ts';
@@ -64,7 +65,8 @@ export class Member {
     const { opened, state } = await loadData(settings, environment);
     await environment.archive?.open();
     const member = new Member(settings, environment, opened, state);
-    await member.#parts.watches.recall(state.position);
+    // The overview shows the instances that expired lately.
+    await member.#parts.history.recall(state.position.wallMs - expiredMs);
     await environment.transport.start(
       { clusterId: settings.clusterId, nodeId: settings.nodeId, incarnation: opened.identity.incarnation },
       {

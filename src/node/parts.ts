@@ -2,6 +2,7 @@ import { memoryBudget } from '../base/runtime/memory-budget.ts';
 import { Turns } from '../base/runtime/turns.ts';
 import type { Sliced } from '../base/slices.ts';
 import { HistoryCopier } from '../history/archive/history-copier.ts';
+import { History } from '../history/history.ts';
 import type { RegistryEvent } from '../model/machine.ts';
 import type { Entry } from '../raft/types.ts';
 import type { OpenedStorage } from '../storage/storage.ts';
@@ -27,9 +28,6 @@ import { LoadMeter } from './status/load-meter.ts';
 import { LocalCluster } from './status/local-cluster.ts';
 import { RejectedHeartbeats } from './status/rejected-heartbeats.ts';
 
-/** Of an instance in a list: the reference, and a part of older versions that only lists keep. */
-const bytesPerReference = 16;
-
 /** The parts of a member, and what each needs of the others. For the replica, they are one state machine. */
 export class Parts implements StateMachine {
   readonly quotas: Quotas;
@@ -42,6 +40,7 @@ export class Parts implements StateMachine {
   readonly membership: MembershipKeeper;
   readonly levels: LevelKeeper;
   readonly pauses: PauseDetector;
+  readonly history: History;
   readonly watches: WatchHub;
   readonly historyCopier: HistoryCopier | undefined;
   readonly local: LocalRegistry;
@@ -119,18 +118,9 @@ export class Parts implements StateMachine {
     const { proposals, snapshots } = this;
     this.replica = new Replica(context, { machine: this, proposals, snapshots, founding, load });
 
-    const budget = memoryBudget(settings.heapLimitBytes);
-    this.watches = new WatchHub(
-      context.state.position,
-      new Turns(clock),
-      {
-        historyBytes: budget.history,
-        watchers: budget.watches,
-        undeliveredInstances: budget.undelivered / bytesPerReference,
-        ...settings.watchLimits,
-      },
-      archive,
-    );
+    const limits = { historyBytes: memoryBudget(settings.heapLimitBytes).history, ...settings.watchLimits };
+    this.history = new History(context.state.position, context.turns, limits, archive);
+    this.watches = new WatchHub(this.history, new Turns(clock), limits.queuedEvents);
     this.historyCopier = archive && new HistoryCopier(archive, context);
     const { replica: log, watches } = this;
     this.local = new LocalRegistry(context, { log, founding, pauses, levels, watches, quotas });
@@ -162,11 +152,12 @@ export class Parts implements StateMachine {
     const { requestId, result, events } = step.value;
     for (const event of events) this.#notice(event);
     // The first entry sets the revision at which the cluster was founded.
-    if (entry.index === 1) this.watches.reset(this.#context.state.position);
+    if (entry.index === 1) this.#resetHistory();
     return requestId === null ? null : { requestId, command: decoded.command, result };
   }
 
   #notice(event: RegistryEvent): void {
+    this.history.append(event);
     this.watches.applied(event);
     this.local.applied(event);
     this.proposals.changed(event);
@@ -181,9 +172,14 @@ export class Parts implements StateMachine {
     else if (event.type === 'status' && event.instance.status === 'unhealthy') metrics.expired('unhealthy', 1);
   }
 
+  #resetHistory(): void {
+    this.history.reset(this.#context.state.position);
+    this.watches.skipToLatest();
+  }
+
   async restore(): Promise<void> {
     this.#context.state = await this.snapshots.restored();
-    this.watches.reset(this.#context.state.position);
+    this.#resetHistory();
     this.local.restored();
     this.#context.environment.logger.info({ index: this.appliedIndex }, 'restored a snapshot received from the leader');
   }

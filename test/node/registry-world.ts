@@ -1,6 +1,7 @@
 import { Backlog } from '../../src/base/runtime/backlog.ts';
 import { systemClock } from '../../src/base/runtime/system-environment.ts';
 import { Turns } from '../../src/base/runtime/turns.ts';
+import { History } from '../../src/history/history.ts';
 import type { MemberContext } from '../../src/node/context/member-context.ts';
 import { PendingCalls } from '../../src/node/log/pending-calls.ts';
 import { Quotas } from '../../src/node/log/quotas.ts';
@@ -63,7 +64,7 @@ export class RegistryWorld implements ReplicatedLog {
       founding: this.founding,
       pauses: { rejectOldWrite: () => this.rejectOldWrite() },
       levels: { check: () => this.checkLevel() },
-      watches: new WatchHub(this.machine.state.position, new Turns(systemClock)),
+      watches: new WatchHub(new History(this.machine.state.position, this.context.turns), new Turns(systemClock)),
       quotas: new Quotas(this.context, testReports()),
     });
   }

@@ -64,7 +64,7 @@ export class ClientHours {
         maxInstances: 1_000,
         requestTimeoutMs: 5_000,
         leaderWaitMs: 3_000,
-        watchLimits: { ...scenario.watchLimits, historyEvents: 100, watchers: 1_000, queuedEvents: 100 },
+        watchLimits: { ...scenario.watchLimits, historyEvents: 100, queuedEvents: 100 },
       },
     };
     this.#cluster = this.#found();

@@ -1,5 +1,4 @@
-import type { MemberSettings } from '../../src/node/context/settings.ts';
-import type { WatchLimits } from '../../src/node/service/watch-hub.ts';
+import type { MemberSettings, WatchLimits } from '../../src/node/context/settings.ts';
 import type { NetworkSettings } from './network.ts';
 import { SimulatedRandom } from './random.ts';
 
@@ -176,13 +175,10 @@ export function scenarioOf(seed: number, overrides: Overrides = {}): Scenario {
   const addedFaults = seed < laterClientsFrom ? [] : laterFaultKinds.filter(() => laterFaults.chance(0.5));
   const worlds = overrides.world ? [overrides.world] : worldsOf(seed);
   const hasSlowSnapshots = worlds.includes('catch-up');
-  const watchLimits = {
-    historyEvents: random.pick([3, 30, 50_000]),
-    historyBytes: 1e9,
-    undeliveredInstances: 1e9,
-    watchers: random.pick([2, 10_000, 10_000]),
-    queuedEvents: random.pick([2, 20, 1_000]),
-  };
+  const historyEvents = random.pick([3, 30, 50_000]);
+  // Unused. Without this draw, each seed would be another scenario.
+  random.pick([0, 1, 2]);
+  const watchLimits = { historyEvents, historyBytes: 1e9, queuedEvents: random.pick([2, 20, 1_000]) };
   // In proportion to everything else, but longer than what one late tick may count for.
   const unhealthyAfterSeconds = Math.max(300, electionTimeoutMs * random.pick([2, 4, 8])) / 1_000;
   return {

@@ -12,8 +12,6 @@ const layers = [...read('src/README.md').matchAll(/^\| `(.+?)` \|.+\|(.*)\|$/gm)
 const exceptions = [
   'model/dependency-graph.ts → registry/registry-state.ts',
   'node/context/settings.ts → node/backup/backup.ts',
-  'node/context/settings.ts → node/service/watch-hub.ts',
-  'node/status/local-cluster.ts → node/service/subscription.ts',
 ];
 
 /** Folders that still have too many files. */

@@ -5,9 +5,6 @@ const mebibyte = 1024 * 1024;
 /** The program and the youngest objects. */
 const fixedBytes = 64 * mebibyte;
 
-/** A watch takes up to 14 KB, most of it for its connection. */
-const bytesPerWatch = 48 * 1024;
-
 /** An open gRPC call takes 3 KB. */
 const bytesPerCall = 24 * 1024;
 
@@ -27,8 +24,6 @@ export interface MemoryBudget {
   readonly history: number;
   /** Pages that were read from the history on disk. */
   readonly archive: number;
-  /** References to instances that watches have not delivered yet. */
-  readonly undelivered: number;
   /** Entries of the log that are not covered by a snapshot. */
   readonly log: number;
   readonly uncommitted: number;
@@ -42,8 +37,6 @@ export interface MemoryBudget {
   readonly clients: number;
   /** Long responses that are being built. */
   readonly responses: number;
-  /** Number of watches and long polls. */
-  readonly watches: number;
   /** Number of open gRPC calls. */
   readonly calls: number;
   /** Number of heartbeats in batches that are in progress. */
@@ -56,7 +49,6 @@ export function memoryBudget(heapBytes: number): MemoryBudget {
     remembered: heapBytes / 10,
     history: heapBytes / 16,
     archive: Math.min(25 * mebibyte, heapBytes / 32),
-    undelivered: heapBytes / 16,
     log: heapBytes / 8,
     uncommitted: Math.min(64 * mebibyte, heapBytes / 16),
     pendingWrites: heapBytes / 16,
@@ -64,7 +56,6 @@ export function memoryBudget(heapBytes: number): MemoryBudget {
     inFlight: Math.min(16 * mebibyte, heapBytes / 32),
     clients: Math.min(64 * mebibyte, heapBytes / 8),
     responses: Math.min(32 * mebibyte, heapBytes / 16),
-    watches: Math.min(10_000, Math.ceil(heapBytes / bytesPerWatch)),
     calls: Math.min(32_768, Math.ceil(heapBytes / bytesPerCall)),
     heartbeats: Math.ceil(heapBytes / bytesPerHeartbeat),
   };

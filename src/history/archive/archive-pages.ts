@@ -31,6 +31,12 @@ export const keyOf = (revision: number) => String(revision).padStart(16, '0');
 /** The row of the index for the page that begins with this revision. All rows come before all pages. */
 export const indexKeyOf = (revision: number) => `!${keyOf(revision)}`;
 
+/** Has the identity of the cluster. It comes before all rows, where earlier releases do not look. */
+export const clusterKey = ' cluster';
+
+export const clusterPuts = (cluster?: string) =>
+  cluster ? [{ type: 'put', key: clusterKey, value: Buffer.from(cluster) } as const] : [];
+
 export function pagesOf(events: Events): Events[] {
   const pages: RegistryEvent[][] = [];
   // So that the first event begins a page.

@@ -7,6 +7,8 @@ import { type HistoryStart, memoryReplacedBy } from '../event-history.ts';
 import { decodeIndexRow, type IndexRow } from '../event-index.ts';
 import { decodeEvents } from '../event-page.ts';
 import {
+  clusterKey,
+  clusterPuts,
   type Database,
   deleteBefore,
   deletionsOf,
@@ -67,6 +69,8 @@ export class EventArchive {
   readonly #logger: Logger;
   readonly #limits: ArchiveLimits;
   #database: Database | null = null;
+  /** Identity of the cluster that made the events. Earlier releases stored none. */
+  #cluster: string | undefined;
   /** The archive has every event after this revision. */
   #startRevision = 0;
   #startMs = 0;
@@ -144,6 +148,7 @@ export class EventArchive {
   async open(): Promise<void> {
     this.#database = this.#openDatabase();
     try {
+      this.#cluster = (await this.#database.get(clusterKey))?.toString();
       const [first] = await this.#firstPage();
       const last = (await this.#lastPage())?.at(-1);
       if (!first || !last) return;
@@ -157,15 +162,21 @@ export class EventArchive {
     }
   }
 
-  /** To be called with a state from which the next events follow. The archive begins anew there if it misses events before it. */
+  /**
+   * To be called with a state from which the next events follow. The archive begins anew there if it is from another cluster,
+   * misses events before the state, or has only later ones. The log repeats those if they are of this cluster.
+   */
   continueFrom(start: HistoryStart): void {
-    if (start.revision > this.lastRevision) this.#beginAnew(start);
+    const cluster = String(start.foundingRevision ?? 0);
+    const isForeign = (this.#cluster ?? cluster) !== cluster;
+    this.#cluster = cluster;
+    if (isForeign || start.revision > this.lastRevision || start.revision < this.#startRevision) this.#beginAnew(start);
   }
 
   #beginAnew({ revision, wallMs }: HistoryStart): void {
     if (this.lastRevision > this.#startRevision) {
       this.#logger.warn(
-        'the stored history lacks later changes and begins anew: earlier changes are deleted, and copied from members that have them',
+        'the stored history does not fit the state and begins anew: earlier changes are deleted, and copied from members that have them',
       );
     }
     this.#startRevision = revision;
@@ -188,10 +199,6 @@ export class EventArchive {
       this.#beginAnew({ revision: event.revision, wallMs: event.atMs });
       // The other members may not have noticed it yet.
       this.#isComplete = true;
-    }
-    // The archive is from a cluster with greater revisions. If only a clock was wrong, the log has all its events.
-    if (event.revision <= this.#startRevision && event.atMs > this.#lastMs) {
-      this.#beginAnew({ revision: event.revision - 1, wallMs: event.atMs });
     }
     if (event.revision <= this.lastRevision || !this.#database) return;
     this.#waiting.push(event);
@@ -227,9 +234,8 @@ export class EventArchive {
         // Otherwise, a quiet registry has a page for each change, and a search has to read them all.
         const joined = [...earlier, ...events];
         const isFilled = joined.length === eventsPerPage || memoryOfEvents(joined) > maxPageBytes;
-        await database.batch(
-          isFilled ? [...short.flatMap(deletionsOf), ...pagesOf(joined).flatMap(putsOf)] : putsOf(events),
-        );
+        const pages = isFilled ? [...short.flatMap(deletionsOf), ...pagesOf(joined).flatMap(putsOf)] : putsOf(events);
+        await database.batch([...pages, ...clusterPuts(this.#cluster)]);
         // Otherwise the archive begins anew, and these pages are deleted next.
         if (this.#waiting[0] !== first) return;
         this.#shortPages = isFilled ? [] : [...short, events];

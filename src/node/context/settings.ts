@@ -1,8 +1,13 @@
+import type { HistoryLimits } from '../../history/history.ts';
 import type { TtlPolicy } from '../../model/lease-times.ts';
 import type { MemberRole } from '../../model/member-role.ts';
 import type { NodeId } from '../../raft/types.ts';
 import type { BackupOrigin } from '../backup/backup.ts';
-import type { WatchLimits } from '../service/watch-hub.ts';
+
+export interface WatchLimits extends HistoryLimits {
+  /** See `WatchHub.queuedEvents`. */
+  readonly queuedEvents: number;
+}
 
 /** All that one member needs to know before it starts. Validated by whoever makes it (`src/config/`). */
 export interface MemberSettings {

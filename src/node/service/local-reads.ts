@@ -1,5 +1,5 @@
 import type { Requester, Turns } from '../../base/runtime/turns.ts';
-import { HistoryReader } from '../../history/archive/history-reader.ts';
+import type { History } from '../../history/history.ts';
 import { instanceFilterOf } from '../../history/past-changes.ts';
 import type { DependencyGraph } from '../../model/dependencies.ts';
 import { GraphMaker } from '../../model/dependency-graph.ts';
@@ -54,14 +54,14 @@ export class LocalReads {
   readonly #readiness: Readiness;
   readonly #quotas: Quotas;
   readonly #watching: Watching;
-  readonly #history: HistoryReader;
+  readonly #history: History;
   readonly #turns: Turns;
   #isCompleting = false;
   readonly #graphs: SharedRead<DependencyGraph>;
   readonly #overviews: SharedRead<Overview>;
 
   constructor(context: MemberContext, readiness: Readiness, watches: WatchHub, quotas: Quotas) {
-    const { clock, random } = context.environment;
+    const { clock } = context.environment;
     const currentState = () => context.state;
     this.#context = context;
     this.#readiness = readiness;
@@ -76,19 +76,13 @@ export class LocalReads {
     );
     this.#overviews = new SharedRead(
       currentState,
-      (state) => makingOverview(state.catalog, state.position, watches.history),
+      (state) => makingOverview(state.catalog, state.position, watches.history.recent),
       this.#turns,
       clock,
       overviewAgeMs,
     );
-    this.#watching = new Watching(
-      { state: currentState, ready: (options) => this.#readiness.ready(options) },
-      watches,
-      clock,
-      this.#turns,
-      random,
-    );
-    this.#history = new HistoryReader(() => watches.history, this.#turns, watches.archive);
+    this.#watching = new Watching(context, readiness, watches);
+    this.#history = watches.history;
   }
 
   async getInstances(
@@ -154,7 +148,7 @@ export class LocalReads {
     await this.#hold(() => instanceFilterOf(query), options, query.types);
     const staleness = await this.#readiness.ready(options);
     const reader = { ...this.#requesterOf(options), reserve: options.reserve };
-    const { page, revision, isArchived } = await this.#history.read(query, reader);
+    const { page, revision, isArchived } = await this.#history.search(query, reader);
     // Each with its earlier values.
     if (!isArchived) await options.reserve?.(memoryOfRecords(2 * page.changes.length, this.#quotas.used));
     return { ...this.#answer(page, staleness), revision };

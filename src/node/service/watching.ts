@@ -1,13 +1,13 @@
-import type { Clock, Random } from '../../base/clock.ts';
-import type { Turns } from '../../base/runtime/turns.ts';
-import { concerns, toChangeEvent } from '../../history/watching.ts';
+import type { NextEvents } from '../../history/history.ts';
+import { toChangeEvent } from '../../history/watching.ts';
 import { RegistryError } from '../../model/errors.ts';
 import type { Instance, RegistryEvent } from '../../model/machine.ts';
 import type { ChangeType, WatchEvent } from '../../model/records.ts';
 import type { Hold, InstanceFilter, ServedOptions, WatchQuery } from '../../model/service.ts';
 import { toRecord } from '../../registry/catalog/views.ts';
-import type { RegistryState } from '../../registry/registry-state.ts';
-import type { Subscription } from './subscription.ts';
+import type { MemberContext } from '../context/member-context.ts';
+import type { Readiness } from './readiness.ts';
+import type { Watch } from './watch.ts';
 import type { WatchHub } from './watch-hub.ts';
 
 /** How often a quiet watch gets an event, so that its client can tell a quiet registry from a lost member. */
@@ -22,25 +22,15 @@ const eventsPerTurn = 100;
 /** A held query waits up to this share longer than it asked for, so that many of them do not come back at once. */
 const jitterShare = 1 / 16;
 
-export interface WatchingHost {
-  state(): RegistryState;
-  /** Resolves when this member has applied what the cluster had committed. @throws RegistryError */
-  ready(options: ServedOptions): Promise<unknown>;
-}
+/** Estimated. */
+const bytesPerTopic = 400;
 
-/** Events that a watch delivers next. It does not keep them in memory: its client decides how long this takes. */
-interface DueEvents {
-  readonly revisions: readonly number[];
-  /** `undefined` if the event is no longer in memory. */
-  readonly eventOf: (revision: number) => RegistryEvent | undefined;
-  readonly isArchived?: true;
-}
+/** Of an instance in a list: the reference, and a part of older versions that only lists keep. */
+const bytesPerReference = 16;
 
-/** Finds the events of a page for as long as the archive keeps it in memory. */
-function weaklyIn(page: readonly RegistryEvent[]): DueEvents['eventOf'] {
-  const kept = new WeakRef(page);
-  const first = page[0]?.revision ?? 0;
-  return (revision) => kept.deref()?.[revision - first];
+/** An event that is no longer in memory may have any type. */
+function isOfTypes(event: RegistryEvent | undefined, types: readonly ChangeType[] | undefined): boolean {
+  return !event || !types || types.includes(event.type);
 }
 
 function outdated(): RegistryError {
@@ -53,69 +43,63 @@ function outdated(): RegistryError {
 
 /** Watches and held queries, served from this member's own state. */
 export class Watching {
-  readonly #host: WatchingHost;
+  readonly #context: MemberContext;
+  readonly #readiness: Pick<Readiness, 'ready'>;
   readonly #hub: WatchHub;
-  readonly #clock: Clock;
-  readonly #turns: Turns;
-  readonly #random: Random;
 
-  constructor(host: WatchingHost, hub: WatchHub, clock: Clock, turns: Turns, random: Random) {
-    this.#host = host;
+  constructor(context: MemberContext, readiness: Pick<Readiness, 'ready'>, hub: WatchHub) {
+    this.#context = context;
+    this.#readiness = readiness;
     this.#hub = hub;
-    this.#clock = clock;
-    this.#turns = turns;
-    this.#random = random;
   }
 
   async *watch(query: WatchQuery, options: ServedOptions): AsyncGenerator<WatchEvent, void> {
     const { from, initial, ...filter } = query;
     const { client } = options;
     const withState = from === undefined && initial === true;
-    if (withState) await this.#turns.inSlices(this.#host.state().catalog.tidying(), { client });
-    await this.#host.ready(options);
+    if (withState) await this.#context.turns.inSlices(this.#context.state.catalog.tidying(), { client });
+    await this.#readiness.ready(options);
     if (withState) await options.turn?.();
     // In the same breath as the state is looked at, so that nothing falls in between.
-    let subscription = this.#subscribe(filter, from ?? this.#host.state().position.revision, options);
+    const watch = this.#add(filter, from ?? this.#context.state.position.revision, options);
     // A watcher that has heard nothing yet is told at once how far it has come.
     let isProgressDue = !withState;
     try {
-      if (withState) yield* this.#deliverState(filter, client);
-      let quietSinceMs = this.#clock.monotonicMs();
+      if (withState) yield* this.#deliverState(filter, options);
+      let quietSinceMs = this.#context.nowMs();
       // This loop has no function of its own: `yield*` would keep the last event in memory until the next one comes.
       while (!options.signal?.aborted) {
-        if (subscription.isBehind) await this.#turns.next({ client });
-        const due = this.#takeFromMemory(subscription) ?? (await this.#takeFromArchive(subscription, filter, client));
-        if (!due) {
+        if (watch.isBehind) await this.#context.turns.next({ client });
+        // An `await` for each event would cost CPU time.
+        const taken = watch.take();
+        const next = taken instanceof Promise ? await taken : taken;
+        if (!next) {
           // Thousands of watches can get here at once, and each searches the state.
           await options.turn?.();
           if (options.signal?.aborted) return;
-          subscription.close();
-          const state = this.#host.state();
-          const { position } = subscription;
+          const { state } = this.#context;
+          const { revision, foundingRevision } = state.position;
+          const { position } = watch;
           // A member that need not be up to date can be behind a position of its own cluster.
-          const isBehind = options.consistency === 'stale' && position >= state.position.foundingRevision;
+          const isBehind = options.consistency === 'stale' && position >= foundingRevision;
           const new_cluster = isBehind || state.hasReached(position) ? undefined : true;
-          subscription = this.#subscribe(filter, state.position.revision, options);
+          watch.moveTo(revision);
           isProgressDue = false;
-          yield* this.#deliverState(filter, client, {
-            type: 'compacted',
-            revision: state.position.revision,
-            new_cluster,
-          });
+          yield* this.#deliverState(filter, options, { type: 'compacted', revision, new_cluster });
           continue;
         }
-        const hasDelivered = due.revisions.length > 0 && (yield* this.#deliver(due, subscription, filter, client));
-        if (hasDelivered) isProgressDue = false;
-        const isSearching = due.revisions.length === 0 && (due.isArchived || subscription.isBehind);
-        if (isSearching && this.#clock.monotonicMs() - quietSinceMs < searchProgressMs) continue;
-        if (isSearching) yield { type: 'progress', revision: subscription.position };
-        quietSinceMs = this.#clock.monotonicMs();
-        if (isSearching || due.revisions.length > 0) continue;
-        if (isProgressDue) yield { type: 'progress', revision: subscription.position };
-        isProgressDue = (await this.#wait(subscription, progressMs, options.signal)) === 'quiet';
+        const hasEvents = next.revisions.length > 0;
+        if (hasEvents && (yield* this.#deliver(next, watch))) isProgressDue = false;
+        const isSearching = !hasEvents && watch.isBehind;
+        if (isSearching && this.#context.nowMs() - quietSinceMs < searchProgressMs) continue;
+        if (isSearching) yield { type: 'progress', revision: watch.position };
+        quietSinceMs = this.#context.nowMs();
+        if (isSearching || hasEvents) continue;
+        if (isProgressDue) yield { type: 'progress', revision: watch.position };
+        isProgressDue = (await this.#wait(watch, progressMs, options.signal)) === 'quiet';
       }
     } finally {
-      subscription.close();
+      this.#hub.remove(watch);
     }
   }
 
@@ -123,49 +107,18 @@ export class Watching {
    * Its own function, so that no variable keeps the last event while the watch waits for the next ones.
    * @returns whether it delivered any
    */
-  async *#deliver(
-    due: DueEvents,
-    subscription: Subscription,
-    filter: InstanceFilter,
-    client: string | undefined,
-  ): AsyncGenerator<WatchEvent, boolean> {
+  async *#deliver({ revisions, eventOf }: NextEvents, watch: Watch): AsyncGenerator<WatchEvent, boolean> {
     let delivered = 0;
-    for (const revision of due.revisions) {
-      const event = due.eventOf(revision);
+    for (const revision of revisions) {
+      const event = eventOf(revision);
       if (!event) {
-        subscription.continueAfter(revision - 1);
+        watch.moveTo(revision - 1);
         break;
       }
-      yield toChangeEvent(event, filter);
-      if (++delivered % eventsPerTurn === 0) await this.#turns.next({ client });
+      yield toChangeEvent(event, watch.filter);
+      if (++delivered % eventsPerTurn === 0) await this.#context.turns.next(watch.watcher);
     }
     return delivered > 0;
-  }
-
-  /** @returns `null` if the history in memory does not have the next events */
-  #takeFromMemory(subscription: Subscription): DueEvents | null {
-    const step = subscription.take();
-    if (step.kind === 'compacted') return null;
-    return { revisions: step.events.map(({ revision }) => revision), eventOf: this.#eventInMemory };
-  }
-
-  readonly #eventInMemory = (revision: number): RegistryEvent | undefined => {
-    const { history } = this.#hub;
-    return history.reachesBackTo(revision - 1) ? history.at(revision) : undefined;
-  };
-
-  /** @returns `null` if the archive does not have the next events */
-  async #takeFromArchive(
-    subscription: Subscription,
-    filter: InstanceFilter,
-    client?: string,
-  ): Promise<DueEvents | null> {
-    const { position } = subscription;
-    const page = await this.#hub.archive?.around(position + 1, client);
-    if (!page) return null;
-    subscription.continueAfter(page.at(-1)?.revision ?? position);
-    const missed = page.filter((event) => event.revision > position && concerns(event, filter));
-    return { revisions: missed.map(({ revision }) => revision), eventOf: weaklyIn(page), isArchived: true };
   }
 
   /**
@@ -174,47 +127,43 @@ export class Watching {
    */
   async *#deliverState(
     filter: InstanceFilter,
-    client: string | undefined,
+    { client, keep }: ServedOptions,
     opening?: WatchEvent,
   ): AsyncGenerator<WatchEvent, void> {
-    const state = this.#host.state();
+    const { state, turns } = this.#context;
     const { revision } = state.position;
     const { services, name } = filter;
-    const free = this.#hub.reserve(state.catalog.select({ services, name }, 0, 0).total, client);
+    const free = keep?.(bytesPerReference * state.catalog.select({ services, name }, 0, 0).total);
     const kept: { instances: readonly Instance[] | null } = { instances: [] };
     const forget = this.#hub.whenOutdated(() => {
       kept.instances = null;
     });
     try {
       // No variable of this function may keep the instances.
-      await this.#turns
-        .inSlices(state.catalog.selecting(filter, Number.MAX_SAFE_INTEGER, 0), { client })
-        .then((found) => {
-          kept.instances &&= found.instances;
-        });
+      await turns.inSlices(state.catalog.selecting(filter, Number.MAX_SAFE_INTEGER, 0), { client }).then((found) => {
+        kept.instances &&= found.instances;
+      });
       if (opening) yield opening;
       for (let delivered = 0; delivered !== kept.instances?.length; ) {
         const instance = kept.instances?.[delivered];
         if (!instance) throw outdated();
         yield { type: 'current', record: toRecord(instance) };
-        if (++delivered % eventsPerTurn === 0) await this.#turns.next({ client });
+        if (++delivered % eventsPerTurn === 0) await turns.next({ client });
       }
     } finally {
       forget();
-      free();
+      free?.();
     }
     yield { type: 'synced', revision };
   }
 
   /** @param from 0 means from the founding of the cluster */
-  #subscribe(
-    filter: InstanceFilter,
-    from: number,
-    { client, consistency }: ServedOptions,
-    isLongPoll = false,
-  ): Subscription {
-    const watcher = { client, sinceMs: this.#clock.wallMs(), acceptsStale: consistency === 'stale', isLongPoll };
-    return this.#hub.subscribe(filter, from || this.#host.state().position.foundingRevision, watcher);
+  #add(filter: InstanceFilter, from: number, { client, consistency, keep }: ServedOptions, isLongPoll = false): Watch {
+    const topics = filter.services?.length ?? 1;
+    if (topics > 1) keep?.(bytesPerTopic * (topics - 1));
+    const sinceMs = this.#context.environment.clock.wallMs();
+    const watcher = { client, sinceMs, acceptsStale: consistency === 'stale', isLongPoll };
+    return this.#hub.add(filter, from || this.#context.state.position.foundingRevision, watcher);
   }
 
   /**
@@ -228,41 +177,38 @@ export class Watching {
     types?: readonly ChangeType[],
   ): Promise<void> {
     // A revision that this registry has not reached comes from another one: its answer is of no use any more.
-    if (after > this.#host.state().position.revision) return;
-    const untilMs = this.#clock.monotonicMs() + waitMs + this.#random.integer(Math.ceil(waitMs * jitterShare) + 1);
-    const subscription = this.#subscribe(filter, after, options, true);
+    if (after > this.#context.state.position.revision) return;
+    const jitterMs = this.#context.environment.random.integer(Math.ceil(waitMs * jitterShare) + 1);
+    const untilMs = this.#context.nowMs() + waitMs + jitterMs;
+    const watch = this.#add(filter, after, options, true);
     const { client } = options;
     try {
       for (;;) {
-        if (subscription.isBehind) await this.#turns.next({ client });
-        const step = subscription.take();
-        const leftMs = untilMs - this.#clock.monotonicMs();
-        const hasChanged = step.kind === 'compacted' || step.events.some(({ type }) => types?.includes(type) ?? true);
+        if (watch.isBehind) await this.#context.turns.next({ client });
+        const next = await watch.take();
+        const leftMs = untilMs - this.#context.nowMs();
+        const hasChanged = !next || next.revisions.some((revision) => isOfTypes(next.eventOf(revision), types));
         if (hasChanged || leftMs <= 0 || signal?.aborted) return;
-        if (!subscription.isBehind) await this.#wait(subscription, leftMs, signal);
+        if (!watch.isBehind) await this.#wait(watch, leftMs, signal);
       }
     } finally {
-      subscription.close();
+      this.#hub.remove(watch);
     }
   }
 
-  #wait(
-    subscription: Subscription,
-    timeoutMs: number,
-    signal: AbortSignal | undefined,
-  ): Promise<'changed' | 'quiet' | 'aborted'> {
+  #wait(watch: Watch, timeoutMs: number, signal: AbortSignal | undefined): Promise<'changed' | 'quiet' | 'aborted'> {
     return new Promise((resolve) => {
       const end = (why: 'changed' | 'quiet' | 'aborted') => {
         cancelTimer();
         signal?.removeEventListener('abort', abort);
-        subscription.onceChanged(null);
+        watch.onceChanged(null);
         resolve(why);
       };
       const abort = () => end('aborted');
-      const cancelTimer = this.#clock.after(timeoutMs, () => end('quiet'));
+      const cancelTimer = this.#context.environment.clock.after(timeoutMs, () => end('quiet'));
       signal?.addEventListener('abort', abort, { once: true });
       if (signal?.aborted) abort();
-      else subscription.onceChanged(() => end('changed'));
+      else watch.onceChanged(() => end('changed'));
     });
   }
 }

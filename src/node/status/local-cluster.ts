@@ -10,6 +10,7 @@ import type {
   MemberStatus,
   ServedOptions,
   StatusOptions,
+  Watcher,
 } from '../../model/service.ts';
 import { memberIds } from '../../raft/membership.ts';
 import type { Founder, NodeId, RaftStatus } from '../../raft/types.ts';
@@ -27,7 +28,6 @@ import {
   memberRoleOf,
   successorOf,
 } from '../membership/membership-keeper.ts';
-import type { Watcher } from '../service/subscription.ts';
 import { ClusterAdvice } from './cluster-advice.ts';
 import { CopyDetector } from './copy-detector.ts';
 import { FigureKeeper, type LoadValues } from './figure-keeper.ts';

@@ -7,17 +7,14 @@ import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { systemClock } from '../../../src/base/runtime/system-environment.ts';
 import { Turns } from '../../../src/base/runtime/turns.ts';
 import { EventArchive } from '../../../src/history/archive/event-archive.ts';
-import { HistoryReader } from '../../../src/history/archive/history-reader.ts';
-import { EventHistory } from '../../../src/history/event-history.ts';
+import { History } from '../../../src/history/history.ts';
 import type { HistoryQuery } from '../../../src/model/history.ts';
-import { WatchHub } from '../../../src/node/service/watch-hub.ts';
 import { MachineDriver, registration } from '../../registry/machine-driver.ts';
 
 let directory: string;
 let database: Level<string, Buffer>;
 let archive: EventArchive;
-let history: EventHistory;
-let reader: HistoryReader;
+let history: History;
 let machine: MachineDriver;
 
 /** 400 registrations of two services, of which the latest ten are in memory. The archive begins after the first 50. */
@@ -29,19 +26,15 @@ beforeEach(async () => {
   await archive.open();
   machine = new MachineDriver();
   machine.openTerm(1, false);
-  history = new EventHistory({ revision: 0, wallMs: 0 }, 10, 2 ** 30);
+  history = new History({ revision: 0, wallMs: 0 }, new Turns(systemClock), { historyEvents: 10 }, archive);
   for (let i = 1; i <= 400; i++) {
-    if (i === 51) archive.continueFrom(machine.state.position);
+    if (i === 51) history.reset(machine.state.position);
     machine.wallMs += 10;
     const changed = registration(i % 2 === 0 ? 'web' : 'billing', `i-${i}`);
     const { events } = machine.apply({ type: 'register', registration: changed, validateDependencies: false });
-    for (const event of events) {
-      history.add(event);
-      if (i > 50) archive.add(event);
-    }
+    for (const event of i > 50 ? events : []) history.append(event);
     if (i === 350) await archive.store();
   }
-  reader = new HistoryReader(() => history, new Turns(systemClock), archive);
 });
 
 afterEach(async () => {
@@ -53,7 +46,7 @@ afterEach(async () => {
 async function revisions(query: HistoryQuery): Promise<number[]> {
   const found: number[] = [];
   for (let before: number | null | undefined; before !== null; ) {
-    const { page } = await reader.read({ ...query, before }, {});
+    const { page } = await history.search({ ...query, before });
     expect(page.begins_after).toBe(390);
     found.push(...page.changes.map(({ revision }) => revision));
     expect(page.next === null || page.searched_back_to <= (page.changes.at(-1)?.first_at ?? '')).toBe(true);
@@ -71,17 +64,17 @@ test.each([7, 100, 1_000])('pages of %d continue with the changes on disk', asyn
 });
 
 test('changes that match only on disk are on the first page', async () => {
-  const { page } = await reader.read({ name: 'web', types: ['registered'], before: 60 }, {});
+  const { page } = await history.search({ name: 'web', types: ['registered'], before: 60 });
   expect(page.changes.map(({ revision }) => revision)).toEqual([58, 56, 54, 52]);
   expect(page).toMatchObject({ next: null, total: 5 });
 });
 
 test('a search that ends at a damaged page does not claim the time before it', async () => {
   await database.put('0000000000000151', Buffer.from('damaged'));
-  const { page: readable } = await reader.read({ before: 391, limit: 1_000 }, {});
+  const { page: readable } = await history.search({ before: 391, limit: 1_000 });
   expect(readable.next).toBeNull();
   expect(readable.changes.at(-1)).toMatchObject({ revision: 251, at: readable.searched_back_to });
-  const { page } = await reader.read({ before: 251 }, {});
+  const { page } = await history.search({ before: 251 });
   expect(page).toMatchObject({ changes: [], next: null, searched_back_to: page.begins_at });
 });
 
@@ -102,7 +95,7 @@ test.each<[string, () => HistoryQuery, number[]]>([
   ['a time', () => ({ since: timeOf(160), until: timeOf(162) }), [161, 160]],
 ])('a search for %s reads only the pages that can match', async (_what, query, found) => {
   const reads = [vi.spyOn(archive, 'pageOf'), vi.spyOn(archive, 'around')];
-  const { page } = await reader.read({ ...query(), before: 351 }, {});
+  const { page } = await history.search({ ...query(), before: 351 });
   expect([page.changes.map(({ revision }) => revision), page.next]).toEqual([found, null]);
   // One more read may find the beginning of the archive.
   expect(reads.map(({ mock }) => mock.calls.length)).toEqual([
@@ -124,10 +117,7 @@ async function storeSingly(count: number): Promise<void> {
   for (let i = 0; i < count; i++) {
     const changed = registration('web', `single-${archive.lastRevision}`);
     const { events } = machine.apply({ type: 'register', registration: changed, validateDependencies: false });
-    for (const event of events) {
-      history.add(event);
-      archive.add(event);
-    }
+    for (const event of events) history.append(event);
     await archive.store();
   }
 }
@@ -136,7 +126,7 @@ test('short pages are joined, so that a search in a quiet registry reads as few 
   await storeSingly(52);
   const rows = await archive.index(453, 100);
   expect(rows.map(({ firstRevision }) => firstRevision)).toEqual([452, 451, 351, 251, 151, 51]);
-  expect(await database.keys().all()).toHaveLength(2 * rows.length);
+  expect(await database.keys({ gte: '!' }).all()).toHaveLength(2 * rows.length);
 });
 
 test.each([440, 441])('a search before %d finds each change once while short pages are joined', async (before) => {
@@ -144,13 +134,13 @@ test.each([440, 441])('a search before %d finds each change once while short pag
   const rows = await archive.index(440, 100);
   await storeSingly(1);
   vi.spyOn(archive, 'index').mockResolvedValue(rows);
-  const { page } = await reader.read({ before, services: ['web'], limit: 1_000 }, {});
+  const { page } = await history.search({ before, services: ['web'], limit: 1_000 });
   const expected = [...downTo(401, before - 1, 1), ...downTo(52, 400, 2)];
   expect(page.changes.map(({ revision }) => revision)).toEqual(expected);
 });
 
 test('changes on disk are combined, too', async () => {
-  const { page } = await reader.read({ grouped: true, before: 391 }, {});
+  const { page } = await history.search({ grouped: true, before: 391 });
   expect(page.changes.map(({ count, record }) => [record.name, count])).toEqual([
     ['web', 170],
     ['billing', 170],
@@ -165,18 +155,18 @@ test('memory is reserved before changes are read from disk, so that many readers
     reserved.push(bytes);
     return never;
   };
-  void reader.read({ before: 200 }, { reserve });
+  void history.search({ before: 200 }, { reserve });
   await expect.poll(() => reserved).toEqual([expect.any(Number)]);
-  await reader.read({ before: 395, limit: 2 }, { reserve });
+  await history.search({ before: 395, limit: 2 }, { reserve });
   expect(reserved).toHaveLength(1);
 });
 
 test('a member that starts with a snapshot has the latest changes before it in memory', async () => {
-  const hub = new WatchHub(machine.state.position, new Turns(systemClock), {}, archive);
-  expect([...hub.history.ofService('web')]).toEqual([]);
-  await hub.recall(machine.state.position);
-  expect([...hub.history.ofService('web')].map(({ revision }) => revision)).toEqual(downTo(52, 400, 2));
-  expect([hub.history.startRevision, hub.history.lastRevision]).toEqual([50, 400]);
+  history = new History(machine.state.position, new Turns(systemClock), {}, archive);
+  expect([...history.recent.ofService('web')]).toEqual([]);
+  await history.recall(0);
+  expect([...history.recent.ofService('web')].map(({ revision }) => revision)).toEqual(downTo(52, 400, 2));
+  expect([history.recent.startRevision, history.recent.lastRevision]).toEqual([50, 400]);
 });
 
 test('a member that starts reads no more changes from disk than its memory keeps', async () => {
@@ -188,9 +178,9 @@ test('a member that starts reads no more changes from disk than its memory keeps
   }
   await archive.store();
   const read = vi.spyOn(archive, 'around');
-  const hub = new WatchHub(machine.state.position, new Turns(systemClock), { historyBytes: 2 * 1024 ** 2 }, archive);
-  await hub.recall(machine.state.position);
-  const kept = hub.history.lastRevision - hub.history.startRevision;
+  history = new History(machine.state.position, new Turns(systemClock), { historyBytes: 2 * 1024 ** 2 }, archive);
+  await history.recall(0);
+  const kept = history.recent.lastRevision - history.recent.startRevision;
   expect(kept).toBeGreaterThan(1);
   // Each of these events has a page of its own.
   expect(read.mock.calls.length).toBeLessThanOrEqual(kept + 1);
@@ -201,6 +191,6 @@ test.each([0, 1])('the disk is not searched for a client that went away after %d
   const check = () => {
     if (around.mock.calls.length >= reads) throw new Error('gone');
   };
-  await expect(reader.read({ before: 391, limit: 1_000 }, { check })).rejects.toThrow('gone');
+  await expect(history.search({ before: 391, limit: 1_000 }, { check })).rejects.toThrow('gone');
   expect(around).toHaveBeenCalledTimes(reads);
 });

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { Level } from 'level';
 import { pino } from 'pino';
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
-import { keyOf, maxPageBytes, memoryOfEvents, sized } from '../../../src/history/archive/archive-pages.ts';
+import { keyOf, maxPageBytes, memoryOfEvents, putsOf, sized } from '../../../src/history/archive/archive-pages.ts';
 import { type ArchiveLimits, EventArchive, reservedDiskBytes } from '../../../src/history/archive/event-archive.ts';
 import type { RegistryEvent } from '../../../src/model/machine.ts';
 import { DiskFiles } from '../../../src/storage/files.ts';
@@ -113,20 +113,39 @@ test('the archive begins anew where it has other events than the log, which an o
   expect(await readAll(111)).toEqual(others.slice(10));
 });
 
-test('the archive begins anew if it is from another cluster with greater revisions', async () => {
-  archive.continueFrom({ revision: 1_000, wallMs: 1_000 * minutes });
+test.each([
+  ['begins anew in another cluster', 7, 1_005],
+  ['continues in its own cluster', 1_000, 1_000],
+])('the archive %s that has the same revisions', async (_, foundingRevision, startRevision) => {
+  archive.continueFrom({ revision: 1_000, wallMs: 0, foundingRevision: 1_000 });
   add(1_001, 1_010);
   await archive.close();
   await restart();
-  archive.continueFrom({ revision: 100, wallMs: 100 * minutes });
-  // An earlier event can be one that the log repeats after a restart.
-  add(101, 101);
-  expect(archive.lastRevision).toBe(1_010);
-  const later = events(102, 120).map((each) => ({ ...each, atMs: each.atMs + 2_000 * minutes }));
-  for (const each of later) archive.add(each);
+  archive.continueFrom({ revision: 1_005, wallMs: 0, foundingRevision });
+  expect(archive.startRevision).toBe(startRevision);
+});
+
+test('an archive without an identity opens whole, and gets that of its cluster', async () => {
+  await database.batch(putsOf(events(1, 100)));
+  await restart();
+  archive.continueFrom({ revision: 50, wallMs: 0, foundingRevision: 0 });
+  add(51, 101);
+  expect(await readAll(1)).toEqual(events(1, 101));
+  await archive.close();
+  await restart();
+  archive.continueFrom({ revision: 50, wallMs: 0, foundingRevision: 7 });
+  expect(await archive.around(1)).toBeNull();
+});
+
+// The member took each new event for one that it had, and stored nothing.
+test('an archive without an identity begins anew if it has only events after the state', async () => {
+  await database.batch(putsOf(events(1_001, 1_010)));
+  await restart();
+  archive.continueFrom({ revision: 100, wallMs: 0, foundingRevision: 0 });
+  add(101, 120);
   await archive.store();
-  expect(archive.missingRevision).toBe(101);
-  expect(await readAll(102)).toEqual(later);
+  expect(archive.missingRevision).toBe(100);
+  expect(await readAll(101)).toEqual(events(101, 120));
 });
 
 test('pages of long registrations are shorter, so that reading them takes little memory (flood of updates)', async () => {

@@ -7,8 +7,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { systemClock } from '../../../src/base/runtime/system-environment.ts';
 import { Turns } from '../../../src/base/runtime/turns.ts';
 import { EventArchive } from '../../../src/history/archive/event-archive.ts';
-import { HistoryReader } from '../../../src/history/archive/history-reader.ts';
-import { EventHistory } from '../../../src/history/event-history.ts';
+import { History } from '../../../src/history/history.ts';
 import type { HistoryQuery } from '../../../src/model/history.ts';
 import type { RegistryEvent } from '../../../src/model/machine.ts';
 import { listed } from '../../registry/instances.ts';
@@ -25,8 +24,7 @@ class World {
   readonly #database: Level<string, Buffer>;
   readonly #events: RegistryEvent[] = [];
   #archive!: EventArchive;
-  #memory!: EventHistory;
-  readonly #reader = () => new HistoryReader(() => this.#memory, new Turns(systemClock), this.#archive);
+  #history!: History;
 
   constructor(random: SeededRandom) {
     const directory = mkdtempSync(join(tmpdir(), 'manifest-archives-'));
@@ -49,8 +47,7 @@ class World {
 
   #installSnapshot(): void {
     const start = { revision: this.#events.length, wallMs: msOf(this.#events.length) };
-    this.#memory = new EventHistory(start, 10, 2 ** 30);
-    this.#archive.continueFrom(start);
+    this.#history = new History(start, new Turns(systemClock), { historyEvents: 10 }, this.#archive);
   }
 
   #newEvents(): RegistryEvent[] {
@@ -68,10 +65,7 @@ class World {
 
   /** Does not wait for the disk, so that the next step overlaps with it. */
   change(): void {
-    for (const event of this.#newEvents()) {
-      this.#memory.add(event);
-      this.#archive.add(event);
-    }
+    for (const event of this.#newEvents()) this.#history.append(event);
     void this.#archive.store();
   }
 
@@ -103,7 +97,7 @@ class World {
     const expected = matching.map(({ revision }) => revision).reverse();
     const found: number[] = [];
     for (let before: number | null | undefined; before !== null; ) {
-      const { page } = await this.#reader().read({ ...query, before }, {});
+      const { page } = await this.#history.search({ ...query, before });
       found.push(...page.changes.map(({ revision }) => revision));
       const promised = expected.filter((revision) => timeOf(revision) > page.searched_back_to);
       expect(found, JSON.stringify(query)).toEqual(expected.slice(0, Math.max(found.length, promised.length)));

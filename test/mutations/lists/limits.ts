@@ -179,11 +179,11 @@ export const limitMutations: readonly Mutation[] = [
   },
   {
     problem: null,
-    title: 'Clients that do not read keep the memory for watches from everybody',
-    file: 'src/node/service/watch-hub.ts',
-    search: 'if (taken > 0 && (isGreedy || instances > (total - taken) / 2)) {',
-    replacement: 'if (instances > Number.POSITIVE_INFINITY) {',
-    caughtBy: [{ test: 'test/node/service/watching.test.ts', named: 'while other clients have not read too many' }],
+    title: 'The memory of a state that a watch has not delivered is not counted',
+    file: 'src/node/service/watching.ts',
+    search: 'const bytesPerReference = 16;',
+    replacement: 'const bytesPerReference = 0;',
+    caughtBy: [{ test: 'test/node/service/watching.test.ts', named: 'counts the memory of its topics' }],
   },
   {
     problem: null,

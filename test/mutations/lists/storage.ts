@@ -158,7 +158,7 @@ export const storageMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A search skips the pages of the history that have no row in the index',
-    file: 'src/history/archive/history-reader.ts',
+    file: 'src/history/archive/archive-search.ts',
     search: '(rows[nextRow]?.lastRevision ?? 0) >= position - 1 ?',
     replacement: 'rows[nextRow] ?',
     caughtBy: [{ test: 'test/history/archive/archived-changes.test.ts', named: 'a row of the index is' }],
@@ -288,9 +288,17 @@ export const storageMutations: readonly Mutation[] = [
     problem: 37,
     title: 'The history on disk continues although it misses changes',
     file: 'src/history/archive/event-archive.ts',
-    search: 'if (start.revision > this.lastRevision) this.#beginAnew(start);',
-    replacement: 'if (this.lastRevision === 0) this.#beginAnew(start);',
+    search: 'start.revision > this.lastRevision ||',
+    replacement: 'this.lastRevision === 0 ||',
     caughtBy: [{ test: 'test/history/archive/event-archive.test.ts', named: 'lost watch event' }],
+  },
+  {
+    problem: 37,
+    title: 'The history on disk continues in another cluster',
+    file: 'src/history/archive/event-archive.ts',
+    search: 'if (isForeign || ',
+    replacement: 'if (',
+    caughtBy: [{ test: 'test/history/archive/event-archive.test.ts', named: 'begins anew in another cluster' }],
   },
   {
     problem: 37,

@@ -1,17 +1,26 @@
 import { describe, expect, test, vi } from 'vitest';
 import { systemClock } from '../../../src/base/runtime/system-environment.ts';
 import { Turns } from '../../../src/base/runtime/turns.ts';
+import { History } from '../../../src/history/history.ts';
 import { RegistryError } from '../../../src/model/errors.ts';
 import type { Instance, RegistryEvent } from '../../../src/model/machine.ts';
 import type { Metadata } from '../../../src/model/records.ts';
-import { HubSubscription, type Subscription } from '../../../src/node/service/subscription.ts';
-import { WatchHub, type WatchLimits } from '../../../src/node/service/watch-hub.ts';
+import { Watch } from '../../../src/node/service/watch.ts';
+import { WatchHub } from '../../../src/node/service/watch-hub.ts';
 
 let revision = 0;
 
-function hubAt(start: number, limits: Partial<WatchLimits> = {}): WatchHub {
+function hubAt(start: number, { queuedEvents = 1_000, historyEvents = 50_000 } = {}): WatchHub {
   revision = start;
-  return new WatchHub({ revision: start, wallMs: 0 }, new Turns(systemClock), limits);
+  const turns = new Turns(systemClock);
+  return new WatchHub(new History({ revision, wallMs: 0 }, turns, { historyEvents }), turns, queuedEvents);
+}
+
+/** As when a snapshot replaces the state. */
+function jumpTo(hub: WatchHub, next: number): void {
+  revision = next;
+  hub.history.reset({ revision, wallMs: 0 });
+  hub.skipToLatest();
 }
 
 function happen(hub: WatchHub, ...services: readonly string[]): void {
@@ -21,45 +30,45 @@ function happen(hub: WatchHub, ...services: readonly string[]): void {
 function happenTo(hub: WatchHub, name: string, metadata: Metadata = {}): void {
   const instance = { registration: { name, id: 'one', interfaces: {}, metadata }, status: 'up' } as unknown;
   const event = { type: 'registered', revision: ++revision, instance: instance as Instance, previous: null };
+  hub.history.append(event as RegistryEvent);
   hub.applied(event as RegistryEvent);
 }
 
 /** Takes until there is nothing more. */
-function drain(subscription: Subscription): number[] | 'compacted' {
+async function drain(watch: Watch): Promise<number[] | 'compacted'> {
   const revisions: number[] = [];
   for (;;) {
-    const step = subscription.take();
-    if (step.kind === 'compacted') return 'compacted';
-    revisions.push(...step.events.map((event) => event.revision));
-    if (step.events.length === 0 && !subscription.isBehind) return revisions;
+    const next = await watch.take();
+    if (!next?.revisions.every(next.eventOf)) return 'compacted';
+    revisions.push(...next.revisions);
+    if (next.revisions.length === 0 && !watch.isBehind) return revisions;
   }
 }
 
-test('a watcher gets what concerns it, once, from the revision that it names on', () => {
+test('a watcher gets what concerns it, once, from the revision that it names on', async () => {
   const hub = hubAt(10);
   happen(hub, 'web', 'api', 'web');
-  const web = hub.subscribe({ services: ['web'] }, 11);
-  expect(drain(web)).toEqual([13]);
+  const web = hub.add({ services: ['web'] }, 11);
+  expect(await drain(web)).toEqual([13]);
   happen(hub, 'api', 'web', 'web');
-  expect(drain(web)).toEqual([15, 16]);
-  expect(drain(web)).toEqual([]);
+  expect(await drain(web)).toEqual([15, 16]);
+  expect(await drain(web)).toEqual([]);
   expect(web.position).toBe(16);
 });
 
-test('a watcher that comes back from far behind misses nothing, whatever happens while it catches up', () => {
+test('a watcher that comes back from far behind misses nothing, whatever happens while it catches up', async () => {
   const hub = hubAt(0, { historyEvents: 10_000 });
   happen(hub, ...Array.from({ length: 3_500 }, (_, i) => (i % 7 === 0 ? 'web' : 'api')));
-  const web = hub.subscribe({ services: ['web'] }, 0);
+  const web = hub.add({ services: ['web'] }, 0);
   const seen: number[] = [];
   while (web.isBehind) {
-    const step = web.take();
-    if (step.kind === 'events') seen.push(...step.events.map((event) => event.revision));
+    seen.push(...((await web.take())?.revisions ?? []));
     if (revision < 6_000) happen(hub, ...Array.from({ length: 500 }, (_, i) => (i % 7 === 0 ? 'web' : 'api')));
   }
-  const last = drain(web);
+  const last = await drain(web);
   expect(last).not.toBe('compacted');
   seen.push(...(last as number[]));
-  const all = hub.history.after(0, 10_000).filter(({ instance }) => instance.registration.name === 'web');
+  const all = hub.history.recent.after(0, 10_000).filter(({ instance }) => instance.registration.name === 'web');
   expect(seen).toEqual(all.map((event) => event.revision));
 });
 
@@ -67,9 +76,8 @@ test('the change of one service wakes nobody who watches another (watch fan-out)
   const hub = hubAt(0);
   const woken: string[] = [];
   for (const service of ['web', 'api']) {
-    const subscription = hub.subscribe({ services: [service] }, 0);
-    drain(subscription);
-    subscription.onceChanged(() => woken.push(service));
+    const watch = hub.add({ services: [service] }, 0);
+    watch.onceChanged(() => woken.push(service));
   }
   happen(hub, 'web');
   expect(woken).toEqual(['web']);
@@ -84,7 +92,7 @@ test('a change is not even held against the conditions of those who wait for ano
       return ['api'];
     },
   };
-  drain(hub.subscribe(filter, 0));
+  hub.add(filter, 0);
   looks = 0;
   happen(hub, 'web');
   expect(looks).toBe(0);
@@ -92,37 +100,35 @@ test('a change is not even held against the conditions of those who wait for ano
   expect(looks).toBeGreaterThan(0);
 });
 
-test('who asks for a revision that is forgotten, or was never reached, has to begin anew (lost watch event)', () => {
+test('who asks for a revision that is forgotten, or was never reached, has to begin anew (lost watch event)', async () => {
   const hub = hubAt(0, { historyEvents: 3 });
   happen(hub, 'a', 'b', 'c', 'd');
-  expect(drain(hub.subscribe({}, 0))).toBe('compacted');
-  expect(drain(hub.subscribe({}, 1))).toEqual([2, 3, 4]);
-  expect(drain(hub.subscribe({}, 5))).toBe('compacted');
+  expect(await drain(hub.add({}, 0))).toBe('compacted');
+  expect(await drain(hub.add({}, 1))).toEqual([2, 3, 4]);
+  expect(await drain(hub.add({}, 5))).toBe('compacted');
 });
 
-test('when a snapshot took the place of the state, everybody who watches is told to begin anew (lost watch event)', () => {
+test('when a snapshot took the place of the state, everybody who watches is told to begin anew (lost watch event)', async () => {
   const hub = hubAt(0);
-  const watcher = hub.subscribe({}, 0);
-  drain(watcher);
+  const watcher = hub.add({}, 0);
   let woken = false;
   watcher.onceChanged(() => {
     woken = true;
   });
-  hub.reset({ revision: 40, wallMs: 0 });
+  jumpTo(hub, 40);
   expect(woken).toBe(true);
-  expect(drain(watcher)).toBe('compacted');
+  expect(await drain(watcher)).toBe('compacted');
 });
 
-test('a watcher with too many queued events continues from the history and misses nothing', () => {
+test('a watcher with too many queued events continues from the history and misses nothing', async () => {
   const hub = hubAt(0, { queuedEvents: 5 });
-  const watcher = hub.subscribe({}, 0);
-  drain(watcher);
+  const watcher = hub.add({}, 0);
   // As when a member applies many entries in one turn of the event loop: nobody can read in between.
   happen(hub, ...Array.from({ length: 12 }, () => 'web'));
   expect(watcher.isBehind).toBe(true);
-  expect(drain(watcher)).toEqual([1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12]);
+  expect(await drain(watcher)).toEqual([1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12]);
   happen(hub, 'web');
-  expect(drain(watcher)).toEqual([13]);
+  expect(await drain(watcher)).toEqual([13]);
 });
 
 const turn = () => new Promise((resolve) => setImmediate(resolve));
@@ -131,43 +137,38 @@ describe('with thousands of watchers', () => {
   const count = 5_000;
 
   /** Watchers that have seen everything, and what each of them takes from now on. */
-  function crowd(hub: WatchHub): { readonly subscription: Subscription; readonly seen: number[] }[] {
-    return Array.from({ length: count }, () => {
-      const subscription = hub.subscribe({ name: 'w' }, revision);
-      drain(subscription);
-      return { subscription, seen: [] };
-    });
+  function crowd(hub: WatchHub): { readonly watch: Watch; readonly seen: number[] }[] {
+    return Array.from({ length: count }, () => ({ watch: hub.add({ name: 'w' }, revision), seen: [] }));
   }
 
   test('one turn of the event loop offers an event to a part of them, and each gets every event once and in order', async () => {
     const hub = hubAt(0);
     const watchers = crowd(hub);
-    const take = () => {
+    const take = async () => {
       let woken = 0;
-      for (const { subscription, seen } of watchers) {
-        const taken = drain(subscription);
+      for (const { watch, seen } of watchers) {
+        const taken = await drain(watch);
         if (taken === 'compacted') throw new Error('A watcher lost its place.');
         if (taken.length > 0) woken++;
         seen.push(...taken);
-        if (subscription.position < (seen.at(-1) ?? 0)) throw new Error('A position is behind what was taken.');
+        if (watch.position < (seen.at(-1) ?? 0)) throw new Error('A position is behind what was taken.');
       }
       return woken;
     };
     for (const name of ['web', 'api', 'web', 'web']) {
       happen(hub, name);
       // In the middle of an event, some begin to wait anew.
-      const { subscription } = watchers[0] ?? { subscription: null };
-      subscription?.close();
+      if (watchers[0]) hub.remove(watchers[0].watch);
       watchers[0] = {
-        subscription: hub.subscribe({ name: 'w' }, watchers[0]?.seen.at(-1) ?? 0),
+        watch: hub.add({ name: 'w' }, watchers[0]?.seen.at(-1) ?? 0),
         seen: watchers[0]?.seen ?? [],
       };
-      expect(take()).toBeLessThan(count / 5);
+      expect(await take()).toBeLessThan(count / 5);
       await turn();
     }
     while (watchers.some(({ seen }) => seen.length < 3)) {
       await turn();
-      expect(take()).toBeLessThan(count / 5);
+      expect(await take()).toBeLessThan(count / 5);
     }
     for (const { seen } of watchers) expect(seen).toEqual([1, 3, 4]);
   });
@@ -176,11 +177,11 @@ describe('with thousands of watchers', () => {
     const hub = hubAt(0, { historyEvents: 10 });
     const watchers = crowd(hub);
     happen(hub, ...Array.from({ length: 30 }, () => 'web'));
-    const last = watchers.at(-1)?.subscription as Subscription;
-    let taken = drain(last);
+    const last = watchers.at(-1)?.watch as Watch;
+    let taken = await drain(last);
     for (let i = 0; i < count && taken.length === 0; i++) {
       await turn();
-      taken = drain(last);
+      taken = await drain(last);
     }
     expect(taken).toBe('compacted');
   });
@@ -189,42 +190,22 @@ describe('with thousands of watchers', () => {
     const hub = hubAt(0);
     const watchers = crowd(hub);
     happen(hub, 'web');
-    hub.reset({ revision: 40, wallMs: 0 });
-    revision = 40;
-    const late = hub.subscribe({}, 40);
-    expect(drain(late)).toEqual([]);
+    jumpTo(hub, 40);
+    const late = hub.add({}, 40);
+    expect(await drain(late)).toEqual([]);
     happen(hub, 'web');
     for (let i = 0; i < 20; i++) await turn();
-    expect(drain(late)).toEqual([41]);
-    expect(drain(watchers.at(-1)?.subscription as Subscription)).toBe('compacted');
+    expect(await drain(late)).toEqual([41]);
+    expect(await drain(watchers.at(-1)?.watch as Watch)).toBe('compacted');
   });
-});
-
-test('one client cannot take the second half of the places, and others can', () => {
-  const hub = hubAt(0, { watchers: 20 });
-  const open = (client: string) => hub.subscribe({}, 0, { client });
-  const greedy = Array.from({ length: 10 }, () => open('10.0.0.1'));
-  expect(() => open('10.0.0.1')).toThrow(
-    expect.objectContaining({ code: 'rate_limit_exceeded', retryAfterSeconds: expect.any(Number) }),
-  );
-  for (const client of ['10.0.0.2', '10.0.0.3']) {
-    open(client);
-    open(client);
-    expect(() => open(client)).toThrow('10.0.0');
-  }
-  // A fleet behind one gateway may use all places that nobody else needs, up to half.
-  for (const subscription of greedy) subscription.close();
-  open('10.0.0.1');
-  expect(hub.watchers).toBe(5);
 });
 
 test('an event of an instance with many tags is offered to fewer watches in one turn', () => {
   const tags = Array.from({ length: 2_000 }, (_, i) => `t${i}`);
   const offeredAtOnce = (metadata: Metadata) => {
     const hub = hubAt(0);
-    const watches = Array.from({ length: 200 }, () => hub.subscribe({ services: ['web'], tags: ['x'] }, 0));
-    for (const watch of watches) drain(watch);
-    const offer = vi.spyOn(HubSubscription.prototype, 'offer');
+    for (let i = 0; i < 200; i++) hub.add({ services: ['web'], tags: ['x'] }, 0);
+    const offer = vi.spyOn(Watch.prototype, 'offer');
     happenTo(hub, 'web', metadata);
     const { length } = offer.mock.calls;
     offer.mockRestore();
@@ -234,41 +215,19 @@ test('an event of an instance with many tags is offered to fewer watches in one 
   expect(offeredAtOnce({ tags })).toBeLessThan(5);
 });
 
-test('a watcher whose filter is compared with long lists reads fewer events of the history at once', () => {
+test('a watcher whose filter is compared with long lists reads fewer events of the history at once', async () => {
   const hub = hubAt(0);
   for (let i = 0; i < 50; i++) happenTo(hub, 'web', { zones: Array(4_000).fill('a') });
-  const subscription = hub.subscribe({ metadata: { zones: 'b' } }, 0);
-  expect(subscription.take()).toEqual({ kind: 'events', events: [] });
-  expect(subscription.isBehind).toBe(true);
-  expect(drain(subscription)).toEqual([]);
-  expect(subscription.position).toBe(50);
-});
-
-test('a watch with a long filter takes several places', () => {
-  const hub = hubAt(0, { watchers: 20 });
-  const services = Array.from({ length: 256 }, (_, i) => `service-${i}`);
-  const long = hub.subscribe({ services }, 0);
-  expect(() => hub.subscribe({ services }, 0)).toThrow(expect.objectContaining({ code: 'rate_limit_exceeded' }));
-  hub.subscribe({ services: services.slice(0, 10) }, 0);
-  long.close();
-  hub.subscribe({ services }, 0);
-});
-
-test('there is a limit to watchers, and each that leaves makes room', () => {
-  const hub = hubAt(0, { watchers: 2 });
-  const first = hub.subscribe({}, 0);
-  hub.subscribe({}, 0);
-  expect(() => hub.subscribe({}, 0)).toThrow(expect.objectContaining({ code: 'rate_limit_exceeded' }));
-  first.close();
-  first.close();
-  expect(hub.watchers).toBe(1);
-  hub.subscribe({}, 0);
+  const watch = hub.add({ metadata: { zones: 'b' } }, 0);
+  expect(await watch.take()).toMatchObject({ revisions: [] });
+  expect(watch.isBehind).toBe(true);
+  expect(await drain(watch)).toEqual([]);
+  expect(watch.position).toBe(50);
 });
 
 test('a member that stops ends every watch with its reason', () => {
   const hub = hubAt(0);
-  const watcher = hub.subscribe({}, 0);
-  drain(watcher);
+  const watcher = hub.add({}, 0);
   let woken = false;
   watcher.onceChanged(() => {
     woken = true;
@@ -276,7 +235,7 @@ test('a member that stops ends every watch with its reason', () => {
   hub.close(new RegistryError('service_unavailable', 'This member is stopping.'));
   expect(woken).toBe(true);
   expect(() => watcher.take()).toThrow('stopping');
-  expect(() => hub.subscribe({}, 0)).toThrow('stopping');
+  expect(() => hub.add({}, 0)).toThrow('stopping');
 });
 
 test('finds the watchers whose filter includes a service, oldest first', async () => {
@@ -288,11 +247,11 @@ test('finds the watchers whose filter includes a service, oldest first', async (
     w: { name: 'w' },
     x: { name: 'x' },
   };
-  for (const [client, filter] of Object.entries(filters)) hub.subscribe(filter, 0, { client });
-  hub.subscribe({ tags: ['core'] }, 0, { client: 'tag' });
-  hub.subscribe({}, 0, { client: 'gone' }).close();
-  hub.subscribe({}, 0, { client: 'poll for any change', isLongPoll: true });
-  hub.subscribe({ services: ['web'] }, 0, { client: 'poll for web', isLongPoll: true });
+  for (const [client, filter] of Object.entries(filters)) hub.add(filter, 0, { client });
+  hub.add({ tags: ['core'] }, 0, { client: 'tag' });
+  hub.remove(hub.add({}, 0, { client: 'gone' }));
+  hub.add({}, 0, { client: 'poll for any change', isLongPoll: true });
+  hub.add({ services: ['web'] }, 0, { client: 'poll for web', isLongPoll: true });
   const clients = (await hub.watchersOf('web')).map(({ client }) => client);
   expect(clients).toEqual(['all', 'web', 'w', 'tag', 'poll for web']);
 });

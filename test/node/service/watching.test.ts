@@ -7,12 +7,13 @@ import { beforeEach, describe, expect, test } from 'vitest';
 import { Turns } from '../../../src/base/runtime/turns.ts';
 import { EventArchive } from '../../../src/history/archive/event-archive.ts';
 import { decodeEvents, encodeEvents } from '../../../src/history/event-page.ts';
+import { History, type HistoryLimits } from '../../../src/history/history.ts';
 import { defaultTtlPolicy } from '../../../src/model/lease-times.ts';
 import type { Command } from '../../../src/model/machine.ts';
 import type { WatchEvent } from '../../../src/model/records.ts';
 import type { ServedOptions, WatchQuery } from '../../../src/model/service.ts';
 import { parseRegistration } from '../../../src/model/validation/validation.ts';
-import { WatchHub, type WatchLimits } from '../../../src/node/service/watch-hub.ts';
+import { WatchHub } from '../../../src/node/service/watch-hub.ts';
 import { Watching } from '../../../src/node/service/watching.ts';
 import { encodeCommand } from '../../../src/registry/commands.ts';
 import { RegistryState } from '../../../src/registry/registry-state.ts';
@@ -20,6 +21,7 @@ import { isKept } from '../../garbage.ts';
 import { waitFor } from '../../process/wait-for.ts';
 import { instancesOf } from '../../registry/instances.ts';
 import { HandClock } from '../hand-clock.ts';
+import { testContext } from '../test-context.ts';
 
 const turn = () => new Promise((resolve) => setImmediate(resolve));
 const turns = async (count = 5) => {
@@ -31,18 +33,24 @@ let state: RegistryState;
 let hub: WatchHub;
 let watching: Watching;
 
-function begin(limits: Partial<WatchLimits> = {}, archive?: EventArchive): void {
+function begin(limits: Partial<HistoryLimits> = {}, archive?: EventArchive): void {
   clock = new HandClock();
   state = new RegistryState();
-  hub = new WatchHub(state.position, new Turns(clock), limits, archive);
-  const host = { state: () => state, ready: async () => null };
-  watching = new Watching(host, hub, clock, new Turns(clock), { integer: () => 0, hex: () => '' });
+  const context = testContext({ state, environment: { clock, random: { integer: () => 0, hex: () => '' } } });
+  hub = new WatchHub(new History(state.position, context.turns, limits, archive), new Turns(clock));
+  watching = new Watching(context, { ready: async () => null }, hub);
 }
 beforeEach(() => begin());
 
+/** An archive whose reads the test decides. */
+const readingWith = (around: EventArchive['around']) => ({ around, add: () => {} }) as unknown as EventArchive;
+
 function apply(command: Command, wallMs = 0): void {
   const bytes = encodeCommand('', command, { wallMs, leaseMs: 0 });
-  for (const event of state.apply(state.appliedIndex + 1, bytes).events) hub.applied(event);
+  for (const event of state.apply(state.appliedIndex + 1, bytes).events) {
+    hub.history.append(event);
+    hub.applied(event);
+  }
 }
 
 function register(name: string, id = 'one'): void {
@@ -76,7 +84,7 @@ function said(event: WatchEvent): string {
 }
 
 test('a list of watchers is made only when there is memory for it', async () => {
-  for (let i = 0; i < 100; i++) hub.subscribe({}, 0);
+  for (let i = 0; i < 100; i++) hub.add({}, 0);
   let reservedBytes = 0;
   const reserve = async (bytes: number) => {
     reservedBytes = bytes;
@@ -97,32 +105,18 @@ describe('a watch', () => {
     expect(events.length).toBeGreaterThan(0);
   });
 
-  test('with the current state is rejected while other clients have not read too many instances', async () => {
-    begin({ undeliveredInstances: 10 });
-    for (const id of ['1', '2', '3', '4', '5', '6', '7']) register('web', id);
-    register('api');
-    const unread = watching.watch({ initial: true }, {});
-    expect((await unread.next()).value).toMatchObject({ type: 'current' });
-    const rejected = watch({ initial: true });
-    const small = watch({ services: ['api'], initial: true });
-    await turns();
-    expect(rejected.outcome.error).toMatchObject({ code: 'service_unavailable', retryAfterSeconds: 1 });
-    expect(small.events).toEqual(['current one', 'synced 8']);
-    await unread.return();
-    const next = watch({ initial: true });
-    await turns();
-    expect(next.events).toHaveLength(9);
-  });
-
-  test('with the current state is possible while another client has many that it does not read', async () => {
-    begin({ undeliveredInstances: 100 });
-    for (const id of ['1', '2', '3', '4', '5', '6', '7']) register('web', id);
-    const unread = Array.from({ length: 20 }, () => watching.watch({ initial: true }, { client: 'greedy' }));
-    const begun = await Promise.allSettled(unread.map((each) => each.next()));
-    expect(begun.filter(({ status }) => status === 'fulfilled')).toHaveLength(7);
-    const other = watch({ initial: true }, { client: 'modest' });
-    await turns();
-    expect(other.events).toHaveLength(8);
+  test('counts the memory of its topics, and of the state until its client has read it', async () => {
+    for (const id of ['1', '2', '3']) register('web', id);
+    const kept = new Set<number>();
+    const keep = (bytes: number) => {
+      kept.add(bytes);
+      return () => void kept.delete(bytes);
+    };
+    const events = watching.watch({ services: ['web', 'a', 'b'], initial: true }, { keep });
+    await events.next();
+    expect([...kept]).toEqual([2 * 400, 3 * 16]);
+    while ((await events.next()).value?.type !== 'synced');
+    expect([...kept]).toEqual([2 * 400]);
   });
 
   test('tells at once how far it has come, then what happens', async () => {
@@ -179,7 +173,8 @@ describe('a watch', () => {
   ])('%s %s', async (_, __, revisions, new_cluster) => {
     begin({ historyEvents: 1 });
     apply({ type: 'open-term', term: 1, coldStart: false }, 10);
-    hub.reset(state.position);
+    hub.history.reset(state.position);
+    hub.skipToLatest();
     for (const id of ['one', 'two', 'three']) register('web', id);
     for (const from of revisions) {
       const iterator = watching.watch({ from }, {});
@@ -269,7 +264,7 @@ describe('a watch', () => {
     if (isLive) register('web', 'second');
     await turns();
     register('web', 'missed');
-    const missed = new WeakRef(hub.history.at(state.position.revision));
+    const missed = new WeakRef(hub.history.recent.at(state.position.revision));
     if (!isLive) await unread.next();
     await turns();
     for (let i = 0; i < 5; i++) register('web');
@@ -278,17 +273,17 @@ describe('a watch', () => {
   });
 
   test('that is not read does not keep a page of the archive in memory, and reads it again', async () => {
-    begin({ historyEvents: 5 });
     for (const id of ['1', '2', '3']) register('web', id);
-    const stored = encodeEvents(hub.history.after(0, 3));
+    const stored = encodeEvents(hub.history.recent.after(0, 3));
     const lastEvents: WeakRef<object>[] = [];
     const around = async () => {
       const page = decodeEvents(stored);
       lastEvents.push(new WeakRef(page.at(-1) ?? {}));
       return page;
     };
+    begin({ historyEvents: 5 }, readingWith(around));
+    for (const id of ['1', '2', '3']) register('web', id);
     for (let i = 0; i < 5; i++) register('api');
-    Object.assign(hub, { archive: { around } });
     const unread = watching.watch({ from: 0 }, {});
     expect((await unread.next()).value).toMatchObject({ revision: 1 });
     await waitFor(() => !lastEvents.some(isKept) || undefined, { timeoutMs: 2_000, what: 'the page to be freed' });
@@ -296,12 +291,11 @@ describe('a watch', () => {
   });
 
   test('does not keep its last event in memory while it waits for the next page of the archive', async () => {
-    begin({ historyEvents: 1 });
     register('web');
-    const stored = encodeEvents(hub.history.after(0, 1));
-    const around = async (revision: number) => (revision > 1 ? new Promise(() => {}) : decodeEvents(stored));
-    for (let i = 0; i < 5; i++) register('api');
-    Object.assign(hub, { archive: { around } });
+    const stored = encodeEvents(hub.history.recent.after(0, 1));
+    const around = async (revision: number) => (revision > 1 ? new Promise<never>(() => {}) : decodeEvents(stored));
+    begin({ historyEvents: 1 }, readingWith(around));
+    for (let i = 0; i < 6; i++) register('api');
     const waiting = watching.watch({ from: 0 }, {});
     const take = async () => new WeakRef((await waiting.next()).value ?? {});
     const event = await take();
@@ -317,11 +311,10 @@ describe('a watch', () => {
       return stored.slice(revision - 1, revision);
     };
     for (let i = 0; i < 6; i++) register('api');
-    const stored = hub.history.after(0, 6);
-    begin({ historyEvents: 1 });
+    const stored = hub.history.recent.after(0, 6);
+    begin({ historyEvents: 1 }, readingWith(around));
     for (let i = 0; i < 6; i++) register('api');
     register('web');
-    Object.assign(hub, { archive: { around } });
     const { events } = watch({ services: ['web'], from: 1 });
     for (let i = 0; i < 6; i++) {
       await turns();
@@ -426,6 +419,17 @@ describe('a held query', () => {
     const [changed, forgotten, ahead] = [hold('c', 3), hold('a', 0), hold('web', 99)];
     await turns();
     expect([changed, forgotten, ahead].map(({ answered }) => answered)).toEqual([true, true, true]);
+  });
+
+  test('does not wait for the archive', async () => {
+    begin(
+      { historyEvents: 1 },
+      readingWith(() => new Promise(() => {})),
+    );
+    for (const name of ['a', 'b', 'c']) register(name);
+    const held = hold('web', 1);
+    await turns();
+    expect(held.answered).toBe(true);
   });
 
   test('is answered when the wait is over, and when the client goes', async () => {
