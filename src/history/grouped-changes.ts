@@ -1,26 +1,14 @@
 import { madeOnce } from '../base/made-once.ts';
-import { Pace, type Sliced } from '../base/slices.ts';
+import { longStep, pace, type Sliced } from '../base/slices.ts';
 import type { PastChange } from '../model/history.ts';
 import type { Instance, RegistryEvent } from '../model/machine.ts';
 import type { InstanceRecord, Metadata } from '../model/records.ts';
 import type { InstanceFilter } from '../model/service.ts';
-import { memoryOf } from '../model/stored/logged-registration.ts';
 import { formatTimestamp, toRecord } from '../registry/catalog/views.ts';
 import { toChangeEvent } from './watching.ts';
 
-/** Events of small registrations compared in one go. */
-const sliceEvents = 500;
-
-/** A registration that takes so much more memory takes as long again to compare. */
-const bytesPerEvent = 1024;
-
 /** Equal changes are combined if each is at most this far from the next. */
 const maxGapMs = 60_000;
-
-/** Time to compare an event's registration with the one before, relative to a small one. */
-export function comparingCost({ instance }: RegistryEvent): number {
-  return Math.ceil(memoryOf(instance.registration) / bytesPerEvent);
-}
 
 /** Equal changes of one service. */
 export interface ChangeGroup {
@@ -47,9 +35,8 @@ export function* groupingChanges(
   const groups: ({ -readonly [Key in keyof ChangeGroup]: ChangeGroup[Key] } & { ids: Set<string> })[] = [];
   const byKind = new Map<string, (typeof groups)[number]>();
   const rollouts = new Rollouts();
-  const pace = new Pace(sliceEvents);
   for (const event of events) {
-    if (combines && pace.isOver(comparingCost(event))) yield;
+    if (combines && pace.isOver(longStep)) yield;
     const kind = combines ? kindOf(event) + rollouts.numberOf(event) : '';
     const group = byKind.get(kind);
     if (group && Math.abs(group.earliest.atMs - event.atMs) <= maxGapMs) {

@@ -1,23 +1,13 @@
-import { Pace, type Sliced } from '../base/slices.ts';
+import { longStep, pace, type Sliced } from '../base/slices.ts';
 import { lowerBound } from '../base/sorted-keys.ts';
 import type { ChangesInInterval, HistoryPage, HistoryQuery, PastChange } from '../model/history.ts';
 import type { RegistryEvent } from '../model/machine.ts';
-import { matchingCost } from '../model/queries/filters.ts';
 import type { InstanceFilter } from '../model/service.ts';
 import { formatTimestamp } from '../registry/catalog/views.ts';
 import { type EventHistory, isFailure } from './event-history.ts';
 import { timesOf } from './event-index.ts';
-import { comparingCost, groupingChanges, toPastChange } from './grouped-changes.ts';
+import { groupingChanges, toPastChange } from './grouped-changes.ts';
 import { concerns } from './watching.ts';
-
-/** Events checked in one go. */
-const sliceEvents = 1_000;
-
-/** Events counted in one go. */
-const sliceCounted = 10_000;
-
-/** Changes of small registrations made into records in one go. */
-const sliceChanges = 100;
 
 /** A page with groups ends after this many changes, however few groups they make. */
 const maxGroupedChanges = 10_000;
@@ -69,8 +59,6 @@ export class PastChanges {
 
   /** Finds new events that match, and drops those that the history no longer has. */
   *#checking(): Sliced<void> {
-    const pace = new Pace(sliceEvents);
-    const cost = matchingCost(this.#filter);
     for (;;) {
       // Others may have checked some of them during a pause.
       const history = this.#history();
@@ -78,7 +66,7 @@ export class PastChanges {
       if (this.#checkedThrough === history.lastRevision) break;
       const event = history.at(++this.#checkedThrough);
       if (this.#isWanted(event)) this.#matches.push(event.revision);
-      if (pace.isOver(cost(event.instance))) yield;
+      if (pace.isOver()) yield;
     }
     this.#matches.splice(0, lowerBound(this.#matches, this.#history().startRevision + 1));
   }
@@ -118,9 +106,8 @@ export function* describingChanges(
 ): Sliced<{ readonly changes: readonly PastChange[]; readonly taken: number }> {
   const groups = yield* groupingChanges(events, grouped, limit);
   const changes: PastChange[] = [];
-  const pace = new Pace(sliceChanges);
   for (const group of groups) {
-    if (pace.isOver(comparingCost(group.latest))) yield;
+    if (pace.isOver(longStep)) yield;
     changes.push(toPastChange(group, filter));
   }
   return { changes, taken: groups.reduce((sum, { count }) => sum + count, 0) };
@@ -135,7 +122,6 @@ function* counting(
   const [fromMs, toMs] = [Math.min(startMs, lastMs), Math.max(startMs, lastMs)];
   const interval_seconds = lengthOfInterval(toMs - fromMs);
   const intervals = new Map<number, Counts>();
-  const pace = new Pace(sliceCounted);
   let failures = 0;
   /** Leases that became unhealthy among these events. Their expiry is the same failure. */
   const unhealthy = new Set<number>();

@@ -1,4 +1,4 @@
-import { inOneGo, Pace, type Sliced } from '../base/slices.ts';
+import { inOneGo, pace, type Sliced } from '../base/slices.ts';
 import type { Status } from './records.ts';
 
 /** Status of a whole service: `up` if one instance is up; `missing` if others depend on it and it has no instance. */
@@ -51,9 +51,6 @@ const nothing = { status: 'missing', instances: 0, instances_up: 0, instances_un
 /** In one response. A few thousand registrations can name a million, which would fill the heap and take a second to sort. */
 export const maxMissing = 10_000;
 
-/** Services and arrows looked at in one go. */
-const sliceSteps = 5_000;
-
 /** As `findingRelated`, in one go. */
 export function related(...query: Parameters<typeof findingRelated>): readonly RelatedService[] {
   return inOneGo(findingRelated(...query));
@@ -70,7 +67,6 @@ export function* findingRelated(
   direction: 'dependencies' | 'dependents',
   transitive: boolean,
 ): Sliced<readonly RelatedService[]> {
-  const pace = new Pace(sliceSteps);
   const nodes = new Map<string, ServiceNode>();
   for (const node of graph.services) {
     nodes.set(node.name, node);

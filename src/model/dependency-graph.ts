@@ -1,8 +1,5 @@
-import { Pace, type Sliced } from '../base/slices.ts';
+import { pace, type Sliced } from '../base/slices.ts';
 import { type DependencyEdge, type DependencyGraph, maxMissing, type ServiceNode } from './dependencies.ts';
-
-/** Arrows followed in one go: what takes more of them is done in slices. */
-const defaultSliceSteps = 1_000;
 
 /** Dependencies in a graph. Each takes 50 bytes. If there are more, each service has its share of them. */
 const maxEdges = 1_000_000;
@@ -12,17 +9,12 @@ type GraphShape = Omit<DependencyGraph, 'services'>;
 
 /** Makes graphs, and keeps the shape of the last: health changes often, and who depends on whom seldom. */
 export class GraphMaker {
-  readonly #sliceSteps: number;
   #last: { readonly services: readonly ServiceNode[]; readonly shape: GraphShape } | null = null;
-
-  constructor(sliceSteps = defaultSliceSteps) {
-    this.#sliceSteps = sliceSteps;
-  }
 
   /** @param services by name */
   *making(services: readonly ServiceNode[]): Sliced<DependencyGraph> {
     if (!this.#last || !haveSameArrows(this.#last.services, services)) {
-      this.#last = { services, shape: yield* shaping(services, new Pace(this.#sliceSteps)) };
+      this.#last = { services, shape: yield* shaping(services) };
     }
     const { edges, missing, cycles, startup_order } = this.#last.shape;
     return { services, edges, missing, cycles, startup_order };
@@ -43,7 +35,7 @@ function areSame(some: readonly string[], others: readonly string[]): boolean {
   return some === others || (some.length === others.length && some.every((name, i) => name === others[i]));
 }
 
-function* shaping(services: readonly ServiceNode[], pace: Pace): Sliced<GraphShape> {
+function* shaping(services: readonly ServiceNode[]): Sliced<GraphShape> {
   const names = new Set(services.map(({ name }) => name));
   const edges: DependencyEdge[] = [];
   const requiredBy = new Map<string, string[]>();
@@ -66,12 +58,12 @@ function* shaping(services: readonly ServiceNode[], pace: Pace): Sliced<GraphSha
     );
   }
   const missing = [...requiredBy.keys()].sort().map((name) => ({ name, required_by: requiredBy.get(name) ?? [] }));
-  const components = yield* findingComponents(next, pace);
+  const components = yield* findingComponents(next);
   return {
     edges,
     missing,
-    cycles: yield* findingCycles(components, next, pace),
-    startup_order: yield* findingLevels(components, next, pace),
+    cycles: yield* findingCycles(components, next),
+    startup_order: yield* findingLevels(components, next),
   };
 }
 
@@ -85,7 +77,7 @@ function arrowsFrom(name: string, next: Arrows): readonly string[] {
  * Strongly connected components, each after those that it points to (Tarjan, "Depth-First Search and Linear Graph
  * Algorithms", 1972). Without recursion: a chain of dependencies may be longer than a stack is deep.
  */
-function* findingComponents(next: Arrows, pace: Pace): Sliced<readonly (readonly string[])[]> {
+function* findingComponents(next: Arrows): Sliced<readonly (readonly string[])[]> {
   const visits = new Map<string, Visit>();
   const open: Visit[] = [];
   const components: string[][] = [];
@@ -140,22 +132,17 @@ interface Visit {
 function* findingCycles(
   components: readonly (readonly string[])[],
   next: Arrows,
-  pace: Pace,
 ): Sliced<readonly (readonly string[])[]> {
   const cycles: (readonly string[])[] = [];
   for (const component of components) {
-    const cycle = yield* findingShortestCycle(component, next, pace);
+    const cycle = yield* findingShortestCycle(component, next);
     if (cycle) cycles.push(cycle);
   }
   return cycles.sort(([a = ''], [b = '']) => (a < b ? -1 : 1));
 }
 
 /** Through the first service of a component, breadth first. `null` if it does not depend on itself. */
-function* findingShortestCycle(
-  component: readonly string[],
-  next: Arrows,
-  pace: Pace,
-): Sliced<readonly string[] | null> {
+function* findingShortestCycle(component: readonly string[], next: Arrows): Sliced<readonly string[] | null> {
   const [start = ''] = component;
   const inside = new Set(component);
   const cameFrom = new Map<string, string>();
@@ -182,7 +169,6 @@ function wayTo(end: string, cameFrom: ReadonlyMap<string, string>): readonly str
 function* findingLevels(
   components: readonly (readonly string[])[],
   next: Arrows,
-  pace: Pace,
 ): Sliced<readonly (readonly string[])[]> {
   const levelOf = new Map<string, number>();
   const levels: string[][] = [];

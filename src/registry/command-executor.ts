@@ -1,4 +1,4 @@
-import { Pace, type Sliced } from '../base/slices.ts';
+import type { Sliced } from '../base/slices.ts';
 import type {
   Command,
   CommandResult,
@@ -17,7 +17,6 @@ import type {
 import { inService, orDefault } from '../model/maintenance.ts';
 import type { ChangeType, Registration, Status } from '../model/records.ts';
 import { registrationToJson } from '../model/stored/logged-registration.ts';
-import { estimateIndexMemory } from '../model/stored/memory-estimate.ts';
 import type { Catalog } from './catalog/catalog.ts';
 import { handOut } from './catalog/listed-service.ts';
 import { type Renewal, renewed } from './catalog/renewal.ts';
@@ -25,10 +24,7 @@ import { leaseMismatch, missingDependencies, notListed, registered } from './com
 import { checkLevel, firstLevel } from './levels.ts';
 import type { Tombstones } from './memories.ts';
 
-/** Index entries of a common instance. One with a thousand tags counts as many parts. */
-const indexBytesPerPart = 3_000;
-
-/** Instances that an entry changes in one slice. */
+/** Leases that an entry renews in one slice. The state machine reads no clock: its caller does, between slices. */
 const sliceInstances = 200;
 
 /**
@@ -214,11 +210,10 @@ export class CommandExecutor {
   *#expire({ term, items }: ExpireCommand): Sliced<CommandResult> {
     // Decided by a leader that has lost its term since: what it knew may be old (lease expiry after pause).
     if (term !== this.term) return { type: 'done' };
-    const pace = new Pace(sliceInstances);
     for (const item of items) {
-      const instance = this.#catalog.entryOfLease(item.leaseId)?.instance;
       this.#expireOne(item);
-      if (pace.isOver(instance ? indexPartsOf(instance) : 1)) yield;
+      // Removing an instance with a thousand tags takes milliseconds.
+      yield;
     }
     return { type: 'done' };
   }
@@ -250,12 +245,12 @@ export class CommandExecutor {
     if (coldStart) {
       // Another cluster may have run meanwhile. Leases from now on are newer than all of that one.
       this.nextLeaseId = Math.max(this.nextLeaseId, revisionAtFounding(this.wallMs) + 1);
-      const pace = new Pace(sliceInstances);
+      let count = 0;
       for (const before of this.#catalog.all()) {
         const renewal = this.#renewal(before.lastHeartbeatMs);
         if (before.status === 'unknown') this.#catalog.replace(before, renewed(before, renewal));
         else this.#renewAs('unknown', before, renewal);
-        if (pace.isOver()) yield;
+        if (++count % sliceInstances === 0) yield;
       }
     }
     this.term = Math.max(this.term, term);
@@ -300,9 +295,4 @@ export class CommandExecutor {
     this.events.push({ type, revision, atMs, instance, previous, serviceSize, actor: this.#actor });
     service?.changed(this.wallMs);
   }
-}
-
-/** Time to add an instance to the indexes or to remove it, relative to a common one. */
-export function indexPartsOf({ registration }: Instance): number {
-  return Math.ceil(estimateIndexMemory(registration) / indexBytesPerPart);
 }

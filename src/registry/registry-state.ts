@@ -1,15 +1,12 @@
-import { Pace, type Sliced } from '../base/slices.ts';
+import { longStep, pace, type Sliced } from '../base/slices.ts';
 import type { ApplyOutcome, Instance, RegistryEvent, Stamp, Tombstone } from '../model/machine.ts';
 import { Catalog, type ReadonlyCatalog } from './catalog/catalog.ts';
-import { CommandExecutor, indexPartsOf, type Position } from './command-executor.ts';
+import { CommandExecutor, type Position } from './command-executor.ts';
 import { type DecodedCommand, decodeCommand } from './commands.ts';
 import { latestLevel } from './levels.ts';
 import { LogFingerprint } from './log-fingerprint.ts';
 import { defaultRegistryLimits, type RegistryLimits, RequestMemory, Tombstones } from './memories.ts';
 import type { RegistryCapture } from './snapshot.ts';
-
-/** Parts of a snapshot taken over in one go. */
-const sliceParts = 500;
 
 /**
  * The replicated state machine. Applying reads no clock and draws no lot: the same entries give the same state, byte
@@ -56,7 +53,7 @@ export class RegistryState {
     state.#executor.wallMs = header.wallMs;
     state.#executor.leaseMs = header.leaseMs;
     state.#fingerprint = new LogFingerprint(header.appliedIndex, header.fingerprint);
-    yield* takingEach(capture.instances, (instance) => state.#catalog.add(instance), indexPartsOf);
+    yield* takingEach(capture.instances, (instance) => state.#catalog.add(instance));
     yield* takingEach(capture.tombstones, (tombstone) => state.#tombstones.add(tombstone));
     yield* takingEach(capture.requests, (request) => state.#requests.remember(request));
     yield* state.#catalog.tidying();
@@ -187,10 +184,9 @@ export class RegistryState {
   }
 }
 
-function* takingEach<T>(items: readonly T[], take: (item: T) => void, partsOf = (_item: T) => 1): Sliced<void> {
-  const pace = new Pace(sliceParts);
+function* takingEach<T>(items: readonly T[], take: (item: T) => void): Sliced<void> {
   for (const item of items) {
     take(item);
-    if (pace.isOver(partsOf(item))) yield;
+    if (pace.isOver(longStep)) yield;
   }
 }

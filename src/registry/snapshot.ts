@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { inOneGo, type Sliced } from '../base/slices.ts';
+import { inOneGo, pace, type Sliced } from '../base/slices.ts';
 import type { CommandResult, Instance, Refusal, Tombstone } from '../model/machine.ts';
 import { defaultWeight, orDefault } from '../model/maintenance.ts';
 import type { Status } from '../model/records.ts';
@@ -16,9 +16,6 @@ import type { RememberedRequest } from './memories.ts';
 
 /** More or less, where the text is not ASCII. */
 const defaultChunkBytes = 256 * 1024;
-
-/** Lines read in one go. */
-const sliceLines = 100;
 
 export interface CaptureHeader {
   /** The feature level of the state: members that cannot apply its log cannot read its snapshots. */
@@ -84,8 +81,8 @@ export function* encodeCapture(
 
 /** SHA-256 of the snapshot's bytes, hexadecimal. Its first step is done at once, the others after pauses. */
 export async function hashInSlices(capturing: Sliced<RegistryCapture>, pause: () => Promise<void>): Promise<string> {
-  let capture = capturing.next();
-  for (; !capture.done; capture = capturing.next()) await pause();
+  let capture = pace.slice(capturing, null);
+  for (; !capture.done; capture = pace.slice(capturing, null)) await pause();
   const hash = createHash('sha256');
   const chunks = encodeCapture(capture.value);
   for (;;) {
@@ -146,8 +143,8 @@ export class CaptureDecoder {
   *pushing(chunk: Uint8Array): Sliced<void> {
     const bytes = Buffer.concat([this.#rest, chunk]);
     let begin = 0;
-    for (let lines = 1; ; lines++) {
-      if (lines % sliceLines === 0) yield;
+    for (;;) {
+      if (pace.isOver()) yield;
       const end = bytes.indexOf('\n', begin);
       if (end < 0) break;
       this.#take(bytes.toString('utf8', begin, end));

@@ -1,12 +1,9 @@
-import { Pace, type Sliced } from '../base/slices.ts';
+import { pace, type Sliced } from '../base/slices.ts';
 import type { RegistryEvent } from '../model/machine.ts';
 import type { EnvironmentCounts } from '../model/overview.ts';
 import type { Environment } from '../model/records.ts';
 import type { ReadonlyCatalog } from '../registry/catalog/catalog.ts';
 import type { ListedService } from '../registry/catalog/listed-service.ts';
-
-/** Services, instances and dependencies looked at in one go. */
-const sliceLooks = 2_000;
 
 const productionFirst: readonly Environment[] = ['production', 'staging', 'development'];
 
@@ -17,7 +14,6 @@ function isOutsideProduction(service: ListedService): boolean {
 
 /** Services that run only outside production, although an instance in production depends on them. */
 export function* findingAbsentFromProduction(catalog: ReadonlyCatalog): Sliced<ReadonlySet<string>> {
-  const pace = new Pace(sliceLooks);
   const outside = new Set<string>();
   const inProduction: ListedService[] = [];
   for (const service of catalog.allServices()) {

@@ -1,14 +1,11 @@
 import { Leading } from '../base/leading.ts';
-import { Pace, type Sliced, sorting } from '../base/slices.ts';
+import { pace, type Sliced, sorting } from '../base/slices.ts';
 import type { Instance, RegistryEvent } from '../model/machine.ts';
 import type { FailedRegion } from '../model/overview.ts';
 import type { ReadonlyCatalog } from '../registry/catalog/catalog.ts';
 import type { ListedService } from '../registry/catalog/listed-service.ts';
 import { formatTimestamp } from '../registry/catalog/views.ts';
 import { unhealthySince } from './service-past.ts';
-
-/** Instances and regions looked at in one go. */
-const sliceLooks = 2_000;
 
 const maxRegions = 10;
 
@@ -29,17 +26,16 @@ interface Failures {
 /** Finds the regions of which most instances failed, unlike elsewhere, from the services that have a failed instance. */
 export class FailedRegions {
   readonly #failures = new Map<string, Failures>();
-  readonly #pace = new Pace(sliceLooks);
 
   /** @param expired instances that no other one replaced */
   *add(service: ListedService | undefined, expired: readonly RegistryEvent[]): Sliced<void> {
     for (const { instance } of expired) {
-      if (this.#pace.isOver()) yield;
+      if (pace.isOver()) yield;
       this.#add(instance, 'expired');
     }
     if (!service?.counts.unhealthy) return;
     for (const { instance } of service.entries()) {
-      if (this.#pace.isOver()) yield;
+      if (pace.isOver()) yield;
       if (instance.status === 'unhealthy') this.#add(instance, 'unhealthy');
     }
   }
@@ -65,17 +61,17 @@ export class FailedRegions {
     if (this.#failures.size === 0) return failed.items;
     let allLeft = 0;
     for (const count of catalog.countsOfRegions()) {
-      if (this.#pace.isOver()) yield;
+      if (pace.isOver()) yield;
       allLeft += count;
     }
     let allFailed = 0;
     for (const { unhealthy, expired } of this.#failures.values()) {
-      if (this.#pace.isOver()) yield;
+      if (pace.isOver()) yield;
       allLeft -= unhealthy;
       allFailed += unhealthy + expired;
     }
     for (const [region, { unhealthy, expired, services, timesMs }] of this.#failures) {
-      if (this.#pace.isOver()) yield;
+      if (pace.isOver()) yield;
       const instances = unhealthy + expired;
       const left = catalog.countIn(region) - unhealthy;
       const leftElsewhere = allLeft - left;
@@ -84,7 +80,7 @@ export class FailedRegions {
       if (services.size < leastServices || leftElsewhere === 0) continue;
       if (left / (left + instances) > shareElsewhere * greatestShareOfOthers) continue;
       // The median, because the first instance can have failed long before, for another reason.
-      const sorted = yield* sorting(timesMs, (one, other) => one - other, this.#pace);
+      const sorted = yield* sorting(timesMs, (one, other) => one - other);
       const since = formatTimestamp(Math.round(Math.min(nowMs, sorted[Math.ceil(instances / 2) - 1] ?? nowMs)));
       failed.take({ region, instances, instances_left: left, services: services.size, since });
     }

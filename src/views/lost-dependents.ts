@@ -1,9 +1,6 @@
-import { Pace, type Sliced } from '../base/slices.ts';
+import { pace, type Sliced } from '../base/slices.ts';
 import type { EventHistory } from '../history/event-history.ts';
 import type { ReadonlyCatalog } from '../registry/catalog/catalog.ts';
-
-/** Services and dependencies looked at in one go. */
-const sliceLooks = 2_000;
 
 /** By the name of a service: those that depended on it until their last instance expired. */
 export type LostDependents = ReadonlyMap<string, ReadonlySet<string>>;
@@ -19,7 +16,6 @@ export function* findingLostDependents(
   history: EventHistory,
 ): Sliced<LostDependents> {
   const lost = new Map<string, Set<string>>();
-  const pace = new Pace(sliceLooks);
   for (const dependent of failing) {
     if (pace.isOver()) yield;
     const [last] = catalog.service(dependent) ? [] : history.ofService(dependent);

@@ -1,5 +1,5 @@
 import { Leading, leadingNames } from '../base/leading.ts';
-import { Pace, type Sliced } from '../base/slices.ts';
+import { longStep, pace, type Sliced } from '../base/slices.ts';
 import type { EventHistory } from '../history/event-history.ts';
 import type { Instance, RegistryEvent } from '../model/machine.ts';
 import type { Overview, Problem, ProblemKind } from '../model/overview.ts';
@@ -32,15 +32,6 @@ const maxDependentInstances = 100;
 
 /** Missing services that are looked at. The others only count: a few hundred registrations can name a million. */
 const maxMissing = 10_000;
-
-/** Services or instances looked at in one go. */
-const sliceLooks = 2_000;
-
-/** A service with recent failures costs this many looks, because its events are read. */
-const looksAtFailures = 20;
-
-/** Each of up to 60 changes gets a timestamp. */
-const looksAtHistory = 200;
 
 const noFailures: RecentFailures = { expired: [], flapping: new Set() };
 
@@ -103,7 +94,6 @@ export function* makingOverview(
   const lost = yield* findingLostDependents(catalog, failing, history);
   const absent = yield* findingAbsentFromProduction(catalog);
   const needs = { lost, absent };
-  const pace = new Pace(sliceLooks);
   // A service can move from one group to another during a pause.
   const checked = new Set<string>();
   const summaries: ProblemSummary[] = [];
@@ -115,9 +105,9 @@ export function* makingOverview(
     checked.add(service);
     const hasFailed = failing.has(service);
     const dependencies = hasFailed ? dependenciesOf(catalog, service, history) : [];
-    if (pace.isOver(hasFailed ? looksAtFailures + dependencies.length : 1)) yield;
+    if (pace.isOver(hasFailed ? longStep : 1)) yield;
     const failures = hasFailed
-      ? yield* findingFailuresOf(service, catalog.service(service), history, now.wallMs, pace)
+      ? yield* findingFailuresOf(service, catalog.service(service), history, now.wallMs)
       : noFailures;
     const hasCause = dependencies.some((name) => name !== service && isGone(catalog, name, history));
     const candidate = candidateOf(catalog, service, failures, needs, hasCause, history);
@@ -150,7 +140,7 @@ export function* makingOverview(
     gone,
     problem,
   } of parts) {
-    if (pace.isOver(looksAtHistory)) yield;
+    if (pace.isOver(longStep)) yield;
     const ids = new Leading<string>(maxNames, (one, other) => one < other);
     let unhealthyMs = expiredMs;
     let removalMs = Number.POSITIVE_INFINITY;
@@ -166,14 +156,13 @@ export function* makingOverview(
       history,
       { revision, wallMs },
       downIn ? 0 : problem.instances_up,
-      pace,
       downIn,
     );
     let change: RegistryEvent | null = null;
     if (problem.kind === 'flapping') {
-      change = yield* findingFirstStop(problem.service, flapping, history, revision, pace);
+      change = yield* findingFirstStop(problem.service, flapping, history, revision);
     } else if (!canBeCalled) {
-      change = (yield* findingLastUpChange(problem.service, history, revision, pace, downIn)) ?? last ?? null;
+      change = (yield* findingLastUpChange(problem.service, history, revision, downIn)) ?? last ?? null;
     }
     problems.push({
       ...problem,

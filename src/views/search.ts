@@ -1,20 +1,11 @@
-import { Pace, type Sliced } from '../base/slices.ts';
+import { longStep, pace, type Sliced } from '../base/slices.ts';
 import type { Instance } from '../model/machine.ts';
 import type { SearchHit } from '../model/overview.ts';
 import type { ReadonlyCatalog } from '../registry/catalog/catalog.ts';
 import type { ListedService } from '../registry/catalog/listed-service.ts';
 
-/** Texts compared in one go. */
-const sliceTexts = 5_000;
-
 /** Searching a long text for another long one can take their product: a millisecond for 10 KB. */
-const productPerText = 4_096;
-
-/** Changing a text to lower case takes as long as searching it for so many characters. */
-const lowerCaseCharacters = 16;
-
-/** Addresses searched in the time for a look at an instance. Most instances have one or two. */
-const addressesPerLook = 16;
+const longText = 32;
 
 /** Values that several services can share. */
 const sharedKinds = ['tag', 'owner', 'region'] as const;
@@ -45,6 +36,7 @@ class TextSearch {
   /** `2.0` does not mean `1.2.0`, whose instances could fill all places. */
   readonly #beginsVersion: boolean;
   readonly #limit: number;
+  readonly #step: number;
   readonly #hits: { readonly rank: number; readonly hit: SearchHit }[] = [];
 
   constructor(text: string, limit: number) {
@@ -52,6 +44,7 @@ class TextSearch {
     this.#lowerCase = text.toLowerCase();
     this.#beginsVersion = /^\d+\./.test(text);
     this.#limit = limit;
+    this.#step = text.length > longText ? longStep : 1;
   }
 
   /** Best first: exact matches, then services, tags, owners, regions and instances, each with those first that begin with the text. */
@@ -65,7 +58,6 @@ class TextSearch {
 
   /** Finds services, tags, owners and regions, and instances with exactly this id. */
   *inServices(services: Iterable<ListedService>): Sliced<void> {
-    const pace = new Pace(sliceTexts);
     const counts = {
       tag: new Map<string, number>(),
       owner: new Map<string, number>(),
@@ -80,7 +72,7 @@ class TextSearch {
       for (const kind of sharedKinds) {
         for (const value of service.valuesOf(kind)) {
           if (this.#isIn(value)) counts[kind].set(value, (counts[kind].get(value) ?? 0) + 1);
-          if (pace.isOver(1 + this.#costOf(value.length))) yield;
+          if (pace.isOver(this.#step)) yield;
         }
       }
     }
@@ -94,7 +86,6 @@ class TextSearch {
 
   /** Finds services that others depend on and that have no instance, so no status either. */
   *inMissing(services: Iterable<string>): Sliced<void> {
-    const pace = new Pace(sliceTexts);
     for (const service of services) {
       if (this.#isIn(service)) this.#add({ kind: 'service', service, match: service });
       if (pace.isOver()) yield;
@@ -103,30 +94,13 @@ class TextSearch {
 
   /** Fills the remaining places with other instances whose id, address or version contains the text. */
   *inInstances(services: Iterable<ListedService>): Sliced<void> {
-    const pace = new Pace(2_000);
     for (const service of services) {
       for (const instance of service.sorted()) {
         if (instance.registration.id !== this.#text) this.#addInstance(instance);
         if (this.isFull) return;
-        if (pace.isOver(4 + this.costOfLong(instance))) yield;
+        if (pace.isOver(this.#step)) yield;
       }
     }
-  }
-
-  /** Time to search long texts, in short ones. */
-  #costOf(characters: number): number {
-    return Math.floor((characters * (this.#text.length + lowerCaseCharacters)) / productPerText);
-  }
-
-  /** Time that the addresses of an instance take in addition to that of a few short ones. */
-  costOfLong({ registration: { interfaces } }: Instance): number {
-    let addresses = 0;
-    let characters = 0;
-    for (const type in interfaces) {
-      addresses++;
-      characters += interfaces[type]?.length ?? 0;
-    }
-    return Math.floor(addresses / addressesPerLook) + this.#costOf(characters);
   }
 
   #addInstance(instance: Instance): void {

@@ -1,4 +1,4 @@
-import { type Pace, type Sliced, sorting } from '../base/slices.ts';
+import { longStep, pace, type Sliced, sorting } from '../base/slices.ts';
 import { type EventHistory, isFailure } from '../history/event-history.ts';
 import type { Instance, RegistryEvent } from '../model/machine.ts';
 import { membersService } from '../model/members-service.ts';
@@ -19,17 +19,11 @@ const shortLifeMs = 60_000;
 const upHistoryMs = 1_800_000;
 const maxUpChanges = 60;
 
-/** Events looked at in one go. */
-const sliceEvents = 5_000;
-
 /** A deployment registers a new instance and deregisters an old one within this time. */
 const exchangeMs = 300_000;
 
 /** Of an instance, to recognise it after a restart. Most have one to three. */
 const mostAddresses = 8;
-
-/** Time for the names of an instance, relative to a look at an event. */
-const looksAtNames = 10;
 
 /** What went wrong with a service recently. */
 export interface RecentFailures {
@@ -49,14 +43,12 @@ export function* findingFailures(history: EventHistory, nowMs: number): Sliced<R
   const services = new Set<string>();
   const { lastRevision } = history;
   for (let revision = history.startRevision; revision < lastRevision; ) {
-    for (const event of history.after(revision, sliceEvents)) {
-      revision = event.revision;
-      const hasFailed = isFailure(event)
-        ? event.atMs > nowMs - expiredMs
-        : isStop(event) && event.atMs > nowMs - flappingMs;
-      if (hasFailed && !isFarAhead(event, nowMs)) services.add(event.instance.registration.name);
-    }
-    yield;
+    const event = history.at(++revision);
+    const hasFailed = isFailure(event)
+      ? event.atMs > nowMs - expiredMs
+      : isStop(event) && event.atMs > nowMs - flappingMs;
+    if (hasFailed && !isFarAhead(event, nowMs)) services.add(event.instance.registration.name);
+    if (pace.isOver()) yield;
     // Some may have been forgotten in the meantime.
     revision = Math.max(revision, history.startRevision);
   }
@@ -72,7 +64,6 @@ export function* findingFailuresOf(
   listed: ListedService | undefined,
   history: EventHistory,
   nowMs: number,
-  pace: Pace,
 ): Sliced<RecentFailures> {
   const expired: RegistryEvent[] = [];
   const startsAndStops: RegistryEvent[] = [];
@@ -104,7 +95,7 @@ export function* findingFailuresOf(
     flapping.add(instance.registration.id);
   }
   const past = { expired, startsAndStops: startsAndStops.reverse() };
-  return { expired: yield* findingNotReplaced(past, listed, pace), flapping };
+  return { expired: yield* findingNotReplaced(past, listed), flapping };
 }
 
 /**
@@ -171,17 +162,13 @@ interface PastEvents {
  * one expires. If the old one failed before its first heartbeat, the new one can do so, too: it only counts after its own first
  * heartbeat. Otherwise a service that crashes at each start would have no problem after each restart.
  */
-function* findingNotReplaced(
-  past: PastEvents,
-  listed: ListedService | undefined,
-  pace: Pace,
-): Sliced<readonly RegistryEvent[]> {
+function* findingNotReplaced(past: PastEvents, listed: ListedService | undefined): Sliced<readonly RegistryEvent[]> {
   if (past.expired.length === 0) return [];
-  const unsorted = yield* findingTimesOfFailure(past, listed, pace);
-  const failures = yield* sorting(unsorted, (one, other) => other.failedMs - one.failedMs, pace);
+  const unsorted = yield* findingTimesOfFailure(past, listed);
+  const failures = yield* sorting(unsorted, (one, other) => other.failedMs - one.failedMs);
   const latest = failures[0]?.event;
   const failsAtStart = latest !== undefined && !hasSentHeartbeat(latest.instance);
-  const added = yield* findingAdded(past, pace);
+  const added = yield* findingAdded(past);
   const places = new Map<string, { readonly replacing: RegistryEvent[]; candidates: number; replaced: number }>();
   const inPlaceOf = (event: RegistryEvent) => {
     const found = places.get(placeOf(event)) ?? { replacing: [], candidates: 0, replaced: 0 };
@@ -216,7 +203,7 @@ function placeOf({ instance }: RegistryEvent): string {
  * Registrations, without short jobs, and without one for each instance of the same place that was deregistered shortly before
  * or afterwards. Latest first.
  */
-function* findingAdded({ startsAndStops }: PastEvents, pace: Pace): Sliced<readonly RegistryEvent[]> {
+function* findingAdded({ startsAndStops }: PastEvents): Sliced<readonly RegistryEvent[]> {
   const unpaired = new Set<RegistryEvent>();
   const startOf = new Map<string, RegistryEvent>();
   const expiredIds = new Set<string>();
@@ -265,17 +252,16 @@ function isExchange(start: RegistryEvent, stop: RegistryEvent): boolean {
 function* findingTimesOfFailure(
   { expired, startsAndStops }: PastEvents,
   listed: ListedService | undefined,
-  pace: Pace,
 ): Sliced<{ readonly event: RegistryEvent; readonly failedMs: number }[]> {
   const latestStartMs = new Map<string, number>();
   const isNeeded = expired.some(({ instance }) => !hasSentHeartbeat(instance));
   for (const { type, atMs, instance } of isNeeded ? startsAndStops : []) {
-    if (pace.isOver(looksAtNames)) yield;
+    if (pace.isOver(longStep)) yield;
     if (type === 'registered') for (const key of namesOf(instance)) latestStartMs.set(key, atMs);
   }
   // All instances can have the address of a load balancer: then one still sends heartbeats after the start of another.
   for (const instance of isNeeded ? instancesOf(listed?.entries() ?? [], startsAndStops) : []) {
-    if (pace.isOver(looksAtNames)) yield;
+    if (pace.isOver(longStep)) yield;
     for (const key of namesOf(instance)) {
       const startMs = latestStartMs.get(key) ?? 0;
       if (instance.registeredAtMs < startMs && instance.lastHeartbeatMs > startMs) latestStartMs.delete(key);
@@ -283,7 +269,7 @@ function* findingTimesOfFailure(
   }
   const failures: { readonly event: RegistryEvent; readonly failedMs: number }[] = [];
   for (const event of expired) {
-    if (pace.isOver(looksAtNames)) yield;
+    if (pace.isOver(longStep)) yield;
     const { instance } = event;
     const { lastHeartbeatMs, registration } = instance;
     const isRestarted = namesOf(instance).some((key) => (latestStartMs.get(key) ?? 0) > lastHeartbeatMs);
@@ -323,7 +309,6 @@ export function* findingFirstStop(
   flapping: ReadonlySet<string>,
   history: EventHistory,
   revision: number,
-  pace: Pace,
 ): Sliced<RegistryEvent | null> {
   let first: RegistryEvent | null = null;
   for (const event of history.ofService(service)) {
@@ -341,7 +326,6 @@ export function* findingLastUpChange(
   service: string,
   history: EventHistory,
   revision: number,
-  pace: Pace,
   environment?: Environment,
 ): Sliced<RegistryEvent | null> {
   for (const event of history.ofService(service)) {
@@ -357,7 +341,6 @@ export function* findingUpHistory(
   history: EventHistory,
   now: { readonly revision: number; readonly wallMs: number },
   up: number,
-  pace: Pace,
   environment?: Environment,
 ): Sliced<Problem['up_history']> {
   const beginMs = Math.max(now.wallMs - upHistoryMs, history.startMs);

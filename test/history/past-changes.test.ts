@@ -4,6 +4,7 @@ import { EventHistory } from '../../src/history/event-history.ts';
 import { PastChanges, type ReadPage } from '../../src/history/past-changes.ts';
 import type { HistoryQuery, PastChange } from '../../src/model/history.ts';
 import type { ApplyOutcome } from '../../src/model/machine.ts';
+import { slicesOfSlow } from '../base/paces.ts';
 import { MachineDriver, registration } from '../registry/machine-driver.ts';
 
 let machine: MachineDriver;
@@ -251,5 +252,5 @@ test('changes of instances with much metadata are compared a few at a time', () 
     const changed = { ...registration('web', 'one'), metadata };
     happen(machine.apply({ type: 'register', registration: changed, validateDependencies: false }));
   }
-  for (const grouped of [true, false]) expect([...reading({ grouped })].length).toBeGreaterThan(4);
+  for (const grouped of [true, false]) expect(slicesOfSlow(reading({ grouped }))).toBeGreaterThan(4);
 });

@@ -3,6 +3,7 @@ import { inOneGo } from '../../src/base/slices.ts';
 import { type DependencyGraph, findingRelated, related } from '../../src/model/dependencies.ts';
 import { GraphMaker } from '../../src/model/dependency-graph.ts';
 import type { Status } from '../../src/model/records.ts';
+import { pauseEvery } from '../base/paces.ts';
 import { graphOf as graphOfInstances, nodesOf } from '../registry/graph-of.ts';
 import { registration } from '../registry/machine-driver.ts';
 
@@ -146,7 +147,8 @@ test('relations go both ways, directly or over others, each with its health', ()
 test('a graph is made in slices, and is the one that is made in one go', () => {
   const services = nodesOf(instancesOf('a>b,c,nowhere', 'b>c', 'c>a', 'd>d', 'e>a,d', 'f', 'g>f,e', 'h>g'));
   const whole = inOneGo(new GraphMaker().making(services));
-  const making = new GraphMaker(1).making(services);
+  pauseEvery(1);
+  const making = new GraphMaker().making(services);
   let pauses = 0;
   let step = making.next();
   for (; !step.done; step = making.next()) pauses++;

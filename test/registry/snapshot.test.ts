@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { RegistryState } from '../../src/registry/registry-state.ts';
 import { CaptureDecoder, encodeCapture, type RegistryCapture } from '../../src/registry/snapshot.ts';
+import { pauseEvery, slicesOfSlow } from '../base/paces.ts';
 import {
   bytesOf,
   captureOf,
@@ -65,7 +66,7 @@ describe('a snapshot', () => {
     const machine = new MachineDriver();
     for (let i = 0; i < 1_200; i++) machine.register('svc', `i-${i}`);
     const decoder = new CaptureDecoder();
-    expect([...decoder.pushing(bytesOf(captureOf(machine.state)))].length).toBeGreaterThanOrEqual(12);
+    expect(slicesOfSlow(decoder.pushing(bytesOf(captureOf(machine.state))))).toBeGreaterThanOrEqual(12);
     const restoring = RegistryState.restoring(decoder.finish());
     let pauses = 0;
     let step = restoring.next();
@@ -74,13 +75,13 @@ describe('a snapshot', () => {
     expect(hashOf(step.value)).toBe(hashOf(machine.state));
   });
 
-  test('becomes a state in smaller slices when its instances have many tags', () => {
+  test('becomes a state in short slices when its instances have many tags', () => {
     const machine = new MachineDriver();
     for (let i = 0; i < 50; i++) {
       machine.register('svc', `i-${i}`, { tags: Array.from({ length: 1_000 }, (_, tag) => `${i}-${tag}`) });
     }
     const restoring = RegistryState.restoring(captureOf(machine.state));
-    expect([...restoring].length).toBeGreaterThanOrEqual(10);
+    expect(slicesOfSlow(restoring)).toBeGreaterThanOrEqual(10);
   });
 
   test('is of one log index, although the state changes while it is taken in slices', () => {
@@ -94,6 +95,7 @@ describe('a snapshot', () => {
     // Of another state, since a capture leaves copies behind.
     const expected = bytesOf(captureOf(newMachine().state));
     const machine = newMachine();
+    pauseEvery(20);
     const capturing = machine.state.capturing();
     let changes = 0;
     let step = capturing.next();

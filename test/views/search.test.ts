@@ -2,6 +2,7 @@ import { beforeEach, expect, test } from 'vitest';
 import { inOneGo } from '../../src/base/slices.ts';
 import type { SearchHit } from '../../src/model/overview.ts';
 import { searching } from '../../src/views/search.ts';
+import { slicesOfSlow } from '../base/paces.ts';
 import { MachineDriver, registration } from '../registry/machine-driver.ts';
 
 let machine: MachineDriver;
@@ -78,16 +79,7 @@ test.each([
   }
   // Each of them takes a millisecond.
   const half = 'a'.repeat(250);
-  expect([...searching(machine.state.catalog, `${half}b${half}`, 10)].length).toBeGreaterThan(20);
-});
-
-test('searches instances with many addresses in short slices', () => {
-  const interfaces = Object.fromEntries(Array.from({ length: 256 }, (_, i) => [`type-${i}`, 'x']));
-  for (let i = 0; i < 1_000; i++) {
-    const command = { type: 'register', validateDependencies: false } as const;
-    machine.apply({ ...command, registration: { ...registration('s', `${i}`), interfaces } });
-  }
-  expect([...searching(machine.state.catalog, 'nothing', 10)].length).toBeGreaterThan(5);
+  expect(slicesOfSlow(searching(machine.state.catalog, `${half}b${half}`, 10))).toBeGreaterThan(20);
 });
 
 test('finds a missing service that others depend on, until it is registered', () => {

@@ -1,10 +1,8 @@
 import type { MethodDefinition } from '@grpc/grpc-js';
-import { Pace, type Sliced } from '../../base/slices.ts';
-import { bytesPerSlice, concatenating, encodingTurns } from '../encoding.ts';
+import { systemClock } from '../../base/runtime/system-environment.ts';
+import { longStep, pace, type Sliced } from '../../base/slices.ts';
+import { concatenating, encodingTurns } from '../encoding.ts';
 import { checkPresent, type UnaryCall } from './calls.ts';
-
-/** Encoding a message takes longer than JSON. */
-export const messageBytesPerSlice = bytesPerSlice / 2;
 
 interface Serializer {
   serialize(message: object): Uint8Array;
@@ -49,7 +47,7 @@ export function encodedInSlices<Element extends object>(
 export async function inTurns(work: Sliced<Buffer>, call: UnaryCall): Promise<Encoded> {
   const turn = call.turnToSend();
   if (turn) await turn;
-  const first = work.next();
+  const first = pace.slice(work, systemClock, true);
   if (first.done) return new Encoded(first.value);
   const requester = { client: call.client(), check: () => checkPresent(call) };
   await encodingTurns.next(requester);
@@ -63,12 +61,11 @@ function* encoding<Element extends object>(
 ): Sliced<Buffer> {
   const lists = Object.entries(response).filter((entry): entry is [string, Element[]] => Array.isArray(entry[1]));
   const pieces = [serialize({ ...response, ...Object.fromEntries(lists.map(([field]) => [field, []])) })];
-  const pace = new Pace(messageBytesPerSlice);
   for (const [field, list] of lists) {
     for (const element of list) {
       const piece = serialize({ [field]: [toElement(element)] });
       pieces.push(piece);
-      if (pace.isOver(piece.length)) yield;
+      if (pace.isOver(longStep)) yield;
     }
   }
   return yield* concatenating(pieces);

@@ -1,12 +1,12 @@
 import protobuf from 'protobufjs';
-import { Pace, type Sliced } from '../../base/slices.ts';
+import { longStep, pace, type Sliced } from '../../base/slices.ts';
 import type { InstanceRecord } from '../../model/records.ts';
 import { messageOf } from '../../wire/protocol.ts';
 import type { ListServicesResponse } from '../../wire/query-messages.ts';
 import { concatenating } from '../encoding.ts';
 import { RegistrationMemory } from '../registration-memory.ts';
 import type { UnaryCall } from './calls.ts';
-import { type Encoded, inTurns, messageBytesPerSlice } from './encoded.ts';
+import { type Encoded, inTurns } from './encoded.ts';
 
 const instance = messageOf<object>('manifest.v1.Instance');
 const page = messageOf<object>('manifest.v1.ListServicesResponse');
@@ -17,9 +17,6 @@ const instancesTag = (1 << 3) | 2;
 const registrations = new RegistrationMemory<Uint8Array>((registration, lease) =>
   instance.serialize({ ...registration, ...lease }),
 );
-
-/** Copying a record that was encoded before takes this many times less time than encoding it. */
-const copyDivisor = 32;
 
 /** Each record as an element of `instances`: with its tag and length. */
 const elements = new WeakMap<InstanceRecord, Uint8Array>();
@@ -42,13 +39,12 @@ export function encodedPage(facts: PageFacts, records: readonly InstanceRecord[]
 
 function* encodingPage(facts: PageFacts, records: readonly InstanceRecord[]): Sliced<Buffer> {
   const pieces: Uint8Array[] = [page.serialize(facts)];
-  const pace = new Pace(messageBytesPerSlice);
   for (const record of records) {
     const known = elements.get(record);
     const element = known ?? protobuf.Writer.create().uint32(instancesTag).bytes(recordBytes(record)).finish();
     if (!known) elements.set(record, element);
     pieces.push(element);
-    if (pace.isOver(known ? element.length / copyDivisor : element.length)) yield;
+    if (pace.isOver(known ? 1 : longStep)) yield;
   }
   return yield* concatenating(pieces);
 }

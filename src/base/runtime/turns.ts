@@ -1,5 +1,5 @@
 import type { Clock } from '../clock.ts';
-import type { Sliced } from '../slices.ts';
+import { pace, type Sliced } from '../slices.ts';
 import { afterConnections } from './arriving-connections.ts';
 import { FairQueue } from './fair-queue.ts';
 
@@ -66,8 +66,8 @@ export class Turns {
 
   /** The first slice is done at once: what the work takes from its surroundings is of this moment. */
   async inSlices<T>(work: Sliced<T>, requester?: Requester): Promise<T> {
-    let step = work.next();
-    for (; !step.done; step = work.next()) await this.next(requester);
+    let step = pace.slice(work, this.#clock, true);
+    for (; !step.done; step = pace.slice(work, this.#clock)) await this.next(requester);
     return step.value;
   }
 }

@@ -38,7 +38,10 @@ interface Range {
 /** Elements of lists that are compared in the time for an instance with short lists. */
 const comparedPerLook = 50;
 
-/** Time to match an instance, relative to one with short lists and a filter without a complicated range of versions. */
+/**
+ * Time to match an instance, relative to one with short lists and a filter without a complicated range of versions.
+ * For watches that catch up. They do not work in slices, because each would keep a page of events during its pauses.
+ */
 export function matchingCost(filter: InstanceFilter): (instance: Instance) => number {
   const { version, tags = [], dependency, metadata: conditions = {} } = filter;
   const ofVersion = version === undefined ? 1 : (rangeOf(version)?.set.length ?? 1);

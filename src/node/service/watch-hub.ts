@@ -1,5 +1,5 @@
 import type { Turns } from '../../base/runtime/turns.ts';
-import { Pace, type Sliced } from '../../base/slices.ts';
+import { pace, type Sliced } from '../../base/slices.ts';
 import { memoryReplacedBy } from '../../history/event-history.ts';
 import type { History } from '../../history/history.ts';
 import { type Topic, topicsOf } from '../../history/watching.ts';
@@ -8,11 +8,8 @@ import type { RegistryEvent } from '../../model/machine.ts';
 import type { InstanceFilter, ServedOptions, Watcher } from '../../model/service.ts';
 import { Watch } from './watch.ts';
 
-/** Simple filters checked in one turn of the event loop. */
-const checksPerSlice = 1_000;
-
-/** An event that concerns a watcher costs this many checks: it is encoded and sent. */
-const checksPerDelivery = 10;
+/** They encode and send their events after the slice, so its time does not limit them. */
+const wokenPerSlice = 100;
 
 /** Estimated memory of a watcher in a response. */
 const bytesPerListedWatcher = 512;
@@ -26,7 +23,7 @@ export class WatchHub {
   /** Oldest first. */
   readonly #watches = new Set<Watch>();
   readonly #turns: Turns;
-  readonly #pace = new Pace(checksPerSlice);
+  #woken = 0;
   #offeredRevision: number;
   #isOffering = false;
   /** Estimated memory of all registrations that were replaced or removed during deliveries of the state. */
@@ -60,7 +57,6 @@ export class WatchHub {
 
   *#findingWatchers(service: string): Sliced<readonly Watcher[]> {
     const found: Watcher[] = [];
-    const pace = new Pace(checksPerSlice);
     for (const watch of this.#watches) {
       if (includes(watch, service)) found.push(watch.watcher);
       if (pace.isOver()) yield;
@@ -107,8 +103,8 @@ export class WatchHub {
       }
       for (const topic of this.#waiting.size === 0 ? [] : topicsOf(event)) {
         for (const watch of this.#waiting.get(topic) ?? []) {
-          const checks = watch.costOf(event.instance);
-          if (this.#pace.isOver(watch.offer(event) ? checks + checksPerDelivery : checks)) yield;
+          const hasWokenEnough = watch.offer(event) && ++this.#woken % wokenPerSlice === 0;
+          if (hasWokenEnough || pace.isOver()) yield;
         }
       }
       // Otherwise the state was replaced meanwhile.

@@ -2,7 +2,7 @@ import type { NextEvents } from '../../history/history.ts';
 import { concerns, type Topic, topicsFor } from '../../history/watching.ts';
 import type { RegistryError } from '../../model/errors.ts';
 import type { RegistryEvent } from '../../model/machine.ts';
-import { compile, matchingCost } from '../../model/queries/filters.ts';
+import { compile } from '../../model/queries/filters.ts';
 import type { InstanceFilter, Watcher } from '../../model/service.ts';
 import type { WatchHub } from './watch-hub.ts';
 
@@ -14,8 +14,6 @@ export class Watch {
   readonly topics: readonly Topic[];
   readonly filter: InstanceFilter;
   readonly watcher: Watcher;
-  /** Time to check an instance, relative to a simple one. */
-  readonly costOf: ReturnType<typeof matchingCost>;
   readonly #hub: WatchHub;
   #position = 0;
   /** Revisions that were offered, and concern it; `null` while it is behind. Events would outlast the history in memory. */
@@ -28,7 +26,6 @@ export class Watch {
     this.filter = filter;
     this.watcher = watcher;
     compile(filter);
-    this.costOf = matchingCost(filter);
     this.topics = topicsFor(filter);
   }
 

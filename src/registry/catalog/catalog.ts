@@ -1,9 +1,9 @@
-import { inOneGo, Pace, type Sliced } from '../../base/slices.ts';
+import { inOneGo, longStep, pace, type Sliced } from '../../base/slices.ts';
 import { lowerBound, SortedKeys } from '../../base/sorted-keys.ts';
 import type { ServiceNode } from '../../model/dependencies.ts';
 import type { Instance } from '../../model/machine.ts';
 import { HealthyFirst } from '../../model/maintenance.ts';
-import { matches, matchingCost } from '../../model/queries/filters.ts';
+import { matches } from '../../model/queries/filters.ts';
 import type { QueryableStatus, Registration } from '../../model/records.ts';
 import type {
   CatalogConditions,
@@ -23,17 +23,8 @@ import type { Renewal } from './renewal.ts';
 import { type TakenService, takenFrom } from './taken-services.ts';
 import { ValueIndexes } from './value-indexes.ts';
 
-/** Instances looked at in one go: what takes more of them is done in slices, so that nothing else waits for it. */
-const defaultSliceLooks = 2_000;
-
-/** Time to make the summary of a service, relative to a look. */
-const summaryCost = 20;
-
-/** Index entries that are restored in the time of one look. */
-const valuesPerLook = 10;
-
-/** Slices' worth of candidates that an index may name: with more, looking at everybody in order is as good. */
-const maxCandidateSlices = 2;
+/** Candidates that an index may name: with more, looking at everybody in order is as good. */
+const defaultMaxCandidates = 4_000;
 
 export interface StatusCounts {
   readonly total: number;
@@ -76,12 +67,10 @@ export class Catalog {
   /** Estimated, without index entries. */
   #registrationBytes = 0;
   readonly #ofServices = { values: 0 };
-  readonly #sliceLooks: number;
   readonly #maxCandidates: number;
 
-  constructor(sliceLooks = defaultSliceLooks) {
-    this.#sliceLooks = sliceLooks;
-    this.#maxCandidates = maxCandidateSlices * sliceLooks;
+  constructor(maxCandidates = defaultMaxCandidates) {
+    this.#maxCandidates = maxCandidates;
     const newPostings = () => new Postings<number>(this.#maxCandidates, this.#incomplete);
     this.#byStatus = { up: newPostings(), unhealthy: newPostings(), unknown: newPostings(), down: newPostings() };
     this.#byValue = new ValueIndexes(newPostings);
@@ -118,7 +107,7 @@ export class Catalog {
 
   /** As `all`, in slices: the instances as of the first step. */
   reading(): Sliced<Instance[]> {
-    return this.#byLease.reading(this.#sliceLooks);
+    return this.#byLease.reading();
   }
 
   byLease(leaseId: number): Instance | undefined {
@@ -194,11 +183,10 @@ export class Catalog {
    * @param after name of the last service of the previous page
    */
   *summaries(query: CatalogQuery, limit: number, after = ''): Sliced<ServicesSelection> {
-    const pace = new Pace(this.#sliceLooks);
     // Services keep their summaries until they change, so the last step has to make only a few.
     for (const service of this.#pageOfServices(query, limit, after).services) {
       service.summaryIn(query.environment);
-      if (pace.isOver(summaryCost + (query.environment === undefined ? 0 : service.size))) yield;
+      if (pace.isOver(longStep)) yield;
     }
     const { services, total, hasMore } = this.#pageOfServices(query, limit, after);
     return { services: services.map((service) => service.summaryIn(query.environment)), total, hasMore };
@@ -295,10 +283,11 @@ export class Catalog {
    * them are to be sorted. What changes meanwhile is left to the search.
    */
   *tidying(): Sliced<void> {
-    const pace = new Pace(this.#sliceLooks);
     for (const service of [...this.#untidy]) {
       this.#untidy.delete(service);
-      if (!service.isInOrder && pace.isOver(service.putInOrder())) yield;
+      if (service.isInOrder) continue;
+      service.putInOrder();
+      if (pace.isOver(longStep)) yield;
     }
   }
 
@@ -316,7 +305,6 @@ export class Catalog {
    * that it ends, however many come meanwhile.
    */
   *completing(): Sliced<void> {
-    const pace = new Pace(this.#sliceLooks);
     let left = this.size;
     // A map's iterator goes on with what is in the map after a pause: it comes upon nobody who is gone.
     for (const { instance } of this.#byLease.values()) {
@@ -324,8 +312,8 @@ export class Catalog {
       const { leaseId, registration, status } = instance;
       this.#byStatus[status].restore(leaseId);
       this.dependents.restore(registration);
-      const values = this.#byValue.restore(registration, leaseId);
-      if (pace.isOver(Math.ceil(values / valuesPerLook))) yield;
+      this.#byValue.restore(registration, leaseId);
+      if (pace.isOver()) yield;
     }
   }
 
@@ -336,10 +324,8 @@ export class Catalog {
   *selectingOf(name: string, filter: InstanceFilter): Sliced<Instance[]> {
     const found = new HealthyFirst<Instance>();
     const service = this.#services.get(name);
-    const pace = new Pace(this.#sliceLooks);
-    const cost = matchingCost(filter);
     for (const instance of service ? instancesOf(service, filter) : []) {
-      if (pace.isOver(cost(instance))) yield;
+      if (pace.isOver()) yield;
       if (matches(instance, filter)) found.add(instance, instance.status, instance.maintenance?.draining);
     }
     return found.all();
@@ -364,10 +350,8 @@ export class Catalog {
 
   *#searchFew(few: readonly Instance[], filter: InstanceFilter, page: Page): Sliced<void> {
     const byService = new Map<string, Instance[]>();
-    const pace = new Pace(this.#sliceLooks);
-    const cost = matchingCost(filter);
     for (const instance of few) {
-      if (pace.isOver(cost(instance))) yield;
+      if (pace.isOver()) yield;
       if (!matches(instance, filter)) continue;
       const { name } = instance.registration;
       const others = byService.get(name);
@@ -388,12 +372,10 @@ export class Catalog {
     untilFull: boolean,
   ): Sliced<void> {
     const isMetByAll = takesWholeServices(filter);
-    const cost = matchingCost(filter);
     const passesWhole = untilFull && isMetByAll;
     const unread: Iterator<TakenService> = services[Symbol.iterator]();
     /** What is left of the services and their lists, taken before the first pause. */
     let taken: Iterator<TakenService> | null = null;
-    const pace = new Pace(this.#sliceLooks);
     for (let next = unread.next(); !next.done; next = (taken ?? unread).next()) {
       const { name, size } = next.value;
       if (passesWhole && page.passes(name, size)) continue;
@@ -402,7 +384,7 @@ export class Catalog {
       const isCursors = untilFull && name === page.after?.name;
       const begin = isCursors ? (this.#services.get(name)?.positionAfter(page.after.id) ?? 0) : 0;
       for (const instance of begin === 0 ? list : list.slice(begin)) {
-        if (pace.isOver(cost(instance))) {
+        if (pace.isOver()) {
           taken ??= takenFrom(unread, passesWhole ? page.wanted : Number.POSITIVE_INFINITY);
           yield;
         }

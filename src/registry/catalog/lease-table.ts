@@ -1,4 +1,4 @@
-import { Pace, type Sliced } from '../../base/slices.ts';
+import { pace, type Sliced } from '../../base/slices.ts';
 import type { Instance } from '../../model/machine.ts';
 import { type Entry, handOut } from './listed-service.ts';
 
@@ -88,12 +88,11 @@ export class LeaseTable {
   }
 
   /** All instances as of the first step, in slices. */
-  *reading(sliceLooks: number): Sliced<Instance[]> {
+  *reading(): Sliced<Instance[]> {
     const blocks = Array.from(this.#blocks.values(), (block) => {
       block.reading ??= new Reading(block.entries);
       return block.reading;
     });
-    const pace = new Pace(sliceLooks);
     const all: Instance[] = [];
     for (const block of blocks) {
       const instances = block.instances();

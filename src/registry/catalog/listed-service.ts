@@ -17,9 +17,6 @@ const maxValues = 20;
 /** Dependencies of a service in the catalog and in the graph. 850 registrations can name a million, which take a second to sort. */
 const maxDependencies = 1_000;
 
-/** Time to parse a version, relative to a look at an instance. */
-const versionCost = 10;
-
 /** Of an `Entry`: somebody may have kept its instance. */
 const isKept = -1;
 
@@ -236,10 +233,11 @@ export class ListedService {
     return sorted;
   }
 
-  /** Makes its lists ready to be read. @returns the time that it takes, in looks at an instance */
-  putInOrder(): number {
-    const versions = this.#versions.values(newestFirst);
-    return this.#inOrder().length + this.#dependencies.some(maxDependencies).length + versionCost * versions.length;
+  /** Makes its lists ready to be read. */
+  putInOrder(): void {
+    this.#versions.values(newestFirst);
+    this.#inOrder();
+    this.#dependencies.some(maxDependencies);
   }
 
   #inOrder(): readonly Instance[] {

@@ -69,14 +69,9 @@ export class ValueIndexes {
     return size;
   }
 
-  /** Adds a member to the postings that do not hold it any more. @returns the number of its values */
-  restore(registration: Registration, member: number): number {
-    let values = 0;
-    this.#eachValue(registration, (index, value) => {
-      values++;
-      index.get(value)?.restore(member);
-    });
-    return values;
+  /** Adds a member to the postings that do not hold it any more. */
+  restore(registration: Registration, member: number): void {
+    this.#eachValue(registration, (index, value) => index.get(value)?.restore(member));
   }
 
   /** How many meet the filter's only condition; `null` where it is not indexed. */

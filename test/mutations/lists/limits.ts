@@ -438,11 +438,9 @@ export const limitMutations: readonly Mutation[] = [
     problem: null,
     title: 'Hundreds of instances with a thousand tags each are restored in one turn',
     file: 'src/registry/registry-state.ts',
-    search: 'if (pace.isOver(partsOf(item))) yield;',
+    search: 'if (pace.isOver(longStep)) yield;',
     replacement: 'if (pace.isOver()) yield;',
-    caughtBy: [
-      { test: 'test/registry/snapshot.test.ts', named: 'in smaller slices when its instances have many tags' },
-    ],
+    caughtBy: [{ test: 'test/registry/snapshot.test.ts', named: 'in short slices when its instances have many tags' }],
   },
   {
     problem: null,

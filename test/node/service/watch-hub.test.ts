@@ -200,19 +200,19 @@ describe('with thousands of watchers', () => {
   });
 });
 
-test('an event of an instance with many tags is offered to fewer watches in one turn', () => {
-  const tags = Array.from({ length: 2_000 }, (_, i) => `t${i}`);
-  const offeredAtOnce = (metadata: Metadata) => {
+test('an event that takes long to check is offered to fewer watches in one turn', () => {
+  const offeredAtOnce = (checkMs: number) => {
     const hub = hubAt(0);
     for (let i = 0; i < 200; i++) hub.add({ services: ['web'], tags: ['x'] }, 0);
     const offer = vi.spyOn(Watch.prototype, 'offer');
-    happenTo(hub, 'web', metadata);
+    const clock = vi.spyOn(systemClock, 'monotonicMs').mockImplementation(() => offer.mock.calls.length * checkMs);
+    happen(hub, 'web');
     const { length } = offer.mock.calls;
-    offer.mockRestore();
+    for (const spy of [offer, clock]) spy.mockRestore();
     return length;
   };
-  expect(offeredAtOnce({})).toBeGreaterThan(100);
-  expect(offeredAtOnce({ tags })).toBeLessThan(5);
+  expect(offeredAtOnce(0.000_1)).toBe(200);
+  expect(offeredAtOnce(0.1)).toBeLessThan(40);
 });
 
 test('a watcher whose filter is compared with long lists reads fewer events of the history at once', async () => {

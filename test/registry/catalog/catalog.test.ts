@@ -8,6 +8,7 @@ import { Catalog } from '../../../src/registry/catalog/catalog.ts';
 import { ListedService } from '../../../src/registry/catalog/listed-service.ts';
 import { ValueIndexes } from '../../../src/registry/catalog/value-indexes.ts';
 import { RegistryState } from '../../../src/registry/registry-state.ts';
+import { pauseEvery } from '../../base/paces.ts';
 import { expectEqual } from '../../expect-equal.ts';
 import { SeededRandom } from '../../transport/random-messages.ts';
 import { meetsConditions, nodesOf, summariesOf } from '../graph-of.ts';
@@ -60,6 +61,12 @@ class NaiveCatalog {
   }
 }
 
+/** Searches of this catalog pause after `steps`, and take at most twice as many candidates from an index. */
+function smallCatalog(steps: number): Catalog {
+  pauseEvery(steps);
+  return new Catalog(2 * steps);
+}
+
 const nameList = ['alpha', 'alpha-2', 'beta', 'be', '0', 'z-9'] as const;
 
 class RandomCatalog {
@@ -68,7 +75,7 @@ class RandomCatalog {
   #nextLeaseId = 1;
 
   constructor(seed: number, sliceLooks?: number) {
-    this.catalog = new Catalog(sliceLooks);
+    this.catalog = sliceLooks ? smallCatalog(sliceLooks) : new Catalog();
     this.random = new SeededRandom(seed);
   }
 
@@ -251,7 +258,7 @@ describe.each([
 
 /** Of 60 instances. */
 function expectSameInPauses(services: number, limit: number, offset: number, name: string | undefined): void {
-  const world = new Catalog(4);
+  const world = smallCatalog(4);
   for (let i = 0; i < 60; i++) world.add(listed(`svc-${10 + (i % services)}`, `i${i}`, i + 1));
   const after = name === undefined ? undefined : { name, id: 'i1' };
   const before = world.select({}, limit, offset, after);
@@ -277,7 +284,7 @@ describe('a catalog of thousands', () => {
   const size = 3_000;
   /** Instances that were looked at. */
   let looks = 0;
-  const catalog = new Catalog(sliceLooks);
+  const catalog = new Catalog(2 * sliceLooks);
   for (let i = 0; i < size; i++) {
     const metadata = { shard: String(i % 2), ...(i % 3 === 0 ? { tags: ['third'] } : {}) };
     const instance = listed(`svc-${i % 20}`, `i${i}`, i + 1, { registration: registration('', '') });
@@ -305,6 +312,7 @@ describe('a catalog of thousands', () => {
     ['several conditions', { tags: ['third'], status: 'up', metadata: { shard: '0' } }, 10, 0],
     ['an id', { instance_id: 'i77' }, 10, 0],
   ])('is not held up by a search for %s', (_what, filter, limit, offset, after) => {
+    pauseEvery(sliceLooks);
     const selecting = catalog.selecting(
       filter,
       limit,
@@ -334,7 +342,7 @@ describe('a catalog of thousands', () => {
     ['among the few of an index', { tags: ['few'], status: 'up' }],
     ['for everybody', {}],
   ])('answers with one state, whatever changes between two slices of a search %s', (_how, filter) => {
-    const world = new Catalog(4);
+    const world = smallCatalog(4);
     const names = ['a', 'b', 'c'];
     for (let i = 0; i < 15; i++) {
       const own = registration(names[i % 3] ?? 'a', `i${i}`, { shard: '1', tags: ['few'] });
@@ -381,7 +389,7 @@ describe('a catalog of thousands', () => {
   });
 
   test('a first page looks at no more services than it shows, and at one or two behind', () => {
-    const world = new Catalog(40);
+    const world = smallCatalog(40);
     for (let i = 0; i < 1_000; i++) world.add(listed(`svc-${i}`, 'one', i + 1));
     const sorted = vi.spyOn(ListedService.prototype, 'sorted');
     expect(world.select({}, 10, 0).hasMore).toBe(true);
@@ -393,7 +401,7 @@ describe('a catalog of thousands', () => {
   });
 
   test('answers with one state of a service, whatever changes between two slices of its search', () => {
-    const world = new Catalog(4);
+    const world = smallCatalog(4);
     for (let i = 0; i < 15; i++) world.add(listed('svc', `i${i}`, i + 1, { status: i % 2 === 0 ? 'up' : 'unknown' }));
     const before = instancesOf(world, 'svc');
     const selecting = world.selectingOf('svc', {});
@@ -457,7 +465,7 @@ describe('a catalog of thousands', () => {
   });
 
   test('puts in order in slices what changed, so that no search begins with it', () => {
-    const world = new Catalog(10);
+    const world = smallCatalog(2);
     for (let i = 0; i < 100; i++) world.add(listed(`svc-${i % 20}`, `i${i}`, i + 1));
     const slices = [...world.tidying()].length;
     expect(slices).toBeGreaterThanOrEqual(10);
@@ -471,7 +479,7 @@ describe('a catalog of thousands', () => {
   });
 
   test('goes on putting in order, and comes to an end, while more changes than it can do', () => {
-    const world = new Catalog(1);
+    const world = smallCatalog(1);
     for (let i = 0; i < 10; i++) world.add(listed(`svc-${i}`, 'one', i + 1));
     let leaseId = 100;
     let slices = 0;
@@ -495,7 +503,7 @@ describe('a catalog in which values are few again', () => {
 
   /** Of the 105 instances, 5 are `unknown` and of the fleet; 100 were. */
   function fewAgain(): Catalog {
-    const world = new Catalog(4);
+    const world = smallCatalog(4);
     for (let i = 0; i < 200; i++) {
       const isFew = i % 2 === 0;
       const own = registration(`svc-${i % 5}`, `i${i}`, isFew ? { tags: ['fleet'], environment: 'production' } : {});
@@ -549,12 +557,13 @@ describe('a catalog in which values are few again', () => {
 
   test('looks for them in slices, and no further than it must', () => {
     const world = fewAgain();
+    pauseEvery(4);
     const restore = vi.spyOn(ValueIndexes.prototype, 'restore');
     const slices: number[] = [];
     for (const _ of world.completing()) slices.push(restore.mock.calls.splice(0).length);
-    expect(slices).toEqual([1, ...Array.from(slices.slice(1), () => 4)]);
+    expect(slices).toEqual(slices.map(() => 4));
     // The last of the five has all behind it but one.
-    const looks = 4 * slices.length - 3 + restore.mock.calls.length;
+    const looks = 4 * slices.length + restore.mock.calls.length;
     expect(looks).toBe(104);
     expect([...world.completing()]).toEqual([]);
     restore.mockRestore();
@@ -630,7 +639,7 @@ describe('a catalog', () => {
   });
 
   test('makes the summaries of many services in slices, and returns the state after the last one', () => {
-    const catalog = new Catalog(100);
+    const catalog = smallCatalog(5);
     for (let i = 0; i < 1_000; i++) catalog.add(listed(`svc-${i}`, 'one', i + 1));
     const making = catalog.summaries({}, 1_000, '');
     let slices = 1;
@@ -755,11 +764,4 @@ describe('a catalog', () => {
     expect(() => catalog.replace(listed('svc', 'one', 2), listed('svc', 'one', 4))).toThrow('Lease 4 is not listed.');
     expect(catalog.counts().total).toBe(1);
   });
-});
-
-test('a search by a long range of versions takes smaller slices', () => {
-  const catalog = new Catalog(100);
-  for (let i = 0; i < 1_000; i++) catalog.add(listed('svc', `i-${i}`, i + 1));
-  const slicesFor = (version: string) => [...catalog.selecting({ version }, 1_000, 0)].length;
-  expect(slicesFor('1||2||3||4||5||6||7||8||9||10')).toBeGreaterThan(5 * slicesFor('^1'));
 });
