@@ -2,7 +2,7 @@ import { readFileSync, rmSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { type ChildResult, runChild } from './child.ts';
 import type { SeedReport } from './first-failing-seed.ts';
-import { type Catcher, knownProblems, type SimulatorCatcher, type TestCatcher } from './mutation.ts';
+import type { Catcher, SimulatorCatcher, TestCatcher } from './mutation.ts';
 
 /**
  * - `caught`: tests failed, or a seed broke a promise
@@ -14,31 +14,17 @@ export interface Outcome {
   readonly result: 'caught' | 'survived' | 'broken';
   /** What caught it, or what went wrong. */
   readonly by: string;
-  /** How many of the tests failed, or how many seeds it took. */
+  /** How many tests or seeds it took. */
   readonly effort: string;
   readonly tookMs: number;
 }
 
-/** As an outcome, with everything that failed. */
-export interface Finding extends Omit<Outcome, 'by' | 'tookMs'> {
-  readonly by: readonly string[];
+export interface Finding extends Omit<Outcome, 'tookMs'> {
+  /** The seed that broke a promise. */
+  readonly seed?: number;
 }
 
 const timeoutMs = 300_000;
-
-/** Runs one catcher in the copy of the project at `directory`. A test that names the known problem `problem` is reported first. */
-export async function tryCatcher(
-  catcher: Catcher,
-  directory: string,
-  signal: AbortSignal,
-  problem: number | null = null,
-): Promise<Outcome> {
-  const beganMs = performance.now();
-  const { result, effort, by } = await find(catcher, directory, signal);
-  const name = new RegExp(`problem ${problem}\\b|${problem === null ? '$^' : knownProblems[problem - 1]}:`);
-  const told = by.find((each) => name.test(each)) ?? by[0] ?? '';
-  return { result, effort, by: told, tookMs: performance.now() - beganMs };
-}
 
 export function describeCatcher(catcher: Catcher): string {
   if ('simulatorSeeds' in catcher)
@@ -46,6 +32,7 @@ export function describeCatcher(catcher: Catcher): string {
   return catcher.named === undefined ? catcher.test : `${catcher.test} "${catcher.named}"`;
 }
 
+/** Runs one catcher in the copy of the project at `cwd`. */
 export function find(catcher: Catcher, cwd: string, signal: AbortSignal): Promise<Finding> {
   if ('simulatorSeeds' in catcher) return simulator(catcher, cwd, signal);
   return catcher.test.endsWith('.py') ? unittest(catcher, cwd, signal) : vitest([catcher], cwd, signal);
@@ -53,7 +40,7 @@ export function find(catcher: Catcher, cwd: string, signal: AbortSignal): Promis
 
 function broken(why: string, { stdout, stderr, timedOut }: ChildResult): Finding {
   const said = `${stdout}\n${stderr}`.trim().slice(-600);
-  return { result: 'broken', by: [timedOut ? `did not end in ${timeoutMs / 1_000} s` : `${why}: ${said}`], effort: '' };
+  return { result: 'broken', by: timedOut ? `did not end in ${timeoutMs / 1_000} s` : `${why}: ${said}`, effort: '' };
 }
 
 async function simulator(
@@ -75,9 +62,8 @@ async function simulator(
   );
   if (child.exitCode !== 0) return broken('the simulator ended', child);
   const { seed, check } = JSON.parse(child.stdout) as SeedReport;
-  if (seed === null) return { result: 'survived', by: [], effort: `${seeds} seeds` };
-  const tried = seed - from + 1;
-  return { result: 'caught', by: [`simulator: ${check}`], effort: tried === 1 ? '1 seed' : `${tried} seeds` };
+  if (seed === null) return { result: 'survived', by: '', effort: `${seeds} seeds` };
+  return { result: 'caught', by: `simulator: ${check}`, effort: counted(seed - from + 1, 'seed'), seed };
 }
 
 interface VitestReport {
@@ -89,11 +75,11 @@ interface VitestReport {
   }[];
 }
 
-/** Runs the tests of several files at once; `named` counts for one file only. */
+/** Runs tests until one fails. Either all catchers have names, or none. */
 export async function vitest(catchers: readonly TestCatcher[], cwd: string, signal: AbortSignal): Promise<Finding> {
   const reportFile = join(cwd, 'vitest-report.json');
   rmSync(reportFile, { force: true });
-  const named = catchers.length === 1 ? catchers[0]?.named : undefined;
+  const names = catchers.flatMap(({ named }) => (named === undefined ? [] : [escaped(named)]));
   const child = await runChild(
     process.execPath,
     [
@@ -101,9 +87,12 @@ export async function vitest(catchers: readonly TestCatcher[], cwd: string, sign
       'run',
       '--project=unit',
       '--project=isolated',
+      '--bail=1',
+      // The copy shares node_modules with the project.
+      '--experimental.fsModuleCachePath=module-cache',
       '--reporter=json',
       `--outputFile=${reportFile}`,
-      ...(named === undefined ? [] : ['-t', escaped(named)]),
+      ...(names.length === 0 ? [] : ['-t', names.join('|')]),
       ...catchers.map(({ test }) => test),
     ],
     { cwd, timeoutMs, signal },
@@ -118,12 +107,12 @@ export async function vitest(catchers: readonly TestCatcher[], cwd: string, sign
     })),
   );
   const ran = tests.filter(({ status }) => status === 'passed' || status === 'failed');
-  const failed = ran.filter(({ status }) => status === 'failed').map(({ name }) => name);
-  if (failed.length > 0) return caught(failed, ran.length);
+  const failed = ran.find(({ status }) => status === 'failed');
+  if (failed) return { result: 'caught', by: failed.name, effort: counted(ran.length, 'test') };
   const unloaded = files.find((file) => file.status === 'failed');
   if (unloaded) return broken(`${unloaded.name} does not load: ${unloaded.message ?? ''}`, child);
   if (ran.length === 0 || child.exitCode !== 0) return broken('no test ran', child);
-  return { result: 'survived', by: [], effort: `${ran.length} tests` };
+  return { result: 'survived', by: '', effort: counted(ran.length, 'test') };
 }
 
 function readReport(path: string): VitestReport | null {
@@ -138,27 +127,19 @@ async function unittest({ test, named }: TestCatcher, cwd: string, signal: Abort
   const child = await runChild(
     process.env.PYTHON ?? 'python3',
     [
-      ...['-m', 'unittest', 'discover', '-s', 'clients/python/tests', '-p', basename(test)],
+      ...['-m', 'unittest', 'discover', '--failfast', '-s', 'clients/python/tests', '-p', basename(test)],
       ...(named === undefined ? [] : ['-k', named]),
     ],
     { cwd, timeoutMs, signal },
   );
   const ran = Number(/^Ran (\d+) tests?/m.exec(child.stderr)?.[1] ?? 0);
-  const failed = [...child.stderr.matchAll(/^(?:FAIL|ERROR): (\w+) \((.*)\)/gm)];
-  if (ran === 0 || failed.some(([, , where]) => where?.includes('_FailedTest'))) return broken('no test ran', child);
-  if (failed.length > 0) {
-    // One for each of its sub-tests.
-    const names = new Set(failed.map(([, name]) => `${basename(test)}: ${name}`));
-    return caught([...names], ran);
-  }
+  const [, failed, where] = /^(?:FAIL|ERROR): (\w+) \((.*)\)/m.exec(child.stderr) ?? [];
+  if (ran === 0 || where?.includes('_FailedTest')) return broken('no test ran', child);
+  if (failed) return { result: 'caught', by: `${basename(test)}: ${failed}`, effort: counted(ran, 'test') };
   if (child.exitCode !== 0) return broken('Python ended', child);
-  return { result: 'survived', by: [], effort: `${ran} tests` };
+  return { result: 'survived', by: '', effort: counted(ran, 'test') };
 }
 
-const caught = (failed: readonly string[], ran: number): Finding => ({
-  result: 'caught',
-  by: failed,
-  effort: `${failed.length} of ${ran} tests`,
-});
+const counted = (count: number, what: string) => `${count} ${what}${count === 1 ? '' : 's'}`;
 
 const escaped = (text: string) => text.replace(/[.*+?^${}()|[\]\\]/g, '\\$&');

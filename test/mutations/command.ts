@@ -12,8 +12,8 @@ has to catch it, a few tests or the simulator. A bug that survives is a hole in 
 
   npm run mutations -- [options]
 
-  --only PROBLEM|TITLE  only the bugs of this problem, or those whose title holds this text; may be repeated
-  --jobs 1|2         bugs tried side by side, each in a copy of its own (default 1)
+  --only PROBLEM|TEXT  only the bugs of this problem, or those whose title or file holds this text; may be repeated
+  --jobs 1..4        bugs tried side by side, each in a copy of its own (default 1)
   --list             the bugs and what has to catch them; runs nothing
   -o, --output ${outputs.join('|')}   the form of the result (default text); progress goes to standard error
   --help
@@ -21,6 +21,7 @@ has to catch it, a few tests or the simulator. A bug that survives is a hole in 
 Examples
   npm run mutations -- --only 13                       what holds against commit beyond verified prefix
   npm run mutations -- --only "commits more" --jobs 2
+  npm run mutations -- --only src/history/             the bugs in one folder
   npm run mutations -- -o markdown > table.md          all results as a table
 
 Each bug is a text to replace in one file, in test/mutations/lists/. When that file is rewritten, its bugs have to be written
@@ -50,7 +51,7 @@ export function readArguments(parameters: readonly string[]): Given | null {
   });
   if (values.help) return null;
   const jobs = Number(values.jobs);
-  if (jobs !== 1 && jobs !== 2) throw new Error(`--jobs must be 1 or 2; "${values.jobs}" is not.`);
+  if (![1, 2, 3, 4].includes(jobs)) throw new Error(`--jobs must be 1 to 4; "${values.jobs}" is not.`);
   const output = outputs.find((each) => each === values.output);
   if (!output) throw new Error(`--output must be one of ${outputs.join(', ')}; "${values.output}" is not.`);
   return { mutations: chosen(values.only), jobs, list: values.list, output };
@@ -58,11 +59,13 @@ export function readArguments(parameters: readonly string[]): Given | null {
 
 function chosen(only: readonly string[]): readonly Mutation[] {
   if (only.length === 0) return allMutations;
-  const meets = ({ problem, title }: Mutation, wish: string) =>
-    /^\d+$/.test(wish) ? problem === Number(wish) : title.toLowerCase().includes(wish.toLowerCase());
+  const meets = ({ problem, title, file }: Mutation, wish: string) =>
+    /^\d+$/.test(wish) ? problem === Number(wish) : `${title}\n${file}`.toLowerCase().includes(wish.toLowerCase());
   for (const wish of only) {
     if (!allMutations.some((mutation) => meets(mutation, wish))) {
-      throw new Error(`--only "${wish}" is neither a problem nor a part of a title here; --list shows them all.`);
+      throw new Error(
+        `--only "${wish}" is neither a problem nor a part of a title or a file here; --list shows them all.`,
+      );
     }
   }
   return allMutations.filter((mutation) => only.some((wish) => meets(mutation, wish)));

@@ -66,7 +66,7 @@ describe('the command', () => {
 
   test.each([
     [['--only', '99'], '"99" is neither a problem nor a part of a title'],
-    [['--jobs', '9'], '--jobs must be 1 or 2'],
+    [['--jobs', '9'], '--jobs must be 1 to 4'],
     [['-o', 'yaml'], '--output must be one of text, markdown, json'],
   ])('says what is wrong with %j', (parameters, message) => {
     expect(() => readArguments(parameters)).toThrow(message);

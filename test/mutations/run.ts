@@ -1,5 +1,5 @@
-import { type Finding, find, tryCatcher, vitest } from './catching.ts';
-import type { Catcher, Mutation, TestCatcher } from './mutation.ts';
+import { describeCatcher, type Finding, find, type Outcome, vitest } from './catching.ts';
+import type { Mutation } from './mutation.ts';
 import { ProjectCopy } from './project-copy.ts';
 import { describeOutcome, type Tried } from './report.ts';
 
@@ -42,12 +42,19 @@ export async function tryMutations({ mutations, jobs, say, signal }: RunOptions)
 }
 
 async function tryMutation(mutation: Mutation, copy: ProjectCopy, signal: AbortSignal): Promise<Tried> {
-  return copy.with(mutation, async () => {
-    const outcomes = [];
-    for (const catcher of mutation.caughtBy)
-      outcomes.push(await tryCatcher(catcher, copy.directory, signal, mutation.problem));
-    return { mutation, outcomes };
-  });
+  const outcomes: Outcome[] = [];
+  for (const catcher of mutation.caughtBy) {
+    const beganMs = performance.now();
+    let { seed, ...finding } = await copy.with(mutation, () => find(catcher, copy.directory, signal));
+    if (seed !== undefined) {
+      // A seed replays exactly, so only this one has to pass without the bug.
+      const { result, by } = await find({ ...catcher, simulatorSeeds: 1, from: seed }, copy.directory, signal);
+      if (result !== 'survived')
+        finding = { result: 'broken', by: `seed ${seed} fails without the bug: ${by}`, effort: '' };
+    }
+    outcomes.push({ ...finding, tookMs: performance.now() - beganMs });
+  }
+  return { mutation, outcomes };
 }
 
 /** A test that fails anyway would seem to catch everything. */
@@ -58,19 +65,17 @@ async function expectGreen(
   signal: AbortSignal,
 ): Promise<void> {
   say('without any bug, all of these have to pass:');
-  const catchers = mutations.flatMap(({ caughtBy }) => caughtBy);
-  const tests = [...new Set(catchers.flatMap((catcher) => ('test' in catcher ? [catcher.test] : [])))];
-  const inVitest: TestCatcher[] = tests.filter((test) => !test.endsWith('.py')).map((test) => ({ test }));
-  const inPython: Catcher[] = tests.filter((test) => test.endsWith('.py')).map((test) => ({ test }));
-  const simulated = catchers.flatMap((catcher) => ('test' in catcher ? [] : [catcher]));
   const check = ({ result, by, effort }: Finding) => {
-    if (result !== 'survived') throw new Error(`This fails without any bug, fix it first:\n${by.join('\n')}`);
+    if (result !== 'survived') throw new Error(`This fails without any bug, fix it first:\n${by}`);
     say(`        ${effort}: passed`);
   };
-  if (inVitest.length > 0) check(await vitest(inVitest, directory, signal));
-  for (const catcher of inPython) check(await find(catcher, directory, signal));
-  // Of those that begin alike, the longest search includes the others.
-  const searches = simulated.toSorted((one, other) => one.simulatorSeeds - other.simulatorSeeds);
-  const longest = new Map(searches.map((catcher) => [`${catcher.from ?? 1} ${catcher.world}`, catcher]));
-  for (const catcher of longest.values()) check(await find(catcher, directory, signal));
+  const catchers = mutations.flatMap(({ caughtBy }) => caughtBy).filter((catcher) => 'test' in catcher);
+  const inVitest = catchers.filter(({ test }) => !test.endsWith('.py'));
+  const whole = inVitest.filter(({ named }) => named === undefined);
+  const parts = inVitest.filter(({ test }) => !whole.some((catcher) => catcher.test === test));
+  for (const some of [whole, parts]) if (some.length > 0) check(await vitest(some, directory, signal));
+  const inPython = catchers.filter(({ test }) => test.endsWith('.py'));
+  for (const catcher of new Map(inPython.map((each) => [describeCatcher(each), each])).values()) {
+    check(await find(catcher, directory, signal));
+  }
 }
