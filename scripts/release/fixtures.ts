@@ -1,11 +1,11 @@
-/** Saves this version and data that it has written, with which all later versions must work: `npm run fixtures`. */
+/** Saves data that this version has written, with which all later versions must work: `npm run fixtures`. */
 import { execFileSync } from 'node:child_process';
-import { mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { version } from '../../src/cli/terminal/version.ts';
 import { ManifestClient } from '../../src/client/index.ts';
 import { Cluster, clusterSecret, program } from '../../test/process/cluster.ts';
-import { contentOf, releasedData, releasedPackages } from '../../test/process/released-data.ts';
+import { contentOf, releasedData } from '../../test/process/released-data.ts';
 import { call, registration } from '../../test/process/rest.ts';
 import { waitFor } from '../../test/process/wait-for.ts';
 
@@ -61,11 +61,7 @@ try {
   const archive = join(releasedData, `${version}.tar.gz`);
   const files = ['expected.json', 'backup.snapshot', ...cluster.members.map(({ id }) => id)];
   execFileSync('tar', ['-czf', archive, '--exclude', 'LOG*', '-C', directory, ...files]);
-  mkdirSync(releasedPackages, { recursive: true });
-  execFileSync('npm', ['pack', '--ignore-scripts', '--silent', '--pack-destination', releasedPackages]);
-  const packed = join(releasedPackages, `${version}.tar.gz`);
-  renameSync(join(releasedPackages, `chora-manifest-${version}.tgz`), packed);
-  console.log(`Wrote ${archive} and ${packed}`);
+  console.log(`Wrote ${archive}. Add the commit of the release to test/process/released-programs.ts.`);
 } finally {
   client.close();
   await cluster.stop();

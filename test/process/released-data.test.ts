@@ -1,23 +1,21 @@
 import { execFileSync } from 'node:child_process';
-import { readdirSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
+import { readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { version } from '../../src/cli/terminal/version.ts';
 import { restoreBackup } from '../../src/node/backup/backup-files.ts';
 import { latestLevel } from '../../src/registry/levels.ts';
 import { Cluster, patientRequests } from './cluster.ts';
-import { projectDirectory } from './python.ts';
-import { contentOf, releasedData, releasedPackages } from './released-data.ts';
+import { contentOf, releasedData } from './released-data.ts';
+import { buildRelease, releasedCommits } from './released-programs.ts';
 import { call, registration } from './rest.ts';
 import { waitFor } from './wait-for.ts';
 
 const archives = readdirSync(releasedData);
-const packages = readdirSync(releasedPackages);
 
 // If this version is published, change the version before you add a feature level.
 test('the data of this version is saved: run "npm run fixtures" after you change the version or add a feature level', () => {
   expect(archives).toContain(`${version}.tar.gz`);
-  expect(packages).toContain(`${version}.tar.gz`);
   const backup = execFileSync('tar', ['-xzOf', join(releasedData, `${version}.tar.gz`), 'backup.snapshot']);
   expect(Number(/"format":(\d+)/.exec(backup.toString())?.[1])).toBe(latestLevel);
 });
@@ -56,25 +54,26 @@ test.each(archives)('members continue with the data directories and the backup i
 });
 
 // If this fails, the members of this build cannot run together with those of a release.
-test.each(packages)('a running cluster of the package in %s is upgraded member by member', async (archive) => {
-  const cluster = await Cluster.start({ manual: true, env: patientRequests });
-  onTestFinished(() => cluster.stop());
-  execFileSync('tar', ['-xzf', join(releasedPackages, archive), '--no-same-owner', '-C', cluster.directory]);
-  const unpacked = join(cluster.directory, 'package');
-  symlinkSync(join(projectDirectory, 'node_modules'), join(unpacked, 'node_modules'));
-  const members = [...cluster.members.keys()];
-  for (const i of members) cluster.startMember(i, {}, join(unpacked, 'bin/chora-manifest.js'));
-  await cluster.ready();
-  const ttl = { heartbeat_interval: 600, unhealthy_after: 1_800, remove_after: 3_600 };
-  for (const upgraded of members) {
-    expect(await cluster.kill(upgraded, 'SIGTERM')).toBe(0);
-    cluster.startMember(upgraded);
+test.each(Object.entries(releasedCommits))(
+  'a running cluster of %s is upgraded member by member',
+  async (_, commit) => {
+    const released = await buildRelease(commit);
+    const cluster = await Cluster.start({ manual: true, env: patientRequests });
+    onTestFinished(() => cluster.stop());
+    const members = [...cluster.members.keys()];
+    for (const i of members) cluster.startMember(i, {}, released);
     await cluster.ready();
-    for (const i of members) {
-      const record = registration('web', `${upgraded}-${i}`, { ttl });
-      expect((await call(cluster.url(i), 'POST', '/v1/services', record)).status).toBe(201);
+    const ttl = { heartbeat_interval: 600, unhealthy_after: 1_800, remove_after: 3_600 };
+    for (const upgraded of members) {
+      expect(await cluster.kill(upgraded, 'SIGTERM')).toBe(0);
+      cluster.startMember(upgraded);
+      await cluster.ready();
+      for (const i of members) {
+        const record = registration('web', `${upgraded}-${i}`, { ttl });
+        expect((await call(cluster.url(i), 'POST', '/v1/services', record)).status).toBe(201);
+      }
     }
-  }
-  await cluster.sameState();
-  expect(await contentOf(cluster.url(0))).toHaveLength(9);
-});
+    await cluster.sameState();
+    expect(await contentOf(cluster.url(0))).toHaveLength(9);
+  },
+);

@@ -8,9 +8,6 @@ import { call } from './rest.ts';
  */
 export const releasedData = join(projectDirectory, 'test/process/released-data');
 
-/** The npm package of each release, also made by `npm run fixtures`. */
-export const releasedPackages = join(projectDirectory, 'test/process/released-packages');
-
 /** What a registry must keep of its instances. Their health changes at each start. */
 export async function contentOf(url: string): Promise<readonly object[]> {
   const { body } = await call(url, 'GET', '/v1/services');

@@ -1,0 +1,45 @@
+import { execFile } from 'node:child_process';
+import { cpSync, existsSync, mkdtempSync, renameSync, rmSync, symlinkSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { bundle } from '../../scripts/bundle.ts';
+import { projectDirectory } from './python.ts';
+
+const run = promisify(execFile);
+
+/** Members of these releases must work in one cluster with those of this build. */
+export const releasedCommits = { '0.1.0': '501206137b8d16113119beb5628b923f663e6e2c' };
+
+/** Builds a commit once, with the packages that are installed now. @returns the path of its program */
+export async function buildRelease(commit: string): Promise<string> {
+  const cached = join(projectDirectory, `node_modules/.cache/release-${commit}`);
+  if (!existsSync(cached)) {
+    // Below node_modules, the bundler would take the sources for a package.
+    const directory = mkdtempSync(join(tmpdir(), 'manifest-release-'));
+    try {
+      await checkOut(commit, directory);
+      symlinkSync(join(projectDirectory, 'node_modules'), join(directory, 'node_modules'));
+      await bundle(directory, 'src/cli/main.ts');
+      // An interrupted copy must not pass for a build.
+      const partial = `${cached}.${process.pid}`;
+      for (const name of ['dist', 'proto', 'package.json']) {
+        cpSync(join(directory, name), join(partial, name), { recursive: true });
+      }
+      renameSync(partial, cached);
+    } finally {
+      rmSync(directory, { recursive: true });
+    }
+  }
+  return join(cached, 'dist/bundle/program.cjs');
+}
+
+async function checkOut(commit: string, directory: string): Promise<void> {
+  const archive = join(directory, 'sources.tar');
+  const paths = ['src', 'proto', 'package.json', 'tsconfig.json'];
+  await run('git', ['archive', '--output', archive, commit, ...paths], { cwd: projectDirectory }).catch((cause) => {
+    const advice = 'This test needs a clone with its whole history. In a shallow one, run: git fetch --unshallow';
+    throw new Error(`The released commit ${commit} cannot be read. ${advice}`, { cause });
+  });
+  await run('tar', ['-xf', archive, '--no-same-owner', '-C', directory]);
+}
