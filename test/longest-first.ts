@@ -1,13 +1,19 @@
 import { BaseSequencer, type TestSpecification } from 'vitest/node';
+import { pathOf } from './suites.ts';
 
 /** On a clean checkout Vitest knows no durations. These files take longest, so they must not start last. */
 const longest = [
-  ...['faults', 'package', 'docker', 'python-client', 'quick-reference', 'founding', 'recovery'].map(
+  ...['faults', 'package', 'python-client', 'quick-reference', 'watch', 'founding', 'recovery', 'backup'].map(
     (name) => `process/${name}`,
   ),
-  ...['node/membership', 'client/failures', 'client-cases/cases', 'simulation/simulation', 'simulation/client-hours'],
-  ...['storage/random-log', 'storage/every-byte', 'api/rest-gateway', 'api/test-registry', 'registry/determinism'],
-].map((name) => `/${name}.test.ts`);
+  ...[
+    'client-cases/cases',
+    'node/membership/membership',
+    'client/calls/failures',
+    'client/registration/kept-registration',
+  ],
+  ...['simulation/simulation', 'simulation/client-hours', 'api/rest/rest-gateway', 'ui/outages', 'ui/overview'],
+].map(pathOf);
 
 /** Then the others that start processes and browsers. The short ones at the end keep all workers busy until then. */
 function rankOf({ moduleId }: TestSpecification): number {

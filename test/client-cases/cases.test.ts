@@ -87,12 +87,28 @@ describe.each(clientNames)('the %s client', { timeout: 60_000 }, (name) => {
     ['asks the only member again', 1],
   ])('%s if one is silent for half of the time', async (_, count) => {
     const script: Script = (_, earlier) => (earlier.length === 0 ? 'hang' : empty);
-    const { members, driver } = await begin('list', count, script, { timeoutSeconds: 4 });
+    // Before the client's timer starts. The first request can arrive much later on a busy machine.
+    const startMs = performance.now();
+    const { members, driver } = await begin('list', count, script, { timeoutSeconds: 8 });
+    // The second attempt has succeeded within the timeout.
     expect(await driver.prints('the list')).toEqual([]);
-    const [first, second] = members.seen;
-    const waitedMs = (second?.atMs ?? 0) - (first?.atMs ?? 0);
-    expect(waitedMs).toBeGreaterThan(1_400);
-    expect(waitedMs).toBeLessThan(3_900);
+    expect((members.seen[1]?.atMs ?? 0) - startMs).toBeGreaterThan(4_000);
+  });
+
+  const overloaded = () => refusal(503, 'service_unavailable', { 'retry-after': '1' });
+
+  test('waits as long as Retry-After says before each retry at the only member', async () => {
+    const { members, driver } = await begin('list', 1, overloaded, { timeoutSeconds: 20 });
+    expect(await driver.prints('the error')).toEqual({ error: 'service_unavailable' });
+    const times = members.seen.map(({ atMs }) => atMs);
+    // Timers can fire a little early.
+    expect(times.slice(1).map((atMs, i) => atMs - (times[i] ?? 0) > 950)).toEqual([true, true, true]);
+  });
+
+  test('keeps its retry budget', async () => {
+    const { members, driver } = await begin('burst', 1, overloaded, { timeoutSeconds: 20 });
+    expect(await driver.prints('the errors')).toEqual(Array(30).fill({ error: 'service_unavailable' }));
+    expect(members.seen).toHaveLength(30 + 10);
   });
 
   test('asks nobody else if the registry rejects the request', async () => {

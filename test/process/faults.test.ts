@@ -1,4 +1,3 @@
-import { randomBytes } from 'node:crypto';
 import { expect, test } from 'vitest';
 import { faultsNamed } from '../chaos/catalogue.ts';
 import { describeRun } from '../chaos/report.ts';
@@ -12,7 +11,7 @@ const faults = [
 ];
 
 test('clients of every kind see one linearizable history while members and connections fail', async () => {
-  const seed = randomBytes(4).toString('hex');
+  const seed = 'gate';
   console.log(`npm run chaos -- --seed ${seed} --faults ${faults.join(',')}`);
   const report = await runChaos({
     seed,

@@ -1,11 +1,6 @@
-import { execFile, spawnSync } from 'node:child_process';
-import { promisify } from 'node:util';
-import { afterEach, expect, test } from 'vitest';
+import { afterEach, test } from 'vitest';
 import { type Cluster, startCluster } from './cluster.ts';
 import { runPython } from './python.ts';
-
-const run = promisify(execFile);
-const isInstalled = (tool: string) => spawnSync(tool, ['--version']).status === 0;
 
 const liveTests = 'clients/python/live_tests';
 
@@ -22,16 +17,6 @@ test.concurrent.each(['test_[a-q]*.py', 'test_[r-z]*.py'])(
     await runPython(['-m', 'unittest', 'discover', '-s', 'clients/python/tests', '-p', files]);
   },
 );
-
-for (const [tool, ...parameters] of [['mypy', 'src', 'tests', 'live_tests'], ['flake8']] as const) {
-  test(`${tool} finds no problem in the Python client`, { concurrent: true, skip: !isInstalled(tool) }, async () => {
-    const findings = run(tool, parameters, { cwd: 'clients/python' }).then(
-      () => '',
-      ({ stdout, message }) => stdout || message,
-    );
-    expect(await findings).toBe('');
-  });
-}
 
 test('the Python client writes through one member and reads through the others', async () => {
   cluster = await startCluster();

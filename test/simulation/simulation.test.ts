@@ -3,12 +3,23 @@ import { checkHistory } from '../linearizability/checker.ts';
 import { registryModel } from '../linearizability/models/registry.ts';
 import { describeViolation, replayCommand } from './replay.ts';
 import { simulate } from './run.ts';
-import { faultKinds, laterClientsFrom, levelsFrom, membershipFrom, restoringFrom, turns } from './scenario.ts';
+import {
+  faultKinds,
+  laterClientsFrom,
+  levelsFrom,
+  membershipFrom,
+  oneWorldFrom,
+  restoringFrom,
+  turns,
+} from './scenario.ts';
 
-/** The same for everybody: what they find can be compared. */
-const fixedSeeds = [
-  ...Array.from({ length: 10 }, (_, offset) => 101 + offset),
-  ...Array.from({ length: 3 }, (_, offset) => laterClientsFrom + offset),
+/** One for each kind of world, and those whose histories other tests check. */
+const fixedSeeds = [...turns.map((_, turn) => oneWorldFrom + turn), 101, 102, 103, 110, laterClientsFrom];
+
+/** Each of these runs several worlds, one after another. */
+const longSeeds = [
+  ...Array.from({ length: 6 }, (_, offset) => 104 + offset),
+  ...Array.from({ length: 2 }, (_, offset) => laterClientsFrom + 1 + offset),
   ...Array.from({ length: 3 }, (_, offset) => membershipFrom + offset),
   ...Array.from({ length: 3 }, (_, offset) => levelsFrom + offset),
   ...Array.from({ length: 3 }, (_, offset) => restoringFrom + 2 * offset),
@@ -43,6 +54,8 @@ const limitMs = 120_000;
 
 describe('a simulated cluster keeps its promises while everything fails', () => {
   test.each(fixedSeeds)('under seed %i', expectToHold, limitMs);
+
+  test.each(longSeeds)('in several worlds under seed %i', expectToHold, limitMs);
 
   test.each(onceFalseAlarms)('under seed %i, which once caused a false alarm', expectToHold, limitMs);
 

@@ -1,0 +1,35 @@
+import { existsSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, test } from 'vitest';
+import { firstProcesses, isolated, onEachNode, onRequest, pathOf } from './suites.ts';
+
+const project = join(import.meta.dirname, '..');
+const read = (path: string) => readFileSync(join(project, path), 'utf8');
+const exists = (name: string) => existsSync(join(project, pathOf(name)));
+const isInGate = (name: string) => exists(name) && !onRequest.some(({ file, titles }) => file === name && !titles);
+
+const guarantees = [...read('docs/consistency.md').matchAll(/^\| \*\*(.+?)\*\*.*\|(.*)\|$/gm)].map(
+  ([, guarantee, tests = '']) => ({ guarantee, tests: tests.match(/[\w/-]+/g) ?? [] }),
+);
+
+test('each guarantee of the consistency page names tests that the gate runs', () => {
+  expect(guarantees.length).toBeGreaterThan(10);
+  for (const { guarantee, tests } of guarantees) {
+    expect(tests, guarantee).not.toEqual([]);
+    expect(
+      tests.filter((name) => !isInGate(name)),
+      guarantee,
+    ).toEqual([]);
+  }
+});
+
+test('the lists name files that exist', () => {
+  const names = [...isolated, ...firstProcesses, ...onEachNode, ...onRequest.map(({ file }) => file)];
+  expect(names.filter((name) => !exists(name))).toEqual([]);
+});
+
+test.each(onRequest)('what the gate leaves out of $file exists, and is covered', ({ file, titles = [], coveredBy }) => {
+  expect(titles.filter((title) => !read(pathOf(file)).includes(title))).toEqual([]);
+  expect(coveredBy).not.toEqual([]);
+  expect(coveredBy.filter((name) => !isInGate(name))).toEqual([]);
+});

@@ -1,0 +1,89 @@
+/** Which command runs which tests. A name is the path of a file below `test/`, without `.test.ts`. */
+
+export const pathOf = (name: string): string => `test/${name}.test.ts`;
+
+/** They replace modules of Node.js. In the other files, all tests of a worker share their modules, which halves the time. */
+export const isolated: readonly string[] = [
+  'api/admission/stuck-clients',
+  'client/grpc/grpc-lookup',
+  'node/backup/hanging-backup-disk',
+  'storage/disk-files',
+  'transport/grpc/listen-address',
+];
+
+/** `npm test` runs these with real processes. The rest of `process/` and `ui/` is left to `npm run test:extended`. */
+export const firstProcesses: readonly string[] = [
+  'process/readme',
+  'process/quick-reference',
+  'process/python-client',
+  'process/faults',
+  'process/cold-start',
+];
+
+/** They compute for long. `npm run check` leaves them out. */
+export const searches: readonly string[] = ['simulation/**/*', 'storage/crash', 'storage/every-byte'];
+
+/** The gate runs these on the other supported versions of Node.js, whose sockets, streams, HTTP and TLS differ. */
+export const onEachNode: readonly string[] = [
+  'api/admission/stuck-clients',
+  'api/grpc/grpc-clients',
+  'api/grpc/protocol/client-connection',
+  'api/http/fast-path',
+  'api/http/rest-connections',
+  'api/rest/watch',
+  'client/calls/calls',
+  'client/fake-timers',
+  'transport/grpc/grpc-transport',
+  'transport/tls/peer-tls',
+];
+
+interface OnRequest {
+  readonly file: string;
+  /** Parts of titles. Without them, the whole file. */
+  readonly titles?: readonly string[];
+  /** Files of the gate that check the same promises. */
+  readonly coveredBy: readonly string[];
+}
+
+/** Costly tests that the gate leaves to `npm run test:on-request`. */
+export const onRequest: readonly OnRequest[] = [
+  {
+    file: 'simulation/simulation',
+    titles: ['under the fresh seed', 'in several worlds under seed'],
+    coveredBy: ['simulation/simulation'],
+  },
+  { file: 'process/docker', coveredBy: ['docs/container-files', 'process/faults', 'process/cold-start'] },
+  { file: 'process/install-from-git', titles: ['a global install from a git URL'], coveredBy: ['process/package'] },
+  {
+    file: 'process/invitations',
+    coveredBy: ['process/printed-commands', 'process/installation', 'node/membership/membership'],
+  },
+  { file: 'process/client-cases', titles: ['under overload, the'], coveredBy: ['client-cases/cases'] },
+  { file: 'process/flood', titles: ['a listed instance can register again'], coveredBy: ['node/log/proposals'] },
+  {
+    file: 'process/recovery',
+    titles: ['comes back by snapshot'],
+    coveredBy: ['process/watch', 'node/member'],
+  },
+  {
+    file: 'ui/outages',
+    titles: [
+      'follows a restart without the member of the page',
+      'shows the watchers of all members',
+      'finds a member within seconds',
+      'names a member that responds in commands and links',
+      'offers a page at another member while its own hangs',
+    ],
+    coveredBy: ['ui/outages', 'ui/membership', 'ui/feed', 'ui/service'],
+  },
+  {
+    file: 'ui/membership',
+    titles: ['lists a failed member as a problem', 'leads from a member that has lost its data'],
+    coveredBy: ['ui/cluster', 'ui/outages', 'ui/member-commands'],
+  },
+  {
+    file: 'ui/live',
+    titles: ['also without the member that serves', 'has its age if a part of it cannot be read'],
+    coveredBy: ['ui/live', 'ui/feed'],
+  },
+];
