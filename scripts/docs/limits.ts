@@ -1,8 +1,8 @@
 import { completeLimits } from '../../src/api/api-options.ts';
 import { maxMissing } from '../../src/model/dependencies.ts';
 import { maxWeight } from '../../src/model/maintenance.ts';
-import { maxLimit, maxMetadataConditions, maxServices, maxTags } from '../../src/model/queries/queries.ts';
-import { maxWaitMs } from '../../src/model/queries/watch-queries.ts';
+import { maxLimit } from '../../src/model/queries/query-parameters.ts';
+import { maxMetadataConditions, maxServices, maxTags, maxWaitMs } from '../../src/model/queries/query-schemas.ts';
 import {
   maxDescriptionCharacters,
   maxIdCharacters,

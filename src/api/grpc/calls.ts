@@ -2,7 +2,7 @@ import type { MethodDefinition, sendUnaryData } from '@grpc/grpc-js';
 import { status as grpcStatus } from '@grpc/grpc-js';
 import type { SharedLimit } from '../../base/runtime/shared-limit.ts';
 import { RegistryError } from '../../model/errors.ts';
-import { maxServices } from '../../model/queries/queries.ts';
+import { maxServices } from '../../model/queries/query-schemas.ts';
 import type { ServedOptions } from '../../model/service.ts';
 import { toTrailer } from '../../wire/error-detail.ts';
 import type { FilterMessage } from '../../wire/query-messages.ts';

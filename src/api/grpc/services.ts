@@ -1,13 +1,14 @@
 import { RegistryError } from '../../model/errors.ts';
-import { parseHistoryQuery, parseSearchQuery } from '../../model/queries/history-queries.ts';
 import {
   parseCatalogQuery,
   parseConsistency,
+  parseHistoryQuery,
+  parseHold,
   parseInstanceFilter,
   parseListQuery,
+  parseSearchQuery,
 } from '../../model/queries/queries.ts';
 import { parametersOf } from '../../model/queries/query-parameters.ts';
-import { parseHold } from '../../model/queries/watch-queries.ts';
 import type { HeartbeatTarget, MaintenanceUpdate, Registration } from '../../model/records.ts';
 import type { ServedOptions } from '../../model/service.ts';
 import { parseName } from '../../model/validation/validation.ts';

@@ -1,8 +1,7 @@
 import { status as grpcStatus, type MethodDefinition } from '@grpc/grpc-js';
 import { madeOnce } from '../../base/made-once.ts';
-import { parseConsistency } from '../../model/queries/queries.ts';
+import { parseConsistency, parseWatchQuery } from '../../model/queries/queries.ts';
 import { parametersOf } from '../../model/queries/query-parameters.ts';
-import { parseWatchQuery } from '../../model/queries/watch-queries.ts';
 import type { ServedOptions } from '../../model/service.ts';
 import { fromWatchRequest, toWatchResponse, type WatchRequest, type WatchResponse } from '../../wire/watch-messages.ts';
 import type { Account } from '../admission/budget.ts';

@@ -1,6 +1,6 @@
 import type { IncomingMessage } from 'node:http';
 import { RegistryError } from '../../model/errors.ts';
-import { parseConsistency, wholeNumber } from '../../model/queries/queries.ts';
+import { optional, parseConsistency } from '../../model/queries/queries.ts';
 import type { ServedOptions } from '../../model/service.ts';
 import { leaseId } from '../../model/validation/registration-schemas.ts';
 import { bearerToken } from '../access.ts';
@@ -173,7 +173,7 @@ export function readOptions(request: RestRequest, reply: RestReply, passTokenOn:
  * @throws RegistryError `validation_error` or `invalid_parameter`
  */
 export function targetOf(request: RestRequest): Record<string, unknown> {
-  const lease_id = wholeNumber(queryOf(request), 'lease_id', leaseId);
+  const lease_id = optional(queryOf(request), 'lease_id', leaseId);
   const name = pathParameter(request, 'name');
   const id = pathParameter(request, 'id');
   const target = lease_id === undefined ? { name, id } : { name, id, lease_id };

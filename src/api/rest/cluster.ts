@@ -1,6 +1,6 @@
 import { Readable } from 'node:stream';
 import { RegistryError } from '../../model/errors.ts';
-import { flag } from '../../model/queries/queries.ts';
+import { single } from '../../model/queries/queries.ts';
 import type { ClusterService, HealthReport } from '../../model/service.ts';
 import { parseName } from '../../model/validation/validation.ts';
 import { clientOf } from '../admission/client-address.ts';
@@ -51,7 +51,7 @@ export function operationRoutes({ cluster, metrics, operations, passTokenOn }: A
       async (request, reply) => {
         refuseOtherParameters(request, getCluster.query);
         return reply.send(
-          await cluster.status({ ...callOptions(request, passTokenOn), stateHash: flag(queryOf(request), 'hash') }),
+          await cluster.status({ ...callOptions(request, passTokenOn), stateHash: single(queryOf(request), 'hash') }),
         );
       },
       (request) => (queryOf(request).hash === undefined ? null : 'other'),

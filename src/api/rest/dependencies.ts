@@ -1,5 +1,5 @@
 import { findingRelated } from '../../model/dependencies.ts';
-import { flag } from '../../model/queries/queries.ts';
+import { single } from '../../model/queries/queries.ts';
 import { parseName } from '../../model/validation/validation.ts';
 import { clientOf } from '../admission/client-address.ts';
 import type { ApiOptions } from '../api-options.ts';
@@ -27,7 +27,7 @@ export function dependencyRoutes({ registry, passTokenOn }: ApiOptions): Route[]
   ): Promise<RestReply> => {
     const name = parseName(pathParameter(request, 'name'));
     refuseOtherParameters(request, getDependencies.query);
-    const transitive = flag(queryOf(request), 'transitive') ?? false;
+    const transitive = single(queryOf(request), 'transitive') ?? false;
     const result = await graphFor(request, reply);
     const finding = findingRelated(result.value, name, direction, transitive);
     const found = await encodingTurns.inSlices(finding, { client: clientOf(request.ip) });

@@ -1,5 +1,5 @@
 import { RegistryError } from '../../model/errors.ts';
-import { maxLimit } from '../../model/queries/queries.ts';
+import { maxLimit } from '../../model/queries/query-parameters.ts';
 import type {
   InstanceFilter,
   InstancePage,

@@ -1,7 +1,13 @@
 import { RegistryError } from '../../model/errors.ts';
-import { parseHistoryQuery, parseSearchQuery } from '../../model/queries/history-queries.ts';
-import { parseCatalogQuery, parseInstanceFilter, parseListQuery } from '../../model/queries/queries.ts';
-import { holdParameters, parseHold } from '../../model/queries/watch-queries.ts';
+import {
+  holdParameters,
+  parseCatalogQuery,
+  parseHistoryQuery,
+  parseHold,
+  parseInstanceFilter,
+  parseListQuery,
+  parseSearchQuery,
+} from '../../model/queries/queries.ts';
 import type { InstanceFilter, ReadResponse, ServedOptions } from '../../model/service.ts';
 import { parseInstanceId, parseName } from '../../model/validation/validation.ts';
 import { clientOf } from '../admission/client-address.ts';

@@ -1,103 +1,36 @@
-import semver from 'semver';
-import { z } from 'zod';
+import type { z } from 'zod';
 import { objectOf } from '../../base/sparse-objects.ts';
 import { RegistryError } from '../errors.ts';
-import type { CatalogQuery, Consistency, InstanceFilter, ListQuery } from '../service.ts';
+import type { HistoryQuery } from '../history.ts';
+import type { SearchQuery } from '../overview.ts';
+import type { CatalogQuery, Consistency, Hold, InstanceFilter, ListQuery, WatchQuery } from '../service.ts';
 import { shortened } from '../validation/json-values.ts';
-import { instanceId, serviceName } from '../validation/registration-schemas.ts';
 import { parseWith } from '../validation/validation.ts';
-import { parseCursor } from './cursor.ts';
-import { rangeOf } from './filters.ts';
-import { catalogFilters, type FilterParameter, instanceFilters, serviceFilters } from './query-parameters.ts';
+import { catalogFilters, changeTypes, instanceFilters, serviceFilters } from './query-parameters.ts';
+import {
+  catalogLimit,
+  exactVersion,
+  maxMetadataConditions,
+  maxServices,
+  maxTags,
+  querySchemas,
+  searchLimit,
+} from './query-schemas.ts';
 
 export const defaultLimit = 100;
-export const maxLimit = 1_000;
+export const defaultSearchLimit = 10;
 
-const status = z.enum(['up', 'unhealthy', 'unknown', 'down'], {
-  error: 'must be "up", "unhealthy", "unknown" or "down"',
-});
+/** A long poll that names no time waits for this long. */
+const defaultWaitMs = 30_000;
 
-const text = z.string().max(512, 'must have at most 512 characters');
-
-const tags = z.array(text.regex(/^[a-z0-9-]+$/, 'can contain only lowercase letters, digits and hyphens'));
-
-const environment = z.enum(['development', 'staging', 'production'], {
-  error: 'must be "development", "staging" or "production"',
-});
-
-const prefix = z
-  .string()
-  .min(1, 'must not be empty: omit it to match all services')
-  .max(64, 'must have at most 64 characters')
-  .regex(/^[a-z0-9-]+$/, 'can contain only lowercase letters, digits and hyphens');
-
-const cursor = z.string().refine((text) => parseCursor(text) !== null, 'must be the cursor of a response, unchanged');
-
-const interfaceType = text.min(1, 'must name an interface type such as REST');
-
-const consistency = z.enum(['linearizable', 'stale'], { error: 'must be "linearizable" or "stale"' });
-
-export const revision = wholeFrom(0, Number.MAX_SAFE_INTEGER);
-
-export const truth = z.boolean({ error: 'must be "true" or "false"' });
-
-/** A query string turns `1.2.3+5` into `1.2.3 5`, which is a range without any version. */
-function hasLostPlus(text: string): boolean {
-  if (text.length > 100 || !/^[\^~=v]?\d+\.\d+\.\d+(-[\w.-]+)? \w[\w.-]*$/.test(text)) return false;
-  const range = rangeOf(text);
-  return range === null || semver.minVersion(range) === null;
-}
-
-const version = z
-  .string()
-  .min(1, 'must be a version or a range such as "^1.2"')
-  .max(100, 'must have at most 100 characters')
-  .refine((text) => !hasLostPlus(text), 'has a space before its build metadata. In a URL, write "+" as %2B')
-  .refine((text) => rangeOf(text) !== null, 'must be a version such as "1.2.3" or a range such as "^1.2" or ">=2 <4"');
-
-/** For the catalog: matching a range against all versions of all services would block the member. */
-const exactVersion = z
-  .string()
-  .max(256, 'must have at most 256 characters')
-  .regex(/^\d+\.\d+\.\d+([-+]\S+)?$/, 'must be an exact version such as "1.2.3", because the catalog accepts no range');
+export const holdParameters = ['index', 'wait'] as const;
 
 /** Keys of the metadata that have a parameter of their own beside `metadata.KEY`. */
 const metadataParameters = ['region', 'owner'] as const;
 
 const metadataPrefix = 'metadata.';
 
-/** Each condition takes time for every instance and every change, and memory for every watch. */
-export const maxMetadataConditions = 16;
 const maxKeyCharacters = 512;
-export const maxTags = 16;
-export const maxServices = 256;
-
-/** The valid values of each filter. */
-export const filterSchemas = {
-  status,
-  tag: tags.max(maxTags),
-  environment,
-  dependency: serviceName,
-  interface: interfaceType,
-  instance_id: instanceId,
-  version,
-  region: text,
-  owner: text,
-  'metadata.KEY': text,
-  service: z.array(serviceName).max(maxServices),
-  name: prefix,
-} as const satisfies Readonly<Record<FilterParameter, z.ZodType>>;
-
-/** The same for the other parameters of a list. */
-export const listSchemas = {
-  limit: wholeFrom(1, maxLimit),
-  offset: wholeFrom(0, Number.MAX_SAFE_INTEGER),
-  cursor,
-  consistency,
-} as const;
-
-/** Of the services of a catalog, which are small. */
-export const catalogLimit = wholeFrom(1, 10_000);
 
 export type Raw = Readonly<Record<string, unknown>>;
 
@@ -109,16 +42,16 @@ export type Raw = Readonly<Record<string, unknown>>;
 export function parseInstanceFilter(raw: Raw, alsoAllowed: readonly string[] = []): InstanceFilter {
   refuseUnknown(raw, [...instanceFilters, ...alsoAllowed]);
   return {
-    status: optional(raw, 'status', status),
-    tags: tagsOf(raw),
-    environment: optional(raw, 'environment', environment),
-    dependency: optional(raw, 'dependency', serviceName),
-    interface: optional(raw, 'interface', interfaceType),
-    instance_id: optional(raw, 'instance_id', instanceId),
-    version: optional(raw, 'version', version),
+    status: single(raw, 'status'),
+    tags: repeated(raw, 'tag', maxTags),
+    environment: single(raw, 'environment'),
+    dependency: single(raw, 'dependency'),
+    interface: single(raw, 'interface'),
+    instance_id: single(raw, 'instance_id'),
+    version: single(raw, 'version'),
     metadata: metadataOf(raw),
-    services: servicesOf(raw),
-    name: optional(raw, 'name', prefix),
+    services: repeated(raw, 'service', maxServices),
+    name: single(raw, 'name'),
   } satisfies Readonly<Record<keyof InstanceFilter, unknown>>;
 }
 
@@ -129,15 +62,13 @@ export function parseListQuery(
 ): ListQuery & { readonly limit: number; readonly offset: number } {
   const filter = parseInstanceFilter(raw, [...serviceFilters, 'limit', 'offset', 'cursor', ...alsoAllowed]);
   if (raw.cursor !== undefined && raw.offset !== undefined) {
-    throw new RegistryError('invalid_parameter', 'offset and cursor cannot be combined. Use one of them.', {
-      field: 'offset',
-    });
+    throw invalid('offset', 'offset and cursor cannot be combined. Use one of them.');
   }
   return {
     ...filter,
-    cursor: optional(raw, 'cursor', cursor),
-    limit: wholeNumber(raw, 'limit', listSchemas.limit) ?? defaultLimit,
-    offset: wholeNumber(raw, 'offset', listSchemas.offset) ?? 0,
+    cursor: single(raw, 'cursor'),
+    limit: single(raw, 'limit') ?? defaultLimit,
+    offset: single(raw, 'offset') ?? 0,
   };
 }
 
@@ -145,50 +76,73 @@ export function parseListQuery(
 export function parseCatalogQuery(raw: Raw, alsoAllowed: readonly string[] = []): CatalogQuery {
   refuseUnknown(raw, [...catalogFilters, 'limit', 'cursor', ...alsoAllowed]);
   return {
-    name: optional(raw, 'name', prefix),
-    services: servicesOf(raw),
-    status: optional(raw, 'status', status),
-    tags: tagsOf(raw),
-    interface: optional(raw, 'interface', interfaceType),
-    environment: optional(raw, 'environment', environment),
+    name: single(raw, 'name'),
+    services: repeated(raw, 'service', maxServices),
+    status: single(raw, 'status'),
+    tags: repeated(raw, 'tag', maxTags),
+    interface: single(raw, 'interface'),
+    environment: single(raw, 'environment'),
     version: optional(raw, 'version', exactVersion),
     metadata: metadataOf(raw),
-    limit: wholeNumber(raw, 'limit', catalogLimit),
-    cursor: optional(raw, 'cursor', cursor),
+    limit: optional(raw, 'limit', catalogLimit),
+    cursor: single(raw, 'cursor'),
   };
 }
 
-/** @throws RegistryError `invalid_parameter` */
-function servicesOf(raw: Raw): readonly string[] | undefined {
-  return repeated(raw, 'service', maxServices, (names) =>
-    names.map((name) => parseWith(serviceName, name, 'invalid_parameter', 'service')),
-  );
+/** As `parseInstanceFilter`, for the history. */
+export function parseHistoryQuery(raw: Raw, alsoAllowed: readonly string[] = []): HistoryQuery {
+  return {
+    ...parseInstanceFilter(raw, [
+      ...serviceFilters,
+      'type',
+      'since',
+      'until',
+      'before',
+      'grouped',
+      'limit',
+      ...alsoAllowed,
+    ]),
+    types: repeated(raw, 'type', changeTypes.length),
+    since: single(raw, 'since'),
+    until: single(raw, 'until'),
+    before: single(raw, 'before'),
+    grouped: single(raw, 'grouped'),
+    limit: single(raw, 'limit'),
+  };
 }
 
-/** @throws RegistryError `invalid_parameter` */
-function tagsOf(raw: Raw): readonly string[] | undefined {
-  return repeated(raw, 'tag', maxTags, (values) => parseWith(tags, values, 'invalid_parameter', 'tag'));
+/** @throws RegistryError `invalid_parameter` with the parameter */
+export function parseSearchQuery(raw: Raw, alsoAllowed: readonly string[] = []): SearchQuery {
+  refuseUnknown(raw, ['q', 'limit', ...alsoAllowed]);
+  return {
+    text: single({ q: '', ...raw }, 'q') ?? '',
+    limit: optional(raw, 'limit', searchLimit),
+  };
 }
 
-/** The values of a parameter that can be repeated, each once. @throws RegistryError `invalid_parameter` */
-export function repeated<T extends string>(
-  raw: Raw,
-  name: string,
-  most: number,
-  parse: (values: readonly unknown[]) => readonly T[],
-): readonly T[] | undefined {
-  if (raw[name] === undefined) return undefined;
-  const values = [raw[name]].flat();
-  if (values.length <= most) return [...new Set(parse(values))];
-  throw new RegistryError('invalid_parameter', `${name} has ${values.length} values. Use at most ${most}.`, {
-    field: name,
-  });
+/** As `parseInstanceFilter`, for a watch. */
+export function parseWatchQuery(raw: Raw, alsoAllowed: readonly string[] = []): WatchQuery {
+  return {
+    ...parseInstanceFilter(raw, [...serviceFilters, 'from', 'initial', ...alsoAllowed]),
+    from: single(raw, 'from'),
+    initial: single(raw, 'initial'),
+  };
+}
+
+/** The parameters `index` and `wait`; `undefined` where neither is given. @throws RegistryError `invalid_parameter` */
+export function parseHold(raw: Raw): Hold | undefined {
+  const after = single(raw, 'index');
+  if (after !== undefined) return { after, waitMs: single(raw, 'wait') ?? defaultWaitMs };
+  if (raw.wait === undefined) return undefined;
+  throw invalid('index', 'wait requires index: the revision of the previous response.');
 }
 
 /** @throws RegistryError `invalid_parameter` */
 export function parseConsistency(value: unknown): Consistency {
   if (value === 'stale' || value === 'linearizable') return value;
-  return value === undefined ? 'linearizable' : parseWith(consistency, value, 'invalid_parameter', 'consistency');
+  return value === undefined
+    ? 'linearizable'
+    : parseWith(querySchemas.consistency, value, 'invalid_parameter', 'consistency');
 }
 
 /** Sorted by key, so that the same question has the same form. */
@@ -200,77 +154,64 @@ function metadataOf(raw: Raw): Readonly<Record<string, string>> | undefined {
     const key = isDirect ? name : name.slice(metadataPrefix.length);
     // First: other errors contain the key.
     if (key.length > maxKeyCharacters) {
-      throw new RegistryError(
-        'invalid_parameter',
-        `The keys of metadata must have at most ${maxKeyCharacters} characters.`,
-        {
-          field: 'metadata',
-        },
-      );
+      throw invalid('metadata', `The keys of metadata must have at most ${maxKeyCharacters} characters.`);
     }
-    const value = optional(raw, name, text);
+    const value = optional(raw, name, querySchemas['metadata.KEY']);
     const before = conditions.get(key);
     if (key === '' || value === undefined || (before !== undefined && before !== value)) {
-      throw new RegistryError('invalid_parameter', `${name} must name a metadata key and one value for it.`, {
-        field: name,
-      });
+      throw invalid(name, `${name} must name a metadata key and one value for it.`);
     }
     conditions.set(key, value);
   }
   if (conditions.size > maxMetadataConditions) {
-    throw new RegistryError(
-      'invalid_parameter',
-      `metadata has ${conditions.size} keys. Use at most ${maxMetadataConditions}.`,
-      {
-        field: 'metadata',
-      },
-    );
+    throw invalid('metadata', `metadata has ${conditions.size} keys. Use at most ${maxMetadataConditions}.`);
   }
   return conditions.size === 0 ? undefined : objectOf([...conditions].sort(([a], [b]) => (a < b ? -1 : 1)));
 }
 
+/** The values of a parameter that can be repeated, each once. */
+function repeated<Name extends 'tag' | 'service' | 'type'>(
+  raw: Raw,
+  name: Name,
+  most: number,
+): Value<Name> | undefined {
+  if (raw[name] === undefined) return undefined;
+  const values = [raw[name]].flat();
+  if (values.length > most) throw invalid(name, `${name} has ${values.length} values. Use at most ${most}.`);
+  // The error for a tag names its position.
+  const parsed =
+    name === 'tag'
+      ? parseWith(querySchemas.tag, values, 'invalid_parameter', name)
+      : values.map((value) => parseWith<string>(querySchemas[name].element, value, 'invalid_parameter', name));
+  return [...new Set(parsed)] as Value<Name>;
+}
+
+type Value<Name extends keyof typeof querySchemas> = z.output<(typeof querySchemas)[Name]>;
+
+/** A parameter of the table that cannot be repeated. @throws RegistryError `invalid_parameter` */
+export function single<Name extends keyof typeof querySchemas>(raw: Raw, name: Name): Value<Name> | undefined {
+  return raw[name] === undefined ? undefined : (optional<unknown>(raw, name, querySchemas[name]) as Value<Name>);
+}
+
+/** As `single`, with another schema. Numbers and booleans can be given as text. */
 export function optional<T>(raw: Raw, name: string, schema: z.ZodType<T>): T | undefined {
-  const value = raw[name];
+  let value = raw[name];
   if (value === undefined) return undefined;
-  refuseRepeats(name, value);
+  if (Array.isArray(value)) throw invalid(name, `${name} must not be repeated.`, shortened(value));
+  if (schema.type === 'number' && /^\d{1,16}$/.test(String(value))) value = Number(value);
+  if (schema.type === 'boolean' && (value === 'true' || value === 'false')) value = value === 'true';
   return parseWith(schema, value, 'invalid_parameter', name);
 }
 
-export function wholeFrom(least: number, most: number): z.ZodInt {
-  const problem = `must be a whole number from ${least} to ${most}`;
-  return z.int(problem).min(least, problem).max(most, problem);
+function invalid(field: string, message: string, value?: unknown): RegistryError {
+  return new RegistryError('invalid_parameter', message, value === undefined ? { field } : { field, value });
 }
 
-/** Digits, or a number. @throws RegistryError `invalid_parameter` */
-export function wholeNumber(raw: Raw, name: string, schema: z.ZodType<number>): number | undefined {
-  const value = raw[name];
-  if (value === undefined) return undefined;
-  refuseRepeats(name, value);
-  const number = /^\d{1,16}$/.test(String(value)) ? Number(value) : value;
-  return parseWith(schema, number, 'invalid_parameter', name);
-}
-
-/** "true" or "false", or a truth value. @throws RegistryError `invalid_parameter` */
-export function flag(raw: Raw, name: string): boolean | undefined {
-  const value = raw[name];
-  if (value === undefined) return undefined;
-  refuseRepeats(name, value);
-  return parseWith(truth, value === 'true' || (value === 'false' ? false : value), 'invalid_parameter', name);
-}
-
-function refuseRepeats(name: string, value: unknown): void {
-  if (!Array.isArray(value)) return;
-  throw new RegistryError('invalid_parameter', `${name} must not be repeated.`, {
-    field: name,
-    value: shortened(value),
-  });
-}
-
-export function refuseUnknown(raw: Raw, known: readonly string[]): void {
+function refuseUnknown(raw: Raw, known: readonly string[]): void {
   for (const name of Object.keys(raw)) {
     if (known.includes(name) && name !== 'metadata.KEY') continue;
     if (name.startsWith(metadataPrefix) && known.includes('metadata.KEY')) continue;
     const field = String(shortened(name));
-    throw new RegistryError('invalid_parameter', `Unknown parameter ${field}. Use ${known.join(', ')}.`, { field });
+    throw invalid(field, `Unknown parameter ${field}. Use ${known.join(', ')}.`);
   }
 }

@@ -3,6 +3,9 @@ import type { HistoryQuery } from '../history.ts';
 import type { ChangeType } from '../records.ts';
 import type { InstanceFilter, ListQuery, WatchQuery } from '../service.ts';
 
+/** The most instances or changes in one page. */
+export const maxLimit = 1_000;
+
 interface FilterFacts {
   readonly field: keyof InstanceFilter;
   /** On the command line. */
@@ -14,7 +17,7 @@ interface FilterFacts {
 
 /**
  * All filters, by the name of the query parameter. REST, its reference, the clients and the command line use this table.
- * `queries.ts` validates the values; `Filter` in `proto/manifest/v1/registry.proto` has the same filters.
+ * `query-schemas.ts` validates the values; `Filter` in `proto/manifest/v1/registry.proto` has the same filters.
  */
 export const filterParameters = {
   status: {

@@ -8,8 +8,8 @@ import type { HistoryPage, HistoryQuery } from '../../model/history.ts';
 import type { Instance } from '../../model/machine.ts';
 import type { Overview, SearchQuery } from '../../model/overview.ts';
 import { cursorAfter, parseCursor } from '../../model/queries/cursor.ts';
-import { defaultSearchLimit } from '../../model/queries/history-queries.ts';
-import { defaultLimit, maxLimit } from '../../model/queries/queries.ts';
+import { defaultLimit, defaultSearchLimit } from '../../model/queries/queries.ts';
+import { maxLimit } from '../../model/queries/query-parameters.ts';
 import type { ChangeType, InstanceRecord, WatchEvent } from '../../model/records.ts';
 import type {
   CatalogPage,

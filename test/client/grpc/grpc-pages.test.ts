@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { recordBytes } from '../../../src/api/grpc/record-bytes.ts';
 import { maxResponseBytes } from '../../../src/client/grpc/channel.ts';
-import { maxLimit } from '../../../src/model/queries/queries.ts';
+import { maxLimit } from '../../../src/model/queries/query-parameters.ts';
 import { FakeRegistry } from '../../api/fake-registry.ts';
 
 test('the gRPC client accepts a page of the largest changes, each with its record before and after', async () => {

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
-import { maxWaitMs, parseHold, parseWatchQuery } from '../../../src/model/queries/watch-queries.ts';
+import { parseHold, parseWatchQuery } from '../../../src/model/queries/queries.ts';
+import { maxWaitMs } from '../../../src/model/queries/query-schemas.ts';
 
 test('a watch has the conditions of a list, a service or a prefix of names, and a beginning', () => {
   const query = parseWatchQuery({

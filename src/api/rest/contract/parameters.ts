@@ -1,8 +1,7 @@
 import { z } from 'zod';
-import { historySchemas, searchSchemas } from '../../../model/queries/history-queries.ts';
-import { defaultLimit, filterSchemas, listSchemas, truth } from '../../../model/queries/queries.ts';
+import { defaultLimit } from '../../../model/queries/queries.ts';
 import { type FilterParameter, filterParameters } from '../../../model/queries/query-parameters.ts';
-import { holdSchemas, watchSchemas } from '../../../model/queries/watch-queries.ts';
+import { querySchemas } from '../../../model/queries/query-schemas.ts';
 import { instanceId, leaseId, serviceName } from '../../../model/validation/registration-schemas.ts';
 import { fieldsSchema } from '../fields.ts';
 
@@ -21,28 +20,23 @@ export const pathParameters = {
 } as const;
 
 const filters = Object.fromEntries(
-  Object.entries(filterParameters).map(([name, { description }]): [string, Described] => [
-    name,
-    { schema: filterSchemas[name as FilterParameter], description: sentenceOf(description) },
-  ]),
-) as Readonly<Record<FilterParameter, Described>>;
+  Object.entries(filterParameters).map(([name, { description }]) => [name, { description: sentenceOf(description) }]),
+) as Readonly<Record<FilterParameter, { readonly description: string }>>;
 
 function sentenceOf(text: string): string {
   return `${text.charAt(0).toUpperCase()}${text.slice(1)}.`;
 }
 
-/** Query parameters, with the schemas that validate them. */
-export const queryParameters = {
+/** Those without a schema have that of `querySchemas`. */
+const described = {
   ...filters,
-  limit: { schema: listSchemas.limit, description: 'Maximum number of results.', standard: defaultLimit },
-  offset: { schema: listSchemas.offset, description: 'Number of results to skip.', standard: 0 },
+  limit: { description: 'Maximum number of results.', standard: defaultLimit },
+  offset: { description: 'Number of results to skip.', standard: 0 },
   cursor: {
-    schema: listSchemas.cursor,
     description:
       'The X-Manifest-Cursor of the previous page; empty for the first page. Unlike offset, a cursor never skips or repeats a result when the list changes in between. Cannot be combined with offset.',
   },
   consistency: {
-    schema: listSchemas.consistency,
     description: 'stale returns the state of this member immediately, which can be out of date.',
     standard: 'linearizable',
   },
@@ -51,12 +45,10 @@ export const queryParameters = {
     description: 'Fields to return, separated by commas. name and id are always returned.',
   },
   index: {
-    schema: holdSchemas.index,
     description:
       'Long polling: respond when a result has changed after this revision. Use the X-Manifest-Index of the previous response.',
   },
   wait: {
-    schema: holdSchemas.wait,
     description:
       'Maximum time to wait with index, such as 500ms, 30s or 2m. A number without a unit means seconds. At most 5m. The response can take 6 % longer.',
     standard: '30s',
@@ -66,46 +58,44 @@ export const queryParameters = {
     description: 'Fencing token. If the instance has a newer lease, the request fails with 409.',
   },
   from: {
-    schema: watchSchemas.from,
     description:
       'Resume after this revision. If its history is not available, the stream starts with compacted and the current state.',
   },
   initial: {
-    schema: watchSchemas.initial,
     description: 'Send the current state first. Ignored together with from or Last-Event-ID.',
     standard: false,
   },
   type: {
-    schema: historySchemas.type,
     description:
       'Only changes of this type: registered, updated, status, deregistered or expired. Can be repeated for several types.',
   },
-  since: { schema: historySchemas.since, description: 'Only changes from this time on, such as 2026-01-01T12:00:00Z.' },
-  until: { schema: historySchemas.until, description: 'Only changes before this time.' },
+  since: { description: 'Only changes from this time on, such as 2026-01-01T12:00:00Z.' },
+  until: { description: 'Only changes before this time.' },
   before: {
-    schema: historySchemas.before,
     description: 'Only changes before this revision. For the next page, use next of the previous one.',
   },
   grouped: {
-    schema: historySchemas.grouped,
     description: 'Combine equal changes of one service that are at most 60 s apart.',
     standard: false,
   },
   q: {
-    schema: searchSchemas.q,
     description:
       'Part of a service name, an instance id, an address, a version, a tag, an owner or a region. Case-insensitive.',
     required: true,
   },
-  transitive: { schema: truth, description: 'Include indirect dependencies.', standard: false },
+  transitive: { description: 'Include indirect dependencies.', standard: false },
   hash: {
-    schema: truth,
     description: 'Include a hash of the state. Takes longer with many instances.',
     standard: false,
   },
-} as const satisfies Readonly<Record<string, Described>>;
+} as const;
 
-export type QueryParameter = keyof typeof queryParameters;
+export type QueryParameter = keyof typeof described;
+
+/** Query parameters, with the schemas that validate them. */
+export const queryParameters = Object.fromEntries(
+  Object.entries(described).map(([name, facts]) => [name, { schema: Reflect.get(querySchemas, name), ...facts }]),
+) as Readonly<Record<QueryParameter, Described>>;
 
 /** Request headers. All requests accept `X-Request-Id`. */
 export const requestHeaders = {

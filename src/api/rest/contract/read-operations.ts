@@ -1,7 +1,6 @@
-import { defaultSearchLimit, searchSchemas } from '../../../model/queries/history-queries.ts';
-import { catalogLimit, maxLimit } from '../../../model/queries/queries.ts';
-import { catalogFilters, instanceFilters, serviceFilters } from '../../../model/queries/query-parameters.ts';
-import { holdParameters } from '../../../model/queries/watch-queries.ts';
+import { defaultSearchLimit, holdParameters } from '../../../model/queries/queries.ts';
+import { catalogFilters, instanceFilters, maxLimit, serviceFilters } from '../../../model/queries/query-parameters.ts';
+import { catalogLimit, searchLimit } from '../../../model/queries/query-schemas.ts';
 import { scrapeKeys } from '../prometheus-targets.ts';
 import { type Operation, readResponses } from './operation.ts';
 
@@ -159,7 +158,7 @@ export const search = {
   description:
     'Finds services by name, instances by id, address or version, and tags, owners and regions. Missing services that others depend on are included. Exact matches come first, then services, tags, owners, regions and instances.',
   query: ['q', 'limit', 'consistency'],
-  limit: searchSchemas.limit.default(defaultSearchLimit),
+  limit: searchLimit.default(defaultSearchLimit),
   responses: readResponses('What contains the text.', 'SearchHits'),
   example: { q: 'billing' },
 } as const satisfies Operation;

@@ -4,7 +4,7 @@ import type { ErrorCode } from '../../../model/errors.ts';
 import type { HistoryPage, PastChange } from '../../../model/history.ts';
 import { maxWeight } from '../../../model/maintenance.ts';
 import type { FailedRegion, Overview, Problem, SearchHit } from '../../../model/overview.ts';
-import { historySchemas } from '../../../model/queries/history-queries.ts';
+import { querySchemas } from '../../../model/queries/query-schemas.ts';
 import type {
   DeregistrationResult,
   HeartbeatResult,
@@ -246,7 +246,7 @@ export const schemas = {
   History: fieldsOf<HistoryPage>()({
     changes: z.array(
       fieldsOf<PastChange>()({
-        type: historySchemas.type.element,
+        type: querySchemas.type.element,
         revision: count,
         at: timestamp.describe('When the leader received the change.'),
         actor: z
