@@ -2,7 +2,7 @@ import type { DependencyGraph } from '../model/dependencies.ts';
 import { RegistryError } from '../model/errors.ts';
 import type { HistoryPage, HistoryQuery } from '../model/history.ts';
 import type { Overview, SearchHit } from '../model/overview.ts';
-import { checkOnlyFilters } from '../model/queries/query-parameters.ts';
+import { checkOnlyFilters, maxLimit } from '../model/queries/query-parameters.ts';
 import type {
   DeregistrationResult,
   HeartbeatResult,
@@ -29,9 +29,6 @@ import { keepRegistered } from './registration/first-registration.ts';
 import { HeartbeatBatches } from './registration/heartbeat-batches.ts';
 import type { KeepOptions } from './registration/keep-options.ts';
 import type { KeptRegistration } from './registration/kept-registration.ts';
-
-/** The most that a member returns at once. */
-const pageSize = 1_000;
 
 /** One member or several. A string can have several addresses, separated by commas. */
 export type MemberAddresses = string | URL | readonly (string | URL)[];
@@ -173,7 +170,7 @@ export class ManifestClient {
   async *instances(filter: InstanceFilter = {}, options?: ReadRequestOptions): AsyncGenerator<InstanceRecord, void> {
     checkOnlyFilters(filter);
     const query = queryCopy(filter);
-    const pages = pagesOf((cursor) => this.calls.list({ ...query, cursor, limit: pageSize }, options));
+    const pages = pagesOf((cursor) => this.calls.list({ ...query, cursor, limit: maxLimit }, options));
     for await (const { instances } of pages) yield* instances;
   }
 

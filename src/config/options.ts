@@ -1,5 +1,6 @@
 import { existsSync } from 'node:fs';
 import { isLoopback } from '../base/loopback.ts';
+import { errorText } from '../base/text/error-text.ts';
 import { literalProblem } from '../base/text/literal-text.ts';
 import { warnFirst } from '../client/calls/warnings.ts';
 import { addressOf, isEveryInterface } from './addresses.ts';
@@ -115,8 +116,7 @@ function readSecretFile<T>(
   try {
     return read(file, (problem) => warnings.push(`${asWritten(name, given.get(name))}: ${problem}`));
   } catch (error) {
-    const reason = error instanceof Error ? error.message : String(error);
-    problems.push(`${asWritten(name, given.get(name))}: ${reason}`);
+    problems.push(`${asWritten(name, given.get(name))}: ${errorText(error)}`);
     return null;
   }
 }

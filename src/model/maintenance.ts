@@ -24,14 +24,15 @@ export function shownOf({ draining, weight }: Maintenance): Pick<InstanceRecord,
   return { ...(draining ? { draining } : {}), ...(weight === defaultWeight ? {} : { weight }) };
 }
 
-const rankOf: Readonly<Record<Status, number>> = { up: 0, unknown: 1, unhealthy: 2 };
+/** Best first. After a cold start all instances are `unknown` until their next heartbeat, and most of them are healthy. */
+export const healthOrder: Readonly<Record<Status, number>> = { up: 0, unknown: 1, unhealthy: 2 };
 
 /** The instances of a service: healthy ones first, draining ones last, and otherwise in the order in which they came. */
 export class HealthyFirst<T> {
   readonly #groups: readonly T[][] = [[], [], [], [], [], []];
 
   add(instance: T, status: Status, draining: boolean | undefined): void {
-    this.#groups[rankOf[status] + (draining ? 3 : 0)]?.push(instance);
+    this.#groups[healthOrder[status] + (draining ? 3 : 0)]?.push(instance);
   }
 
   all(): T[] {

@@ -1,4 +1,5 @@
 import { type Command, Option } from 'commander';
+import { errorText } from '../../base/text/error-text.ts';
 import type { Member } from '../../client/calls/member.ts';
 import { warnFirst } from '../../client/calls/warnings.ts';
 import { ManifestClient } from '../../client/index.ts';
@@ -94,7 +95,7 @@ function withUrl<Result>(connecting: () => Result): Result {
   try {
     return connecting();
   } catch (error) {
-    throw new CommandError(`--url (or MANIFEST_URL): ${messageOf(error)}`, exitCodes.usage);
+    throw new CommandError(`--url (or MANIFEST_URL): ${errorText(error)}`, exitCodes.usage);
   }
 }
 
@@ -106,10 +107,6 @@ async function tokenIn(file: string): Promise<string> {
     const [token = ''] = readTokenFile(file, (problem) => warnFirst(`${name}: ${problem}`, 'ManifestSettingsWarning'));
     return token;
   } catch (error) {
-    throw new CommandError(`${name}: ${messageOf(error)}`, exitCodes.usage);
+    throw new CommandError(`${name}: ${errorText(error)}`, exitCodes.usage);
   }
-}
-
-function messageOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
 }

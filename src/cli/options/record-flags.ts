@@ -1,5 +1,6 @@
 import type { Command } from 'commander';
 import { mergePatch } from '../../base/merge-patch.ts';
+import { errorText } from '../../base/text/error-text.ts';
 import { parseJsonText } from '../../base/text/json-text.ts';
 import { decodeSavedText } from '../../base/text/saved-text.ts';
 import { warnFirst } from '../../client/calls/warnings.ts';
@@ -115,7 +116,7 @@ function recordIn(file: string, name: string | undefined, io: CommandIo): Record
   try {
     text = file === '-' ? decodeSavedText(io.readInput()) : readSavedFile(file);
   } catch (error) {
-    throw new CommandError(`--file ${file} ${messageOf(error).replace(/^the file /, '')}`, exitCodes.usage);
+    throw new CommandError(`--file ${file} ${errorText(error).replace(/^the file /, '')}`, exitCodes.usage);
   }
   if (text.trim() === '') throw new CommandError(`--file ${file} is empty; it must be a JSON object`, exitCodes.usage);
   return parseObject(text, `--file ${file}`);
@@ -126,12 +127,8 @@ function parseObject(text: string, source: string): Record<string, unknown> {
   try {
     value = parseJsonText(text, (problem) => warnFirst(`${source}: ${problem}`, 'ManifestSettingsWarning'));
   } catch (error) {
-    throw new CommandError(`${source} is ${messageOf(error)}`, exitCodes.usage);
+    throw new CommandError(`${source} is ${errorText(error)}`, exitCodes.usage);
   }
   if (typeof value === 'object' && value !== null && !Array.isArray(value)) return { ...value };
   throw new CommandError(`${source} must be a JSON object`, exitCodes.usage);
-}
-
-function messageOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
 }

@@ -1,3 +1,4 @@
+import { errorText } from '../../base/text/error-text.ts';
 import { DirectoryError } from '../../storage/make-directory.ts';
 import { StorageLockedError } from '../../storage/storage.ts';
 import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
@@ -5,7 +6,7 @@ import { type ListeningPort, noSuchAddress, portsForbidden, portsInUse } from '.
 
 /** The reason why a process could not start, with a hint how to fix it. */
 export function explainStartFailure(error: unknown, ports: readonly ListeningPort[], host: string): CommandError {
-  const message = error instanceof Error ? error.message : String(error);
+  const message = errorText(error);
   const code = /\b(EADDRINUSE|EACCES|EADDRNOTAVAIL)\b/.exec(`${codeOf(error)} ${message}`)?.[1];
   const listening = ports.find(({ port }) => port === portOf(error) || message.includes(`:${port}`));
   const fail = (text: string, hint: string | null) => new CommandError(text, exitCodes.failure, hint);

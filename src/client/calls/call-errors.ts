@@ -1,3 +1,4 @@
+import { errorText } from '../../base/text/error-text.ts';
 import { RegistryError } from '../../model/errors.ts';
 
 /** Whether another member may serve it. */
@@ -37,7 +38,7 @@ export function isMismatch(error: unknown): error is RegistryError {
 
 export function asRegistryError(thrown: unknown): RegistryError {
   if (thrown instanceof RegistryError) return thrown;
-  return new RegistryError('internal_error', thrown instanceof Error ? thrown.message : String(thrown));
+  return new RegistryError('internal_error', errorText(thrown));
 }
 
 export function closedError(): RegistryError {

@@ -1,6 +1,5 @@
-import type { InstanceRecord, Status } from '../../model/records.ts';
-
-const healthOrder: Readonly<Record<Status, number>> = { up: 0, unknown: 1, unhealthy: 2 };
+import { healthOrder } from '../../model/maintenance.ts';
+import type { InstanceRecord } from '../../model/records.ts';
 
 const none: readonly InstanceRecord[] = Object.freeze([]);
 

@@ -1,5 +1,5 @@
-import { defaultWeight } from '../../model/maintenance.ts';
-import type { InstanceRecord, Status } from '../../model/records.ts';
+import { defaultWeight, healthOrder } from '../../model/maintenance.ts';
+import type { InstanceRecord } from '../../model/records.ts';
 
 interface Usable {
   readonly usable: readonly InstanceRecord[];
@@ -50,8 +50,7 @@ export class Rotation {
   }
 }
 
-/** After a cold start of the registry all instances are `unknown` until their next heartbeat, and most of them are healthy. */
-const bestFirst: readonly Status[] = ['up', 'unknown', 'unhealthy'];
+const bestFirst = Object.keys(healthOrder);
 
 function usableOf(instances: readonly InstanceRecord[]): Usable {
   const best = bestFirst.find((each) => instances.some(({ status }) => status === each));

@@ -1,7 +1,7 @@
 import { isLoopback } from '../../base/loopback.ts';
 import { RegistryError } from '../../model/errors.ts';
 import { HealthyFirst } from '../../model/maintenance.ts';
-import { checkFilters, checkOnlyFilters } from '../../model/queries/query-parameters.ts';
+import { checkFilters, checkOnlyFilters, maxLimit } from '../../model/queries/query-parameters.ts';
 import type { InstanceRecord, RegistrationResult } from '../../model/records.ts';
 import type { InstanceFilter, ReadOptions, ReadResponse } from '../../model/service.ts';
 import {
@@ -26,8 +26,6 @@ import { toWatchRequest } from '../../wire/watch-messages.ts';
 import type { Member, Transport } from '../calls/member.ts';
 import { Channel } from './channel.ts';
 import { checkMaintenance, checkRegistration, checkUpdate } from './registration.ts';
-
-const pageSize = 1_000;
 
 type UpdateResponse = { readonly instance: InstanceRecord } & Pick<RegistrationResult, 'warnings'>;
 
@@ -109,10 +107,10 @@ async function getInPages(
   filter: InstanceFilter,
   options: ReadOptions,
 ): Promise<ReadResponse<readonly InstanceRecord[]>> {
-  const first = await member.list({ ...filter, limit: pageSize }, options);
+  const first = await member.list({ ...filter, limit: maxLimit }, options);
   const all = [...first.value.instances];
   for (let cursor = first.value.next; cursor !== null; ) {
-    const { value } = await member.list({ ...filter, limit: pageSize, cursor }, options);
+    const { value } = await member.list({ ...filter, limit: maxLimit, cursor }, options);
     all.push(...value.instances);
     cursor = value.next;
   }

@@ -1,3 +1,4 @@
+import { errorText } from '../../base/text/error-text.ts';
 import { RegistryError } from '../../model/errors.ts';
 import type { RegistrationResult } from '../../model/records.ts';
 import { warn } from '../calls/warnings.ts';
@@ -58,7 +59,7 @@ export function reportFailure(
   if (onFailure) callHook(instance, onFailure, error, failuresInARow);
   if (onFailure || failuresInARow < alarmingFailures) return;
   if (failuresInARow > alarmingFailures && !isNewRejection(error, errorBefore)) return;
-  const reason = error instanceof Error ? error.message : String(error);
+  const reason = errorText(error);
   const problem = `${failuresInARow} attempts in a row to keep ${labelOf(instance)} registered failed`;
   warn(`${problem}: ${reason}`, 'ManifestHeartbeatWarning');
 }

@@ -1,6 +1,7 @@
 import type { Logger } from 'pino';
 import { processBudget } from '../../base/runtime/memory-budget.ts';
 import { OneAtATime } from '../../base/runtime/one-at-a-time.ts';
+import { errorText } from '../../base/text/error-text.ts';
 import type { RegistryEvent } from '../../model/machine.ts';
 import { freeBytesIn } from '../../storage/free-space.ts';
 import { type HistoryStart, memoryReplacedBy } from '../event-history.ts';
@@ -325,7 +326,7 @@ export class EventArchive {
         await work(this.#database);
       } catch (error) {
         this.#database = null;
-        this.#failure = error instanceof Error ? error.message : String(error);
+        this.#failure = errorText(error);
         this.#logger.warn(
           { err: error },
           'the history cannot be stored; solve the problem and restart this member soon, or its history begins anew',

@@ -1,4 +1,5 @@
 import { memoryBudget } from '../../base/runtime/memory-budget.ts';
+import { errorText } from '../../base/text/error-text.ts';
 import { RegistryError } from '../../model/errors.ts';
 import type { Command, RegistryEvent, Stamp } from '../../model/machine.ts';
 import type { Registration } from '../../model/records.ts';
@@ -302,7 +303,7 @@ function decodeEntry(index: number, data: Uint8Array): DecodedCommand {
     return decodeCommand(data);
   } catch (error) {
     throw new Error(
-      `This release cannot apply entry ${index} of the log: ${messageOf(error)} ` +
+      `This release cannot apply entry ${index} of the log: ${errorText(error)} ` +
         `If other members run a later release, install it here too. Otherwise, ${rebuildAdvice}`,
       { cause: error },
     );
@@ -323,13 +324,9 @@ function errorFor(error: unknown): ForwardedError {
       ? error
       : new RegistryError(
           'internal_error',
-          `The leader cannot read this write: ${messageOf(error)} Check that all members run the same release.`,
+          `The leader cannot read this write: ${errorText(error)} Check that all members run the same release.`,
         );
   return { code, message, field: field ?? '', retryAfterSeconds: retryAfterSeconds ?? 0 };
-}
-
-function messageOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
 }
 
 export function overloaded(): RegistryError {

@@ -1,4 +1,5 @@
 import * as grpc from '@grpc/grpc-js';
+import { errorText } from '../../base/text/error-text.ts';
 import type { NodeId } from '../../raft/types.ts';
 import { checkEnvelope } from '../envelope.ts';
 import { lanes } from '../limits.ts';
@@ -70,7 +71,7 @@ export class PeerServer {
       await server.#listen();
     } catch (error) {
       server.close();
-      const cause = error instanceof Error ? error.message : String(error);
+      const cause = errorText(error);
       throw new Error(`Cannot listen for peers on ${options.listenAddress}: ${cause}`, { cause: error });
     }
     return server;
@@ -137,7 +138,7 @@ export class PeerServer {
       try {
         batch = decodeBatch(bytes);
       } catch (error) {
-        const reason = `not a batch of peer messages: ${error instanceof Error ? error.message : String(error)}`;
+        const reason = `not a batch of peer messages: ${errorText(error)}`;
         return refuse(sender ?? call.getPeer(), grpc.status.INVALID_ARGUMENT, reason);
       }
       const { nodeId, incarnation } = batch.sender;

@@ -1,4 +1,5 @@
 import { addressFrom } from '../../base/loopback.ts';
+import { errorText } from '../../base/text/error-text.ts';
 import { isForeign } from '../../client/calls/call-errors.ts';
 import { sleep, systemEnvironment } from '../../client/calls/environment.ts';
 import { RegistryCalls } from '../../client/calls/registry-calls.ts';
@@ -194,7 +195,7 @@ export class Feed {
         // One request can fail although the members work. Behind others, a response can take longer: the next one gets more time.
         const isFirst: boolean = !isSlow && this.#connection.state !== 'lost';
         isSlow = isFirst || this.#readAtMs > beganAtMs;
-        if (!isSlow) this.#connected({ state: 'lost', reason: messageOf(error), needsLogin: isFromLogin(error) });
+        if (!isSlow) this.#connected({ state: 'lost', reason: errorText(error), needsLogin: isFromLogin(error) });
         else if (this.#readAtMs <= beganAtMs) this.#connected({ state: 'connecting' });
       }
       await sleep(systemEnvironment, monitorEveryMs, this.#retry.signal);
@@ -349,7 +350,7 @@ export class Feed {
         // The page keeps what it shows. Without a leader, no change would lead to another attempt.
         shared.outdated.abort();
         if (signal.aborted) continue;
-        shared.failure = messageOf(error);
+        shared.failure = errorText(error);
         shared.isSlow = true;
         const hasNothing = shared.last === null && hadNoLeader && !this.#hasServices;
         if (hasNothing && (await this.#respondsWithoutLeader())) this.#connected({ isStatusOnly: true });
@@ -438,8 +439,4 @@ function send(port: MessagePort, update: Update): void {
 /** Whether a proxy responded instead of a member, and not only because it does not find one. */
 function isFromLogin(error: unknown): boolean {
   return error instanceof RegistryError && isForeign(error) && error.details?.status !== 404;
-}
-
-function messageOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
 }

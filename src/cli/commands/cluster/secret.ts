@@ -1,4 +1,5 @@
 import type { Command } from 'commander';
+import { errorText } from '../../../base/text/error-text.ts';
 import { createSecretFile } from '../../serve/secret-file.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';
 import { CommandError, exitCodes, exitCodesHelp } from '../../terminal/exit-codes.ts';
@@ -40,7 +41,7 @@ function createSecret(file: string): boolean {
   try {
     return createSecretFile(file);
   } catch (error) {
-    const reason = error instanceof Error ? error.message : String(error);
+    const reason = errorText(error);
     throw new CommandError(
       `${file} cannot be created: ${reason}`,
       exitCodes.failure,

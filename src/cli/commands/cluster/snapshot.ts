@@ -2,6 +2,7 @@ import { existsSync, lstatSync, mkdtempSync, realpathSync, renameSync, rmSync, s
 import { tmpdir } from 'node:os';
 import { dirname, join, relative, resolve, sep } from 'node:path';
 import { Argument, type Command } from 'commander';
+import { errorText } from '../../../base/text/error-text.ts';
 import { shellWord } from '../../../base/text/shell-word.ts';
 import { optionTable } from '../../../config/option-table.ts';
 import { RegistryError } from '../../../model/errors.ts';
@@ -154,7 +155,7 @@ async function runAndReport(action: Action, file: string, flags: SnapshotFlags, 
       );
     }
     if (error instanceof RegistryError || error instanceof CommandError) throw error;
-    throw new CommandError(error instanceof Error ? error.message : String(error));
+    throw new CommandError(errorText(error));
   }
 }
 

@@ -1,7 +1,7 @@
 import { type Command, Option } from 'commander';
 import { commonDifferences } from '../../../model/differences.ts';
 import type { HistoryPage, HistoryQuery, PastChange } from '../../../model/history.ts';
-import { changeTypes, isTime } from '../../../model/queries/query-parameters.ts';
+import { changeTypes, isTime, maxLimit } from '../../../model/queries/query-parameters.ts';
 import type { ChangeType } from '../../../model/records.ts';
 import { addConnectionOptions, type ConnectionFlags, clientFor } from '../../options/connection-options.ts';
 import { addFilterOptions, type FilterFlags, filterFrom } from '../../options/filter-options.ts';
@@ -10,9 +10,6 @@ import { type CommandIo, hint } from '../../terminal/command-io.ts';
 import { CommandError, exitCodes, exitCodesHelp } from '../../terminal/exit-codes.ts';
 import { type Column, renderData, renderTable } from '../../terminal/output.ts';
 import { colourOfStatus, interfacesIn } from '../../terminal/records.ts';
-
-/** The most that a member returns at once. */
-const pageSize = 1_000;
 
 const defaultLimit = 50;
 
@@ -120,7 +117,7 @@ async function read(
 ): Promise<Found> {
   const changes: PastChange[] = [];
   for (let before: number | undefined; ; ) {
-    const page = await readPage({ before, limit: Math.min(pageSize, limit - changes.length) });
+    const page = await readPage({ before, limit: Math.min(maxLimit, limit - changes.length) });
     for (const change of page.changes) changes.push(change);
     const isComplete = page.next === null || Date.parse(page.searched_back_to) < sinceMs;
     if (isComplete || changes.length >= limit)

@@ -1,5 +1,6 @@
 import type { Command } from 'commander';
 import type { RegistryCalls } from '../../../client/calls/registry-calls.ts';
+import { maxLimit } from '../../../model/queries/query-parameters.ts';
 import type { InstanceRecord } from '../../../model/records.ts';
 import type { InstanceFilter } from '../../../model/service.ts';
 import { addConnectionOptions, type ConnectionFlags, clientFor } from '../../options/connection-options.ts';
@@ -8,9 +9,6 @@ import { wholeNumberOf } from '../../options/flag-values.ts';
 import { type CommandIo, hint } from '../../terminal/command-io.ts';
 import { exitCodesHelp } from '../../terminal/exit-codes.ts';
 import { recordFormats, renderRecords } from '../../terminal/records.ts';
-
-/** The most that a member returns at once. */
-const pageSize = 1_000;
 
 const downHint =
   'Instances that are down are no longer registered. To see them, run "chora-manifest history --status down".\n';
@@ -85,7 +83,7 @@ async function read(
   offset: number,
   limit: number,
 ): Promise<{ readonly records: readonly InstanceRecord[]; readonly total: number }> {
-  const page = (length: number) => ({ ...filter, limit: Math.min(pageSize, limit - length) });
+  const page = (length: number) => ({ ...filter, limit: Math.min(maxLimit, limit - length) });
   const first = (await calls.list({ ...page(0), ...(offset > 0 ? { offset } : {}) })).value;
   const records = [...first.instances];
   for (let cursor = first.next; cursor !== null && records.length < limit; ) {

@@ -1,6 +1,7 @@
 import { constants } from 'node:os';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Command } from 'commander';
+import { errorText } from '../../../base/text/error-text.ts';
 import type { ManifestClient } from '../../../client/index.ts';
 import { isNewRejection, type KeepOptions } from '../../../client/registration/keep-options.ts';
 import type { KeptRegistration } from '../../../client/registration/kept-registration.ts';
@@ -274,7 +275,7 @@ async function startRegistration(
     keepDeregistering: true,
     signal: stopping,
     onFailure(error, failures) {
-      if (failures === 1 || isNewRejection(error, errorBefore)) report(`${messageOf(error)} Trying again.`);
+      if (failures === 1 || isNewRejection(error, errorBefore)) report(`${errorText(error)} Trying again.`);
       errorBefore = error;
       failedOnce();
     },
@@ -295,7 +296,7 @@ async function startRegistration(
       } catch (error) {
         const isWrong = error instanceof RegistryError && mistakes.has(error.code);
         if (stopping.aborted || (isWrong && !isRunning)) throw error;
-        const text = `not registered: ${messageOf(error)} Trying again every ${rejectionPauseMs / 1_000} s.`;
+        const text = `not registered: ${errorText(error)} Trying again every ${rejectionPauseMs / 1_000} s.`;
         if (text !== lastReport) report(text);
         lastReport = text;
         failedOnce();
@@ -323,10 +324,6 @@ async function endRegistration(
   );
   if (result?.outcome !== 'failed') return;
   const isLate = result.error instanceof RegistryError && result.error.code === 'client_closed';
-  const reason = isLate ? 'the registry did not respond' : messageOf(result.error);
+  const reason = isLate ? 'the registry did not respond' : errorText(result.error);
   report(`could not deregister; the instance may stay listed until its lease ends: ${reason}`);
-}
-
-function messageOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
 }
