@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { Clock } from '../../src/base/clock.ts';
 
 interface Timer {
@@ -36,6 +37,10 @@ export class HandClock implements Clock {
     };
   }
 
+  protected get hasTimers(): boolean {
+    return this.#timers.length > 0;
+  }
+
   /** Lets time go by in steps, and what happens in each of them happen. */
   async pass(durationMs: number, stepMs = 5): Promise<void> {
     for (const untilMs = this.#nowMs + durationMs; this.#nowMs < untilMs; ) {
@@ -72,5 +77,31 @@ export class HandClock implements Clock {
       await this.pass(5);
     }
     return this.#nowMs - sinceMs;
+  }
+}
+
+/** Goes on by itself while timers wait, step by step. However long the process stalls, no member misses a timeout. */
+export class SteppingClock extends HandClock {
+  #isRunning = false;
+
+  /** Tests compare it with the times of files and commands. */
+  override wallMs(): number {
+    return Date.now();
+  }
+
+  override after(delayMs: number, callback: () => void): () => void {
+    const cancel = super.after(delayMs, callback);
+    if (!this.#isRunning) void this.#run();
+    return cancel;
+  }
+
+  async #run(): Promise<void> {
+    this.#isRunning = true;
+    while (this.hasTimers) {
+      // Leaves time for real files and sockets.
+      await sleep(1);
+      await this.pass(5);
+    }
+    this.#isRunning = false;
   }
 }

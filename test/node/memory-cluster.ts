@@ -1,6 +1,6 @@
 import { pino } from 'pino';
 import type { Clock } from '../../src/base/clock.ts';
-import { systemClock, systemRandom } from '../../src/base/runtime/system-environment.ts';
+import { systemRandom } from '../../src/base/runtime/system-environment.ts';
 import type { EventArchive } from '../../src/history/archive/event-archive.ts';
 import { defaultTtlPolicy } from '../../src/model/lease-times.ts';
 import { silentMetrics } from '../../src/node/context/member-metrics.ts';
@@ -10,6 +10,7 @@ import { MemoryContent, MemoryFiles, memoryStorage } from '../../src/storage/mem
 import { MemoryNetwork } from '../../src/transport/memory-transport.ts';
 import { waitFor } from '../process/wait-for.ts';
 import { FaultyFiles } from '../storage/faulty-files.ts';
+import { SteppingClock } from './hand-clock.ts';
 import { testSettings } from './test-context.ts';
 
 export const ids = ['a', 'b', 'c'];
@@ -45,7 +46,7 @@ export class MemoryDisk extends FaultyFiles {
   }
 }
 
-/** Members of the production class in one process: real clocks unless another is given, memory for network and disk. */
+/** Members of the production class in one process: a virtual clock, and memory for network and disk. */
 export class MemoryCluster {
   readonly network = new MemoryNetwork((delayMs, deliver) => this.#clock.after(delayMs, deliver));
   readonly disks = new Map(ids.map((id) => [id, new MemoryDisk()]));
@@ -65,7 +66,7 @@ export class MemoryCluster {
   readonly #settings: Partial<MemberSettings>;
   readonly #clock: Clock;
 
-  constructor(settings: Partial<MemberSettings> = {}, clock: Clock = systemClock) {
+  constructor(settings: Partial<MemberSettings> = {}, clock: Clock = new SteppingClock()) {
     this.#settings = settings;
     this.#clock = clock;
   }
