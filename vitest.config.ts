@@ -40,13 +40,15 @@ const gate = { testNamePattern: new RegExp(`^(?!.*(${titlesOnRequest.join('|')})
 function optionsOf(mode: string) {
   switch (mode) {
     case 'main': {
-      const all = project('all', processOptions, [...withoutProcesses, ...firstProcesses], isolated);
+      const all = project('all', processOptions, [...withoutProcesses, ...firstProcesses], [...isolated, ...searches]);
       return { ...gate, maxWorkers: workers(1), projects: [all, isolatedProject()] };
     }
     case 'extended':
       return {
         ...gate,
-        projects: [project('all', processOptions, [withProcesses], [...firstProcesses, ...filesOnRequest])],
+        projects: [
+          project('all', processOptions, [withProcesses, ...searches], [...firstProcesses, ...filesOnRequest]),
+        ],
       };
     case 'each-node': {
       const alone = isolated.filter((name) => onEachNode.includes(name));
@@ -63,7 +65,10 @@ function optionsOf(mode: string) {
         ],
       };
     default: {
-      const unit = project('unit', unitOptions, withoutProcesses, [...isolated, ...(mode === 'quick' ? searches : [])]);
+      const unit = project('unit', unitOptions, withoutProcesses, [
+        ...isolated,
+        ...(mode === 'quick' ? ['simulation/**/*', ...searches] : []),
+      ]);
       return { projects: [unit, isolatedProject(), project('process', processOptions, [withProcesses])] };
     }
   }

@@ -1,7 +1,7 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { firstProcesses, isolated, onEachNode, onRequest, pathOf } from './suites.ts';
+import { firstProcesses, isolated, onEachNode, onRequest, pathOf, searches } from './suites.ts';
 
 const project = join(import.meta.dirname, '..');
 const read = (path: string) => readFileSync(join(project, path), 'utf8');
@@ -24,7 +24,7 @@ test('each guarantee of the consistency page names tests that the gate runs', ()
 });
 
 test('the lists name files that exist', () => {
-  const names = [...isolated, ...firstProcesses, ...onEachNode, ...onRequest.map(({ file }) => file)];
+  const names = [...isolated, ...firstProcesses, ...searches, ...onEachNode, ...onRequest.map(({ file }) => file)];
   expect(names.filter((name) => !exists(name))).toEqual([]);
 });
 

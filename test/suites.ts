@@ -20,8 +20,16 @@ export const firstProcesses: readonly string[] = [
   'process/cold-start',
 ];
 
-/** They compute for long. `npm run check` leaves them out. */
-export const searches: readonly string[] = ['simulation/**/*', 'storage/crash', 'storage/every-byte'];
+/** They compute for long, and are left to `npm run test:extended`, too. */
+export const searches: readonly string[] = [
+  'history/archive/random-archives',
+  'migration/migrate',
+  'simulation/client-hours',
+  'storage/crash',
+  'storage/every-byte',
+  'storage/leveldb-tables',
+  'storage/random-log',
+];
 
 /** The gate runs these on the other supported versions of Node.js, whose sockets, streams, HTTP and TLS differ. */
 export const onEachNode: readonly string[] = [

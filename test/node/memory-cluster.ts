@@ -9,6 +9,7 @@ import { Member } from '../../src/node/member.ts';
 import { MemoryContent, MemoryFiles, memoryStorage } from '../../src/storage/memory-files.ts';
 import { MemoryNetwork } from '../../src/transport/memory-transport.ts';
 import { waitFor } from '../process/wait-for.ts';
+import { seededRandom } from '../raft/harness/random.ts';
 import { FaultyFiles } from '../storage/faulty-files.ts';
 import { SteppingClock } from './hand-clock.ts';
 import { testSettings } from './test-context.ts';
@@ -65,6 +66,8 @@ export class MemoryCluster {
   readonly leaderChanges = new Map<string, number>();
   readonly #settings: Partial<MemberSettings>;
   readonly #clock: Clock;
+  /** The same election timeouts in each run. Identities must differ between clusters. */
+  readonly #random = { ...systemRandom, integer: seededRandom(1) };
 
   constructor(settings: Partial<MemberSettings> = {}, clock: Clock = new SteppingClock()) {
     this.#settings = settings;
@@ -91,7 +94,7 @@ export class MemoryCluster {
         },
         {
           clock: this.#clockOf(id),
-          random: systemRandom,
+          random: this.#random,
           storage: memoryStorage(this.disks.get(id)),
           archive: this.archives.get(id),
           transport: this.network.transport(id, { peers: initialVoters }),

@@ -11,7 +11,7 @@ beforeAll(async () => {
 afterAll(() => cluster?.stop());
 
 test('a read on any member sees a write that another acknowledged a moment ago, always', async () => {
-  for (let i = 0; i < 300; i++) {
+  const writeAndRead = async (i: number) => {
     const writer = cluster.urls[i % 3] ?? '';
     const name = `fresh-${i % 20}`;
     const written = await call(writer, 'POST', '/v1/services', registration(name, 'one', { version: `1.0.${i}` }));
@@ -21,6 +21,9 @@ test('a read on any member sees a write that another acknowledged a moment ago, 
       expect([read.status, read.body.version, read.body.lease_id]).toEqual([200, `1.0.${i}`, written.body.lease_id]);
       expect(Number(read.headers['x-manifest-index'])).toBeGreaterThanOrEqual(written.body.revision);
     }
+  };
+  for (let first = 0; first < 300; first += 5) {
+    await Promise.all([0, 1, 2, 3, 4].map((offset) => writeAndRead(first + offset)));
   }
 });
 

@@ -7,7 +7,7 @@ export interface RestAnswer {
   readonly body: any;
 }
 
-const agent = new Agent({ connections: 64, keepAliveTimeout: 1_000, connect: { timeout: 1_000 } });
+const agent = new Agent({ connections: 64, keepAliveTimeout: 1_000, connect: { timeout: 10_000 } });
 
 export interface CallOptions {
   readonly timeoutMs?: number;

@@ -14,6 +14,18 @@ afterEach(async () => {
   cluster = undefined;
 });
 
+/** Nobody sends heartbeats here. */
+const longLeases = { MANIFEST_UNHEALTHY_AFTER: '600', MANIFEST_REMOVE_AFTER: '1200' };
+
+/** Registers 20 instances of the service `kept` again and again, ten at a time. */
+async function registerKept(urls: readonly string[], from: number, to: number): Promise<void> {
+  const register = (i: number) =>
+    call(urls[i % urls.length] ?? '', 'POST', '/v1/services', registration('kept', `k-${i % 20}`));
+  for (let first = from; first < to; first += 10) {
+    await Promise.all(Array.from({ length: Math.min(10, to - first) }, (_, i) => register(first + i)));
+  }
+}
+
 /** What a stream tells of one service through a revision, and where it is whole. */
 async function hearOverSse(url: string, path: string, until: number, lastEventId?: number): Promise<string[]> {
   const end = new AbortController();
@@ -76,7 +88,7 @@ async function waitForChange(urls: readonly string[]): Promise<void> {
 }
 
 test('long polls and watches return each change, also after a restart of all members', async () => {
-  cluster = await Cluster.start();
+  cluster = await Cluster.start({ env: longLeases });
   const { urls, grpcAddresses } = cluster;
   await waitForChange(urls);
   const register = (id: string, version = '1.0.0') =>
@@ -115,10 +127,9 @@ test('long polls and watches return each change, also after a restart of all mem
 
 test('after a restart of all members and a snapshot, a watch resumes from the changes on disk', async () => {
   // All entries are kept, so that no member needs a snapshot of the leader: it would have to copy the history first.
-  cluster = await Cluster.start({ env: { MANIFEST_SNAPSHOT_EVERY_ENTRIES: '200' } });
+  cluster = await Cluster.start({ env: { ...longLeases, MANIFEST_SNAPSHOT_EVERY_ENTRIES: '200' } });
   const { urls } = cluster;
-  for (let i = 0; i < 300; i++)
-    await call(urls[i % 3] ?? '', 'POST', '/v1/services', registration('kept', `k-${i % 20}`));
+  await registerKept(urls, 0, 300);
   const before = Number((await call(urls[0] ?? '', 'GET', '/v1/services')).headers['x-manifest-index']);
   for (const i of [0, 1, 2]) await cluster.kill(i, i === 0 ? 'SIGTERM' : 'SIGKILL');
   for (const i of [0, 1, 2]) cluster.startMember(i);
@@ -165,12 +176,10 @@ async function changesAt(url: string): Promise<{ revision: number }[]> {
 }
 
 test('a member that catches up from a snapshot copies the history, and a watch resumes from it', async () => {
-  const env = { MANIFEST_SNAPSHOT_EVERY_ENTRIES: '100', MANIFEST_KEEP_ENTRIES: '5' };
+  const env = { ...longLeases, MANIFEST_SNAPSHOT_EVERY_ENTRIES: '100', MANIFEST_KEEP_ENTRIES: '5' };
   cluster = await Cluster.start({ env });
   const [present = '', , away = ''] = cluster.urls;
-  const register = async (from: number, to: number) => {
-    for (let i = from; i < to; i++) await call(present, 'POST', '/v1/services', registration('kept', `k-${i % 20}`));
-  };
+  const register = (from: number, to: number) => registerKept([present], from, to);
   await register(0, 30);
   await cluster.kill(2, 'SIGTERM');
   await register(30, 330);

@@ -45,7 +45,8 @@ export async function openUi(url: string, { path = '/', size = 'desktop', theme 
     if (isProblem && !message.text().includes(networkChanged)) errors.push(message.text());
   });
   page.on('requestfailed', (request) => {
-    const isEmpty = request.resourceType() === 'script' && request.failure()?.errorText === networkChanged;
+    const isEmpty =
+      ['script', 'stylesheet'].includes(request.resourceType()) && request.failure()?.errorText === networkChanged;
     if (isEmpty) page.reload().catch(() => undefined);
   });
   const response = await page.goto(`${url}/ui/#${path}`);

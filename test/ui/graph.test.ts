@@ -3,7 +3,7 @@ import { ManifestClient } from '../../src/client/index.ts';
 import type { RelatedService } from '../../src/model/dependencies.ts';
 import { startTestRegistry, type TestRegistry } from '../../src/testing/index.ts';
 import { describeInBrowser, expectAccessible, openUi } from './browser.ts';
-import { instancesOf, longLease, startWith } from './registry.ts';
+import { failingLease, instancesOf, startWith } from './registry.ts';
 
 /** Each service with its dependencies. `mail` is missing, and two services depend on each other. */
 const services: Readonly<Record<string, readonly string[]>> = {
@@ -132,10 +132,10 @@ describeInBrowser('the graph', () => {
   });
 
   it('counts all dependents that are gone, although the overview names only ten', async () => {
-    const dependents = Array.from({ length: 15 }, (_, i) => instancesOf(`gone-${i}`, 1)).flat();
+    const dependents = Array.from({ length: 15 }, (_, i) => instancesOf(`gone-${i}`, 1, { ttl: failingLease })).flat();
     const metadata = { dependencies: ['ledger'] };
     await using registry = await startWith(dependents.map((each) => ({ ...each, metadata })));
-    await registry.advance(longLease.remove_after * 1_000);
+    await registry.advance(failingLease.remove_after * 1_000);
     await using page = await openUi(registry.url, { path: '/graph/ledger' });
     await page.getByText(/^Without ledger: gone-0, .* and 7 more break\./).waitFor();
   });

@@ -7,7 +7,7 @@ import { startTestRegistry } from '../../src/testing/index.ts';
 import { freePorts } from '../process/cluster.ts';
 import { projectDirectory } from '../process/python.ts';
 import { describeInBrowser, expectAccessible, openUi } from './browser.ts';
-import { instancesOf, startWith } from './registry.ts';
+import { failingLease, instancesOf, startWith } from './registry.ts';
 
 const interfaces = { REST: 'http://10.0.0.1' };
 /** Nothing expires while a slow machine runs a test. */
@@ -338,8 +338,10 @@ describeInBrowser('the overview', () => {
   });
 
   it('lets problems stay where they are while the pointer is on one, so that a click opens the right service', async () => {
-    await using registry = await startWith(['mail', 'web'].flatMap((name) => instancesOf(name, 1)));
-    await registry.advance(2_000_000);
+    await using registry = await startWith(
+      ['mail', 'web'].flatMap((name) => instancesOf(name, 1, { ttl: failingLease })),
+    );
+    await registry.advance(181_000);
     await registry.heartbeat({ name: 'web', id: 'web-1' });
     await using page = await openUi(registry.url);
     const names = () => page.locator('.problems li b').allTextContents();
@@ -362,8 +364,10 @@ describeInBrowser('the overview', () => {
   });
 
   it('moves the focus to the next problem when one is solved', async () => {
-    await using registry = await startWith(['mail', 'shop', 'web'].flatMap((name) => instancesOf(name, 1)));
-    await registry.advance(2_000_000);
+    await using registry = await startWith(
+      ['mail', 'shop', 'web'].flatMap((name) => instancesOf(name, 1, { ttl: failingLease })),
+    );
+    await registry.advance(181_000);
     await using page = await openUi(registry.url);
     const focused = () =>
       page.evaluate('document.activeElement.getAttribute("aria-label") ?? document.activeElement.textContent');

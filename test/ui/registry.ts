@@ -27,10 +27,13 @@ export async function startWith(instances: readonly RegistrationBody[]) {
 /** Long enough for the slowest machine. */
 export const longLease = { heartbeat_interval: 600, unhealthy_after: 1_800, remove_after: 3_600 };
 
+/** For instances that are to fail. It takes a second of CPU time to advance the clock by 1,000 s. */
+export const failingLease = { heartbeat_interval: 60, unhealthy_after: 180, remove_after: 360 };
+
 export function instancesOf(
   name: string,
   count: number,
-  { version = '1.0.0', metadata = {} }: Partial<RegistrationBody> = {},
+  { version = '1.0.0', metadata = {}, ttl = longLease }: Partial<RegistrationBody> = {},
 ): RegistrationBody[] {
   return Array.from({ length: count }, (_, i) => ({
     name,
@@ -38,6 +41,6 @@ export function instancesOf(
     version,
     interfaces: { REST: `http://10.0.0.${i + 1}:9000` },
     metadata,
-    ttl: longLease,
+    ttl,
   }));
 }

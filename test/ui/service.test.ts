@@ -4,7 +4,7 @@ import { related } from '../../src/model/dependencies.ts';
 import { outputOf, projectDirectory, runPython } from '../process/python.ts';
 import { waitFor } from '../process/wait-for.ts';
 import { describeInBrowser, expectAccessible, openUi } from './browser.ts';
-import { instancesOf, longLease, startWith } from './registry.ts';
+import { failingLease, instancesOf, longLease, startWith } from './registry.ts';
 
 /** The machine can be busy. */
 const patience = { timeout: 30_000 };
@@ -169,9 +169,9 @@ describeInBrowser('the page of a service', () => {
   });
 
   it('also marks a draining instance that is unhealthy', async () => {
-    await using registry = await startWith(instancesOf('billing', 2));
+    await using registry = await startWith(instancesOf('billing', 2, { ttl: failingLease }));
     await registry.setMaintenance({ name: 'billing', id: 'billing-2', draining: true });
-    await registry.advance(1_801_000);
+    await registry.advance(181_000);
     await using page = await openUi(registry.url, { path: '/services/billing' });
     const icons = page.getByRole('row', { name: 'billing-2' }).locator('td:first-child > svg');
     const names = () => icons.evaluateAll((all) => all.map((icon) => icon.getAttribute('aria-label')));
