@@ -7,6 +7,7 @@ import type { RegistryError } from '../model/errors.ts';
 
 export type ErrorCode = RegistryError['code'];
 
+export type { Finding } from '../model/advice/findings.ts';
 export type {
   DependencyEdge,
   DependencyGraph,

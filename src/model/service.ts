@@ -1,3 +1,4 @@
+import type { Finding } from './advice/findings.ts';
 import type { DependencyGraph } from './dependencies.ts';
 import type { FigureHistory, MemberFigures } from './figures.ts';
 import type { HistoryPage, HistoryQuery } from './history.ts';
@@ -284,6 +285,8 @@ export interface ClusterStatus {
   readonly cluster_identity: string | null;
   /** What is wrong with the member that responds or with its cluster, and what to do about it; `null` if nothing is. */
   readonly advice: string | null;
+  /** The same as data, the most urgent first. Earlier releases send none. */
+  readonly findings?: readonly Finding[] | undefined;
   /** The member that answers. */
   readonly node: string;
   readonly leader: string | null;
@@ -303,6 +306,8 @@ export interface HealthReport {
   readonly status: 'healthy' | 'unhealthy';
   /** Why it is unhealthy, or what an operator should do although it is healthy. */
   readonly reason?: string | undefined;
+  /** The same as data, the most urgent first. Earlier releases send none. */
+  readonly findings?: readonly Finding[] | undefined;
   readonly version: string;
   readonly uptime_seconds: number;
   readonly services_registered: number;

@@ -3,6 +3,7 @@ import { Turns } from '../base/runtime/turns.ts';
 import type { Sliced } from '../base/slices.ts';
 import { HistoryCopier } from '../history/archive/history-copier.ts';
 import { History } from '../history/history.ts';
+import { adviceOf } from '../model/advice/findings.ts';
 import type { RegistryEvent } from '../model/machine.ts';
 import type { Entry } from '../raft/types.ts';
 import type { OpenedStorage } from '../storage/storage.ts';
@@ -23,7 +24,6 @@ import { OperatorRequests } from './membership/operator-requests.ts';
 import { LocalRegistry } from './service/local-registry.ts';
 import { WatchHub } from './service/watch-hub.ts';
 import { AdviceLog } from './status/advice-log.ts';
-import { slowDiskMs } from './status/cluster-advice.ts';
 import { LoadMeter } from './status/load-meter.ts';
 import { LocalCluster } from './status/local-cluster.ts';
 import { RejectedHeartbeats } from './status/rejected-heartbeats.ts';
@@ -53,43 +53,10 @@ export class Parts implements StateMachine {
 
   constructor(context: MemberContext, opened: OpenedStorage) {
     const { settings, environment, nowMs } = context;
-    const { clock, storage, logger, archive } = environment;
+    const { clock, logger, archive } = environment;
     this.#context = context;
     // First, because other parts need its reports. It describes all parts, but does not use them before the member has started.
-    this.localCluster = new LocalCluster(
-      {
-        raft: () => context.raft.status(),
-        founding: () => this.founding,
-        problemWith: (peer) => environment.transport.problemWith(peer),
-        state: () => context.state,
-        wholeState: () => context.wholeState(),
-        nowMs,
-        wallMs: () => clock.wallMs(),
-        levelAtMs: () => this.replica.caughtUpAtMs,
-        storage: () => ({ backend: storage.backend, failure: context.failure?.message ?? null }),
-        takeLoad: () => {
-          // A write that hangs never completes, and would be missing in the figures.
-          const writeAgeMs = this.replica.writeAgeMs;
-          if (writeAgeMs >= slowDiskMs) this.load.synced(writeAgeMs);
-          return {
-            ...this.load.take(nowMs()),
-            watchers: this.watches.watchers,
-            memory_bytes: environment.memoryBytes?.() ?? null,
-          };
-        },
-        historyFailure: () => environment.archive?.failure ?? null,
-        areBackupsFailing: () => environment.areBackupsFailing?.() ?? false,
-        freeDiskBytes: () => environment.freeDiskBytes?.() ?? null,
-        missingFiles: () => environment.missingFiles?.() ?? [],
-        watchersOf: (service, options) => this.watches.watchersOf(service, options),
-        snapshot: () => this.snapshots.current,
-        leadsSinceMs: () => context.leadsSinceMs,
-        leaseClock: () => this.leases.report,
-        rejectedClients: () => this.rejectedHeartbeats.advice ?? this.quotas.advice,
-        pause: () => new Promise<void>((resolve) => clock.after(0, resolve)),
-      },
-      settings,
-    );
+    this.localCluster = new LocalCluster(context, this);
     const reports = this.localCluster;
     this.pauses = new PauseDetector(clock);
     this.load = new LoadMeter(nowMs());
@@ -125,7 +92,7 @@ export class Parts implements StateMachine {
     const { replica: log, watches } = this;
     this.local = new LocalRegistry(context, { log, founding, pauses, levels, watches, quotas });
     this.operators = new OperatorRequests(context, { founding, registry: this.local, cluster: this.localCluster });
-    this.adviceLog = new AdviceLog(() => this.localCluster.advice, logger);
+    this.adviceLog = new AdviceLog(() => adviceOf(this.localCluster.alerts), logger);
   }
 
   get appliedIndex(): number {

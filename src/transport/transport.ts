@@ -118,15 +118,24 @@ export interface MemberReport {
   readonly failovers: number;
   /** Members whose processes restart again and again, as the sender has counted. */
   readonly restarting: readonly NodeId[];
-  /** What is wrong with the files of the sender, which only it can see; empty if nothing is. */
+  /** What is wrong with the files of the sender, which only it can see. */
+  readonly dataFindings: readonly ReportedFinding[];
+  /** About clients that the sender rejects. */
+  readonly clientFindings: readonly ReportedFinding[];
+  /** Both as text, which is all that earlier releases send and read. */
   readonly dataAdvice: string;
-  /** The same for clients that the sender rejects. */
   readonly clientAdvice: string;
   /** The member that leaves the cluster when the sender gets its vote; empty for none. */
   readonly replaces: string;
   readonly drained: boolean;
   /** Only from a leader. */
   readonly leaseClock?: LeaseClockReport | null;
+}
+
+interface ReportedFinding {
+  readonly code: string;
+  readonly members: readonly NodeId[];
+  readonly message: string;
 }
 
 export interface LeaseClockReport {

@@ -61,10 +61,11 @@ export function toHealthResponse({ uptime_seconds: uptime, ...report }: HealthRe
 export function fromHealthResponse({
   uptime: uptime_seconds,
   reason,
+  findings,
   leader,
   ...report
 }: HealthResponse): HealthReport {
-  return { ...report, uptime_seconds, ...(reason ? { reason } : {}), leader: leader || null };
+  return { ...report, uptime_seconds, ...(reason ? { reason, findings } : {}), leader: leader || null };
 }
 
 export interface WatchersRequest {

@@ -403,6 +403,7 @@ export class FakeRegistry implements RegistryService, ClusterService {
       cluster_id: 'test',
       cluster_identity: 'd00d',
       advice: null,
+      findings: [],
       node: 'node-1',
       leader: 'node-1',
       leader_since: '2026-01-01T00:00:00.000Z',

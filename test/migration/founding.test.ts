@@ -1,4 +1,5 @@
 import { expect, it } from 'vitest';
+import { has } from '../../src/model/advice/findings.ts';
 import { Founding } from '../../src/node/membership/founding.ts';
 import type { Founder } from '../../src/raft/types.ts';
 
@@ -23,7 +24,7 @@ function membersWith(...data: readonly Data[]): readonly Founding[] {
 
 it('lets only the newest migrated data become the first leader', () => {
   for (const member of membersWith(migrated(5), migrated(9), {})) {
-    expect(member.advice(0) ?? '').not.toContain('each begin with a backup');
+    expect(has(member.diagnose(0), 'restore-ambiguous')).toBe(false);
     member.stored(member.proposal(0) ?? []);
     expect(member.firstIndex).toBe(9);
   }
@@ -32,6 +33,6 @@ it('lets only the newest migrated data become the first leader', () => {
 it('does not choose between a backup and migrated data', () => {
   for (const member of membersWith(migrated(5), { restored: true }, {})) {
     expect(member.proposal(0)).toBeNull();
-    expect(member.advice(0)).toContain('a cluster can begin with only one');
+    expect(has(member.diagnose(0), 'restore-ambiguous')).toBe(true);
   }
 });

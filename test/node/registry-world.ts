@@ -21,7 +21,7 @@ export class RegistryWorld implements ReplicatedLog {
   draws: string[] = [];
   /** False: nobody leads. */
   led = true;
-  readonly founding = { isServing: true, advice: null as string | null };
+  readonly founding = { isServing: true, findings: [] };
   /** Throws for commands that some members do not know. */
   checkLevel: () => void = () => {};
   /** Throws for writes that may have waited during a pause. */

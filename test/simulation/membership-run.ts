@@ -1,5 +1,5 @@
 import { directoriesOf } from '../../src/node/membership/known-members.ts';
-import { adviceOnReplacement, memberRoleOf, votesSoon } from '../../src/node/membership/membership-keeper.ts';
+import { memberRoleOf, uselessReplacement, votesSoon } from '../../src/node/membership/membership-keeper.ts';
 import { isJoint, isMember, memberIds } from '../../src/raft/membership.ts';
 import type { Membership, NodeId, RaftStatus } from '../../src/raft/types.ts';
 import { Disturbances } from './disturbances.ts';
@@ -276,7 +276,7 @@ export class MembershipRun {
     const invitations = { replacedBy: (id: NodeId) => this.#checks.invited.get(id)?.replaces ?? '' };
     const founders = leader.disk.member?.founders ?? [];
     for (const id of membership.learners) {
-      if (adviceOnReplacement(id, membership, founders, invitations)) this.#remove(id, leader);
+      if (uselessReplacement(id, membership, founders, invitations)) this.#remove(id, leader);
     }
     if (replacing.length > 0) return `${replacing.join(' ')} is not replaced`;
     if (dead.length > 0) return `${dead.join(' ')} is not removed`;

@@ -1,4 +1,5 @@
 import { FairQueue } from '../../src/base/runtime/fair-queue.ts';
+import { has } from '../../src/model/advice/findings.ts';
 import { expectRefusal, type Host, Hosts } from './hosts.ts';
 import type { SimulatedRandom } from './random.ts';
 import { type Scenario, withLongTicks } from './scenario.ts';
@@ -123,7 +124,7 @@ export class OverloadRun {
     for (const [host, queue] of this.#queues) if (slow.includes(host)) queue.serviceMs = serviceMs;
     this.#kill();
     await this.#operated.pass(this.#random.pick([8, 20]));
-    const unaware = this.#hosts.find(({ member }) => !member?.cluster.advice?.includes('The lease clock is slow'));
+    const unaware = this.#hosts.find(({ member }) => !has(member?.cluster.alerts ?? [], 'lease-clock-slow'));
     for (const queue of this.#queues.values()) queue.serviceMs = usualServiceMs;
     await this.#operated.pass(5, () => [...this.#queues.values()].every(({ isEmpty }) => isEmpty));
     await this.#operated.pass(ttl.unhealthy_after + 3);

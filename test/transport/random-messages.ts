@@ -213,6 +213,8 @@ const generators: Generators = {
     optionDigests: random.list(() => random.uint32()),
     failovers: random.integer(100),
     restarting: random.list(() => random.text()),
+    dataFindings: random.list(() => ({ code: random.text(), members: [random.text()], message: random.text() })),
+    clientFindings: random.list(() => ({ code: random.text(), members: [], message: random.text() })),
     dataAdvice: random.text(),
     clientAdvice: random.text(),
     replaces: random.text(),

@@ -1,26 +1,24 @@
-import { names, removeCommand } from '../../model/advice/advice-text.ts';
-import { inviteCommand, memberCommand, noMajority, splitAdvice, useRecover } from '../../model/advice/next-step.ts';
+import { inviteCommand, memberCommand, names, removeCommand, useRecover } from '../../model/advice/advice-text.ts';
+import { findingsOf, has, problemTextOf, reminderOf } from '../../model/advice/findings.ts';
 import { isStandbyOrReplica, roleOf } from '../../model/member-role.ts';
 import type { ClusterStatus, MemberStatus } from '../../model/service.ts';
-import { bestOf, differenceOf, renderTolerance, type View } from './member-views.ts';
+import { differenceOf, renderTolerance, type Survey, type View } from './member-views.ts';
 
 /** The result of one check of `chora-manifest doctor`. */
-export interface Finding {
+export interface Check {
   /** What was checked: a property of the cluster, a member, or an address in --url. */
   readonly check: string;
   readonly result: 'ok' | 'warning' | 'problem';
   readonly details: string;
 }
 
-type Verdict = readonly [Finding['result'], details: string];
+type Verdict = readonly [Check['result'], details: string];
 
 /**
  * Members examine their own disks, clocks and connections, and report what is wrong as advice. This adds what only the
  * comparison of their responses shows.
- * @param discovered the response at the address that each other member announces
  */
-export function findingsOf(given: readonly View[], discovered: ReadonlyMap<string, View>, url: string): Finding[] {
-  const cluster = clusterOf(given, discovered, url);
+export function checksOf({ cluster, given, discovered }: Survey): Check[] {
   const viewOf = (id: string) => given.find(({ status }) => status?.node === id) ?? discovered.get(id);
   const unmatched = given.filter(
     (view) => !cluster.members.some((member) => viewOf(member.id) === view || isStopped(member, view)),
@@ -47,27 +45,20 @@ export function findingsOf(given: readonly View[], discovered: ReadonlyMap<strin
   return verdicts.flatMap(([check, verdict]) => (verdict ? { check, result: verdict[0], details: verdict[1] } : []));
 }
 
-/** The best response from the cluster of the given members, which can be the ones that are cut off. */
-export function clusterOf(given: readonly View[], discovered: ReadonlyMap<string, View>, url: string): ClusterStatus {
-  const identity = bestOf(given, url).cluster_identity;
-  const peers = [...discovered.values()].filter(({ status }) => status?.cluster_identity === identity);
-  return bestOf([...given, ...peers], url);
-}
-
-function ofCluster({ leader, advice, node }: ClusterStatus): Verdict {
-  const { problem } = splitAdvice(advice);
+function ofCluster(cluster: ClusterStatus): Verdict {
+  const { leader, node } = cluster;
+  const problem = problemTextOf(cluster);
   if (problem !== null) return ['problem', problem];
   return leader === null ? ['problem', `${node} has no leader.`] : ['ok', `leader ${leader}`];
 }
 
 /** Without a majority, no member can be replaced. */
-export function lacksMajority({ leader, members, advice }: ClusterStatus): boolean {
+export function lacksMajority(cluster: ClusterStatus): boolean {
   // The list of members does not show the two majorities of a change that is not complete.
-  if (leader === null && advice?.includes(noMajority)) return true;
-  const voters = members.filter(({ voter }) => voter);
-  return (
-    leader === null && voters.length > 0 && 2 * voters.filter(({ reachable }) => reachable).length <= voters.length
-  );
+  if (has(findingsOf(cluster), 'no-majority')) return true;
+  const voters = cluster.members.filter(({ voter }) => voter);
+  const running = voters.filter(({ reachable }) => reachable);
+  return cluster.leader === null && voters.length > 0 && 2 * running.length <= voters.length;
 }
 
 export const lastResort = `if they are lost for good, ${useRecover}`;
@@ -134,8 +125,8 @@ function ofMember(
     }
     return ['problem', `${cluster.node} receives nothing from ${id}. ${fix}`];
   }
-  const { reminder } = splitAdvice(view?.status?.advice ?? null);
-  if (isItself && reminder !== null) return ['warning', reminder];
+  const reminder = view?.status && reminderOf(view.status);
+  if (isItself && reminder) return ['warning', reminder];
   if (isItself) return [cluster.leader === null ? 'warning' : 'ok', describe(member)];
   return [
     'warning',

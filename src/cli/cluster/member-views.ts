@@ -1,7 +1,7 @@
 import type { Member } from '../../client/calls/member.ts';
 import { bearerToken } from '../../client/calls/token.ts';
 import { restTransport } from '../../client/rest/rest-member.ts';
-import { splitAdvice, wasRemoved } from '../../model/advice/next-step.ts';
+import { findingsOf, has, problemTextOf } from '../../model/advice/findings.ts';
 import type { RegistryError } from '../../model/errors.ts';
 import type { ClusterStatus, StatusOptions } from '../../model/service.ts';
 import { type AddressFlags, membersIn, tokenOf } from '../options/connection-options.ts';
@@ -26,8 +26,8 @@ export async function viewsOf(flags: AddressFlags, givenMs: number): Promise<rea
 }
 
 /** Asks the members that --url does not name. By member. These addresses get no token: in containers, they can be those of other programs. */
-export async function otherViews(
-  { members }: ClusterStatus,
+async function otherViews(
+  members: ClusterStatus['members'],
   given: readonly View[],
   givenMs: number,
 ): Promise<ReadonlyMap<string, View>> {
@@ -39,6 +39,41 @@ export async function otherViews(
   return new Map(await Promise.all(asking));
 }
 
+export interface Survey {
+  /** The best response from the cluster of the given members, which can be the ones that are cut off. */
+  readonly cluster: ClusterStatus;
+  readonly given: readonly View[];
+  /** The response at the address that each other member announces. */
+  readonly discovered: ReadonlyMap<string, View>;
+}
+
+/** Asks all members: in two rounds, because one that was removed or is cut off does not know those that joined later. */
+export async function survey(given: readonly View[], url: string, timeoutMs: number): Promise<Survey> {
+  const known = bestOf(given, url);
+  const bestWith = (others: ReadonlyMap<string, View>) => bestOf([...given, ...verified(others, known)], url);
+  const first = await otherViews(known.members, given, timeoutMs);
+  const later = bestWith(first).members.filter(({ id }) => !first.has(id));
+  const discovered = new Map([...first, ...(await otherViews(later, given, timeoutMs))]);
+  return { cluster: bestWith(discovered), given, discovered };
+}
+
+/** Where members of this cluster respond. Other addresses can be those of other programs, and must not get the admin token. */
+export async function findMembers(
+  cluster: ClusterStatus,
+  given: readonly View[],
+  timeoutMs: number,
+): Promise<readonly View[]> {
+  const named = given.map((view) => [view.status?.node ?? '', view] as const);
+  return verified([...named, ...(await otherViews(cluster.members, given, timeoutMs))], cluster);
+}
+
+/** The views in which the expected member responds, as a member of this cluster. */
+function verified(views: Iterable<readonly [string, View]>, { cluster_identity }: ClusterStatus): readonly View[] {
+  return [...views].flatMap(([id, view]) =>
+    view.status?.node === id && view.status.cluster_identity === cluster_identity ? view : [],
+  );
+}
+
 export async function viewOf(address: string, member: Member, options: StatusOptions): Promise<View> {
   try {
     return { address, member, options, status: await member.status(options) };
@@ -48,8 +83,8 @@ export async function viewOf(address: string, member: Member, options: StatusOpt
 }
 
 /** Its list of members does not show this: it can be from before the removal, and a new member is not on its own list either. */
-export function isFromRemovedMember({ node, advice }: ClusterStatus): boolean {
-  return advice?.includes(wasRemoved(node)) ?? false;
+export function isFromRemovedMember(status: ClusterStatus): boolean {
+  return has(findingsOf(status), 'removed', status.node);
 }
 
 /** Not a member that was removed or waits. */
@@ -93,12 +128,12 @@ function countUnheard({ members }: ClusterStatus): number {
 export function differenceOf(view: View, shown: ClusterStatus): string | null {
   if (view.status === null) return view.error.message;
   const { node, leader, term, cluster_identity: identity } = view.status;
-  const advice = splitAdvice(view.status.advice).problem;
+  const advice = problemTextOf(view.status);
   const member = `${node} (${view.address})`;
   if (identity !== null && shown.cluster_identity !== null && identity !== shown.cluster_identity) {
     return `${member} belongs to another cluster`;
   }
-  const isShown = advice === null || advice === splitAdvice(shown.advice).problem;
+  const isShown = advice === null || advice === problemTextOf(shown);
   if (leader === shown.leader) return isShown ? null : `${member}: ${advice}`;
   if (leader !== null) return `${member} reports the leader ${leader} in term ${term}`;
   return `${member} has no leader${advice === null ? '' : `: ${advice.replace(/^no leader: /, '')}`}`;

@@ -1,3 +1,4 @@
+import { has } from '../../model/advice/findings.ts';
 import type { ClusterStatus } from '../../model/service.ts';
 
 /** Result of one status request to a member. */
@@ -18,7 +19,7 @@ interface MemberView {
   leader: { readonly id: string; readonly term: number } | null;
   answeredMs: number;
   /** What the member advises the operator to do, and since when. */
-  advice: { readonly pattern: string | null; readonly sinceMs: number; readonly isReported: boolean };
+  advice: { readonly pattern: string; readonly sinceMs: number; readonly isReported: boolean };
 }
 
 /** Shorter interruptions are normal on a busy machine and are not reported. */
@@ -43,7 +44,7 @@ export class DevJournal {
           newProcessId: null,
           leader: null,
           answeredMs: nowMs,
-          advice: { pattern: null, sinceMs: nowMs, isReported: false },
+          advice: { pattern: '', sinceMs: nowMs, isReported: false },
         },
       ]),
     );
@@ -128,16 +129,16 @@ function answered(
     lines.push({ kind: 'good', text: `${id} restarted (process ${member.newProcessId})` });
     member.newProcessId = null;
   }
-  const text = status.advice;
-  // Counts and times in the advice change while the problem stays the same.
-  const pattern = text?.replace(/ \d+/g, '') ?? null;
+  const { advice: text, findings = [] } = status;
+  // Counts and times in the messages change while the problem stays the same.
+  const pattern = findings.map(({ code, members }) => [code, ...members]).join();
   if (pattern !== member.advice.pattern) member.advice = { pattern, sinceMs: nowMs, isReported: false };
   const { sinceMs, isReported } = member.advice;
   // Members of a new cluster wait for each other for a moment.
   if (text !== null && !isReported && nowMs - sinceMs >= reportAfterMs) {
     member.advice = { pattern, sinceMs, isReported: true };
-    lines.push({ kind: 'bad', text: text.startsWith(`${id}: `) ? text : `${id}: ${text}` });
-    if (text.includes(`member replace ${id} `)) lines.push({ kind: 'bad', text: beginAgain });
+    lines.push({ kind: 'bad', text: text.startsWith(`${id} `) ? text : `${id}: ${text}` });
+    if (has(findings, 'needs-replacement', id)) lines.push({ kind: 'bad', text: beginAgain });
   }
   return lines;
 }

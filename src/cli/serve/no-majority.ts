@@ -1,6 +1,7 @@
 import { resolve } from 'node:path';
 import type { MemberOptions } from '../../config/options.ts';
-import { names, wasRemoved } from '../../model/advice/next-step.ts';
+import { names } from '../../model/advice/advice-text.ts';
+import { findingsOf, has } from '../../model/advice/findings.ts';
 import { RegistryError } from '../../model/errors.ts';
 import type { ClusterStatus } from '../../model/service.ts';
 import { flagsForMoved, movingAway, renderFlags } from './old-data.ts';
@@ -17,11 +18,12 @@ export function explainNoMajority(
   options: MemberOptions,
 ): unknown {
   if (!(error instanceof RegistryError) || error.code !== 'service_unavailable') return error;
-  const { node, members, advice } = status;
+  const { node, members } = status;
   const voters = members.filter(({ voter }) => voter);
   const isAway = ({ reachable, role }: (typeof members)[number]) => !reachable || role === 'waiting';
   const missing = voters.filter(isAway).map(({ id }) => id);
-  const takesPart = members.some((each) => each.id === node && !isAway(each)) && !advice?.includes(wasRemoved(node));
+  const takesPart =
+    members.some((each) => each.id === node && !isAway(each)) && !has(findingsOf(status), 'removed', node);
   if (!takesPart || missing.length * 2 < voters.length) return error;
   const [does, them, their] = missing.length === 1 ? ['does', 'it', 'its'] : ['do', 'them', 'their'];
   const others = members.some((each) => each.id !== node && !isAway(each));

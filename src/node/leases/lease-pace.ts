@@ -1,5 +1,4 @@
 import type { NodeId } from '../../raft/types.ts';
-import { formatTimestamp } from '../../registry/catalog/views.ts';
 import type { LeaseClockReport } from '../../transport/transport.ts';
 
 const sampleMs = 1_000;
@@ -60,17 +59,4 @@ export class LeasePace {
     this.#elapsedMs = 0;
     this.#advancedMs = 0;
   }
-}
-
-/** `null` while leases run out on time. */
-export function leaseClockAdvice({ slowSinceMs, heldSinceMs, slowest }: LeaseClockReport): string | null {
-  const slow =
-    `The lease clock is slow since ${formatTimestamp(slowSinceMs)}, because heartbeats wait${slowest ? ` at ${slowest}` : ''}. ` +
-    'Failed instances are detected late.';
-  const held =
-    `Expiry is held since ${formatTimestamp(heldSinceMs)}, because an overloaded member may have lost heartbeats. ` +
-    'Failed instances stay listed.';
-  const problems = [...(slowSinceMs > 0 ? [slow] : []), ...(heldSinceMs > 0 ? [held] : [])];
-  if (problems.length === 0) return null;
-  return `${problems.join(' ')} If this lasts, reduce the load, and check the CPU time, disks and network of the members: see docs/overload.md.`;
 }

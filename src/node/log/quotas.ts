@@ -1,4 +1,6 @@
 import { memoryBudget } from '../../base/runtime/memory-budget.ts';
+import type { Finding } from '../../model/advice/findings.ts';
+import { finding } from '../../model/advice/sentences.ts';
 import { type ErrorCode, RegistryError } from '../../model/errors.ts';
 import type { Command } from '../../model/machine.ts';
 import { membersService } from '../../model/members-service.ts';
@@ -39,7 +41,7 @@ export class Quotas {
   readonly #reports: Reports;
   /** Instances that have registered again since the results of writes began to take too much memory. */
   readonly #registeredAgain = new Set<string>();
-  #lastRejection: { readonly advice: string; readonly atMs: number } | null = null;
+  #lastRejection: { readonly finding: Finding; readonly atMs: number } | null = null;
 
   constructor(context: MemberContext, reports: Reports) {
     this.#context = context;
@@ -129,21 +131,18 @@ export class Quotas {
 
   #tooFast(code: ErrorCode, what: string): RegistryError {
     const problem = `There were too many ${what} for the memory of the members.`;
-    const remedy = 'give all members more memory (--max-old-space-size).';
-    this.#rejected(`This member rejected writes in the last minute. ${problem} Send fewer writes, or ${remedy}`);
-    return new RegistryError(code, `${problem} Retry later, or ${remedy}`, { retryAfterSeconds });
+    this.#rejected(finding('writes-rejected', [this.#context.settings.nodeId], problem));
+    const remedy = 'Retry later, or give all members more memory (--max-old-space-size).';
+    return new RegistryError(code, `${problem} ${remedy}`, { retryAfterSeconds });
   }
 
   #rejecting(unit: keyof Amount, problem: string): RegistryError {
     const option = optionOf[unit];
     const share = problem === full ? '' : ': one client address has as much of it as is left for all others';
-    const advice = `Heartbeats and deregistrations still succeed. Deregister instances that are not needed, or ${this.#remedy(unit)}`;
-    this.#rejected(
-      `This member rejected registrations with 429 in the last minute, because of ${option}${share}. ${advice}`,
-    );
-    return new RegistryError('rate_limit_exceeded', `${problem}: ${option} is ${this.limit[unit]}. ${advice}`, {
-      retryAfterSeconds,
-    });
+    const remedy = `Deregister instances that are not needed, or ${this.#remedy(unit)}`;
+    this.#rejected(finding('registrations-rejected', [this.#context.settings.nodeId], option + share, remedy));
+    const message = `${problem}: ${option} is ${this.limit[unit]}. Heartbeats and deregistrations still succeed. ${remedy}`;
+    return new RegistryError('rate_limit_exceeded', message, { retryAfterSeconds });
   }
 
   /** `max-state-bytes` overrides the limit that protects the heap, so raising it alone can crash all members at once. */
@@ -157,14 +156,14 @@ export class Quotas {
     return `${raise} Above ${safeBytes}, give them more memory first (--max-old-space-size).`;
   }
 
-  #rejected(advice: string): void {
-    this.#lastRejection = { advice, atMs: this.#context.nowMs() };
+  #rejected(finding: Finding): void {
+    this.#lastRejection = { finding, atMs: this.#context.nowMs() };
   }
 
   /** `null` if no write was rejected in the last minute. */
-  get advice(): string | null {
+  get rejection(): Finding | null {
     const last = this.#lastRejection;
-    return last && this.#context.nowMs() - last.atMs < quietMs ? last.advice : null;
+    return last && this.#context.nowMs() - last.atMs < quietMs ? last.finding : null;
   }
 }
 

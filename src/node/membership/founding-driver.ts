@@ -1,3 +1,5 @@
+import type { Finding } from '../../model/advice/findings.ts';
+import { finding } from '../../model/advice/sentences.ts';
 import type { Founder, NodeId, RaftStatus } from '../../raft/types.ts';
 import { latestLevel, memberRolesLevel } from '../../registry/levels.ts';
 import type { OpenedStorage } from '../../storage/storage.ts';
@@ -126,8 +128,8 @@ export class FoundingDriver {
     return this.#founding.featureLevelOf(id, this.#context.nowMs());
   }
 
-  /** What an operator has to do; `null` when nothing is wrong. */
-  get advice(): string | null {
+  /** What is wrong or missing. */
+  get findings(): readonly Finding[] {
     const nowMs = this.#context.nowMs();
     const unconnected = this.#founding.peers.flatMap((id) => {
       const problem = this.#context.environment.transport.problemWith(id);
@@ -139,14 +141,9 @@ export class FoundingDriver {
     );
     const active = this.#founding.peers.filter((id) => this.#reports.hears(id));
     if (this.#damage !== undefined && !this.isFounded) {
-      return `This member has damaged data, and rejoins when a majority of the members works without it. Until then, its files stay as they are. ${this.#damage}`;
+      return [finding('data-damaged', [this.#context.settings.nodeId], this.#damage)];
     }
-    return this.#founding.advice(nowMs, new Map(unconnected), silent, active, this.#generation);
-  }
-
-  /** What an operator has to do at the next start of this member; `null` if nothing. */
-  get reminder(): string | null {
-    return this.#founding.reminder(this.#context.nowMs());
+    return this.#founding.diagnose(nowMs, new Map(unconnected), silent, active, this.#generation);
   }
 
   /** Random, and equal on all members of the cluster; `null` until this member takes part in one. */

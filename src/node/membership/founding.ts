@@ -1,19 +1,18 @@
 import { createHash } from 'node:crypto';
-import { peersOption } from '../../model/advice/advice-text.ts';
-import { peersReminder } from '../../model/advice/next-step.ts';
+import type { Finding } from '../../model/advice/findings.ts';
+import { finding } from '../../model/advice/sentences.ts';
 import { generationOf, isMember, isValidMembership, memberIds } from '../../raft/membership.ts';
 import type { Founder, JoinedMember, LearnerRole, Membership, NodeId } from '../../raft/types.ts';
 import type { Introduction } from '../../transport/transport.ts';
 import { Displacement } from './displacement.ts';
 import {
-  adviceToMember,
-  adviceToNewMember,
+  diagnoseMember,
+  diagnoseWaitingMember,
   type HeardIntroduction,
   haveSameMembers,
-  listeningAdvice,
-  rejoiningAdvice,
+  peersOption,
   type UnconnectedPeer,
-} from './founding-advice.ts';
+} from './founding-diagnosis.ts';
 import { areSameFounders, directoriesOf, isSameDirectory, KnownMembers, unlessInPeers } from './known-members.ts';
 
 export interface FoundingSettings {
@@ -364,39 +363,40 @@ export class Founding {
   }
 
   /**
-   * What is wrong or missing, and what to do about it; `null` when nothing is.
+   * What is wrong or missing.
    * @param unconnected why this member is not connected to peers
    * @param silent peers to which it is connected, and that send nothing
    * @param active members of its cluster that send messages
    */
-  advice(
+  diagnose(
     nowMs: number,
     unconnected: ReadonlyMap<NodeId, UnconnectedPeer> = new Map(),
     silent: readonly NodeId[] = [],
     active: readonly NodeId[] = [],
     generation = 0,
-  ): string | null {
+  ): readonly Finding[] {
     const { self, configured, joins } = this.#settings;
     const { founders, latest: membership } = this.#members;
     const displacedBy = this.#displacement.by(nowMs);
     const isWrong = this.#isFounded && this.#isWrongDirectory(nowMs);
-    if (this.#isFounded && !isWrong && this.#isListening(nowMs)) return listeningAdvice;
-    if (this.#lostDirectory(nowMs) !== undefined) return rejoiningAdvice(self.id);
+    if (this.#isFounded && !isWrong && this.#isListening(nowMs)) return [finding('listening', [self.id])];
+    if (this.#lostDirectory(nowMs) !== undefined) return [finding('rejoining', [self.id])];
     const isWaiting = isWrong || (this.#isReplaced && !this.#isFounded);
     const heard = isWaiting ? this.#heard : this.#recent(nowMs);
     const known = { self, configured, joins, founders, membership, heard, unconnected, silent, active, displacedBy };
     const inMemory = this.#settings.isInMemory ? self.id : undefined;
-    if (!this.#hasCluster(nowMs)) return adviceToNewMember({ ...known, inMemory, rejoins: this.#mayRejoin });
-    return adviceToMember({ ...known, inMemory, generation, addresses: this.#addresses(nowMs) });
+    if (!this.#hasCluster(nowMs)) return diagnoseWaitingMember({ ...known, inMemory, rejoins: this.#mayRejoin });
+    const addresses = this.#addresses(nowMs);
+    return [...diagnoseMember({ ...known, inMemory, generation, addresses }), ...this.#reminder(addresses)];
   }
 
   /** With an empty data directory, only `--peers` tells the first member of a cluster that others joined it. */
-  reminder(nowMs: number): string | null {
+  #reminder(addresses: ReadonlyMap<NodeId, string>): readonly Finding[] {
     const { self, configured, needsDataDir } = this.#settings;
     const { founders, latest, isAlone } = this.#members;
-    if (needsDataDir || configured.length > 1 || founders.length > 1 || isAlone) return null;
-    const option = latest && isMember(latest, self.id) && peersOption(memberIds(latest), this.#addresses(nowMs));
-    return option ? peersReminder(self.id, option) : null;
+    if (needsDataDir || configured.length > 1 || founders.length > 1 || isAlone) return [];
+    const option = latest && isMember(latest, self.id) && peersOption(memberIds(latest), addresses);
+    return option ? [finding('peers-reminder', [self.id], option)] : [];
   }
 
   #addresses(nowMs: number): ReadonlyMap<NodeId, string> {

@@ -1,5 +1,6 @@
 import type { Logger } from 'pino';
-import { removeCommand } from '../../model/advice/advice-text.ts';
+import type { Finding } from '../../model/advice/findings.ts';
+import { finding } from '../../model/advice/sentences.ts';
 import type { MemberRole } from '../../model/member-role.ts';
 import { generationOf, isJoint, isMember, learnerRoleOf, memberIds } from '../../raft/membership.ts';
 import type { Founder, JoinedMember, Membership, NextMembership, NodeId, RaftStatus } from '../../raft/types.ts';
@@ -180,9 +181,9 @@ export class MembershipKeeper {
 
   /** @param ready those that get their vote in the same change */
   #mayVote(id: NodeId, old: NodeId, ready: readonly NodeId[], membership: Membership): boolean {
-    const advice = adviceOnReplacement(id, membership, this.#parts.founding.founders, this.#parts.reports);
-    if (advice !== null && this.#refusals.isDue('replaces')) this.#logger.warn({ peer: id }, advice);
-    return advice === null && (old === '' || !ready.some((other) => this.#parts.reports.replacedBy(other) === old));
+    const problem = uselessReplacement(id, membership, this.#parts.founding.founders, this.#parts.reports);
+    if (problem && this.#refusals.isDue('replaces')) this.#logger.warn({ peer: id }, problem.message);
+    return !problem && (old === '' || !ready.some((other) => this.#parts.reports.replacedBy(other) === old));
   }
 
   #promote(ready: readonly NodeId[], membership: Membership): void {
@@ -332,27 +333,22 @@ export function isNewLearner(membership: Membership, id: NodeId): boolean {
 }
 
 /** Why this learner has no place to take, and would be one more voter; `null` if it may vote. */
-export function adviceOnReplacement(
+export function uselessReplacement(
   id: NodeId,
   membership: Membership,
   founders: readonly Founder[],
   reports: Pick<Reports, 'replacedBy'>,
-): string | null {
+): Finding | null {
   const old = isNewLearner(membership, id) ? reports.replacedBy(id) : null;
-  if (old && isNewLearner(membership, old)) {
-    return `${id} gets no vote, because its --replaces names ${old}, which does not vote yet. If ${old} is lost, first restart ${id} with the --replaces that ${old} had. Then run ${removeCommand(old)}.`;
-  }
+  if (old && isNewLearner(membership, old)) return finding('replaces-learner', [id, old]);
   if (!old || isMember(membership, old)) return null;
-  const otherwise = `To add ${id} as one more voter, restart it without "replaces" in its options.`;
-  if (!directoriesOf(founders, membership).some((each) => each.id === old)) {
-    return `${id} gets no vote, because its --replaces names "${old}", which was never a member. Restart it with the correct name. ${otherwise}`;
-  }
+  if (!directoriesOf(founders, membership).some((each) => each.id === old))
+    return finding('replaces-unknown', [id], old);
   // A member that was only removed still needs its replacement.
   const first = memberIds(membership).find(
     (each) => !isNewLearner(membership, each) && reports.replacedBy(each) === old,
   );
-  if (first === undefined) return null;
-  return `${id} gets no vote, because ${first} has already replaced ${old}. Run ${removeCommand(id)}. ${otherwise}`;
+  return first === undefined ? null : finding('replaces-replaced', [id], old, first);
 }
 
 /** Whether this member lost its data, and the cluster still depends on all the others as if it were away. */

@@ -1,6 +1,5 @@
-import { names } from '../../model/advice/advice-text.ts';
+import { names, useRecover } from '../../model/advice/advice-text.ts';
 import { canCommit, keepsUp } from '../../model/advice/commit-ability.ts';
-import { useRecover } from '../../model/advice/next-step.ts';
 import { RegistryError } from '../../model/errors.ts';
 import type { ClusterStatus, MemberStatus } from '../../model/service.ts';
 import { isMember } from '../../raft/membership.ts';

@@ -1,5 +1,6 @@
 import type { Clock } from '../../base/clock.ts';
 import type { Turns } from '../../base/runtime/turns.ts';
+import { adviceOf, type Finding } from '../../model/advice/findings.ts';
 import { RegistryError } from '../../model/errors.ts';
 import type { CallOptions, ServedOptions } from '../../model/service.ts';
 import type { MemberContext } from '../context/member-context.ts';
@@ -12,8 +13,7 @@ const checkEveryMs = 20;
 /** What a member has to know of its founding before it serves a client. */
 export interface FoundingState {
   readonly isServing: boolean;
-  /** What an operator has to do; `null` if nothing is wrong. */
-  readonly advice: string | null;
+  readonly findings: readonly Finding[];
 }
 
 /** Lets requests wait until this member may serve them. */
@@ -45,7 +45,7 @@ export class Readiness {
     const untilMs = this.#clock.monotonicMs() + Math.min(this.timeoutMs(options), this.#settings.leaderWaitMs);
     while (!this.isServing) {
       if (this.#clock.monotonicMs() >= untilMs) {
-        const reason = this.#founding.advice ?? 'The cluster is not founded yet.';
+        const reason = adviceOf(this.#founding.findings) ?? 'The cluster is not founded yet.';
         throw new RegistryError('service_unavailable', reason, { retryAfterSeconds: 1 });
       }
       await new Promise<void>((resolve) => this.#clock.after(checkEveryMs, resolve));

@@ -1,4 +1,3 @@
-import { names } from '../../model/advice/advice-text.ts';
 import type { NodeId } from '../../raft/types.ts';
 
 /** Members report once a second. */
@@ -31,12 +30,9 @@ export class CopyDetector {
     }
   }
 
-  advice(nowMs: number): string | null {
-    const [id, found] = [...this.#copied].find(([, { atMs }]) => nowMs - atMs <= recentMs) ?? [];
-    if (!found) return null;
-    return (
-      `${id} runs on two machines, ${names(found.machines)}, with copies of one data directory. Keep the process at the address that ` +
-      `the other members have in --peers, and stop the other one. Do not remove ${id}.`
-    );
+  /** The machines of each member that runs on several. */
+  at(nowMs: number): ReadonlyMap<NodeId, readonly string[]> {
+    const recent = [...this.#copied].filter(([, { atMs }]) => nowMs - atMs <= recentMs);
+    return new Map(recent.map(([id, { machines }]) => [id, machines]));
   }
 }

@@ -80,20 +80,23 @@ export class MemberReports {
     for (const id of this.#others.keys()) if (hasLeft(id)) this.#others.delete(id);
   }
 
+  get own(): HeardReport {
+    const atMs = this.#own.nowMs();
+    return {
+      report: this.#own.report(),
+      atMs,
+      ageMs: null,
+      clockAheadMs: 0,
+      machine: '',
+      restartsAtMs: [],
+      reachable: true,
+    };
+  }
+
   /** `null` if the member has not reported since this one started. */
   of(id: NodeId): HeardReport | null {
+    if (id === this.#nodeId) return this.own;
     const atMs = this.#own.nowMs();
-    if (id === this.#nodeId) {
-      return {
-        report: this.#own.report(),
-        atMs,
-        ageMs: null,
-        clockAheadMs: 0,
-        machine: '',
-        restartsAtMs: [],
-        reachable: true,
-      };
-    }
     const heard = this.#others.get(id);
     if (!heard) return null;
     // Every member calls this dozens of times a second, and a spread takes many times as long.
@@ -119,17 +122,13 @@ export class MemberReports {
     return others;
   }
 
-  /** How far the clocks of the other reachable members are ahead of this member's. */
-  get clocksAheadMs(): (readonly [NodeId, number])[] {
-    return this.others.flatMap(([id, { reachable, clockAheadMs }]) => (reachable ? [[id, clockAheadMs] as const] : []));
-  }
-
   /**
    * How far this member's clock is ahead of those of the other members, in milliseconds; includes the delay of messages.
    * When only some of them differ, their clocks are wrong and not this one: the closer half counts.
    */
   get clockOffsetMs(): number {
-    const offsets = this.clocksAheadMs.map(([, aheadMs]) => -aheadMs).sort((a, b) => Math.abs(a) - Math.abs(b));
+    const offsets = this.others.flatMap(([, { reachable, clockAheadMs }]) => (reachable ? -clockAheadMs : []));
+    offsets.sort((a, b) => Math.abs(a) - Math.abs(b));
     return offsets[Math.floor((offsets.length - 1) / 2)] ?? 0;
   }
 

@@ -1,4 +1,5 @@
-import { names } from '../../model/advice/advice-text.ts';
+import type { Finding } from '../../model/advice/findings.ts';
+import { finding } from '../../model/advice/sentences.ts';
 
 /** After this time without another one, the problem is solved. */
 const quietMs = 60_000;
@@ -34,13 +35,8 @@ export class RejectedHeartbeats {
   }
 
   /** `null` without any in the last minute. */
-  get advice(): string | null {
+  findingFor(member: string): Finding | null {
     const clients = this.#recentClients;
-    if (clients.length === 0) return null;
-    const heartbeats = this.#count === 1 ? 'a heartbeat' : `${this.#count} heartbeats`;
-    return (
-      `This member rejected ${heartbeats} with 401, most recently from ${names(clients)}. If one of your services runs there, it has no token or an old one, and its ` +
-      'instances are removed. Let all members accept the old token too, until all services have the new one, unless the old token was leaked: see "Replace the token" in docs/security.md.'
-    );
+    return clients.length === 0 ? null : finding('heartbeats-rejected', [member], this.#count, clients);
   }
 }

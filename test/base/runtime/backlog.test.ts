@@ -1,6 +1,7 @@
 import { beforeEach, describe, expect, test } from 'vitest';
 import { Backlog } from '../../../src/base/runtime/backlog.ts';
-import { leaseClockAdvice } from '../../../src/node/leases/lease-pace.ts';
+import { adviceOf } from '../../../src/model/advice/findings.ts';
+import { diagnoseLeaseClock } from '../../../src/node/status/diagnosis.ts';
 import { LeaseWorld, tickMs } from '../../node/leases/lease-world.ts';
 import { CallsWorld } from '../../node/log/calls-world.ts';
 
@@ -125,7 +126,7 @@ describe('a leader', () => {
       backlog.tick(tickMs * speed);
       world.served.heard('b', backlog);
     });
-  const advice = () => world.keeper.report && leaseClockAdvice(world.keeper.report);
+  const advice = () => world.keeper.report && adviceOf(diagnoseLeaseClock(world.keeper.report));
 
   test('expires half of a fleet to the second while no member is overloaded', () => {
     const leaseIds = Array.from({ length: 10_000 }, (_, i) => world.register(`instance-${i}`));

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { DevJournal, type Observation } from '../../../src/cli/dev/dev-journal.ts';
-import { replaceAdvice } from '../../../src/model/advice/advice-text.ts';
+import { finding } from '../../../src/model/advice/sentences.ts';
 import type { ClusterStatus } from '../../../src/model/service.ts';
 import { statusOf } from '../scripted-member.ts';
 
@@ -41,7 +41,7 @@ describe('the journal of a cluster', () => {
     const journal = journalOfThree();
     const waits: Observation = {
       type: 'answer',
-      status: statusOf(null, { advice: 'Waiting for node-3.' }) as ClusterStatus,
+      status: statusOf(null, { advice: 'Waiting for node-3.', findings: [finding('founding', [])] }) as ClusterStatus,
       serves: false,
     };
     expect(texts(journal.observed('node-1', waits, 1_100))).toEqual([]);
@@ -51,7 +51,10 @@ describe('the journal of a cluster', () => {
 
   it('offers --fresh for a member that has lost its data', () => {
     const journal = journalOfThree();
-    const status = statusOf(null, { advice: replaceAdvice(['node-1']) }) as ClusterStatus;
+    const status = statusOf(null, {
+      advice: 'Replace it.',
+      findings: [finding('needs-replacement', ['node-1'])],
+    }) as ClusterStatus;
     journal.observed('node-1', { type: 'answer', status, serves: false }, 1_100);
     const lines = journal.observed('node-1', { type: 'answer', status, serves: false }, 3_100);
     expect(lines.at(-1)?.text).toContain('--fresh');
@@ -60,13 +63,16 @@ describe('the journal of a cluster', () => {
   it('names a member once, and does not repeat advice in which only a number has changed', () => {
     const journal = journalOfThree();
     const advised = (advice: string, nowMs: number) => {
-      const status = statusOf(null, { advice }) as ClusterStatus;
+      const status = statusOf(null, {
+        advice,
+        findings: [{ code: 'other', members: [], message: advice }],
+      }) as ClusterStatus;
       return texts(journal.observed('node-1', { type: 'answer', status, serves: false }, nowMs));
     };
-    advised('node-1: Rejected 4 heartbeats.', 1_100);
-    expect(advised('node-1: Rejected 5 heartbeats.', 3_100)).toEqual(['node-1: Rejected 5 heartbeats.']);
-    advised('node-1: Rejected 6 heartbeats.', 4_000);
-    expect(advised('node-1: Rejected 6 heartbeats.', 9_000)).toEqual([]);
+    advised('node-1 rejected 4 heartbeats.', 1_100);
+    expect(advised('node-1 rejected 5 heartbeats.', 3_100)).toEqual(['node-1 rejected 5 heartbeats.']);
+    advised('node-1 rejected 6 heartbeats.', 4_000);
+    expect(advised('node-1 rejected 6 heartbeats.', 9_000)).toEqual([]);
   });
 
   it('takes a leader that answers no reads for none', () => {

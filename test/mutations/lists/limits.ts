@@ -366,8 +366,8 @@ export const limitMutations: readonly Mutation[] = [
     problem: null,
     title: 'A hash includes an entry that is applied only in part',
     file: 'src/node/status/local-cluster.ts',
-    search: 'const state = await this.#host.wholeState();',
-    replacement: 'const state = this.#host.state();',
+    search: 'const state = await this.#context.wholeState();',
+    replacement: 'const state = this.#context.state;',
     caughtBy: [{ test: 'test/node/status/local-cluster.test.ts', named: 'hashes the state after an entry' }],
   },
   {

@@ -143,9 +143,9 @@ export const memberMutations: readonly Mutation[] = [
   {
     problem: 30,
     title: 'A member calls itself ready before it has caught up with a leader',
-    file: 'src/node/status/cluster-advice.ts',
-    search: 'if (levelAtMs === null) return this.#startingReason(raft.leaderId);',
-    replacement: 'if (levelAtMs === null) return null;',
+    file: 'src/node/status/diagnosis.ts',
+    search: "if (caughtUpAtMs === null) return finding('catching-up', [self], slowLeader);",
+    replacement: 'if (caughtUpAtMs === null) return null;',
     caughtBy: [{ test: 'test/node/status/local-cluster.test.ts', named: 'reads before catch-up:' }],
   },
   {

@@ -220,7 +220,7 @@ test('the old cluster continues for good when a majority of its members returns 
   await waitFor(isStored, { timeoutMs: 10_000, what: 'a to store that the old cluster continues' });
   await cluster.stop();
   await cluster.startWith(['a'], 'a');
-  await expect(cluster.member('a').registry.list({}, { timeoutMs: 100 })).rejects.toThrow(/Start b and c\.$/);
+  await expect(cluster.member('a').registry.list({}, { timeoutMs: 100 })).rejects.toThrow(/Start b and c\./);
 
   // As the advice says.
   await cluster.stop();

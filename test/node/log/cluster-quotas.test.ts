@@ -94,7 +94,7 @@ test('the status names the quota for a minute after a registration was rejected'
   expect((await member.cluster.status()).advice).toContain('429 in the last minute, because of max-state-bytes');
   await clock.during(cluster.stop(), 'the stop');
   clock.pause(60_000);
-  expect(member.quotas.advice).toBeNull();
+  expect(member.quotas.rejection).toBeNull();
 });
 
 /** A cluster with room for ten instances, on a clock that the test moves. */

@@ -265,7 +265,7 @@ test('writes wait while earlier ones take too much of a small heap, and heartbea
     'service_unavailable',
   ]);
   expect(outcomeOf({ type: 'heartbeats', leaseIds: [1] })).toBe('applied');
-  expect(core.quotas.advice).toContain('too many writes');
+  expect(core.quotas.rejection?.message).toContain('too many writes');
   const deregister = (leaseId: number | null) => outcomeOf({ type: 'deregister', name: 'svc', id: 'one', leaseId });
   // Only the one that removes the instance: the others could be repeated without end.
   expect([deregister(1), deregister(null), deregister(null)]).toEqual([
@@ -284,7 +284,7 @@ test('writes wait while earlier ones take too much of a small heap, and heartbea
     if (i % 5 === 4) pass(61_000);
   }
   expect([register('two'), register('one')]).toEqual(['rate_limit_exceeded', 'applied']);
-  expect(core.quotas.advice).toContain('too many removed instances');
+  expect(core.quotas.rejection?.message).toContain('too many removed instances');
   expect(register('10'.padStart(128, 'i'))).toBe('applied');
   pass(600_000);
   expect(register('two')).toBe('applied');

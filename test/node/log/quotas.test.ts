@@ -39,7 +39,7 @@ test('the advice on a full registry does not lead to a quota that the heap canno
   const byDefault = quotas({}, heapBytes);
   const moreMemory = /or give all members more memory \(--max-old-space-size\)\. .* only raise max-state-bytes/;
   expect(() => byDefault.check(registration('billing', 'one'), reserved)).toThrow(moreMemory);
-  expect(byDefault.advice).toMatch(moreMemory);
+  expect(byDefault.rejection?.message).toMatch(moreMemory);
   const withOption = quotas({ maxStateBytes: 5_000 }, heapBytes);
   expect(() => withOption.check(registration('billing', 'one'), reserved)).toThrow(
     'raise max-state-bytes on all members. Above 2228224, give them more memory first',

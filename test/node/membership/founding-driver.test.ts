@@ -4,6 +4,7 @@ import { FoundingDriver } from '../../../src/node/membership/founding-driver.ts'
 import { initialMembership } from '../../../src/raft/membership.ts';
 import type { OpenedStorage, Storage } from '../../../src/storage/storage.ts';
 import type { ConnectionProblem, Transport } from '../../../src/transport/transport.ts';
+import { codesOf } from '../../model/advice/codes.ts';
 import type { ContextOverrides } from '../test-context.ts';
 import { testContext, testReports } from '../test-context.ts';
 
@@ -33,25 +34,25 @@ test('does not blame --peers while a peer is starting or slow: its messages arri
   let isHeard = true;
   let problem: ConnectionProblem | null = { kind: 'unanswered', message: 'it does not answer at h:1 (ECONNREFUSED)' };
   const driver = driverOf({ nowMs: () => nowMs }, { problemWith: () => problem }, () => isHeard);
-  const adviceAfter = (seconds: number) => {
+  const codesAfter = (seconds: number) => {
     for (const untilMs = nowMs + seconds * 1_000; nowMs < untilMs; nowMs += 100) driver.tick();
-    return driver.advice;
+    return codesOf(driver.findings);
   };
-  expect(adviceAfter(25)).toBeNull();
+  expect(codesAfter(25)).toBe('');
   const unanswered = problem;
   problem = null;
-  expect(adviceAfter(5)).toBeNull();
+  expect(codesAfter(5)).toBe('');
   problem = unanswered;
-  expect(adviceAfter(25)).toBeNull();
-  expect(adviceAfter(10)).toContain('Check its address in the --peers of this member.');
+  expect(codesAfter(25)).toBe('');
+  expect(codesAfter(10)).toBe('address-wrong b');
 
   // The other way round: the peer has a wrong address of this member.
   problem = null;
   isHeard = false;
-  expect(adviceAfter(25)).toBeNull();
-  expect(adviceAfter(10)).toContain('Check the address of a in the --peers of b');
+  expect(codesAfter(25)).toBe('');
+  expect(codesAfter(10)).toBe('no-messages b');
   isHeard = true;
-  expect(adviceAfter(2)).toBeNull();
+  expect(codesAfter(2)).toBe('');
 });
 
 test('tells a founded peer that is behind who takes part: otherwise it would reject a leader that joined meanwhile', () => {
@@ -131,10 +132,10 @@ test('remembers a member with other data until it introduces itself again, howev
   const introduction = { type: 'introduction', configured: ['a', 'b'], founders: [], founded: false } as const;
   const rest = { joins: false, address: 'b:1', membership: null, appliedIndex: 0 };
   driver.receive('b', 'b2', { ...introduction, ...rest }, '');
-  const advice = driver.advice;
-  expect(advice).toMatch(/^b started with a new data directory/);
+  const { findings } = driver;
+  expect(codesOf(findings)).toMatch(/^directory-new b/);
   nowMs = 1_000;
-  expect(driver.advice).toBe(advice);
+  expect(driver.findings).toEqual(findings);
 });
 
 test('a member that joins does not log that the cluster is founded', async () => {

@@ -1,9 +1,11 @@
 import { describe, expect, test } from 'vitest';
+import { adviceOf } from '../../../src/model/advice/findings.ts';
 import { Founding } from '../../../src/node/membership/founding.ts';
-import type { UnconnectedPeer } from '../../../src/node/membership/founding-advice.ts';
+import type { UnconnectedPeer } from '../../../src/node/membership/founding-diagnosis.ts';
 import { initialMembership } from '../../../src/raft/membership.ts';
 import type { Founder } from '../../../src/raft/types.ts';
 import type { Introduction } from '../../../src/transport/transport.ts';
+import { codesOf } from '../../model/advice/codes.ts';
 
 const ids = ['a', 'b', 'c'];
 const recentMs = 1_000;
@@ -22,6 +24,7 @@ interface Known {
   readonly listenMs?: number;
   readonly joins?: boolean;
   readonly restored?: boolean;
+  readonly displacedBy?: readonly string[];
 }
 
 function member({
@@ -32,6 +35,7 @@ function member({
   listenMs = 0,
   joins = false,
   restored = false,
+  displacedBy = [],
 }: Known = {}): Founding {
   return new Founding(
     {
@@ -45,6 +49,7 @@ function member({
     },
     founders,
     hasVoted,
+    displacedBy,
   );
 }
 
@@ -72,7 +77,7 @@ function hearing(known: Known, peers: Readonly<Record<string, Partial<Introducti
 describe('a new data directory', () => {
   test('does not advise emptying the last member of a cluster while that one starts', () => {
     const founding = hearing({ self: 'a2' }, { b1: { founders: firstDisks, membership: initialMembership(['b']) } });
-    expect(founding.advice(0)).toMatch(/^a was removed from the cluster of b\./);
+    expect(codesOf(founding.diagnose(0))).toBe('removed a');
   });
 
   test('gets founders when all configured members are new and agree on the configuration', () => {
@@ -101,9 +106,7 @@ describe('a new data directory', () => {
     // Also when these members are restarted.
     for (const nowMs of [longMs, 100 * recentMs]) {
       expect(founding.proposal(nowMs)).toBeNull();
-      expect(founding.advice(nowMs)).toMatch(
-        /^a had another data directory in the cluster of c\..*replace a, .*To begin a new cluster of a alone, stop c, and restart a\.$/,
-      );
+      expect(codesOf(founding.diagnose(nowMs))).toBe('directory-changed a; needs-replacement a; configured-alone a');
     }
     expect(founding.unconfigured(0)).toEqual([{ id: 'c', incarnation: 'c1', address: 'c:1' }]);
   });
@@ -122,7 +125,7 @@ describe('a new data directory', () => {
       0,
     );
     expect(founding.proposal(longMs)).toBeNull();
-    expect(founding.advice(longMs)).toMatch(/^a had another data directory in the cluster of d\..*replace a,/);
+    expect(codesOf(founding.diagnose(longMs))).toBe('directory-changed a; needs-replacement a');
     // A rebuild continues when this member is stopped.
     for (const id of ['b', 'c']) founding.heard(id, `${id}1`, says(), 2 * recentMs);
     expect(founding.proposal(2 * recentMs)).toEqual(firstDisks);
@@ -145,7 +148,7 @@ describe('a new data directory', () => {
       expect(founding.isServing(0)).toBe(true);
       founding.heard('c', 'c1', { ...introduction, led: true }, 0);
       expect(founding.isServing(0)).toBe(false);
-      expect(founding.advice(0)).toMatch(/replace a, which loses no data.* restore its data directory: see/);
+      expect(codesOf(founding.diagnose(0))).toBe('directory-changed a; needs-replacement a; displaced a');
       // A member that was paused names its last leader for a moment, and may be the only one that is left.
       expect(founding.displacedBy).toEqual([]);
       founding.heard('c', 'c1', introduction, 1_000);
@@ -157,60 +160,43 @@ describe('a new data directory', () => {
       for (const nowMs of [20_000, 21_000, 22_000]) founding.heard('c', 'c1', { ...introduction, led: true }, nowMs);
       expect(founding.displacedBy).toEqual(['b', 'c']);
       // After a restart, these members may not run yet.
-      const restarted = new Founding(
-        {
-          self: { id: 'a', incarnation: 'a1' },
-          configured,
-          address: '',
-          joins: false,
-          recentMs,
-          listensUntilMs: 0,
-          leaderLossMs,
-        },
-        disks('a1'),
-        true,
-        founding.displacedBy,
-      );
+      const restarted = member({
+        configured,
+        founders: disks('a1'),
+        hasVoted: true,
+        displacedBy: founding.displacedBy,
+      });
       expect(restarted.isServing(0)).toBe(false);
-      expect(restarted.advice(0)).toMatch(/^a had another data directory in the cluster of b and c.* Start b and c\./);
+      expect(codesOf(restarted.diagnose(0))).toBe('directory-changed a; displaced a');
+      expect(adviceOf(restarted.diagnose(0))).toContain('Start b and c.');
     },
   );
 
-  test.each<[string, Readonly<Record<string, Partial<Introduction>>>, RegExp]>([
-    [
-      'a member has not started',
-      { b1: {} },
-      /^Waiting for c\. To add this member to a running cluster, start it with --join true\. A new cluster starts when/,
-    ],
+  test.each<[string, Readonly<Record<string, Partial<Introduction>>>, string, string?]>([
+    ['a member has not started', { b1: {} }, 'founders-missing c', 'start it with --join true'],
     [
       'a restore waits for a member that may have been replaced',
       { b1: { restored: true } },
-      /^Waiting for c\. A new cluster starts when .* If --peers names a member that no longer exists/,
+      'founders-missing c',
+      'same --peers. If --peers names a member that no longer',
     ],
-    [
-      'a member waits for a cluster to join',
-      { b1: {}, c1: { joins: true } },
-      /c waits for a running cluster to join. To found a new cluster, start all members without --join/,
-    ],
+    ['a member waits for a cluster to join', { b1: {}, c1: { joins: true } }, 'founder-joins c'],
     [
       'a restore waits for a member that may have damaged data',
       { b1: { restored: true }, c1: { joins: true } },
-      /^c waits for .* without --join\. A member with damaged data waits, too: stop it, move its data away/,
+      'founder-joins c',
+      'damaged data',
     ],
-    [
-      'a member lists other members',
-      { b1: {}, c1: { configured: ['b', 'c'] } },
-      /c is configured with the members b and c, and this member with a, b and c/,
-    ],
+    ['a member lists other members', { b1: {}, c1: { configured: ['b', 'c'] } }, 'peers-differ c'],
     [
       'a member already has a cluster of its own',
       { b1: { founders: disks('b1'), founded: true }, c1: {} },
-      /b already belongs to a cluster of b\. To add this member to it, start it with --join true\.$/,
+      'cluster-exists b',
     ],
     [
       'the cluster exists, with another directory of this member',
       { b1: { founders: disks('a0', 'b1', 'c1'), founded: true }, c1: { founders: disks('a0', 'b1', 'c1') } },
-      /a had another data directory in the cluster of b.*replace a, which loses no data: run "chora-manifest member replace a /,
+      'directory-changed a; needs-replacement a',
     ],
     [
       'the cluster exists and has removed this member',
@@ -222,7 +208,8 @@ describe('a new data directory', () => {
           appliedIndex: 9,
         },
       },
-      /^a was removed from the cluster of b and c\. To add this member again.*member invite/,
+      'removed a',
+      'member invite',
     ],
     [
       'a member has data of the old cluster, and another one begins with a backup',
@@ -230,78 +217,59 @@ describe('a new data directory', () => {
         b1: { founders: disks('a0', 'b1', 'c0'), founded: true, membership: initialMembership(['b', 'd', 'e']) },
         c1: { restored: true },
       },
-      /cannot begin with the backup of c, because b still runs with the data of the old cluster\. Stop b, move its data directory away/,
+      'restore-blocked c',
     ],
     [
       'a majority lost its directories',
       { b1: { founders: disks('a0', 'b1', 'c0'), founded: true }, c1: {} },
-      /latest data directories of a and c.*move the data directory of b away instead of emptying it, and run "chora-manifest recover --from .*stop all members, empty all/,
-    ],
-    [
-      'a member was not stopped for a rebuild',
-      { b1: { founders: disks('a0', 'b1', 'c0'), founded: true }, c1: {} },
-      /b still runs with the data of the old cluster\..* If you are already rebuilding it, stop b, empty its data directory/,
+      'directory-changed a; majority-lost-data a c',
+      'recover from that of b',
     ],
     [
       'the cluster exists, and this directory is a copy from before',
       { b1: { founders: firstDisks, founded: true }, c1: { founders: firstDisks, founded: true } },
-      /old copy/,
+      'directory-outdated a; needs-replacement a',
     ],
     [
       'a member counts on a directory that was replaced',
       { b1: { founders: disks('a1', 'b1', 'c0') }, c1: {} },
-      /The data directory of c was replaced while the cluster was being founded/,
+      'founder-replaced c',
     ],
     [
       'a member with a backup counts on a directory that was replaced',
       { b1: { founders: disks('a1', 'b1', 'c0'), restored: true }, c1: {} },
-      /was being founded\. Stop all members, empty all their data directories, restore the backup again, and start/,
+      'founder-replaced c',
+      'restore the backup again',
     ],
-    [
-      'two members begin with a backup',
-      { b1: { restored: true }, c1: { restored: true } },
-      /b and c each begin with a backup.*Keep the one with the newest data\. Stop the others, empty their data directories/,
-    ],
-  ])('waits and says what to do when %s', (_, peers, advice) => {
+    ['two members begin with a backup', { b1: { restored: true }, c1: { restored: true } }, 'restore-ambiguous b c'],
+  ])('waits and says what to do when %s', (_, peers, codes, detail = '') => {
     const founding = hearing({}, peers);
     expect(founding.proposal(0)).toBeNull();
     expect(founding.isFounded).toBe(false);
-    expect(founding.advice(0)).toMatch(advice);
+    expect(codesOf(founding.diagnose(0))).toBe(codes);
+    expect(adviceOf(founding.diagnose(0))).toContain(detail);
   });
 
   test('suspects a member with old data that does not respond when a cluster with new names begins with a backup', () => {
     const founding = hearing({}, { b1: { restored: true } });
-    expect(founding.advice(0, new Map(), ['c'])).toMatch(
-      /^c runs, but does not respond to a, .* backup of b\. If it has the data of the old cluster, stop c, move its data directory away,/,
-    );
+    expect(codesOf(founding.diagnose(0, new Map(), ['c']))).toBe('restore-unanswered c');
   });
 
   test('refers to the member that does not agree to the new cluster, for example because it hears from an old one', () => {
     const founding = hearing({ founders: firstDisks }, { b1: { founders: firstDisks }, c1: {} });
     expect(founding.isFounded).toBe(false);
-    expect(founding.advice(0)).toMatch(/^The cluster begins when c agrees\. .* the status of c says why\.$/);
+    expect(codesOf(founding.diagnose(0))).toBe('founders-undecided c');
     const unconnected = new Map([['c', { ...unanswered, isMisaddressed: true }]]);
-    expect(founding.advice(0, unconnected)).toContain('No connection to c: it does not answer at h:1');
+    expect(codesOf(founding.diagnose(0, unconnected))).toBe('founders-undecided c; no-connection c');
   });
 
   test('says that there is no cluster to join', () => {
-    const settings = {
-      self: { id: 'a', incarnation: 'a1' },
-      configured: ids,
-      address: '',
-      joins: true,
-      recentMs,
-      listensUntilMs: 0,
-      leaderLossMs,
-    };
-    const founding = new Founding(settings, [], false);
-    expect(founding.advice(0)).toContain('--peers names b and c. It has to name all members, and an address of a that');
+    const founding = member({ joins: true });
+    expect(codesOf(founding.diagnose(0))).toBe('join-unanswered a');
     founding.heard('b', 'b1', says({ joins: true }), 0);
-    expect(founding.advice(0)).toContain('b runs and belongs to no cluster yet.');
+    expect(codesOf(founding.diagnose(0))).toBe('join-without-cluster b');
     const refused = { kind: 'refused', message: 'it has another cluster-secret', isMisaddressed: false } as const;
-    expect(founding.advice(0, new Map([['c', refused]]))).toContain(
-      'No connection to c: it has another cluster-secret.',
-    );
+    expect(codesOf(founding.diagnose(0, new Map([['c', refused]])))).toBe('no-connection c; join-without-cluster b');
   });
 
   test('joins the cluster that has added it, unless peers belong to different ones', () => {
@@ -311,7 +279,7 @@ describe('a new data directory', () => {
     expect(founding.proposal(0)).toEqual(disks('b1'));
     founding.heard('c', 'c1', says({ founders: disks('c1'), founded: true }), 0);
     expect(founding.proposal(0)).toBeNull();
-    expect(founding.advice(0)).toMatch(/belong to different clusters: b to one, and c to another\./);
+    expect(codesOf(founding.diagnose(0))).toBe('join-ambiguous a');
   });
 
   test('remembers which founder has the backup that the cluster begins with', () => {
@@ -325,14 +293,12 @@ describe('a new data directory', () => {
   test('does not count on a member that it has not heard from recently', () => {
     const founding = hearing({}, { b1: {}, c1: {} });
     expect(founding.proposal(recentMs + 1)).toBeNull();
-    expect(founding.advice(recentMs + 1)).toContain('Waiting for b and c');
+    expect(codesOf(founding.diagnose(recentMs + 1))).toBe('founders-missing b c');
   });
 
   test('says why there is no connection to a member that it waits for', () => {
     const unconnected = new Map([['c', { ...unanswered, isMisaddressed: false }]]);
-    expect(hearing({}, { b1: {} }).advice(0, unconnected)).toMatch(
-      /^Waiting for c\. No connection to c: it does not answer at h:1 \(ECONNREFUSED\).*--join true/,
-    );
+    expect(codesOf(hearing({}, { b1: {} }).diagnose(0, unconnected))).toBe('no-connection c; founders-missing c');
   });
 });
 
@@ -358,7 +324,7 @@ describe('a member with founders', () => {
   ])('does not follow %s', (_, peers) => {
     const founding = hearing({ founders: firstDisks }, peers);
     expect(founding.isFounded).toBe(false);
-    expect(founding.advice(0)).toMatch(/data directory/);
+    expect(codesOf(founding.diagnose(0))).toMatch(/^directory-|^founder-replaced/);
   });
 
   test('never gets others', () => {
@@ -380,98 +346,84 @@ describe('a founded member', () => {
     expect(founding.admits('b', 'b1')).toBe(true);
     expect(founding.admits('b', 'b2')).toBe(false);
     expect(founding.admits('d', 'b1')).toBe(false);
-    expect(founding.advice(0)).toBeNull();
+    expect(codesOf(founding.diagnose(0))).toBe('');
   });
 
-  test.each<[string, Known, Readonly<Record<string, Partial<Introduction>>>, RegExp]>([
-    [
-      'a member lost its directory',
-      founded,
-      { b2: {} },
-      /^b started with a new data directory and cannot take part\. The cluster works without b while a majority.*replace b,/,
-    ],
+  test.each<[string, Known, Readonly<Record<string, Partial<Introduction>>>, string, string?]>([
+    ['a member lost its directory', founded, { b2: {} }, 'directory-new b; needs-replacement b'],
     [
       'a member founded a cluster of its own after it had lost its directory',
       founded,
       { b2: { founders: disks('b2'), founded: true } },
-      /^b started with a new data directory and cannot take part\..*replace b,/,
+      'directory-new b; needs-replacement b',
     ],
     [
       'the others have founded another cluster',
       founded,
       { b2: { founders: disks('a2', 'b2', 'c2'), founded: true } },
-      /from another cluster than the one of b/,
+      'directory-foreign a; needs-replacement a',
     ],
     [
       'it was alone and is configured with more members',
       { founders: disks('a1'), hasVoted: true },
       { b1: {} },
-      /belongs to a cluster of a\. --peers also names b and c\. To add them to the cluster, start them with --join true\.$/,
+      'peers-not-members b c',
     ],
     [
       'it was alone, like another member that it is configured with',
       { founders: disks('a1'), hasVoted: true },
       { b1: { founders: disks('b1'), founded: true }, c1: {} },
-      /^--peers also names b, which has the data of another cluster\. .* Choose the cluster that continues/,
+      'peers-in-other-cluster b',
     ],
     [
       'it was not stopped for a rebuild',
       founded,
       { b2: {}, c2: {} },
-      /^b and c started with new.*a still runs with the data of the old cluster\..*stop a, empty its data directory/,
+      'directory-new b c; majority-lost-data b c',
+      'a still runs',
     ],
-    [
-      'it was not stopped for a restore',
-      founded,
-      { b2: {}, c2: { restored: true } },
-      /cannot begin with the backup of c, because a still runs with the data of the old cluster\. Stop a, move its data directory away/,
-    ],
-  ])('says what to do when %s', (_, known, peers, advice) => {
+    ['it was not stopped for a restore', founded, { b2: {}, c2: { restored: true } }, 'restore-blocked c', 'Stop a,'],
+  ])('says what to do when %s', (_, known, peers, codes, detail = '') => {
     const founding = hearing(known, peers);
     expect(founding.isFounded).toBe(true);
-    expect(founding.advice(0)).toMatch(advice);
+    expect(codesOf(founding.diagnose(0))).toBe(codes);
+    expect(adviceOf(founding.diagnose(0))).toContain(detail);
   });
 
   test.each<[string, readonly string[], string]>([
-    ['a member too few', ['a', 'b'], '--peers lacks c'],
-    [
-      'a member to be added later',
-      [...ids, 'd'],
-      '--peers also names d. To add it to the cluster, start it with --join',
-    ],
-  ])('says that --peers names %s, but not while a majority is missing', (_, configured, advice) => {
+    ['a member too few', ['a', 'b'], 'peers-incomplete c'],
+    ['a member to be added later', [...ids, 'd'], 'peers-not-members d'],
+  ])('says that --peers names %s, but not while a majority is missing', (_, configured, codes) => {
     const founding = member({ ...founded, configured });
-    expect(founding.advice(0, new Map(), [], ['b'])).toContain(advice);
-    expect(founding.advice(0)).toBeNull();
+    expect(codesOf(founding.diagnose(0, new Map(), [], ['b']))).toBe(codes);
+    expect(codesOf(founding.diagnose(0))).toBe('');
   });
 
   test('of a member that joined does not say that it was removed before its log is applied', () => {
     const founding = member({ self: 'd1', configured: ['a', 'd'], founders: firstDisks, hasVoted: true });
     founding.applied(3, initialMembership(ids));
-    expect(founding.advice(0)).toBeNull();
+    expect(codesOf(founding.diagnose(0))).toBe('');
     const joined = [{ id: 'd', incarnation: 'd1', address: 'd:1' }];
     founding.applied(9, { ...initialMembership(ids), joined });
-    expect(founding.advice(0)).toMatch(/^d was removed from the cluster\./);
+    expect(codesOf(founding.diagnose(0))).toBe('removed d');
   });
 
   test('advises keeping the earlier data if a cluster was founded while the disks were not mounted', () => {
     const mistaken = { founders: disks('a2', 'b2', 'c2'), founded: true };
-    const keep =
-      /If b and c began a new cluster by mistake, .* keep the data of a: stop b and c, .* Otherwise, replace a/;
-    expect(hearing(founded, { b2: mistaken, c2: mistaken }).advice(0)).toMatch(keep);
+    expect(codesOf(hearing(founded, { b2: mistaken, c2: mistaken }).diagnose(0))).toBe(
+      'directory-foreign a; needs-replacement a',
+    );
     const other = hearing({ ...mistaken, self: 'b2', hasVoted: true }, { a1: { founders: firstDisks, founded: true } });
-    expect(other.advice(0, new Map(), [], ['c'])).toMatch(keep);
+    expect(codesOf(other.diagnose(0, new Map(), [], ['c']))).toBe('directory-foreign a; needs-replacement a');
   });
 
   test('blames the member with the data of an old cluster while its own cluster has a majority', () => {
     const founding = hearing(founded, { b2: { founders: disks('a2', 'b2', 'c2'), founded: true } });
-    expect(founding.advice(0, new Map(), [], ['c'])).toMatch(
-      /^b started with the data of another cluster and cannot take part\..*member replace b /,
-    );
-    expect(founding.advice(0)).toMatch(/^This data directory is from another cluster than the one of b\./);
+    expect(codesOf(founding.diagnose(0, new Map(), [], ['c']))).toBe('directory-foreign b; needs-replacement b');
+    expect(codesOf(founding.diagnose(0))).toBe('directory-foreign a; needs-replacement a');
     // Only the stopped member can tell which of the two clusters continues.
-    expect(founding.advice(0, new Map([['c', { ...unanswered, isMisaddressed: false }]]))).toMatch(
-      /^a and b have data of different clusters, .* Start c: the cluster with a majority continues\./,
+    expect(codesOf(founding.diagnose(0, new Map([['c', { ...unanswered, isMisaddressed: false }]])))).toBe(
+      'clusters-undecided a b',
     );
   });
 
@@ -479,48 +431,43 @@ describe('a founded member', () => {
     ['has begun a cluster', { founders: [{ id: 'b', incarnation: 'b2', restored: true }], founded: true }],
     ['waits for the others', { restored: true }],
   ])('warns against removing a stopped member whose name is used to try out a backup that %s', (_state, peer) => {
-    const advice = hearing(founded, { b2: peer }).advice(0, new Map(), [], ['c']);
-    expect(advice).toMatch(/tried out a backup under the name b, .* do not remove it\..* Otherwise, replace b/);
+    const findings = hearing(founded, { b2: peer }).diagnose(0, new Map(), [], ['c']);
+    expect(adviceOf(findings)).toMatch(/^[^"]*tried out a backup under the name b, .* do not remove it/);
   });
 
   test('says how to finish a restore on one member while the others have a leader', () => {
-    const finish =
-      /To restore the backup of . in place of the running cluster, stop all other members, .* Otherwise, replace/;
-    expect(hearing(founded, { b2: { restored: true } }).advice(0, new Map(), [], ['c'])).toMatch(finish);
+    expect(codesOf(hearing(founded, { b2: { restored: true } }).diagnose(0, new Map(), [], ['c']))).toBe(
+      'directory-new b; restore-beside-cluster b; needs-replacement b',
+    );
     const restored = member({ self: 'a2', restored: true });
     for (const id of ['b', 'c'])
       restored.heard(id, `${id}1`, says({ founders: firstDisks, founded: true, led: true }), 0);
-    expect(restored.advice(0)).toMatch(finish);
+    expect(codesOf(restored.diagnose(0))).toBe('directory-changed a; restore-beside-cluster a; needs-replacement a');
   });
 
   test('names later members with the old data after the founders began an empty cluster', () => {
     const old = { founders: firstDisks, founded: true, membership: initialMembership([...ids, 'd']) };
     const anew = { self: 'a2', founders: disks('a2', 'b2', 'c2'), hasVoted: true };
-    expect(hearing(anew, { d1: old }).advice(0, new Map(), [], ['b', 'c'])).toMatch(
-      /^d runs with the data of an earlier cluster\. If a, b and c began a new cluster by mistake, .* keep the data of d/,
-    );
+    expect(codesOf(hearing(anew, { d1: old }).diagnose(0, new Map(), [], ['b', 'c']))).toBe('earlier-cluster d');
   });
 
   test('does not recommend to give up a cluster that began with a backup when the old members return', () => {
     const restored = [{ id: 'a', incarnation: 'a2', restored: true }];
-    const advice =
-      /^The old cluster continues, because a majority of its members ran again: b and c\. a began a new cluster with a backup, and no longer/;
     const founding = member({ self: 'a2', configured: ['a'], founders: restored, hasVoted: true });
     const old = { founders: firstDisks, founded: true, membership: initialMembership(ids), appliedIndex: 9 };
     founding.heard('b', 'b1', says(old), 0);
-    expect(founding.advice(0)).toMatch(/ stop b, .* as soon as a majority of its members runs, and a stops serving/);
+    expect(codesOf(founding.diagnose(0))).toBe('old-members-run a');
+    expect(adviceOf(founding.diagnose(0))).toContain('a stops serving');
     founding.heard('c', 'c1', says({ ...old, led: true }), 0);
     expect(founding.isServing(0)).toBe(false);
-    expect(founding.advice(0)).toMatch(advice);
+    expect(codesOf(founding.diagnose(0))).toBe('old-cluster-continues a');
     for (const id of ['b', 'c']) {
       founding.heard(id, `${id}1`, says({ ...old, membership: initialMembership(['b', 'c']), appliedIndex: 12 }), 0);
     }
-    expect(founding.advice(0)).toMatch(
-      /^a was removed from the cluster of b and c\..*member invite.* an empty data directory\.$/,
-    );
-    expect(hearing({ ...founded, self: 'b1' }, { a2: { founders: restored } }).advice(0, new Map(), [], ['c'])).toMatch(
-      advice,
-    );
+    expect(codesOf(founding.diagnose(0))).toBe('removed a');
+    expect(
+      codesOf(hearing({ ...founded, self: 'b1' }, { a2: { founders: restored } }).diagnose(0, new Map(), [], ['c'])),
+    ).toBe('old-cluster-continues a');
   });
 
   test('names an old member that does not vote when it returns after a restore', () => {
@@ -533,7 +480,8 @@ describe('a founded member', () => {
       -2 * recentMs,
     );
     founding.heard('a', 'a2', says({ founders: [{ id: 'a', incarnation: 'a2', restored: true }], founded: true }), 0);
-    expect(founding.advice(0)).toMatch(/^a began a new cluster with a backup, and d runs .* stop d, /);
+    expect(codesOf(founding.diagnose(0))).toBe('old-members-run a');
+    expect(adviceOf(founding.diagnose(0))).toContain('stop d,');
   });
 
   test('says that two clusters serve clients when the old members of a restored cluster with several members return', () => {
@@ -541,24 +489,22 @@ describe('a founded member', () => {
     const founding = member({ self: 'a2', configured: ['a', 'd'], founders, hasVoted: true });
     const old = { founders: firstDisks, founded: true, membership: initialMembership(ids), appliedIndex: 9 };
     founding.heard('b', 'b1', says(old), 0);
-    expect(founding.advice(0)).toMatch(
-      / stop b, .* as soon as a majority of its members runs, and both clusters serve/,
-    );
+    expect(codesOf(founding.diagnose(0))).toBe('old-members-run a');
+    expect(adviceOf(founding.diagnose(0))).toContain('both clusters serve');
     founding.heard('c', 'c1', says({ ...old, led: true }), 0);
     expect(founding.isServing(0)).toBe(true);
-    expect(founding.advice(0)).toMatch(/^a began a new cluster with a backup, and b and c run .* Both clusters serve/);
-    expect(founding.advice(2 * recentMs, new Map(), ['b'])).toBeNull();
+    expect(codesOf(founding.diagnose(0))).toBe('two-clusters-serve a');
+    expect(codesOf(founding.diagnose(2 * recentMs, new Map(), ['b']))).toBe('');
     const membership = initialMembership(['a', 'd']);
     const returned = hearing({ ...founded, self: 'b1' }, { a2: { founders, founded: true, membership } });
-    expect(returned.advice(0, new Map(), [], ['c'])).toMatch(
-      /^a began a new cluster with a backup, .* Both clusters .* stop all members of the new one, a and d,/,
-    );
+    expect(codesOf(returned.diagnose(0, new Map(), [], ['c']))).toBe('two-clusters-serve a');
+    expect(adviceOf(returned.diagnose(0, new Map(), [], ['c']))).toContain('the new one, a and d,');
   });
 
   test('does not serve a cluster of one, left over from a test, if it is to join another', () => {
     const founding = member({ joins: true, founders: disks('a1'), hasVoted: true });
     expect(founding.isServing(0)).toBe(false);
-    expect(founding.advice(0)).toMatch(/belongs to a cluster of a alone.* start it with an empty data directory/);
+    expect(codesOf(founding.diagnose(0))).toBe('join-with-data a');
     founding.applied(9, { ...initialMembership(['a', 'b']), joined: [{ id: 'b', incarnation: 'b1', address: 'b:1' }] });
     expect(founding.isServing(0)).toBe(true);
     // All others were removed.
@@ -584,7 +530,7 @@ describe('a founded member', () => {
     const membership = { ...initialMembership(['a', 'b']), joined };
     founding.heard('b', 'b1', says({ founders: disks('a1'), founded: true, membership, appliedIndex: 9 }), 0);
     expect(founding.isServing(0)).toBe(false);
-    expect(founding.advice(2 * recentMs)).toMatch(/^This data directory is an old copy.* put the directory back/);
+    expect(codesOf(founding.diagnose(2 * recentMs))).toBe('directory-outdated a; majority-lost-data a');
     // It was only behind.
     founding.applied(9, membership);
     expect(founding.isServing(0)).toBe(true);
@@ -616,39 +562,38 @@ describe('a founded member', () => {
     const founding = member({ founders: disks('a1'), hasVoted: true, configured: ['a'] });
     const joined = [{ id: 'b', incarnation: 'b1', address: 'b:1' }];
     founding.applied(9, { ...initialMembership(['a', 'b']), joined });
-    expect(founding.advice(0, new Map(), [], ['b'])).toBeNull();
-    expect(founding.reminder(0)).toBe(
-      'No restart is needed, but add this to later starts of a: --peers a=a:1,b=b:1 (without it, a begins an empty cluster if it loses its data directory).',
-    );
+    expect(founding.diagnose(0, new Map(), [], ['b'])).toMatchObject([
+      { code: 'peers-reminder', message: expect.stringContaining(' --peers a=a:1,b=b:1 ') },
+    ]);
   });
 
   test('asks for --peers when a founder has no address of the others, also without a majority', () => {
     const founding = member({ founders: disks('a1', 'b1', 'c1'), hasVoted: true, configured: ['a'] });
-    expect(founding.advice(0)).toContain('--peers names only a. Start it with the addresses of a, b and c.');
+    expect(codesOf(founding.diagnose(0))).toBe('peers-only-self a');
   });
 
   test('names a process with the configuration of a running member, and does not blame the member', () => {
     const founding = member(founded);
     founding.heard('b', 'b2', says(), 0, '10.0.0.9');
-    expect(founding.advice(0, new Map(), [], ['b', 'c'])).toMatch(
-      /^Another process, on the machine 10\.0\.0\.9, also uses the name b\. The member b works, so do not remove it\./,
-    );
+    expect(codesOf(founding.diagnose(0, new Map(), [], ['b', 'c']))).toBe('name-duplicated b');
     const copy = member({ self: 'b2' });
-    expect(copy.advice(0, new Map(), ['a', 'c'])).toMatch(
-      /^a and c run, but their messages for b do not arrive here\..*no other process uses the name b\.$/,
-    );
+    expect(codesOf(copy.diagnose(0, new Map(), ['a', 'c']))).toBe('founders-silent a c');
   });
 
   test('recommends to start a stopped member before a rebuild that deletes all data', () => {
-    const withoutB =
-      /The cluster works without b while a majority of the members takes part, so first start c\. If a majority is lost for good, a replacement fails: see "Recover from a lost majority" in docs\/backup\.md\. If you/;
     const unconnected = new Map([['c', { ...unanswered, isMisaddressed: false }]]);
-    expect(hearing(founded, { b2: {} }).advice(0, unconnected)).toMatch(withoutB);
+    expect(codesOf(hearing(founded, { b2: {} }).diagnose(0, unconnected))).toBe(
+      'directory-new b; replacement-needs-voters c; needs-replacement b',
+    );
     const replaced = hearing({ self: 'b2' }, { a1: { founders: firstDisks, founded: true } });
-    expect(replaced.advice(0, unconnected)).toMatch(withoutB);
+    expect(codesOf(replaced.diagnose(0, unconnected))).toBe(
+      'directory-changed b; replacement-needs-voters c; needs-replacement b',
+    );
     // A member without a vote does not help.
     const withStandby = new Map([...unconnected, ['d', { ...unanswered, isMisaddressed: false }]]);
-    expect(replaced.advice(0, withStandby)).toMatch(withoutB);
+    expect(codesOf(replaced.diagnose(0, withStandby))).toBe(
+      'directory-changed b; replacement-needs-voters c; needs-replacement b',
+    );
   });
 
   test('recommends no rebuild when a member without a vote lost its directory, too', () => {
@@ -656,32 +601,27 @@ describe('a founded member', () => {
     const joined = [{ id: 'd', incarnation: 'd1', address: 'd:1' }];
     founding.applied(9, { ...initialMembership(ids), learners: ['d'], joined });
     for (const incarnation of ['c2', 'd2']) founding.heard(incarnation.charAt(0), incarnation, says(), 0);
-    expect(founding.advice(0)).toMatch(/^c and d started with new data directories.*The cluster works without c and d/);
+    expect(codesOf(founding.diagnose(0))).toBe('directory-new c d; needs-replacement c d');
   });
 
   test('recommends no data directory while others can have newer data', () => {
     const founders = disks('a1', 'b1', 'c1', 'd1', 'e1');
     const configured = founders.map(({ id }) => id);
     const lost = { configured };
-    const advice =
-      /to keep the registrations, do not empty the data directories of the other members.*restore the one with the newest data/;
-    expect(hearing({ founders, configured, hasVoted: true }, { c2: lost, d2: lost, e2: lost }).advice(0)).toMatch(
-      advice,
-    );
+    const advice = /empty no data directory yet: to recover from the one with the newest data/;
+    const remaining = hearing({ founders, configured, hasVoted: true }, { c2: lost, d2: lost, e2: lost });
+    expect(adviceOf(remaining.diagnose(0))).toMatch(advice);
     const old = { configured, founders, founded: true };
-    expect(hearing({ self: 'c2', configured }, { a1: old, b1: old, d2: lost, e2: lost }).advice(0)).toMatch(advice);
+    const emptied = hearing({ self: 'c2', configured }, { a1: old, b1: old, d2: lost, e2: lost });
+    expect(adviceOf(emptied.diagnose(0))).toMatch(advice);
   });
 
   test('says that members reject each other, and that an address is wrong', () => {
-    const advice = (problem: UnconnectedPeer) => member(founded).advice(0, new Map([['b', problem]]));
-    expect(advice({ kind: 'refused', message: 'it has no certificate of this cluster', isMisaddressed: false })).toBe(
-      'No connection to b: it has no certificate of this cluster. Start all members with the same cluster-secret, cluster-id and --peers.',
-    );
-    expect(advice({ ...unanswered, isMisaddressed: true })).toBe(
-      'No connection to b: it does not answer at h:1 (ECONNREFUSED). It is running: its messages arrive. Check its address in the --peers of this member. If it has moved, restart it with --join true.',
-    );
+    const codes = (problem: UnconnectedPeer) => codesOf(member(founded).diagnose(0, new Map([['b', problem]])));
+    expect(codes({ kind: 'refused', message: 'no certificate', isMisaddressed: false })).toBe('connection-refused b');
+    expect(codes({ ...unanswered, isMisaddressed: true })).toBe('address-wrong b');
     // It may be stopped on purpose.
-    expect(advice({ ...unanswered, isMisaddressed: false })).toBeNull();
+    expect(codes({ ...unanswered, isMisaddressed: false })).toBe('');
   });
 
   test('connects to a member that joined where that member says it is, and to one that left only while it runs', () => {

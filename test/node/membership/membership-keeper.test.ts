@@ -1,10 +1,10 @@
 import { expect, test, vi } from 'vitest';
 import type { Reports } from '../../../src/node/context/member-context.ts';
 import {
-  adviceOnReplacement,
   canLoseNewVoter,
   MembershipKeeper,
   memberRoleOf,
+  uselessReplacement,
 } from '../../../src/node/membership/membership-keeper.ts';
 import { initialMembership } from '../../../src/raft/membership.ts';
 import type { Founder, PeerProgress, RaftStatus } from '../../../src/raft/types.ts';
@@ -237,9 +237,7 @@ test('the replacement of an unfinished replacement gets no vote, and the advice 
   status.membership.learners = ['m', 'n'];
   keeper.tick();
   expect(core.changeMembership).not.toHaveBeenCalled();
-  expect(adviceOnReplacement('n', status.membership, [], reports)).toMatch(
-    /^n gets no vote, because .* m, which does not/,
-  );
+  expect(uselessReplacement('n', status.membership, [], reports)?.code).toBe('replaces-learner');
 });
 
 test('no removal begins while the others are too few to continue', () => {

@@ -333,7 +333,7 @@ test('refuses a new member with a name that was used before', async () => {
   const advice = async () => (await cluster.member('c').cluster.status()).advice ?? '';
   await expect
     .poll(advice, { timeout: 10_000 })
-    .toMatch(/not mounted.* Otherwise, start this member with an empty data directory and another --node-id/);
+    .toMatch(/not mounted.* Otherwise, start it with an empty data directory and another --node-id/);
   expect(cluster.logged.join()).toContain('its name was used before');
 });
 

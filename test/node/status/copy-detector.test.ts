@@ -5,11 +5,11 @@ test('a member that reports from two machines in turn is named until one of them
   const copies = new CopyDetector();
   copies.heard('b', '10.0.0.2', 0);
   copies.heard('b', '10.0.0.9', 1_000);
-  expect(copies.advice(1_000)).toBeNull();
+  expect(copies.at(1_000).size).toBe(0);
   copies.heard('b', '10.0.0.2', 1_500);
-  expect(copies.advice(1_500)).toContain('b runs on two machines, 10.0.0.2 and 10.0.0.9,');
+  expect([...copies.at(1_500)]).toEqual([['b', ['10.0.0.2', '10.0.0.9']]]);
   for (let nowMs = 2_500; nowMs <= 12_500; nowMs += 1_000) copies.heard('b', '10.0.0.2', nowMs);
-  expect(copies.advice(12_500)).toBeNull();
+  expect(copies.at(12_500).size).toBe(0);
 });
 
 test('a member that moves, also back after a while, is no copy', () => {
@@ -17,14 +17,14 @@ test('a member that moves, also back after a while, is no copy', () => {
   copies.heard('b', '10.0.0.2', 0);
   for (let nowMs = 1_000; nowMs <= 12_000; nowMs += 1_000) copies.heard('b', '10.0.0.9', nowMs);
   copies.heard('b', '10.0.0.2', 13_000);
-  expect(copies.advice(13_000)).toBeNull();
+  expect(copies.at(13_000).size).toBe(0);
 });
 
 test('a copied member that was removed is forgotten', () => {
   const copies = new CopyDetector();
   for (const machine of ['10.0.0.2', '10.0.0.9', '10.0.0.2']) copies.heard('b', machine, 0);
   copies.forget((id) => id === 'a');
-  expect(copies.advice(0)).not.toBeNull();
+  expect(copies.at(0).size).toBe(1);
   copies.forget((id) => id === 'b');
-  expect(copies.advice(0)).toBeNull();
+  expect(copies.at(0).size).toBe(0);
 });

@@ -1,11 +1,19 @@
 import { beforeEach, describe, expect, test } from 'vitest';
+import type { Clock } from '../../../src/base/clock.ts';
+import { systemClock } from '../../../src/base/runtime/system-environment.ts';
+import { adviceOf } from '../../../src/model/advice/findings.ts';
+import { finding } from '../../../src/model/advice/sentences.ts';
 import { loadFigures } from '../../../src/model/figures.ts';
-import { LocalCluster, type LocalClusterHost } from '../../../src/node/status/local-cluster.ts';
+import type { MemberEnvironment } from '../../../src/node/context/environment.ts';
+import type { MemberContext } from '../../../src/node/context/member-context.ts';
+import { LocalCluster, type ObservedParts } from '../../../src/node/status/local-cluster.ts';
 import { RejectedHeartbeats } from '../../../src/node/status/rejected-heartbeats.ts';
 import type { RaftStatus } from '../../../src/raft/types.ts';
 import { latestLevel } from '../../../src/registry/levels.ts';
 import type { MemberReport } from '../../../src/transport/transport.ts';
+import { codesOf } from '../../model/advice/codes.ts';
 import { hashOf, MachineDriver } from '../../registry/machine-driver.ts';
+import { testContext } from '../test-context.ts';
 
 const raftOf = (parts: Partial<RaftStatus>): RaftStatus => ({
   id: 'b',
@@ -56,6 +64,8 @@ const reportOf = (parts: Partial<MemberReport> = {}): MemberReport => ({
   optionDigests: [],
   failovers: 0,
   restarting: [],
+  dataFindings: [],
+  clientFindings: [],
   dataAdvice: '',
   clientAdvice: '',
   replaces: '',
@@ -65,90 +75,78 @@ const reportOf = (parts: Partial<MemberReport> = {}): MemberReport => ({
 
 let nowMs: number;
 let raft: RaftStatus;
-let levelAtMs: number | null;
-let failure: string | null;
-let historyFailure: string | null;
-let areBackupsFailing: boolean;
-let pauses: number;
-let founding: ReturnType<LocalClusterHost['founding']>;
+let caughtUpAtMs: number | null;
+let founding: ObservedParts['founding'];
 let machine: MachineDriver;
 /** The state after an entry that is being applied in slices. */
 let whole: MachineDriver;
-let load: ReturnType<LocalClusterHost['takeLoad']>;
-let snapshot: ReturnType<LocalClusterHost['snapshot']>;
-let leadsSinceMs: number | null;
+let watchers: number;
+let snapshot: ObservedParts['snapshots']['current'];
 let rejectedHeartbeats: RejectedHeartbeats;
-let cluster: LocalCluster;
 let unconnected: string | null;
-let freeDiskBytes: number | null;
+let pauses: number;
+let context: MemberContext;
+let cluster: LocalCluster;
+
+const load = {
+  heartbeats_per_second: 12.5,
+  writes_per_second: 0,
+  commit_ms: null,
+  sync_ms: 1.9,
+  event_loop_delay_ms: 1.2,
+};
+
+const change = (environment: Partial<MemberEnvironment>) => Object.assign(context.environment, environment);
+const alerts = () => codesOf(cluster.alerts);
+const codes = async () => codesOf((await cluster.status()).findings);
 
 beforeEach(() => {
-  nowMs = 1_000;
+  nowMs = caughtUpAtMs = 1_000;
   raft = raftOf({});
-  levelAtMs = 1_000;
-  failure = null;
-  historyFailure = null;
-  areBackupsFailing = false;
-  pauses = 0;
   founding = {
     isServing: true,
-    advice: null,
+    findings: [],
     clusterIdentity: 'd00d',
     founders: [],
     isRestored: false,
     isWaiting: () => false,
   };
-  load = {
-    heartbeats_per_second: 12.5,
-    writes_per_second: 0,
-    commit_ms: null,
-    sync_ms: 1.9,
-    event_loop_delay_ms: 1.2,
-    watchers: 8,
-    memory_bytes: 118_000_000,
-  };
-  snapshot = null;
-  leadsSinceMs = null;
+  snapshot = unconnected = null;
+  watchers = 8;
+  pauses = 0;
   rejectedHeartbeats = new RejectedHeartbeats(() => nowMs);
-  unconnected = null;
-  freeDiskBytes = null;
-  machine = new MachineDriver();
-  whole = machine;
-  cluster = new LocalCluster(
-    {
-      raft: () => raft,
-      founding: () => founding,
-      problemWith: (peer) => (peer === unconnected ? { kind: 'unanswered', message: 'it does not answer' } : null),
-      state: () => machine.state,
-      nowMs: () => nowMs,
-      wallMs: () => 1_700_000_000_000,
-      levelAtMs: () => levelAtMs,
-      wholeState: async () => whole.state,
-      storage: () => ({ backend: 'memory', failure }),
-      historyFailure: () => historyFailure,
-      areBackupsFailing: () => areBackupsFailing,
-      takeLoad: () => load,
-      freeDiskBytes: () => freeDiskBytes,
-      missingFiles: () => [],
-      watchersOf: async () => [{ client: '10.0.0.9', sinceMs: 1_700_000_000_000 }],
-      snapshot: () => snapshot,
-      leadsSinceMs: () => leadsSinceMs,
-      leaseClock: () => null,
-      rejectedClients: () => rejectedHeartbeats.advice,
-      pause: async () => {
-        pauses++;
-      },
-    },
-    {
-      clusterId: 'test',
-      nodeId: 'b',
-      version: '2.0.0',
-      restAddress: 'http://b',
-      grpcAddress: 'b:1',
-      heapLimitBytes: 2e9,
-      optionDigests: [1],
-    },
-  );
+  whole = machine = new MachineDriver();
+  const after: Clock['after'] = (delayMs, work) => {
+    pauses++;
+    return systemClock.after(delayMs, work);
+  };
+  const clock = { ...systemClock, after, monotonicMs: () => nowMs, wallMs: () => 1_700_000_000_000 };
+  const addresses = { restAddress: 'http://b', grpcAddress: 'b:1' };
+  context = testContext({
+    settings: { nodeId: 'b', version: '2.0.0', ...addresses, heapLimitBytes: 2e9, optionDigests: [1] },
+    environment: { clock, memoryBytes: () => 118_000_000 },
+    raft: { status: () => raft },
+    state: machine.state,
+    wholeState: async () => whole.state,
+  });
+  context.environment.transport.problemWith = (peer) =>
+    peer === unconnected ? { kind: 'unanswered', message: 'it does not answer' } : null;
+  const watchersOf = async () => [{ client: '10.0.0.9', sinceMs: 1_700_000_000_000 }];
+  // The tests replace these values.
+  const changing = {
+    founding: () => founding,
+    replica: () => ({ caughtUpAtMs, writeAgeMs: 0 }),
+    snapshots: () => ({ current: snapshot }),
+    watches: () => ({ watchers, watchersOf }),
+  };
+  const parts = {
+    leases: { report: null },
+    load: { take: () => load, synced() {} },
+    quotas: { rejection: null },
+    rejectedHeartbeats,
+  };
+  for (const [name, get] of Object.entries(changing)) Object.defineProperty(parts, name, { get });
+  cluster = new LocalCluster(context, parts as unknown as ObservedParts);
 });
 
 describe('the status of the cluster', () => {
@@ -263,7 +261,7 @@ describe('the status of the cluster', () => {
     raft = raftOf({ term: 4 });
     expect(await since()).toBeNull();
     raft = raftOf({ leaderId: 'b', role: 'leader' });
-    leadsSinceMs = 1_700_000_001_000;
+    context.leadsSinceMs = 1_700_000_001_000;
     expect(await since()).toBe('2023-11-14T22:13:21.000Z');
   });
 
@@ -309,18 +307,18 @@ describe('the status of the cluster', () => {
   });
 
   test('says that writes fail if too few disks respond, although there is a leader', async () => {
-    const adviceWith = async (syncMs: Readonly<Record<string, number>>) => {
+    const findingsWith = async (syncMs: Readonly<Record<string, number>>) => {
       nowMs += 4_000;
-      levelAtMs = nowMs;
+      caughtUpAtMs = nowMs;
       for (const [id, ms] of Object.entries(syncMs)) {
         cluster.heard(id, reportOf({ load: loadFigures.map((name) => (name === 'sync_ms' ? ms : 0)) }));
       }
       cluster.tick();
-      return (await cluster.status()).advice ?? '';
+      return codes();
     };
-    expect(await adviceWith({ a: 2, c: 9_000, d: 9_000 })).not.toContain('Writes fail');
-    expect(await adviceWith({ a: 9_000, c: 9_000 })).toMatch(/^Writes fail.* The disks of a and c do not respond/);
-    expect(await adviceWith({ a: 9_000 })).toMatch(/^Writes fail.* The disk of a does not respond/);
+    expect(await findingsWith({ a: 2, c: 9_000, d: 9_000 })).not.toContain('writes-blocked');
+    expect(await findingsWith({ a: 9_000, c: 9_000 })).toMatch(/^writes-blocked a c(;|$)/);
+    expect(await findingsWith({ a: 9_000 })).toMatch(/^writes-blocked a(;|$)/);
   });
 
   test('does not count a voter that follows the leader and cannot send to it', async () => {
@@ -335,66 +333,58 @@ describe('the status of the cluster', () => {
     nowMs += 4_001;
     for (const id of ['a', 'c']) cluster.heard(id, reportOf());
     expect(await tolerated()).toBe(0);
-    levelAtMs = nowMs;
+    caughtUpAtMs = nowMs;
     expect(await tolerated()).toBe(1);
   });
 
   test('names two other members that cannot reach each other, and counts only one of them', async () => {
-    const view = async () => {
-      const { advice, failures_tolerated } = await cluster.status();
-      return [advice, failures_tolerated];
-    };
+    const view = async () => [await codes(), (await cluster.status()).failures_tolerated];
     raft = raftOf({ leaderId: 'b', role: 'leader' });
     const report = reportOf({ role: 'follower', leaderId: 'b', uptimeSeconds: 30 });
     cluster.heard('a', { ...report, unconnected: ['c'] });
     cluster.heard('c', { ...report, uptimeSeconds: 29 });
-    expect(await view()).toEqual([null, 0]);
+    expect(await view()).toEqual(['', 0]);
     cluster.heard('c', report);
-    expect(await view()).toEqual([expect.stringMatching(/^a cannot connect to c, although both run/), 0]);
+    expect(await view()).toEqual(['members-apart a c', 0]);
     cluster.heard('a', report);
-    expect(await view()).toEqual([null, 1]);
+    expect(await view()).toEqual(['', 1]);
   });
 
   test('does not report the connection to a member that has stopped', async () => {
     cluster.heard('a', reportOf({ uptimeSeconds: 90, unconnected: ['c'] }));
-    expect(cluster.advice).toBeNull();
+    expect(alerts()).toBe('');
   });
 
   test('names a slow disk or a slow process, and what to do if it is that of the leader', () => {
     const slow = new Set(['sync_ms']);
     const timesOf = (ms: number) => ({ load: loadFigures.map((name) => (slow.has(name) ? ms : 0)) });
-    const adviceWhen = (ofLeader: number, ofFollower: number, seconds = 10) => {
+    const alertsWhen = (ofLeader: number, ofFollower: number, seconds = 10) => {
       for (let second = 0; second < seconds; second++) {
         nowMs += 1_000;
-        levelAtMs = nowMs;
+        caughtUpAtMs = nowMs;
         cluster.heard('a', reportOf(timesOf(ofLeader)));
         cluster.heard('c', reportOf({ role: 'follower', ...timesOf(ofFollower) }));
         cluster.tick();
       }
-      return cluster.advice;
+      return alerts();
     };
-    expect(adviceWhen(499, 499)).toBeNull();
-    expect(adviceWhen(500, 500, 9)).toBeNull();
-    expect(adviceWhen(20, 500)).toMatch(/^The disk of c is slow.*Check this disk\.$/);
-    expect(adviceWhen(500, 500)).toMatch(
-      /^The disk of a is slow.*failed instances are detected late\. To let another member lead, run .*transfer-leader/,
-    );
+    expect(alertsWhen(499, 499)).toBe('');
+    expect(alertsWhen(500, 500, 9)).toBe('');
+    expect(alertsWhen(20, 500)).toBe('disk-slow c');
+    expect(cluster.alerts[0]?.message).not.toContain('transfer-leader');
+    expect(alertsWhen(500, 500)).toBe('disk-slow a');
     slow.add('event_loop_delay_ms');
-    expect(adviceWhen(20, 500)).toMatch(/^The process of c is slow.*its CPU limit\.$/);
-    expect(adviceWhen(500, 500)).toMatch(
-      /^The process of a is slow.*To let another member lead, run .*transfer-leader/,
-    );
-    // A restart would stop a cluster that tolerates no failure.
-    expect(cluster.advice).not.toContain('restart');
-    raft = raftOf({ leaderId: null });
-    expect(adviceWhen(500, 500)).toMatch(/^no leader/);
+    expect(alertsWhen(20, 500)).toBe('process-slow c');
+    expect(alertsWhen(500, 500)).toBe('process-slow a');
+    expect(cluster.alerts[0]?.message).toContain('transfer-leader');
     // An election never ends while the disks of a majority hang.
+    raft = raftOf({ leaderId: null });
     slow.delete('event_loop_delay_ms');
-    expect(adviceWhen(20, 9_000)).toMatch(/^no leader.*\. The disk of c is slow.*Check this disk\.$/);
+    expect(alertsWhen(20, 9_000)).toBe('electing; disk-slow c');
   });
 
   test('counts a voter that has just started', async () => {
-    levelAtMs = null;
+    caughtUpAtMs = null;
     cluster.heard('a', reportOf());
     expect(cluster.ownReport().cutOff).toBe(false);
     nowMs += 4_001;
@@ -404,16 +394,16 @@ describe('the status of the cluster', () => {
   test('says that the cluster often loses its leader, whichever members took over', () => {
     cluster.heard('a', reportOf({ failovers: 2 }));
     cluster.tookOver();
-    expect(cluster.advice).toBeNull();
+    expect(alerts()).toBe('');
     cluster.tookOver();
-    expect(cluster.advice).toMatch(/^The cluster lost its leader more than 3 times in the last 10 min\./);
+    expect(alerts()).toBe('frequent-failovers');
     // This can be the reason.
     cluster.heard('a', reportOf({ failovers: 2, uptimeSeconds: 30, unconnected: ['c'] }));
     cluster.heard('c', reportOf({ uptimeSeconds: 30 }));
-    expect(cluster.advice).toMatch(/^a cannot connect to c/);
+    expect(alerts()).toBe('members-apart a c; frequent-failovers');
     nowMs += 600_000;
-    levelAtMs = nowMs;
-    expect([cluster.advice, cluster.ownReport().failovers]).toEqual([null, 0]);
+    caughtUpAtMs = nowMs;
+    expect([alerts(), cluster.ownReport().failovers]).toEqual(['', 0]);
   });
 
   test('names a member that restarts again and again, also after the leaders have restarted that noticed it', () => {
@@ -423,29 +413,30 @@ describe('the status of the cluster', () => {
       cluster.heard('c', reportOf({ uptimeSeconds: 1 }));
     };
     for (let time = 0; time < 3; time++) restart();
-    expect(cluster.advice).toBeNull();
+    expect(alerts()).toBe('');
     restart();
-    expect(cluster.advice).toMatch(/^c restarted more than 3 times in the last 10 min\./);
+    expect(alerts()).toBe('frequent-restarts c');
     expect(cluster.ownReport().restarting).toEqual(['c']);
     // That member learns it from the others.
     cluster.heard('a', reportOf({ restarting: ['b'] }));
-    expect(cluster.advice).toMatch(/^b and c restarted/);
+    expect(alerts()).toBe('frequent-restarts b c');
     cluster.heard('a', reportOf());
     nowMs += 600_000;
-    levelAtMs = nowMs;
-    expect(cluster.advice).toBeNull();
+    caughtUpAtMs = nowMs;
+    expect(alerts()).toBe('');
   });
 
   test('has the figures of all members, as they were measured last', async () => {
     snapshot = { index: 7, sizeBytes: 4_096, wallMs: 1_700_000_000_000 };
     cluster.heard('a', reportOf({ load: [1, 2, 3, 4, 5, 6, 7, Number.NaN] }));
     cluster.tick();
-    load = { ...load, watchers: 9 };
+    watchers = 9;
     cluster.tick();
     const figures = async () => (await cluster.status()).members.map((member) => member.figures);
     const own = {
       ...load,
       watchers: 8,
+      memory_bytes: 118_000_000,
       log_entries: 95,
       snapshot_at: '2023-11-14T22:13:20.000Z',
       snapshot_bytes: 4_096,
@@ -483,20 +474,20 @@ describe('the status of the cluster', () => {
   });
 
   test('keeps the load of all members for two minutes, with gaps where it is unknown', async () => {
-    const watchers = async () => {
+    const latest = async () => {
       const { members } = await cluster.figures();
       return Object.fromEntries(Object.entries(members).map(([id, values]) => [id, values.watchers.slice(-4)]));
     };
     const none = [null, null, null, null];
-    expect(await watchers()).toEqual({ a: none, b: [null, null, null, 8], c: none, d: none });
-    load = { ...load, watchers: 9 };
-    expect((await watchers()).b).toEqual([null, null, null, 8]);
+    expect(await latest()).toEqual({ a: none, b: [null, null, null, 8], c: none, d: none });
+    watchers = 9;
+    expect((await latest()).b).toEqual([null, null, null, 8]);
     nowMs += 1_000;
     cluster.heard('a', reportOf({ load: [1, 2, 3, 4, 5, 6, 7] }));
-    expect(await watchers()).toEqual({ a: [null, null, null, 6], b: [null, null, 8, 9], c: none, d: none });
+    expect(await latest()).toEqual({ a: [null, null, null, 6], b: [null, null, 8, 9], c: none, d: none });
     // The process was paused.
     nowMs += 2_000;
-    expect((await watchers()).b).toEqual([8, 9, null, 9]);
+    expect((await latest()).b).toEqual([8, 9, null, 9]);
     nowMs += 119_000;
     const { to, interval_seconds, members } = await cluster.figures();
     expect({ to, interval_seconds }).toEqual({ to: '2023-11-14T22:13:20.000Z', interval_seconds: 1 });
@@ -513,24 +504,24 @@ describe('the status of the cluster', () => {
   });
 
   test('has the same advice as the health report when the majority is lost', async () => {
-    expect((await cluster.status()).advice).toBeNull();
+    expect(await codes()).toBe('');
     raft = raftOf({ leaderId: null });
-    expect(cluster.advice).toBe('starting: no leader has been found yet');
+    expect(alerts()).toBe('starting');
     nowMs += 4_000;
     // The log can change who votes.
-    expect(cluster.advice).toBe('starting: no leader has been found yet');
+    expect(alerts()).toBe('starting');
     raft = raftOf({ leaderId: null, appliedIndex: 90 });
-    const { advice } = await cluster.status();
-    expect(advice).toMatch(/^no leader: fewer than a majority.*Start the missing members.*: c, a$/);
-    expect((await cluster.health()).reason).toBe(advice);
+    const { advice, findings } = await cluster.status();
+    expect(codesOf(findings)).toBe('no-majority c a');
+    expect(await cluster.health()).toMatchObject({ reason: advice, findings });
   });
 
   test('says that a cluster cannot begin without the member that has the backup', () => {
     raft = raftOf({ leaderId: null });
     cluster.heard('c', reportOf({}));
-    expect(cluster.advice).toMatch(/^no leader: the members are electing one/);
+    expect(alerts()).toBe('electing');
     founding = { ...founding, isRestored: true };
-    expect(cluster.advice).toMatch(/^no leader: the cluster begins with a backup.*Start a\./);
+    expect(alerts()).toBe('no-backup-yet a');
   });
 
   test('does not announce an election that an interrupted change of the voters prevents', () => {
@@ -538,9 +529,10 @@ describe('the status of the cluster', () => {
     raft = raftOf({ leaderId: null, appliedIndex: 90, membership });
     nowMs += 4_000;
     cluster.heard('c', reportOf({ leaderId: null }));
-    expect(cluster.advice).toMatch(/^no leader: fewer than a majority.*change of the voters is not complete.*: a$/);
+    expect(alerts()).toBe('no-majority a');
+    expect(cluster.alerts[0]?.message).toContain('change of the voters is not complete');
     cluster.heard('a', reportOf({ leaderId: null }));
-    expect(cluster.advice).toMatch(/^no leader: the members are electing one/);
+    expect(alerts()).toBe('electing');
   });
 
   test('counts the outgoing voters of a change in', async () => {
@@ -611,8 +603,8 @@ describe('health', () => {
   });
 
   const reason = async () => {
-    const { status, reason: why } = await cluster.health();
-    return `${status}${why === undefined ? '' : `: ${why}`}`;
+    const { status, findings } = await cluster.health();
+    return `${status} ${codesOf(findings)}`.trim();
   };
 
   test('names no missing members before a new member has received who they are', async () => {
@@ -623,33 +615,33 @@ describe('health', () => {
       membership: { ...raft.membership, voters: ['a', 'c', 'd'] },
     });
     nowMs += 4_000;
-    expect(await reason()).toMatch(/^unhealthy: no leader: this member has not received the data/);
+    expect(await reason()).toBe('unhealthy no-data-yet b');
   });
 
   test('fails without a leader', async () => {
     raft = raftOf({ leaderId: null, appliedIndex: 90 });
     nowMs += 4_000;
-    expect(await reason()).toMatch(/^unhealthy: no leader: fewer than a majority/);
+    expect(await reason()).toBe('unhealthy no-majority c a');
     cluster.heard('a', reportOf({ role: 'candidate', leaderId: null }));
-    expect(await reason()).toMatch(/^unhealthy: no leader: the members are electing one/);
+    expect(await reason()).toBe('unhealthy electing');
   });
 
   test('reads before catch-up: fails until this member has caught up with a leader', async () => {
-    levelAtMs = null;
-    expect(await reason()).toMatch(/^unhealthy: starting/);
+    caughtUpAtMs = null;
+    expect(await reason()).toBe('unhealthy catching-up b');
   });
 
   test('fails when the leader has confirmed nothing for more than 4 s', async () => {
     nowMs = 5_000;
     expect(await reason()).toBe('healthy');
     nowMs = 5_001;
-    expect(await reason()).toBe('unhealthy: the leader a does not confirm reads');
+    expect(await reason()).toBe('unhealthy reads-unconfirmed b');
   });
 
   test('fails when the store failed, whatever else is wrong', async () => {
-    failure = 'the disk is full';
+    context.failure = new Error('the disk is full');
     raft = raftOf({ leaderId: null });
-    expect(await reason()).toBe('unhealthy: storage failed: the disk is full');
+    expect(await reason()).toBe('unhealthy storage-failed b');
     expect((await cluster.health()).storage_healthy).toBe(false);
   });
 });
@@ -673,15 +665,15 @@ describe("the clock of this machine is compared with the other members' clocks:"
   });
 
   test.each([
-    ['no clock', [-3, -7], null],
-    ['the clock of another member', [-3, yearMs], 'The clock of peer-1 differs'],
-    ['the own clock', [yearMs, yearMs + 4], 'The clock of b differs'],
-    ['both of two clocks', [yearMs], 'The clocks of b and peer-0 differ'],
-  ])('the advice names %s', (_, aheadMs, advice) => {
+    ['no clock', [-3, -7], ''],
+    ['the clock of another member', [-3, yearMs], 'clock-differs peer-1'],
+    ['the own clock', [yearMs, yearMs + 4], 'clock-differs b'],
+    ['both of two clocks', [yearMs], 'clock-differs b peer-0'],
+  ])('the advice names %s', (_, aheadMs, expected) => {
     aheadMs.forEach((ms, position) => {
       cluster.heard(`peer-${position}`, reportOf({ wallMs: wallMs + ms }));
     });
-    expect(cluster.advice).toEqual(advice === null ? null : expect.stringContaining(advice));
+    expect(alerts()).toBe(expected);
   });
 
   test('a report that waited while this member was paused says nothing, but the next one does', () => {
@@ -739,6 +731,8 @@ test('what a member tells the others is where it stands and where it is reached'
     optionDigests: [1],
     failovers: 0,
     restarting: [],
+    dataFindings: [],
+    clientFindings: [],
     dataAdvice: '',
     clientAdvice: '',
     replaces: '',
@@ -756,85 +750,84 @@ test('the smallest heap is that of this member until one with less reports', () 
 });
 
 test('a member with too little memory is named, and limits registrations only while it runs', () => {
-  const advice = expect.stringContaining('c has too little memory');
   cluster.heard('a', reportOf({ heapLimitBytes: 2e9 }));
   cluster.heard('c', reportOf({ heapLimitBytes: 1_000 }));
-  expect(cluster.advice).toBeNull();
+  expect(alerts()).toBe('');
   machine.register('svc', 'one');
-  expect([cluster.advice, cluster.smallestHeapBytes]).toEqual([advice, 1_000]);
+  expect([alerts(), cluster.smallestHeapBytes]).toEqual(['memory-low c', 1_000]);
   nowMs += 4_000;
-  levelAtMs = nowMs;
-  expect([cluster.advice, cluster.smallestHeapBytes]).toEqual([advice, 2e9]);
+  caughtUpAtMs = nowMs;
+  expect([alerts(), cluster.smallestHeapBytes]).toEqual(['memory-low c', 2e9]);
 });
 
 test('a member that has just started names no other member as not running', () => {
   const hear = () => ['a', 'd'].forEach((id) => void cluster.heard(id, reportOf()));
   hear();
-  expect(cluster.advice).toBeNull();
+  expect(alerts()).toBe('');
   nowMs += 4_000;
-  levelAtMs = nowMs;
+  caughtUpAtMs = nowMs;
   hear();
-  expect(cluster.advice).toContain('d does not vote yet, because c does not run');
+  expect(alerts()).toBe('votes-delayed c');
 });
 
 test.each([
-  ['c', null],
-  ['a', expect.stringContaining('d does not vote yet, because c does not run')],
-])('a replacement of %s waits for a stopped member only if this is another one', (replaces, advice) => {
+  ['c', ''],
+  ['a', 'votes-delayed c'],
+])('a replacement of %s waits for a stopped member only if this is another one', (replaces, expected) => {
   nowMs += 4_000;
-  levelAtMs = nowMs;
+  caughtUpAtMs = nowMs;
   cluster.heard('a', reportOf());
   cluster.heard('d', reportOf({ replaces }));
-  expect(cluster.advice).toEqual(advice);
+  expect(alerts()).toBe(expected);
 });
 
 test('two replacements that wait for a stopped member are both named', () => {
   raft = { ...raft, membership: { ...raft.membership, learners: ['d', 'e'] } };
   nowMs += 4_000;
-  levelAtMs = nowMs;
+  caughtUpAtMs = nowMs;
   cluster.heard('a', reportOf());
   cluster.heard('d', reportOf({ replaces: 'a' }));
   cluster.heard('e', reportOf({ replaces: 'b' }));
-  expect(cluster.advice).toContain('d and e do not vote yet, because c does not run');
+  expect(cluster.alerts[0]?.message).toContain('d and e do not vote yet, because c does not run');
 });
 
 test('members whose disks are almost full are named before they stop', () => {
-  freeDiskBytes = 300 * 2 ** 20;
+  change({ freeDiskBytes: () => 300 * 2 ** 20 });
   cluster.heard('a', reportOf());
-  expect(cluster.advice).toBeNull();
+  expect(alerts()).toBe('');
   cluster.heard('a', reportOf({ diskAlmostFull: true }));
-  expect(cluster.advice).toContain('Almost no disk space is left on a.');
+  expect(alerts()).toBe('disk-almost-full a');
   // The next snapshot would not fit.
   snapshot = { index: 1, sizeBytes: 200 * 2 ** 20, wallMs: 1 };
   expect(cluster.ownReport().diskAlmostFull).toBe(true);
-  expect(cluster.advice).toContain('Almost no disk space is left on a and b.');
+  expect(alerts()).toBe('disk-almost-full a b');
 });
 
-test('a member that cannot store its history says so', () => {
-  historyFailure = 'IO error';
-  expect(cluster.advice).toMatch(/^The history of b cannot be stored \(IO error\)\. .* restart b/);
+test('a member reports the problems of its data, and does not advise a restart without its files', () => {
+  change({ archive: { failure: 'IO error' } as MemberEnvironment['archive'], areBackupsFailing: () => true });
+  expect(alerts()).toBe('history-failed b; backups-failing b');
+  change({ missingFiles: () => ['member.json'] });
+  expect(alerts()).toBe('missing-files b; backups-failing b');
+  expect(cluster.ownReport()).toMatchObject({ dataFindings: cluster.alerts, dataAdvice: adviceOf(cluster.alerts) });
 });
 
-test('a member that cannot save backups tells the others', () => {
-  areBackupsFailing = true;
-  expect(cluster.advice).toMatch(/^b cannot save backups\./);
-  expect(cluster.ownReport().dataAdvice).toBe(cluster.advice);
-});
-
-test('a problem with the data of a member is known at the others, also after it has stopped', () => {
-  historyFailure = 'IO error';
-  const { dataAdvice } = cluster.ownReport();
-  expect(dataAdvice).toBe(cluster.advice);
-  cluster.heard('a', reportOf({ dataAdvice: 'Do not restart a.' }));
-  cluster.exited('a');
-  expect(cluster.advice).toBe(`Do not restart a. ${dataAdvice}`);
-});
+test.each([
+  ['this', { dataFindings: [finding('missing-files', ['a'], ['member.json'])] }],
+  ['an earlier', { dataAdvice: 'Do not restart a.' }],
+])(
+  'a problem with the data of a member of %s release is known at the others, also after it has stopped',
+  (_, report) => {
+    cluster.heard('a', reportOf(report));
+    cluster.exited('a');
+    expect(alerts()).toBe('missing-files a');
+  },
+);
 
 test('the status names another member that rejects clients, without an alert, while it runs', async () => {
   cluster.heard('a', reportOf({ clientAdvice: 'This member rejected a heartbeat.' }));
-  expect([(await cluster.status()).advice, cluster.advice]).toEqual(['a: This member rejected a heartbeat.', null]);
+  expect([(await cluster.status()).advice, alerts()]).toEqual(['a rejected a heartbeat.', '']);
   cluster.exited('a');
-  expect((await cluster.status()).advice).toBeNull();
+  expect(await codes()).toBe('');
   rejectedHeartbeats.add('10.0.0.7');
   expect(cluster.ownReport().clientAdvice).toContain('10.0.0.7');
 });
@@ -843,19 +836,17 @@ test('warns against stopping a drained member while the cluster needs it', async
   cluster.drained = true;
   cluster.heard('a', reportOf());
   cluster.heard('c', reportOf());
-  expect((await cluster.status()).advice).not.toContain('Do not stop');
+  expect(await codes()).toBe('drained b');
   cluster.exited('c');
-  expect((await cluster.status()).advice).toContain('Do not stop b now');
+  expect(await codes()).toBe('drained-needed b; drained b');
 });
 
 test('warns against stopping more drained members than the cluster can do without', async () => {
   raft = raftOf({ membership: { ...raft.membership, voters: ['a', 'b', 'c', 'd', 'e'], learners: [] } });
   for (const id of ['a', 'c', 'd', 'e']) cluster.heard(id, reportOf({ drained: id === 'c' || id === 'd' }));
-  expect((await cluster.status()).advice).not.toContain('Do not stop');
+  expect(await codes()).toBe('drained c; drained d');
   cluster.exited('e');
-  expect((await cluster.status()).advice).toMatch(
-    /Do not stop more than 1 of c and d now: the cluster needs the others\.$/,
-  );
+  expect(await codes()).toBe('drained-needed c d; drained c; drained d');
 });
 
 test('drained members and a full disk do not hide that heartbeats are rejected', async () => {
@@ -863,32 +854,30 @@ test('drained members and a full disk do not hide that heartbeats are rejected',
   rejectedHeartbeats.add('10.0.0.7');
   cluster.heard('a', reportOf({ diskAlmostFull: true }));
   cluster.heard('c', reportOf({ drained: true }));
-  const { advice } = await cluster.status();
-  expect(advice).toMatch(/^Almost no disk space .* b: This member rejected .* b is drained\. .* c is drained\./);
-  expect(advice).toContain('"chora-manifest member drain c --undo --cluster-secret-file FILE"');
+  expect(await codes()).toBe('drained-needed b c; disk-almost-full a; heartbeats-rejected b; drained b; drained c');
 });
 
 test('a full disk does not hide that another member has too little memory', () => {
   machine.register('svc', 'one');
   cluster.heard('a', reportOf({ diskAlmostFull: true }));
   cluster.heard('c', reportOf({ heapLimitBytes: 1_000 }));
-  expect(cluster.advice).toMatch(/left on a\. .* data directory\. c has too little memory .* as the others\.$/);
+  expect(alerts()).toBe('disk-almost-full a; memory-low c');
 });
 
 test('members with different options are named, and the option', () => {
   cluster.heard('a', reportOf({ optionDigests: [1, 7] }));
-  expect(cluster.advice).toBeNull();
+  expect(alerts()).toBe('');
   cluster.heard('a', reportOf({ optionDigests: [2, 7] }));
-  expect(cluster.advice).toContain('a and b have different values of auth-token.');
+  expect(alerts()).toBe('options-differ b a');
 });
 
 test('the copy of a member on another machine does not replace it in the status', async () => {
   const addresses = async () => (await cluster.status()).members.find(({ id }) => id === 'a')?.rest_address;
   cluster.heard('a', reportOf(), '10.0.0.1');
   cluster.heard('a', reportOf({ leaderId: null, restAddress: 'http://copy' }), '10.0.0.9');
-  expect([await addresses(), cluster.advice]).toEqual(['http://a', null]);
+  expect([await addresses(), alerts()]).toEqual(['http://a', '']);
   cluster.heard('a', reportOf(), '10.0.0.1');
-  expect(cluster.advice).toContain('a runs on two machines');
+  expect(alerts()).toBe('directory-copied a');
   // The member moved, and has no leader yet.
   nowMs += 4_000;
   cluster.heard('a', reportOf({ leaderId: null, restAddress: 'http://new' }), '10.0.0.9');
@@ -900,41 +889,41 @@ test('a member with less memory than the others is named when clients get 429 be
   const { memoryBytes } = machine.state.catalog;
   // A small heap has room for a 32nd of its size.
   cluster.heard('c', reportOf({ heapLimitBytes: 32 * memoryBytes * 2.1 }));
-  expect(cluster.advice).toBeNull();
+  expect(alerts()).toBe('');
   cluster.heard('c', reportOf({ heapLimitBytes: 32 * memoryBytes * 1.9 }));
-  expect(cluster.advice).toContain('c has too little memory');
+  expect(alerts()).toBe('memory-low c');
 });
 
 test('the status names clients whose heartbeats have no valid token, without an alert, until they end', async () => {
   const shown = async () => (await cluster.status()).advice;
   rejectedHeartbeats.add('10.0.0.7');
-  expect(await shown()).toMatch(/^b: This member rejected a heartbeat with 401, most recently from 10\.0\.0\.7\. /);
+  expect(await shown()).toMatch(/^b rejected a heartbeat with 401, most recently from 10\.0\.0\.7\. /);
   nowMs += 30_000;
-  levelAtMs = nowMs;
+  caughtUpAtMs = nowMs;
   rejectedHeartbeats.add('10.0.0.8');
   for (let i = 0; i < 100; i++) rejectedHeartbeats.add('10.0.0.9');
   expect(await shown()).toMatch(
     /rejected 102 heartbeats with 401, most recently from 10\.0\.0\.7, 10\.0\.0\.8 and 10\.0\.0\.9\. /,
   );
   nowMs += 30_000;
-  levelAtMs = nowMs;
+  caughtUpAtMs = nowMs;
   for (const end of [1, 2, 3, 4]) rejectedHeartbeats.add(`10.0.0.${end}`);
   expect(await shown()).toMatch(/ from 10\.0\.0\.1, 10\.0\.0\.2, 10\.0\.0\.3, 10\.0\.0\.4 and 10\.0\.0\.9\. /);
   // Alerts and the log follow this one. Anybody can send a wrong token.
-  expect(cluster.advice).toBeNull();
-  freeDiskBytes = 0;
+  expect(alerts()).toBe('');
+  change({ freeDiskBytes: () => 0 });
   expect(await shown()).toContain('Almost no disk space');
-  freeDiskBytes = null;
+  change({ freeDiskBytes: () => null });
   nowMs += 60_000;
-  levelAtMs = nowMs;
+  caughtUpAtMs = nowMs;
   expect(await shown()).toBeNull();
 });
 
 test('a member that does not catch up after its start says what to check', () => {
-  levelAtMs = null;
-  expect(cluster.advice).toBe('starting: not yet up to date with the leader');
+  caughtUpAtMs = null;
+  expect(adviceOf(cluster.alerts)).toBe('starting: not yet up to date with the leader');
   nowMs += 30_000;
-  expect(cluster.advice).toContain('check the disk of b, and the speed of its connection to');
+  expect(adviceOf(cluster.alerts)).toContain('check the disk of b, and the speed of its connection to');
 });
 
 test('a member without a leader still names the full disks that stopped the others', () => {
@@ -942,28 +931,26 @@ test('a member without a leader still names the full disks that stopped the othe
   cluster.heard('c', reportOf({ diskAlmostFull: true }));
   nowMs += 4_000;
   raft = raftOf({ leaderId: null, appliedIndex: 90 });
-  expect(cluster.advice).toMatch(
-    /^no leader: fewer than a majority.*: c, a\. Almost no disk space is left on a and c\./,
-  );
+  expect(alerts()).toBe('no-majority c a; disk-almost-full a c');
 });
 
 test('a member that is cut off from a working leader names the network, not an election', () => {
   raft = raftOf({ leaderId: null });
   cluster.heard('c', reportOf({ role: 'follower' }));
-  expect(cluster.advice).toMatch(/^no leader: the members are electing one/);
+  expect(alerts()).toBe('electing');
   nowMs += 10_000;
   cluster.heard('c', reportOf({ role: 'follower' }));
-  expect(cluster.advice).toMatch(/^no leader: the cluster works with the leader a\. Check the network between b and a/);
+  expect(alerts()).toBe('cut-off b');
   raft = raftOf({});
-  expect(cluster.advice).toMatch(/^the leader a does not confirm reads, although .* \(MTU\)$/);
+  expect(adviceOf(cluster.alerts)).toMatch(/^the leader a does not confirm reads, although .* \(MTU\)$/);
   cluster.heard('c', reportOf({ role: 'follower', cutOff: true }));
-  expect(cluster.advice).toBe('the leader a does not confirm reads');
+  expect(adviceOf(cluster.alerts)).toBe('the leader a does not confirm reads');
 });
 
 test('a new member that the others cannot connect to is named while it runs', () => {
-  nowMs = levelAtMs = 10_000;
+  nowMs = caughtUpAtMs = 10_000;
   unconnected = 'd';
-  expect(cluster.advice).toBeNull();
+  expect(alerts()).toBe('');
   founding = { ...founding, isWaiting: (id) => id === 'd' };
-  expect(cluster.advice).toMatch(/^d runs and waits to join, but b cannot connect to it: it does not answer.*firewall/);
+  expect(alerts()).toBe('learner-unreachable d');
 });

@@ -153,11 +153,20 @@ class Overview(TypedDict):
     failures_known_since: Optional[str]
 
 
+class Finding(TypedDict):
+    """Something that is wrong with a member or its cluster. The ``code`` stays the same across releases."""
+
+    code: str
+    members: List[str]
+    message: str
+
+
 class HealthReport(TypedDict, total=False):
     """Health of one member and its cluster. ``status`` is ``healthy`` or ``unhealthy``, the latter with a ``reason``."""
 
     status: str
     reason: str
+    findings: List[Finding]
     version: str
     uptime_seconds: float
     services_registered: int

@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import type { Finding } from '../../../model/advice/findings.ts';
 import { byFigure, type FigureHistory, type MemberFigures } from '../../../model/figures.ts';
 import type { WatcherRecord } from '../../../model/overview.ts';
 import type { ClusterStatus, HealthReport, MemberStatus } from '../../../model/service.ts';
@@ -6,9 +7,20 @@ import type { Invitation } from '../../api-options.ts';
 import { invitationRequest } from '../../operator-requests.ts';
 import { count, fieldsOf, timestamp } from './fields.ts';
 
+const findings = z
+  .array(
+    fieldsOf<Finding>()({
+      code: z.string().describe('Such as no-majority. Stays the same across releases. Later releases add codes.'),
+      members: z.array(z.string()).describe('The members that it is about.'),
+      message: z.string().describe('What is wrong, and what the operator should do about it.'),
+    }),
+  )
+  .optional();
+
 const healthReport = fieldsOf<HealthReport>()({
   status: z.enum(['healthy', 'unhealthy']),
   reason: z.string().optional().describe('Why the member is unhealthy, or what the operator should do.'),
+  findings: findings.describe('The reason as data, the most urgent first.'),
   version: z.string().describe('Version of the server.'),
   uptime_seconds: count,
   services_registered: count,
@@ -94,6 +106,7 @@ export const clusterSchemas = {
       .describe(
         'What is wrong and what the operator should do about it, as in the health report. null if nothing is wrong.',
       ),
+    findings: findings.describe('The advice as data, the most urgent first.'),
     node: z.string().describe('The member that sent this response.'),
     leader: z.string().nullable(),
     leader_since: timestamp.nullable().describe('Time of the election. null if unknown.'),

@@ -216,6 +216,7 @@ const cluster: ClusterStatus = {
   cluster_id: 'manifest',
   cluster_identity: '9f86d081884c7d65',
   advice: null,
+  findings: [],
   node: 'node-1',
   leader: 'node-1',
   leader_since: '2026-01-01T00:00:00.000Z',

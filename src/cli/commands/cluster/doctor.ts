@@ -1,8 +1,8 @@
 import { lstatSync, rmSync, statSync } from 'node:fs';
 import { readFile, writeFile } from 'node:fs/promises';
 import type { Command } from 'commander';
-import { clusterOf, type Finding, findingsOf } from '../../cluster/checks.ts';
-import { bestOf, otherViews, type View, viewsOf } from '../../cluster/member-views.ts';
+import { type Check, checksOf } from '../../cluster/checks.ts';
+import { survey, type View, viewsOf } from '../../cluster/member-views.ts';
 import { addConfigOption, useAddressOfConfig } from '../../options/config-option.ts';
 import { addConnectionOptions, type ConnectionFlags } from '../../options/connection-options.ts';
 import { durationMsOf } from '../../options/flag-values.ts';
@@ -17,7 +17,7 @@ interface DoctorFlags extends ConnectionFlags {
 
 const colours = { ok: 'green', warning: 'yellow', problem: 'red' } as const;
 
-const columns: readonly Column<Finding>[] = [
+const columns: readonly Column<Check>[] = [
   { title: 'CHECK', value: ({ check }) => check },
   { title: 'RESULT', value: ({ result }) => result, colour: ({ result }) => colours[result] },
   { title: 'DETAILS', value: ({ details }) => details },
@@ -52,23 +52,15 @@ async function examine(flags: DoctorFlags, io: CommandIo): Promise<void> {
   // The next step fails then, and the errors are all that a bug report can have.
   if (flags.bundle !== undefined && given.every(({ status }) => status === null))
     await writeBundle(flags.bundle, [], given);
-  const discovered = await discover(given, flags.url, timeoutMs);
-  const findings = findingsOf(given, discovered, flags.url);
+  const all = await survey(given, flags.url, timeoutMs);
+  const findings = checksOf(all);
   io.write((await renderData(findings, flags.output)) ?? `${renderTable(columns, findings, io.colour)}\n`);
-  if (flags.bundle !== undefined) await writeBundle(flags.bundle, findings, [...given, ...discovered.values()]);
+  if (flags.bundle !== undefined) await writeBundle(flags.bundle, findings, [...given, ...all.discovered.values()]);
   const { length } = findings.filter(({ result }) => result === 'problem');
   if (length > 0) throw new CommandError(`found ${length} ${length === 1 ? 'problem' : 'problems'}`);
 }
 
-/** In two rounds, because a member that was removed or is cut off does not know those that joined later. */
-async function discover(given: readonly View[], url: string, timeoutMs: number): Promise<ReadonlyMap<string, View>> {
-  const first = await otherViews(bestOf(given, url), given, timeoutMs);
-  const cluster = clusterOf(given, first, url);
-  const members = cluster.members.filter(({ id }) => !first.has(id));
-  return new Map([...first, ...(await otherViews({ ...cluster, members }, given, timeoutMs))]);
-}
-
-async function writeBundle(file: string, findings: readonly Finding[], views: readonly View[]): Promise<void> {
+async function writeBundle(file: string, findings: readonly Check[], views: readonly View[]): Promise<void> {
   const members = await Promise.all(views.map(responsesOf));
   const bundle = { created_at: new Date().toISOString(), version, findings, members };
   try {

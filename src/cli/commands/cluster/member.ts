@@ -4,9 +4,10 @@ import { type Command, Option } from 'commander';
 import type { Invitation } from '../../../api/api-options.ts';
 import { isLoopback } from '../../../base/loopback.ts';
 import { shellWord } from '../../../base/text/shell-word.ts';
-import { neededAdvice } from '../../../model/advice/advice-text.ts';
+import { names } from '../../../model/advice/advice-text.ts';
 import { keepsUp } from '../../../model/advice/commit-ability.ts';
-import { forbidsRestart, names, wasRemoved } from '../../../model/advice/next-step.ts';
+import { findingsOf, has } from '../../../model/advice/findings.ts';
+import { finding } from '../../../model/advice/sentences.ts';
 import { type MemberRole, memberRoles } from '../../../model/member-role.ts';
 import type { ClusterStatus } from '../../../model/service.ts';
 import { problemWith } from '../../../node/membership/membership-keeper.ts';
@@ -16,9 +17,9 @@ import { parseAddress } from '../../../transport/address.ts';
 import { optionsOnSameMachine } from '../../cluster/local-ports.ts';
 import {
   bestOf,
+  findMembers,
   isFromRemovedMember,
   longestWaitMs,
-  otherViews,
   renderRemoval,
   renderTolerance,
   type View,
@@ -191,7 +192,11 @@ async function invite(replaces: string | undefined, flags: InviteFlags, io: Comm
 function clusterIn(views: readonly View[], url: string): ClusterStatus {
   const status = bestOf(views, url);
   if (!isFromRemovedMember(status)) return status;
-  throw new CommandError(wasRemoved(status.node), exitCodes.unavailable, 'give the address of another member in --url');
+  throw new CommandError(
+    `${status.node} was removed from the cluster`,
+    exitCodes.unavailable,
+    'give the address of another member in --url',
+  );
 }
 
 async function drain(id: string, flags: OperatorFlags & { readonly undo?: boolean }): Promise<string> {
@@ -202,16 +207,14 @@ async function drain(id: string, flags: OperatorFlags & { readonly undo?: boolea
     const ids = status.members.map((member) => member.id).join(', ');
     throw new CommandError(`There is no member "${id}". The members are ${ids}.`, exitCodes.notFound);
   }
-  const all = [...views, ...(await otherViews(status, views, longestWaitMs)).values()];
-  // In containers, the address of a member can be that of another program, which must not get the admin token.
-  const view = all.find((each) => each.status?.node === id && each.status.cluster_identity === status.cluster_identity);
-  if (!view) {
+  const view = (await findMembers(status, views, longestWaitMs)).find((each) => each.status?.node === id);
+  if (!view?.status) {
     throw new CommandError(`${id} does not respond`, exitCodes.unavailable, 'if it runs, give its address in --url');
   }
   const path = `/v1/cluster/drained/${encodeURIComponent(id)}`;
   await callAsOperator({ ...flags, url: view.address }, { method: flags.undo ? 'DELETE' : 'PUT', path });
   if (flags.undo) return `${id} is no longer drained.\n`;
-  if (forbidsRestart(view.status?.advice ?? null, id)) {
+  if (has(findingsOf(view.status), 'missing-files', id)) {
     return `${id} is drained. Do not stop it: it could not start again. Follow the advice of "chora-manifest status".\n`;
   }
   // A member that hangs delays this command by seconds, and may not have counted as failed at its beginning.
@@ -234,12 +237,8 @@ async function settledStatus({ address, member, options }: View): Promise<View['
 async function addressOfOther(leaving: string, views: readonly View[]): Promise<string | undefined> {
   const [own, ...more] = views.flatMap(({ status }) => status ?? []);
   if (own?.node !== leaving || more.length > 0) return undefined;
-  // As for a drain, the admin token must not go to another program at the address of a member.
-  const [, other] =
-    [...(await otherViews(own, views, longestWaitMs))].find(
-      ([id, { status }]) => status?.leader && status.node === id && status.cluster_identity === own.cluster_identity,
-    ) ?? [];
-  return other?.address;
+  const members = await findMembers(own, views, longestWaitMs);
+  return members.find(({ status }) => status?.leader && status.node !== leaving)?.address;
 }
 
 /** The effect of a removal is worked out beforehand, so it is too optimistic if another removal ran at the same time. */
@@ -254,9 +253,9 @@ async function hasLostOtherVoter(removed: string, views: readonly View[]): Promi
 }
 
 /** Members that lost files still vote, so the leader would agree. @throws CommandError */
-function refuseRemovalOfIntactVoter(remove: string, { members, advice }: ClusterStatus): void {
-  const voters = members.flatMap(({ id, voter }) => (voter ? id : []));
-  const damaged = voters.filter((id) => forbidsRestart(advice, id));
+function refuseRemovalOfIntactVoter(remove: string, status: ClusterStatus): void {
+  const voters = status.members.flatMap(({ id, voter }) => (voter ? id : []));
+  const damaged = voters.filter((id) => has(findingsOf(status), 'missing-files', id));
   if (damaged.length === 0 || !voters.includes(remove) || damaged.includes(remove)) return;
   if (damaged.length * 2 < voters.length - 1) return;
   throw new CommandError(
@@ -281,5 +280,5 @@ async function effectOfRemoval(remove: string, views: readonly View[], flags: Op
   const effect = `Without ${remove}: ${left} ${left === 1 ? 'voter' : 'voters'}, ${renderTolerance(tolerated, left)}.`;
   // Their operators were told that they can be stopped.
   const drained = members.flatMap(({ id, voter, drained }) => (voter && drained && id !== remove ? id : []));
-  return [effect, neededAdvice(drained, tolerated) ?? []].flat().join(' ');
+  return drained.length > tolerated ? `${effect} ${finding('drained-needed', drained, tolerated).message}` : effect;
 }

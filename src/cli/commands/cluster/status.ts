@@ -1,5 +1,7 @@
 import type { Command } from 'commander';
-import { names, nextStep, nothingToDo, splitAdvice, stepsForUnreachable } from '../../../model/advice/next-step.ts';
+import { namesWith } from '../../../model/advice/advice-text.ts';
+import { problemTextOf, reminderOf } from '../../../model/advice/findings.ts';
+import { nextStep, nothingToDo, stepsForUnreachable } from '../../../model/advice/next-step.ts';
 import { roleOf } from '../../../model/member-role.ts';
 import type { Overview, Problem } from '../../../model/overview.ts';
 import type { ClusterStatus, MemberStatus } from '../../../model/service.ts';
@@ -7,8 +9,8 @@ import { lacksMajority, lastResort } from '../../cluster/checks.ts';
 import {
   bestOf,
   differenceOf,
+  findMembers,
   isFromRemovedMember,
-  otherViews,
   renderTolerance,
   type View,
   viewsOf,
@@ -66,7 +68,7 @@ export function renderStatus(status: ClusterStatus, overview: Overview | null, c
       ? paint(isWaiting ? `${printable(status.node)} is waiting` : 'no leader', 'red', colour)
       : `leader ${paint(printable(status.leader), 'green', colour)}, ${renderTolerance(status.failures_tolerated, voters)}`;
   const heading = `${running} of ${total} ${total === 1 ? 'member' : 'members'}, ${leader}`;
-  const { problem } = splitAdvice(status.advice);
+  const problem = problemTextOf(status);
   const advice = problem ? `${paint(printable(renderLost(status) + problem), 'red', colour)}\n\n` : '';
   const services = overview ? `\n${renderOverview(overview, colour)}${renderGap(overview)}` : '';
   const level = `feature level ${status.feature_level}`;
@@ -83,14 +85,13 @@ function whyOutside(status: ClusterStatus): string | null {
 /** Comes before the advice, which can be about something less urgent. Without a leader, the advice names the missing members. */
 function renderLost({ leader, members }: ClusterStatus): string {
   const ids = members.filter(({ reachable }) => !reachable).map(({ id }) => id);
-  return leader === null || ids.length === 0 ? '' : `${names(ids)} ${ids.length === 1 ? 'does' : 'do'} not respond. `;
+  return leader === null || ids.length === 0 ? '' : `${namesWith(ids, 'does', 'do')} not respond. `;
 }
 
 /** What the advice, which is shown above, does not say. */
 function renderNextStep(status: ClusterStatus): string {
   if (status.leader === null) return '';
-  const { problem } = splitAdvice(status.advice);
-  const step = problem === null ? nextStep(status) : stepsForUnreachable(status).join(' ');
+  const step = problemTextOf(status) === null ? nextStep(status) : stepsForUnreachable(status).join(' ');
   return step === '' || step.startsWith(nothingToDo) ? '' : `\nNext step: ${printable(step)}\n`;
 }
 
@@ -174,18 +175,18 @@ async function showStatus(flags: ConnectionFlags, io: CommandIo): Promise<void> 
   io.write(data ?? renderStatus(status, overview, io.colour));
   for (const view of views) {
     const difference = differenceOf(view, status);
-    const warning = difference ?? (view.status && view !== shown ? splitAdvice(view.status.advice).reminder : null);
+    const warning = difference ?? (view.status && view !== shown ? reminderOf(view.status) : null);
     if (warning !== null) io.writeError(`warning: ${printable(warning)}\n`);
   }
-  if (status.leader === null) throw noLeader(status, await otherViews(status, views, timeoutMs));
+  if (status.leader === null) throw noLeader(status, await findMembers(status, views, timeoutMs));
 }
 
 /** A member that is cut off blames the others, and somebody could restart or restore a cluster that works. */
-function noLeader(shown: ClusterStatus, others: ReadonlyMap<string, View>): CommandError {
+function noLeader(shown: ClusterStatus, members: readonly View[]): CommandError {
   const { node, cluster_identity: identity } = shown;
   const message = `${printable(node)} has no leader`;
-  for (const { address, status } of others.values()) {
-    if (!status?.leader || status.cluster_identity !== identity) continue;
+  for (const { address, status } of members) {
+    if (!status?.leader || isFromRemovedMember(status)) continue;
     return new CommandError(
       `${message}, but the cluster works without it: its leader is ${printable(status.leader)}`,
       exitCodes.unavailable,

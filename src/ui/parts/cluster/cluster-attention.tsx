@@ -1,11 +1,11 @@
-import { splitAdvice } from '../../../model/advice/next-step.ts';
+import { problemsOf } from '../../../model/advice/findings.ts';
 import type { ClusterStatus } from '../../../model/service.ts';
 import { hasLeader } from '../../live/freshness.ts';
 import { linkTo } from '../../route.ts';
 
 /** A reminder for the next start is advice, but no problem. */
-export function hasProblem({ advice }: ClusterStatus): boolean {
-  return splitAdvice(advice).problem !== null;
+export function hasProblem(status: ClusterStatus): boolean {
+  return problemsOf(status).length > 0;
 }
 
 /** All instances can be up while the cluster rejects new ones. Without a leader, the headline says that its data is old. */

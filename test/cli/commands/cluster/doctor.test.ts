@@ -2,7 +2,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest';
-import { peersReminder } from '../../../../src/model/advice/next-step.ts';
+import { finding } from '../../../../src/model/advice/sentences.ts';
 import { run } from '../../command-line.ts';
 import { ScriptedMember, statusOf } from '../../scripted-member.ts';
 
@@ -256,9 +256,9 @@ test('does not advise starting a member that runs a cluster of its own', async (
 });
 
 test('a reminder for the next start is a warning, and hides no problem of its member', async () => {
-  const reminder = peersReminder('node-2', '--peers node-1=10.0.0.1:8503,node-2=10.0.0.2:8503');
-  responses[1] = { advice: reminder };
-  expect(await complaints()).toEqual([0, `node-2: warning: ${reminder}`]);
-  responses[1] = { advice: `The disk of node-2 is slow. ${reminder}` };
+  const reminder = finding('peers-reminder', ['node-2'], '--peers node-1=10.0.0.1:8503,node-2=10.0.0.2:8503');
+  responses[1] = { findings: [reminder] };
+  expect(await complaints()).toEqual([0, `node-2: warning: ${reminder.message}`]);
+  responses[1] = { advice: `The disk of node-2 is slow. ${reminder.message}` };
   expect(await complaints()).toEqual([1, expect.stringMatching(/^node-2: problem: .*: The disk of node-2 is slow\.$/)]);
 });

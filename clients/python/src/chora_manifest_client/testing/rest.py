@@ -452,7 +452,7 @@ class RestApi:
         }  # fmt: skip
         return Reply(200, {
             "at": time_text(self.state.now()), "cluster_id": "test", "cluster_identity": self.state.identity, "advice": None,
-            "node": "test", "leader": "test",
+            "findings": [], "node": "test", "leader": "test",
             "leader_since": None, "failures_tolerated": 0, "feature_level": 6, "term": 1, "members": [member],
             "state": {"applied_index": revision, "revision": revision, "hash": None},
         }, {"Cache-Control": "no-store"})  # fmt: skip

@@ -1,10 +1,12 @@
 import { describe, expect, test } from 'vitest';
+import { adviceOf } from '../../../src/model/advice/findings.ts';
 import {
-  adviceToMember,
-  adviceToNewMember,
+  diagnoseMember,
+  diagnoseWaitingMember,
   type HeardIntroduction,
-} from '../../../src/node/membership/founding-advice.ts';
+} from '../../../src/node/membership/founding-diagnosis.ts';
 import { initialMembership } from '../../../src/raft/membership.ts';
+import { codesOf } from '../../model/advice/codes.ts';
 
 const configured = ['a', 'b', 'c', 'd'];
 const founders = configured.map((id) => ({ id, incarnation: `${id}1` }));
@@ -34,28 +36,36 @@ function situation(self: string, peers: Readonly<Record<string, Partial<HeardInt
 
 describe('the advice of a member that does not vote', () => {
   test('names this member if it lost its data directory', () => {
-    const advice = adviceToNewMember({ ...situation('d2', { a1: withData }), ...withoutData });
-    expect(advice).toMatch(/The cluster works without d while .* run "chora-manifest member replace d /);
+    const findings = diagnoseWaitingMember({ ...situation('d2', { a1: withData }), ...withoutData });
+    expect(codesOf(findings)).toBe('directory-changed d; needs-replacement d');
   });
 
   test('names this member if its old data prevents a restore', () => {
-    expect(adviceToMember(situation('d1', { a2: { restored: true } }))).toMatch(
-      /backup of a, because d still runs with the data of the old cluster\. Stop d,/,
-    );
+    expect(adviceOf(diagnoseMember(situation('d1', { a2: { restored: true } })))).toContain('Stop d,');
   });
 
   test('does not prefer its data to that of the remaining voter, which can be newer', () => {
-    expect(adviceToMember(situation('d1', { a2: {}, b2: {} }))).toMatch(
-      /do not empty the data directories of the other members, but move them away, and restore the one with the newest data/,
-    );
+    expect(adviceOf(diagnoseMember(situation('d1', { a2: {}, b2: {} })))).toContain('the one with the newest data');
   });
 });
 
 test('a member that joined and may rejoin keeps its name while the cluster has no leader', () => {
   const lost = { ...situation('b2', { a1: withData }), ...withoutData, joins: true };
-  expect(adviceToNewMember(lost)).toContain('another --node-id');
-  expect(adviceToNewMember({ ...lost, rejoins: true })).toMatch(/^b lost its data, and rejoins when .* Start them/);
-  const membership = initialMembership(['a', 'c']);
-  const removed = { ...lost, heard: situation('b2', { a1: { ...withData, membership } }).heard, rejoins: true };
-  expect(adviceToNewMember(removed)).toContain('another --node-id');
+  expect(codesOf(diagnoseWaitingMember(lost))).toBe('name-used b');
+  expect(codesOf(diagnoseWaitingMember({ ...lost, rejoins: true }))).toBe('rejoining-without-leader b');
+  const { heard } = situation('b2', { a1: { ...withData, membership: initialMembership(['a', 'c']) } });
+  expect(codesOf(diagnoseWaitingMember({ ...lost, heard, rejoins: true }))).toBe('name-used b');
+});
+
+test.each([
+  ['c', ['a', 'e'], 'address-unknown c'],
+  ['c', ['c', 'e'], 'no-messages c'],
+  ['f', ['a', 'e'], 'no-messages f'],
+])('a member that joined suspects its --peers only if it has no address of %s (%j)', (silent, configured, codes) => {
+  const joined = ['e', 'f'].map((id) => ({ id, incarnation: `${id}1`, address: `${id}.example.com:8503` }));
+  const membership = { ...initialMembership(['c', 'e', 'f']), joined };
+  const active = ['c', 'f'].filter((id) => id !== silent);
+  expect(codesOf(diagnoseMember({ ...situation('e1', {}), configured, membership, silent: [silent], active }))).toBe(
+    codes,
+  );
 });

@@ -1,0 +1,76 @@
+import type { ClusterStatus } from '../service.ts';
+import type { FindingCode } from './sentences.ts';
+
+/** Something that is wrong with a member or its cluster. */
+export interface Finding {
+  /** Stays the same across releases, unlike the message. Later releases add codes. */
+  readonly code: string;
+  /** The members that it is about. */
+  readonly members: readonly string[];
+  /** What is wrong, and what to do about it. */
+  readonly message: string;
+}
+
+/** @param member only findings about this member count */
+export function has(findings: readonly Finding[], code: FindingCode, member?: string): boolean {
+  return findings.some((each) => each.code === code && (member === undefined || each.members.includes(member)));
+}
+
+/** All messages as one text; `null` without any. */
+export function adviceOf(findings: readonly Finding[]): string | null {
+  const texts = findings.flatMap(({ message }) => message || []);
+  return texts.length === 0 ? null : texts.reduce((all, next) => `${all.replace(/\.$/, '')}. ${next}`);
+}
+
+interface Diagnosed extends Pick<ClusterStatus, 'node' | 'advice' | 'findings'> {
+  readonly members: readonly { readonly id: string }[];
+}
+
+/** The findings in a status of any release. */
+export function findingsOf({ node, advice, findings = [], members }: Diagnosed): readonly Finding[] {
+  return findings.length > 0
+    ? findings
+    : findingsInText(
+        advice ?? '',
+        node,
+        members.map(({ id }) => id),
+      );
+}
+
+/** It matters only at the next start of its member. */
+export const isReminder = ({ code }: Finding) => code === 'peers-reminder';
+
+/** What is wrong now. */
+export const problemsOf = (status: Diagnosed) => findingsOf(status).filter((each) => !isReminder(each));
+
+export const problemTextOf = (status: Diagnosed) => adviceOf(problemsOf(status));
+
+export const reminderOf = (status: Diagnosed) => adviceOf(findingsOf(status).filter(isReminder));
+
+/**
+ * Earlier releases send only a text, and their gateways pass on only the text. No other code may search advice for words. The
+ * first finding has the whole text of the problems.
+ * @param node the member that wrote the text
+ * @param ids the members that it can name
+ */
+function findingsInText(advice: string, node: string, ids: readonly string[]): readonly Finding[] {
+  const [reminder] = /No restart is needed, but .*? loses its data directory\)\./.exec(advice) ?? [];
+  // The reader can have asked another member.
+  const text = advice
+    .replace(reminder ?? '', '')
+    .replace(/(?:(\S+): )?this member\b/gi, (_, label) =>
+      ids.includes(label) ? label : `${label ? `${label}: ` : ''}${node}`,
+    )
+    .trim();
+  // Advice on --peers lists all members, and says nothing about them.
+  const words = text.replace(/with the addresses of .*?\.(?= |$)/g, '').split(/[.,:]?(?: |$)/);
+  const damaged = ids.filter((id) => [',', '.'].some((end) => text.includes(`Do not restart ${id}${end}`)));
+  const named = ids.filter((id) => words.includes(id) && !damaged.includes(id));
+  const found: [FindingCode | 'other', readonly string[]][] = [];
+  if (text.includes(`${node} was removed from the cluster`)) found.push(['removed', [node]]);
+  if (text.includes('fewer than a majority of the members are running')) found.push(['no-majority', named]);
+  if (damaged.length > 0) found.push(['missing-files', damaged]);
+  if (text !== '' && (named.length > 0 || found.length === 0)) found.push(['other', named]);
+  const findings = found.map(([code, members], i) => ({ code, members, message: i === 0 ? text : '' }));
+  return reminder ? [...findings, { code: 'peers-reminder', members: [node], message: reminder }] : findings;
+}

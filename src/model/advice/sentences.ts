@@ -1,0 +1,255 @@
+import { memberCommand, names, namesWith, removeCommand, seeRecovery } from './advice-text.ts';
+import type { Finding } from './findings.ts';
+
+type Ids = readonly string[];
+
+const them = (ids: Ids) => (ids.length === 1 ? 'it' : 'them');
+const theirDirectories = (ids: Ids) => (ids.length === 1 ? 'its data directory' : 'their data directories');
+const moveAway = (ids: Ids) => `${names(ids)}, move ${theirDirectories(ids)} away, and start ${them(ids)}`;
+const invite = `run ${memberCommand('invite')} on a member, and use the command that it prints, with an empty data directory.`;
+const addAsVoter = (id?: string) => `To add ${id} as one more voter, restart it without "replaces" in its options.`;
+const reduceLoad =
+  'If this lasts, reduce the load, and check the CPU time, disks and network of the members: see docs/overload.md.';
+const whileItLeads = (id?: string) =>
+  ` While ${id} leads, all writes are slow and failed instances are detected late, so let another member lead: run ${memberCommand('transfer-leader NODE-ID')}.`;
+const checkNetwork = (id: string | undefined, leader: string) =>
+  `the cluster works with the leader ${leader}. Check the network between ${id} and ${leader}, also for the loss of large packets (MTU)`;
+const keepRestored = (old: Ids) => `To continue with the new cluster, stop ${moveAway(old)} with --join true.`;
+const restoredAndOld = (ids: Ids, old: Ids) =>
+  `${names(ids)} began a new cluster with a backup, and ${namesWith(old, 'runs', 'run')} with the data of the old cluster`;
+
+/** The member with that name may only be stopped. */
+const ifTrial = (ids: Ids) =>
+  `If you only tried out a backup under the name ${names(ids)}, stop that process, and start the real member: do not remove it`;
+
+/** Nobody can tell which of two clusters with the same names has the right data. The one with a majority need not be it. */
+const ifMistaken = (majority: Ids, others: Ids) =>
+  `If ${names(majority)} began a new cluster by mistake, for example because disks were not mounted, keep the data of ${names(others)}: stop ${names(majority)}, and put the earlier data directories back.`;
+
+/**
+ * The step that keeps the data comes first, because operators may act before they have read all. The caller adds the alternative.
+ * @param inMemory a member that never had a directory
+ */
+function putBackOr(lost: Ids, inMemory: string | undefined): string {
+  const ids = lost.filter((id) => id !== inMemory);
+  if (ids.length === 0) return `With --storage memory, ${inMemory} loses its data when it stops. To continue,`;
+  return ids.length === 1
+    ? `If you have the latest data directory of ${ids[0]}, for example on a disk that is not mounted, stop ${ids[0]}, put the directory back, and start ${ids[0]}. Otherwise,`
+    : `If you have the latest data directories of ${names(ids)}, for example on disks that are not mounted, stop these members, put the directories back, and start them. Otherwise,`;
+}
+
+/**
+ * The message for each code, from the members that a finding is about and further facts. It has at most three sentences; docs/
+ * has the details. Earlier releases search for the phrases that `findingsInText` knows, so these must not change.
+ */
+const describe = {
+  // A member waits for its cluster.
+  listening: ([id]) =>
+    `${id} is alone in its cluster. It is starting, and first listens for members that joined it later.`,
+  founding: () => 'The members are founding the cluster.',
+  'founders-missing': (ids, joiner: string | null, mayBeOutdated: boolean) =>
+    `Waiting for ${names(ids)}: a new cluster starts when all its members run with the same --peers.` +
+    (joiner ? ` To add ${joiner} to a running cluster, start it with --join true.` : '') +
+    (mayBeOutdated ? ' If --peers names a member that no longer exists, or lacks one, correct it on all members.' : ''),
+  'upgrade-waits': (ids) =>
+    `Waiting for ${names(ids)}. The upgrade needs all members, so keep --peers. Start one whose data is lost with an empty directory.`,
+  'founders-silent': (ids, self: string) =>
+    `${namesWith(ids, 'runs, but its', 'run, but their')} messages for ${self} do not arrive here. To add ${self} to a running cluster, start it with --join true. Otherwise, check the address of ${self} in --peers, and that no other process uses the name ${self}.`,
+  'founders-undecided': (ids) =>
+    `The cluster begins when ${namesWith(ids, 'agrees', 'agree')}. If this takes longer than a few seconds, the status of ${names(ids)} says why.`,
+  'founder-joins': (ids, hasBackup: boolean) =>
+    `${namesWith(ids, 'waits', 'wait')} for a running cluster to join. To found a new cluster, start all members without --join.` +
+    (hasBackup ? ' A member with damaged data waits, too: stop it, move its data away, and start it again.' : ''),
+  'founder-replaced': ([id], hasBackup: boolean) =>
+    `The data directory of ${id} was replaced while the cluster was being founded. Stop all members, empty all their data directories, ${hasBackup ? 'restore the backup again, ' : ''}and start all members.`,
+  'cluster-exists': (ids, founders: Ids, self: string) =>
+    `${namesWith(ids, 'already belongs', 'already belong')} to a cluster of ${names(founders)}. To add ${self} to it, start it with --join true.`,
+  'join-unanswered': ([id], peers: Ids) =>
+    `Waiting for the leader, which adds ${id} to the cluster. --peers names ${names(peers)}. It has to name all members, and an address of ${id} that they can reach.`,
+  'join-pending': ([id], members: Ids) => `Waiting until the leader adds ${id} to the cluster of ${names(members)}.`,
+  'join-without-cluster': (ids, self: string) =>
+    `${namesWith(ids, 'runs and belongs', 'run and belong')} to no cluster yet. ${self} waits for a cluster that it can join. To found a new cluster, start all members without --join.`,
+  'join-ambiguous': ([id], some: Ids, others: Ids) =>
+    `The peers of ${id} belong to different clusters: ${names(some)} to one, and ${names(others)} to another. Stop the members that do not belong to the cluster to join.`,
+  'join-with-data': ([id]) =>
+    `This data directory belongs to a cluster of ${id} alone, for example from an earlier test, so ${id} cannot join another one. Stop it, and start it with an empty data directory. To continue with the cluster of ${id}, start it without --join.`,
+
+  // A member has the wrong name or data.
+  removed: ([id], cluster?: Ids) =>
+    `${id} was removed from the cluster${cluster ? ` of ${names(cluster)}. To add it again, stop it, ${invite}` : '. Stop it, and delete its data directory.'}`,
+  'name-used': ([id = ''], isMember: boolean, inMemory?: string) =>
+    `The cluster already had a member ${id} with another data directory, and names are not used twice. ` +
+    (isMember
+      ? `${putBackOr([id], inMemory)} start it with an empty data directory and another --node-id, and remove the lost one: run ${removeCommand(id)} on another member.`
+      : 'Start it with an empty data directory and another --node-id.'),
+  'name-duplicated': ([id], machine: string) =>
+    `Another process, on the machine ${machine}, also uses the name ${id}. The member ${id} works, so do not remove it, but stop the other process. To add that one as a new member, ${invite}`,
+  'directory-copied': ([id], machines: Ids) =>
+    `${id} runs on two machines, ${names(machines)}, with copies of one data directory. Keep the process at the address that the other members have in --peers, and stop the other one. Do not remove ${id}.`,
+  'directory-superseded': ([id]) =>
+    `${id} runs with a data directory that the cluster has replaced, and cannot take part. Stop this process. If no other ${id} runs, move its data away, and start it with --rejoin true.`,
+  'directory-outdated': ([id]) =>
+    `The data directory of ${id} is an old copy, from before its cluster had all members, so ${id} cannot take part.`,
+  'directory-changed': ([id], cluster: Ids) =>
+    `${id} had another data directory in the cluster of ${names(cluster)}, and cannot take part.`,
+  'directory-new': (ids) =>
+    `${namesWith(ids, 'started with a new data directory', 'started with new data directories')} and cannot take part.`,
+  'directory-foreign': (ids, others: Ids) =>
+    `The data of ${names(ids)} is from another cluster than that of ${names(others)}. ${ifMistaken(others, ids)}`,
+  'needs-replacement': (ids, inMemory?: string) =>
+    `${putBackOr(ids, inMemory)} replace ${names(ids)}, which loses no data: run ${ids.map((id) => memberCommand(`replace ${id}`)).join(' and ')} on another member. ` +
+    `Then stop ${names(ids)}, and use the printed ${ids.length === 1 ? 'command instead, with an empty data directory' : 'commands instead, with empty data directories'}.`,
+  'needs-joining': (ids, inMemory?: string) =>
+    `${putBackOr(ids, inMemory)} stop ${names(ids)}, and start it with an empty data directory and --join true.`,
+  'replacement-needs-voters': (ids) =>
+    `A replacement needs a majority of the members, so first start ${names(ids)}. If a majority is lost for good, ${seeRecovery}.`,
+  'majority-lost-data': (ids, running: Ids, isOnlyCopy: boolean, inMemory?: string) =>
+    `${namesWith(running, 'still runs', 'still run')} with the data of the old cluster. ${putBackOr(ids, inMemory)} empty no data directory yet: ` +
+    `to recover from ${isOnlyCopy ? `that of ${names(running)}` : 'the one with the newest data'}, or to rebuild the cluster, see "A majority lost its data" in docs/troubleshooting.md.`,
+  displaced: ([id], cluster: Ids, isStopped: boolean) =>
+    `The cluster of ${names(cluster)} continues in place of that of ${id}.${isStopped ? ` Start ${names(cluster)}.` : ''} To continue with the data of ${id} instead, stop all members and restore its data directory: ${seeRecovery}.`,
+  'configured-alone': ([id], running: Ids) =>
+    `To begin a new cluster of ${id} alone instead, stop ${names(running)}, and restart ${id}.`,
+  'clusters-undecided': (ids, stopped: Ids) =>
+    `${names(ids)} have data of different clusters, and neither has a majority of the members. Start ${names(stopped)}: the cluster with a majority continues. If the data of ${names(stopped)} is lost, ${seeRecovery}.`,
+  'earlier-cluster': (ids, members: Ids) =>
+    `${namesWith(ids, 'runs', 'run')} with the data of an earlier cluster. ${ifMistaken(members, ids)} If these are lost, ${seeRecovery}; to continue with the new cluster instead, stop ${names(ids)}.`,
+  'data-damaged': ([id], damage: string) =>
+    `${id} has damaged data, and rejoins when a majority of the members works without it. Until then, its files stay as they are. ${damage}`,
+  rejoining: ([id]) =>
+    `${id} lost its data, and asks the leader to add it again. If this takes longer than a minute, check that no other process uses the name ${id}, and read the log of the leader.`,
+  'rejoining-without-leader': ([id]) =>
+    `${id} lost its data, and rejoins when the other members have a leader. Start them. If half of the members or more are lost for good, ${seeRecovery}.`,
+  'rejoining-without-vote': () => 'rejoining: does not vote yet',
+
+  // A cluster begins with a backup. docs/consistency.md explains which cluster continues, and why.
+  'restore-ambiguous': (ids) =>
+    `${names(ids)} each begin with a backup, and a cluster can begin with only one. Keep the one with the newest data. Stop the others, empty their data directories, and start them.`,
+  'restore-blocked': (ids, old: Ids) =>
+    `The new cluster cannot begin with the backup of ${names(ids)}, because ${namesWith(old, 'still runs', 'still run')} with the data of the old cluster. Stop ${moveAway(old)} again. ` +
+    `The old data can be newer than the backup: to continue with it instead, stop ${names(ids)}, and start a majority of the old members.`,
+  'restore-unanswered': (ids, restored: Ids, self: string) =>
+    `${namesWith(ids, 'runs, but does', 'run, but do')} not respond to ${self}, so the new cluster cannot begin with the backup of ${names(restored)}. ` +
+    `If ${ids.length === 1 ? 'it has' : 'they have'} the data of the old cluster, stop ${moveAway(ids)} again. Otherwise, check the address of ${self} in the --peers of ${names(ids)}.`,
+  'restore-beside-cluster': (ids) =>
+    `${ifTrial(ids)}. To restore the backup of ${names(ids)} in place of the running cluster, stop all other members, move their data away, and start them again. Their data can be newer than the backup.`,
+  'old-members-run': (ids, old: Ids, isAlone: boolean) =>
+    `${restoredAndOld(ids, old)}. ${keepRestored(old)} Otherwise, the old cluster continues as soon as a majority of its members runs, and ${isAlone ? `${names(ids)} stops serving` : 'both clusters serve'} clients.`,
+  'two-clusters-serve': (ids, old: Ids, members: Ids) =>
+    `${restoredAndOld(ids, old)}: both clusters serve clients, so their registrations differ. ${keepRestored(old)} ` +
+    `To continue with the old cluster, stop all members of the new one, ${names(members)}, before you start any of them with other data.`,
+  'old-cluster-continues': (ids, old: Ids) =>
+    `The old cluster continues, because a majority of its members ran again: ${names(old)}. ${names(ids)} began a new cluster with a backup, and no longer serves clients. ` +
+    `${ifTrial(ids)}; otherwise, keep its data, and see "Old members return" in docs/backup.md.`,
+
+  // Addresses and connections.
+  'peers-differ': ([id], theirs: Ids, self: string, own: Ids) =>
+    `${id} is configured with the members ${names(theirs)}, and ${self} with ${names(own)}. Start all members with the same --peers.`,
+  'peers-in-other-cluster': (ids) =>
+    `--peers also names ${names(ids)}, which ${ids.length === 1 ? 'has' : 'have'} the data of another cluster, and members that are alone in their cluster serve no clients meanwhile. ` +
+    'Choose the cluster that continues, and stop the other members. Move their data away, and start them with --join true: their services register again.',
+  'peers-not-members': (ids, self: string, members: Ids) =>
+    `The data of ${self} belongs to a cluster of ${names(members)}. --peers also names ${names(ids)}. To add ${them(ids)} to the cluster, start ${them(ids)} with --join true.`,
+  'peers-only-self': ([id], members: Ids, option: string | null) =>
+    `--peers names only ${id}. Start it with the addresses of ${names(members)}${option ? ` (${option})` : ''}. Otherwise, it begins a cluster of its own if it loses its data directory while the others are stopped.`,
+  'peers-incomplete': (ids, self: string, members: Ids, option: string | null) =>
+    `--peers lacks ${names(ids)}, so ${self} cannot send to ${them(ids)}. Start ${self} with the addresses of ${names(members)}${option ? ` (${option})` : ''}.`,
+  'peers-reminder': ([id], option: string) =>
+    `No restart is needed, but add this to later starts of ${id}: ${option} (without it, ${id} begins an empty cluster if it loses its data directory).`,
+  'no-connection': ([id], problem: string) => `No connection to ${id}: ${problem}.`,
+  'connection-refused': ([id], problem: string) =>
+    `No connection to ${id}: ${problem}. Start all members with the same cluster-secret, cluster-id and --peers.`,
+  'address-wrong': ([id], problem: string, self: string) =>
+    `No connection to ${id}: ${problem}. Its messages arrive, so check its address in the --peers of ${self}. If it has moved, restart it with --join true.`,
+  'address-unknown': ([id], self: string) =>
+    `--peers lacks ${id}, and no messages arrive from it. If ${id} runs, add its address to the --peers of ${self}, and restart ${self}.`,
+  'no-messages': ([id], self: string) =>
+    `No messages arrive from ${id}, although ${self} can connect to it. Check the address of ${self} in the --peers of ${id}, and that ${id} is not suspended.`,
+  'learner-unreachable': ([id], problem: string, self: string) =>
+    `${id} runs and waits to join, but ${self} cannot connect to it: ${problem}. Open this port in the firewall, or restart ${id} with its correct address: --peer-address of "join", or --peers of "serve".`,
+  'members-apart': ([from, to]) =>
+    `${from} cannot connect to ${to}, although both run. The cluster can stop when another member fails. Check the address of ${to} in the --peers of ${from}, and the firewall between them.`,
+
+  // A member cannot serve clients.
+  'storage-failed': (_, failure: string) => `storage failed: ${failure}`,
+  starting: () => 'starting: no leader has been found yet',
+  'catching-up': ([id], slowLeader: string | null) =>
+    `starting: not yet up to date with the leader${slowLeader ? `. Much data can take minutes. If it takes longer, check the disk of ${id}, and the speed of its connection to ${slowLeader}` : ''}`,
+  electing: () => 'no leader: the members are electing one. This takes longer when their disks are slow',
+  'cut-off': ([id], leader: string) => `no leader: ${checkNetwork(id, leader)}`,
+  'no-data-yet': ([id]) =>
+    `no leader: ${id} has not received the data of the cluster yet. Ask another member what is missing`,
+  'no-backup-yet': (ids, self: string) =>
+    `no leader: the cluster begins with a backup that ${self} has not received yet. Start ${names(ids)}. If the member with the backup lost it, stop all members, empty their data directories, and restore the backup again`,
+  'no-majority': (ids, isChanging: boolean) =>
+    'no leader: fewer than a majority of the members are running and connected.' +
+    (isChanging ? ' A change of the voters is not complete, so it also needs a majority of the earlier voters.' : '') +
+    ` Start the missing members or restore the connections to them: ${ids.join(', ')}`,
+  'reads-unconfirmed': ([id], leader: string, leaderOfOthers: string | null) =>
+    `the leader ${leader} does not confirm reads${leaderOfOthers ? `, although ${checkNetwork(id, leaderOfOthers)}` : ''}`,
+  'writes-blocked': (ids) =>
+    `Writes fail, because fewer than a majority of the members can store them. The ${ids.length === 1 ? 'disk' : 'disks'} of ${namesWith(ids, 'does', 'do')} not respond. Failed instances stay listed as up.`,
+
+  // The cluster works.
+  'missing-files': ([id], files: Ids) =>
+    `Files were deleted or changed in the data directory of ${id}: ${names(files)}. Do not restart ${id}, because it needs them to start. ` +
+    `First save a backup with "chora-manifest snapshot save", and then replace ${id}, or restore the backup if a majority of the members lost files.`,
+  'history-failed': ([id], failure: string) =>
+    `The history of ${id} cannot be stored (${failure}). Solve the problem and restart ${id} soon, or its history begins anew.`,
+  'backups-failing': ([id]) =>
+    `${id} cannot save backups. Check the space and the permissions of its --backup-dir, and read its log.`,
+  'disk-almost-full': (ids) =>
+    `Almost no disk space is left on ${names(ids)}. A member stops when its disk is full or has no free inodes. Free some space there, but do not delete files in a data directory.`,
+  'disk-slow': ([id], ms: number, leads: boolean) =>
+    `The disk of ${id} is slow or does not respond: a write takes more than ${ms} ms. Check this disk.${leads ? whileItLeads(id) : ''}`,
+  'process-slow': ([id], ms: number, leads: boolean) =>
+    `The process of ${id} is slow: it is delayed by more than ${ms} ms. Check the load of its machine and its CPU limit.${leads ? whileItLeads(id) : ''}`,
+  'lease-clock-slow': ([id], since: string) =>
+    `The lease clock is slow since ${since}, because heartbeats wait${id ? ` at ${id}` : ''}. Failed instances are detected late. ${reduceLoad}`,
+  'expiry-held': (_, since: string) =>
+    `Expiry is held since ${since}, because an overloaded member may have lost heartbeats. Failed instances stay listed. ${reduceLoad}`,
+  'frequent-restarts': (ids, times: number) =>
+    `${names(ids)} restarted more than ${times} times in the last 10 min. The log has the reason before each start, often too little memory.`,
+  'frequent-failovers': (_, times: number) =>
+    `The cluster lost its leader more than ${times} times in the last 10 min. All writes wait until the members have elected another one. Check the network between the members, and the load of their machines.`,
+  'memory-low': ([id], heapMiB: number) =>
+    `${id} has too little memory for the registrations: its heap limit is ${heapMiB} MiB, less than that of other members. It can fail, and while it runs, new registrations can get 429. Give ${id} as much memory as the others.`,
+  'options-differ': (ids, options: Ids) =>
+    `${names(ids)} have different values of ${names(options)}. Restart the wrong one with the values of all other members.`,
+  'clock-differs': (ids) =>
+    `${ids.length === 1 ? `The clock of ${ids[0]} differs from the other members' clocks` : `The clocks of ${names(ids)} differ, and either can be wrong`}. Synchronise all clocks, for example with NTP. ` +
+    `Leases are not affected, but times such as last_heartbeat are wrong while ${ids.length === 1 ? ids[0] : 'the member with the wrong clock'} leads.`,
+  'votes-delayed': (ids, learners: Ids) =>
+    `${namesWith(learners, 'does', 'do')} not vote yet, because ${namesWith(ids, 'does', 'do')} not run: with more voters, one more failure could stop the cluster. Start ${names(ids)}, or run ${ids.map(removeCommand).join(' and ')}.`,
+  'replaces-learner': ([id, old = '']) =>
+    `${id} gets no vote, because its --replaces names ${old}, which does not vote yet. If ${old} is lost, first restart ${id} with the --replaces that ${old} had. Then run ${removeCommand(old)}.`,
+  'replaces-unknown': ([id], old: string) =>
+    `${id} gets no vote, because its --replaces names "${old}", which was never a member. Restart it with the correct name. ${addAsVoter(id)}`,
+  'replaces-replaced': ([id = ''], old: string, first: string) =>
+    `${id} gets no vote, because ${first} has already replaced ${old}. Run ${removeCommand(id)}. ${addAsVoter(id)}`,
+  drained: ([id]) =>
+    `${id} is drained. After the maintenance, restart it, or run ${memberCommand(`drain ${id} --undo`)}.`,
+  'drained-needed': (ids, tolerated: number) =>
+    tolerated === 0
+      ? `Do not stop ${names(ids)} now: the cluster tolerates no failure.`
+      : `Do not stop more than ${tolerated} of ${names(ids)} now: the cluster needs the others.`,
+  'heartbeats-rejected': ([id], count: number, clients: Ids) =>
+    `${id} rejected ${count === 1 ? 'a heartbeat' : `${count} heartbeats`} with 401, most recently from ${names(clients)}. If one of your services runs there, it has no token or an old one, and its instances are removed. ` +
+    'Let all members accept the old token too, until all services have the new one, unless the old token was leaked: see "Replace the token" in docs/security.md.',
+  'registrations-rejected': ([id], quota: string, remedy: string) =>
+    `${id} rejected registrations with 429 in the last minute, because of ${quota}. ${remedy}`,
+  'writes-rejected': ([id], problem: string) =>
+    `${id} rejected writes in the last minute. ${problem} Send fewer writes, or give all members more memory (--max-old-space-size).`,
+} satisfies Record<string, (members: Ids, ...facts: never[]) => string>;
+
+export type FindingCode = keyof typeof describe;
+
+export const findingCodes = Object.keys(describe) as readonly FindingCode[];
+
+export type Facts<Code extends FindingCode> =
+  Parameters<(typeof describe)[Code]> extends [Ids, ...infer Rest] ? Rest : [];
+
+export function finding<Code extends FindingCode>(code: Code, members: Ids, ...facts: Facts<Code>): Finding {
+  const sentences = describe[code] as (members: Ids, ...facts: readonly unknown[]) => string;
+  return { code, members, message: sentences(members, ...facts) };
+}

@@ -1,0 +1,407 @@
+import { shellWord } from '../../base/text/shell-word.ts';
+import type { Finding } from '../../model/advice/findings.ts';
+import { finding } from '../../model/advice/sentences.ts';
+import { generationOf, isMember, memberIds } from '../../raft/membership.ts';
+import type { Founder, Membership, NodeId } from '../../raft/types.ts';
+import type { ConnectionProblem, Introduction } from '../../transport/transport.ts';
+import { areSameFounders, directoriesOf } from './known-members.ts';
+
+/** The last introduction of a peer. */
+export interface HeardIntroduction extends Introduction {
+  readonly incarnation: string;
+  readonly atMs: number;
+  /** IP address of the sender. */
+  readonly machine: string;
+}
+
+/** A peer that this member cannot send to. */
+export interface UnconnectedPeer extends ConnectionProblem {
+  /** It runs, because its messages have been arriving for a while. So its address is wrong here. */
+  readonly isMisaddressed: boolean;
+}
+
+/** What a member knows about itself and its peers. */
+export interface FoundingSituation {
+  readonly self: Founder;
+  /** Of this member's data directory. */
+  readonly generation?: number | undefined;
+  readonly configured: readonly NodeId[];
+  /** Of the members, as far as this one knows them. */
+  readonly addresses?: ReadonlyMap<NodeId, string> | undefined;
+  /** Wants to be added to a running cluster. */
+  readonly joins: boolean;
+  readonly rejoins?: boolean | undefined;
+  /** This member, if it has `--storage memory`. */
+  readonly inMemory?: NodeId | undefined;
+  /** The latest that this member knows; `null` in a new data directory. */
+  readonly membership: Membership | null;
+  /** Empty in a new data directory. */
+  readonly founders: readonly Founder[];
+  readonly heard: ReadonlyMap<NodeId, HeardIntroduction>;
+  readonly unconnected: ReadonlyMap<NodeId, UnconnectedPeer>;
+  /** Peers to which this member is connected, and from which no message has arrived for a while. */
+  readonly silent: readonly NodeId[];
+  /** Members of this member's cluster from which messages arrive. */
+  readonly active: readonly NodeId[];
+  /** Other members of the cluster that continues in place of this member's. */
+  readonly displacedBy: readonly NodeId[];
+}
+
+/** `null` if the check finds nothing, and the next one applies. */
+type Found = readonly Finding[] | null;
+
+/** Why a member takes part in no cluster. */
+export function diagnoseWaitingMember(situation: FoundingSituation): readonly Finding[] {
+  if (situation.joins) return joining(situation);
+  return (
+    displaced(situation) ??
+    blockedRestore(situation) ??
+    otherCluster(situation) ??
+    otherConfiguration(situation) ??
+    severalBackups(situation) ??
+    replacedWhileFounding(situation) ??
+    waitingToJoin(situation) ??
+    missingMembers(situation) ??
+    unconfirmed(situation) ?? [finding('founding', [])]
+  );
+}
+
+function joining(situation: FoundingSituation): readonly Finding[] {
+  const { self, configured, rejoins, founders, heard, inMemory } = situation;
+  const members = [...heard].filter(([, { founded }]) => founded);
+  const others = configured.filter((id) => id !== self.id);
+  if (members.some(([, peer]) => hadOtherDirectory(peer, self))) {
+    const isMemberStill = members.some(([, { membership }]) => membership && isMember(membership, self.id));
+    if (isMemberStill && rejoins) return [finding('rejoining-without-leader', [self.id])];
+    return [finding('name-used', [self.id], isMemberStill, inMemory)];
+  }
+  if (founders.length > 0) return [finding('join-with-data', [self.id])];
+  const [first] = members;
+  if (!first) {
+    const waits =
+      heard.size > 0
+        ? finding('join-without-cluster', [...heard.keys()], self.id)
+        : finding('join-unanswered', [self.id], others);
+    return [...connectionsTo(others, situation), waits];
+  }
+  const here = peersThat(heard, (peer) => peer.founded && areSameFounders(peer.founders, first[1].founders));
+  const elsewhere = members.flatMap(([id]) => (here.includes(id) ? [] : id));
+  if (elsewhere.length > 0) return [finding('join-ambiguous', [self.id], here, elsewhere)];
+  return [finding('join-pending', [self.id], here)];
+}
+
+/**
+ * What to do about members that have other data directories. If these are the majority, somebody may be rebuilding the cluster, and
+ * a member that was not stopped keeps the old one.
+ * @param running members that run with the old data
+ */
+function lostData(
+  replaced: readonly NodeId[],
+  running: readonly NodeId[],
+  voters: readonly NodeId[],
+  situation: FoundingSituation,
+): readonly Finding[] {
+  const { unconnected, inMemory } = situation;
+  // The running cluster can be an empty one that began by itself after all disks were lost.
+  const restored = restoring(situation);
+  const backup = restored.length > 0 ? [finding('restore-beside-cluster', restored)] : [];
+  const remaining = voters.filter((id) => !replaced.includes(id));
+  if (remaining.length * 2 <= voters.length) {
+    const isOnlyCopy = remaining.length === 1 && running.every((id) => remaining.includes(id));
+    return [...backup, finding('majority-lost-data', replaced, running, isOnlyCopy, inMemory)];
+  }
+  const stopped = stoppedPeers(unconnected).filter((id) => remaining.includes(id));
+  const start = stopped.length > 0 ? [finding('replacement-needs-voters', stopped)] : [];
+  return [...backup, ...start, finding('needs-replacement', replaced, inMemory)];
+}
+
+function displaced({ self, founders, heard, displacedBy }: FoundingSituation): Found {
+  const isRemoved = [...heard.values()].some(({ membership }) => membership && !isMember(membership, self.id));
+  if (displacedBy.length === 0 || isRemoved) return null;
+  const stopped = displacedBy.some((id) => heard.has(id)) ? null : [finding('displaced', [self.id], displacedBy, true)];
+  if (isRestored(founders)) return [finding('old-cluster-continues', [self.id], displacedBy), ...(stopped ?? [])];
+  return stopped && [finding('directory-changed', [self.id], displacedBy), ...stopped];
+}
+
+function otherCluster(situation: FoundingSituation): Found {
+  const { self, configured, heard, displacedBy } = situation;
+  // A peer with a membership has data, also while it does not serve clients.
+  const founded = [...heard].filter(
+    ([, { founded, founders, membership }]) =>
+      founded || membership !== null || (founders.length > 0 && !haveSameMembers(idsOf(founders), configured)),
+  );
+  const [first] = founded;
+  if (!first) return null;
+  const knowing = founded.filter(([, peer]) => incarnationIn(everMembers(peer), self.id) !== undefined);
+  const ids = founded.map(([id]) => id);
+  if (knowing.length === 0) return [finding('cluster-exists', ids, idsOf(first[1].founders), self.id)];
+  const [, latest] = knowing.reduce((one, other) => (other[1].appliedIndex > one[1].appliedIndex ? other : one));
+  const { membership, founders } = latest;
+  if (membership && !isMember(membership, self.id)) return [finding('removed', [self.id], memberIds(membership))];
+  const known = everMembers(latest);
+  const running = knowing.map(([id]) => id);
+  const voters = membership?.voters ?? idsOf(founders);
+  const replaced = [...new Set([...voters, self.id])].filter((id) => {
+    return id === self.id || (heard.get(id)?.incarnation ?? incarnationIn(known, id)) !== incarnationIn(known, id);
+  });
+  const isOldCopy = knowing.some(([, peer]) => !hadOtherDirectory(peer, self));
+  const cause = isOldCopy ? finding('directory-outdated', [self.id]) : finding('directory-changed', [self.id], running);
+  const findings = [cause, ...lostData(replaced, running, voters, situation)];
+  if (displacedBy.length > 0) return [...findings, finding('displaced', [self.id], displacedBy, false)];
+  return configured.length > 1 ? findings : [...findings, finding('configured-alone', [self.id], running)];
+}
+
+function otherConfiguration({ self, configured, founders, heard }: FoundingSituation): Found {
+  const other = [...heard].find(([, peer]) => !haveSameMembers(peer.configured, configured));
+  if (founders.length > 0 || !other) return null;
+  return [finding('peers-differ', [other[0]], other[1].configured, self.id, configured)];
+}
+
+/** Members that wait to begin a cluster with a backup. */
+function restoring({ self, founders, heard }: FoundingSituation): readonly NodeId[] {
+  const ids = peersThat(heard, (peer) => peer.restored && peer.founders.length === 0);
+  return self.restored && founders.length === 0 ? [...ids, self.id] : ids;
+}
+
+/** If the old cluster works, somebody may only try out a backup. */
+function blockedRestore(situation: FoundingSituation): Found {
+  const restored = restoring(situation);
+  const old = peersThat(situation.heard, ({ founded }) => founded);
+  if (restored.length === 0 || old.length === 0 || old.some((id) => situation.heard.get(id)?.led)) return null;
+  return [finding('restore-blocked', restored, old)];
+}
+
+function severalBackups(situation: FoundingSituation): Found {
+  const restored = restoring(situation);
+  const isMigrated = (id: NodeId) => (situation.heard.get(id) ?? situation.self).migratedIndex;
+  return restored.length < 2 || restored.every(isMigrated) ? null : [finding('restore-ambiguous', restored)];
+}
+
+/** With --rejoin, a member with damaged data introduces itself as one that joins. Without a backup, its files may be the last ones. */
+function waitingToJoin(situation: FoundingSituation): Found {
+  const ids = peersThat(situation.heard, ({ founded, joins }) => joins && !founded);
+  return ids.length === 0 ? null : [finding('founder-joins', ids, restoring(situation).length > 0)];
+}
+
+/** Some member counts on a data directory that is gone. No cluster was founded, so there is no data except a backup. */
+function replacedWhileFounding({ self, founders, heard }: FoundingSituation): Found {
+  const hasBackup = [self, ...heard.values()].some(({ restored }) => restored);
+  for (const { id, incarnation } of [...founders, ...[...heard.values()].flatMap((peer) => peer.founders)]) {
+    const actual = id === self.id ? self.incarnation : heard.get(id)?.incarnation;
+    if (actual !== undefined && actual !== incarnation) return [finding('founder-replaced', [id], hasBackup)];
+  }
+  return null;
+}
+
+function missingMembers(situation: FoundingSituation): Found {
+  const { self, configured, founders, heard, silent } = situation;
+  const members = founders.length > 0 ? idsOf(founders) : configured;
+  const missing = members.filter((id) => id !== self.id && !heard.has(id));
+  if (missing.length === 0) return null;
+  // The members of a running or an old cluster do not respond to a member that they do not know.
+  const misled = missing.filter((id) => silent.includes(id));
+  const restored = restoring(situation);
+  if (misled.length > 0 && restored.length > 0) return [finding('restore-unanswered', misled, restored, self.id)];
+  if (misled.length > 0) return [finding('founders-silent', misled, self.id)];
+  // What was observed comes first: --join does not help against a wrong secret or address.
+  const observed = connectionsTo(missing, situation);
+  // Without one of them, the newest writes can be missing.
+  if (self.migratedIndex) return [...observed, finding('upgrade-waits', missing)];
+  // A member with a backup cannot join. Its --peers can be from before members were replaced.
+  const joiner = restored.length > 0 ? null : self.id;
+  return [...observed, finding('founders-missing', missing, joiner, founders.length === 0)];
+}
+
+/** Such as a member that hears from the old cluster, which this one does not know. */
+function unconfirmed(situation: FoundingSituation): Found {
+  const ids = peersThat(situation.heard, (peer) => peer.founders.length === 0);
+  if (situation.founders.length === 0 || ids.length === 0) return null;
+  return [finding('founders-undecided', ids), ...connectionsTo(ids, situation)];
+}
+
+/** For a member that takes part in a cluster: why others do not. */
+export function diagnoseMember(situation: FoundingSituation): readonly Finding[] {
+  const { self, configured, founders, membership, heard, unconnected, silent, active, generation = 0 } = situation;
+  const belongs = (id: NodeId) => membership === null || isMember(membership, id);
+  const directories = directoriesOf(founders, membership);
+  // After a restart, the log may not be applied up to the entry that added this member.
+  if (!belongs(self.id)) return idsOf(directories).includes(self.id) ? [finding('removed', [self.id])] : [];
+  const replaced = idsOf(
+    directories.filter(
+      ({ id, incarnation }) => belongs(id) && (heard.get(id)?.incarnation ?? incarnation) !== incarnation,
+    ),
+  );
+  const outdated = directories.find(({ id, incarnation }) => {
+    if (id === self.id) return incarnation !== self.incarnation;
+    return replaced.includes(id) && areSameFounders(heard.get(id)?.founders ?? [], founders);
+  });
+  // While a member that rejoined applies the log, its membership has its earlier directory.
+  if (outdated && membership && generationOf(membership, outdated.id) > (outdated.id === self.id ? generation : 0)) {
+    return [finding('directory-superseded', [outdated.id])];
+  }
+  // Somebody copied the configuration of a member.
+  const twice = replaced.find((id) => active.includes(id));
+  if (twice) return [finding('name-duplicated', [twice], heard.get(twice)?.machine ?? '')];
+  const members = membership ? memberIds(membership) : idsOf(founders);
+  const voters = membership?.voters ?? idsOf(founders);
+  const elsewhere = replaced.filter((id) => heard.get(id)?.founded);
+  const isReplaced = elsewhere.some((id) => incarnationIn(heard.get(id)?.founders ?? [], self.id) !== undefined);
+  // While this cluster has a majority, the data of the others is the wrong one.
+  const running = [self.id, ...active].filter((id) => voters.includes(id));
+  const hasMajority = running.length * 2 > voters.length;
+  if (!hasMajority && (isReplaced || elsewhere.length * 2 > voters.length)) {
+    const stopped = stoppedPeers(unconnected).filter((id) => members.includes(id) && !elsewhere.includes(id));
+    if (elsewhere.length * 2 <= voters.length && stopped.length > 0) {
+      return [finding('clusters-undecided', [self.id, ...elsewhere], stopped)];
+    }
+    const remedy = finding(isReplaced ? 'needs-replacement' : 'needs-joining', [self.id], situation.inMemory);
+    return [finding('directory-foreign', [self.id], elsewhere), remedy];
+  }
+  // This member has old data, also if it does not vote.
+  const withOldData = [...new Set([self.id, ...running])];
+  const restored = replaced.filter((id) => isRestored(heard.get(id)?.founders ?? []));
+  if (restored.length > 0) {
+    const isAlone = restored.every((id) => memberCount(heard.get(id)) === 1);
+    const theirs = restored.flatMap((id) => {
+      const { membership } = heard.get(id) ?? {};
+      return membership ? memberIds(membership) : [id];
+    });
+    return [oldAndRestored(restored, [...new Set(theirs)], isAlone, withOldData, hasMajority)];
+  }
+  const returned = peersThat(
+    heard,
+    (peer) => peer.founded && hadOtherDirectory(peer, self) && !areSameFounders(peer.founders, founders),
+  ).filter((id) => !members.includes(id));
+  if (returned.length > 0) {
+    // The founders began a new cluster while the members that joined later did not run. These get no response, and cannot know.
+    if (!isRestored(founders)) return [finding('earlier-cluster', returned, members)];
+    const hasOldMajority = returned.some((id) => heard.get(id)?.led);
+    return [oldAndRestored([self.id], members, members.length === 1, returned, hasOldMajority)];
+  }
+  const waiting = restoring(situation);
+  if (waiting.length > 0 && !hasMajority) return [finding('restore-blocked', waiting, withOldData)];
+  if (replaced.length > 0) {
+    if (hasMajority && replaced.every((id) => heard.get(id)?.lostDirectory)) {
+      return replaced.map((id) => finding('rejoining', [id]));
+    }
+    const cause = isReplaced ? finding('directory-foreign', elsewhere, running) : finding('directory-new', replaced);
+    return [cause, ...lostData(replaced, [self.id], voters, situation)];
+  }
+  // Others can be members of a cluster from before a backup was restored.
+  const isExpected = (id: NodeId) => members.includes(id) || configured.includes(id);
+  // Without a majority, the missing members matter more, unless this member has no address to reach them.
+  const hasNoAddresses = configured.length === 1 && founders.length > 1;
+  return (
+    (hasMajority || hasNoAddresses ? wrongPeers(situation, members) : null) ??
+    wrongConnections(
+      self.id,
+      [...unconnected].filter(([id]) => isExpected(id)),
+    ) ??
+    silence(situation, silent.find(isExpected))
+  );
+}
+
+/**
+ * A cluster began with a backup, and members run with the data of the old one.
+ * @param members all members of the new cluster
+ * @param isAlone whether that has only one member
+ */
+function oldAndRestored(
+  restored: readonly NodeId[],
+  members: readonly NodeId[],
+  isAlone: boolean,
+  old: readonly NodeId[],
+  hasOldMajority: boolean,
+): Finding {
+  if (!hasOldMajority) return finding('old-members-run', restored, old, isAlone);
+  if (isAlone) return finding('old-cluster-continues', restored, old);
+  return finding('two-clusters-serve', restored, old, members);
+}
+
+/** --peers names other members than the cluster has. */
+function wrongPeers(situation: FoundingSituation, members: readonly NodeId[]): Found {
+  const { self, configured, addresses, founders, membership, heard } = situation;
+  const joined = idsOf(membership?.joined ?? []);
+  // Members that joined and left may still be named.
+  const others = configured.filter((id) => !idsOf(founders).includes(id) && !joined.includes(id));
+  // Each may have run alone before. Only the operator knows which data matters.
+  const serving = peersThat(heard, (peer) => peer.founded && !areSameFounders(peer.founders, founders));
+  const rivals = others.filter((id) => serving.includes(id));
+  if (rivals.length > 0) return [finding('peers-in-other-cluster', rivals)];
+  if (others.length > 0) return [finding('peers-not-members', others, self.id, members)];
+  const option = peersOption(members, addresses);
+  // A cluster that grew from one member has all addresses in its log, and gets a reminder instead.
+  if (configured.length === 1 && members.length > 1 && founders.length > 1) {
+    return [finding('peers-only-self', [self.id], members, option)];
+  }
+  // The others have the address of a member that joined, and tell it theirs.
+  const unnamed = members.filter((id) => !configured.includes(id) && !joined.includes(id) && !joined.includes(self.id));
+  return unnamed.length > 0 ? [finding('peers-incomplete', unnamed, self.id, members, option)] : null;
+}
+
+/** The whole option for these members; `null` if an address is unknown. */
+export function peersOption(ids: readonly NodeId[], addresses: FoundingSituation['addresses']): string | null {
+  if (!ids.every((id) => addresses?.get(id))) return null;
+  const peers = ids.toSorted().map((id) => `${id}=${addresses?.get(id)}`);
+  return `--peers ${shellWord(peers.join(','))}`;
+}
+
+/** About peers that run. Others may be stopped on purpose. */
+function wrongConnections(self: NodeId, unconnected: readonly (readonly [NodeId, UnconnectedPeer])[]): Found {
+  const findings = unconnected.flatMap(([id, { kind, message, isMisaddressed }]) => {
+    if (kind === 'refused') return finding('connection-refused', [id], message);
+    return isMisaddressed ? finding('address-wrong', [id], message, self) : [];
+  });
+  return findings.length > 0 ? findings : null;
+}
+
+function silence({ self, configured, membership }: FoundingSituation, peer: NodeId | undefined): readonly Finding[] {
+  if (peer === undefined) return [];
+  // The log can lack the address of a founder, and one that was away does not know the members that joined meanwhile.
+  const hasAddress = configured.includes(peer) || membership?.joined.some(({ id, address }) => id === peer && address);
+  return [finding(hasAddress ? 'no-messages' : 'address-unknown', [peer], self.id)];
+}
+
+function connectionsTo(peers: readonly NodeId[], { unconnected }: FoundingSituation): readonly Finding[] {
+  return [...unconnected].flatMap(([id, { message }]) =>
+    peers.includes(id) ? finding('no-connection', [id], message) : [],
+  );
+}
+
+function peersThat<Peer>(peers: ReadonlyMap<NodeId, Peer>, test: (peer: Peer) => unknown): readonly NodeId[] {
+  return [...peers].flatMap(([id, peer]) => (test(peer) ? id : []));
+}
+
+function stoppedPeers(unconnected: FoundingSituation['unconnected']): readonly NodeId[] {
+  return peersThat(unconnected, ({ kind, isMisaddressed }) => kind === 'unanswered' && !isMisaddressed);
+}
+
+function isRestored(founders: readonly Founder[]): boolean {
+  return founders.some(({ restored }) => restored);
+}
+
+function idsOf(founders: readonly Founder[]): readonly NodeId[] {
+  return founders.map(({ id }) => id);
+}
+
+function memberCount(peer: HeardIntroduction | undefined): number {
+  return peer?.membership ? memberIds(peer.membership).length : (peer?.founders.length ?? 0);
+}
+
+/** Whether the peer's cluster has or had `self` with another data directory. */
+function hadOtherDirectory(peer: HeardIntroduction, self: Founder): boolean {
+  return (incarnationIn(everMembers(peer), self.id) ?? self.incarnation) !== self.incarnation;
+}
+
+/** Also those that left. */
+function everMembers({ founders, membership }: HeardIntroduction): readonly Founder[] {
+  return directoriesOf(founders, membership);
+}
+
+function incarnationIn(founders: readonly Founder[], member: NodeId): string | undefined {
+  return founders.find(({ id }) => id === member)?.incarnation;
+}
+
+export function haveSameMembers(some: readonly NodeId[], others: readonly NodeId[]): boolean {
+  return some.length === others.length && some.every((id) => others.includes(id));
+}

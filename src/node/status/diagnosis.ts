@@ -1,0 +1,300 @@
+import { memoryBudget } from '../../base/runtime/memory-budget.ts';
+import { writeBlockers } from '../../model/advice/commit-ability.ts';
+import { type Finding, findingsOf, isReminder } from '../../model/advice/findings.ts';
+import { finding } from '../../model/advice/sentences.ts';
+import type { MemberStatus } from '../../model/service.ts';
+import { memberIds } from '../../raft/membership.ts';
+import type { Founder, NodeId, RaftStatus } from '../../raft/types.ts';
+import { formatTimestamp } from '../../registry/catalog/views.ts';
+import type { LeaseClockReport, MemberReport } from '../../transport/transport.ts';
+import { differingOptions } from '../context/shared-options.ts';
+import { roomForNewInstances } from '../log/quotas.ts';
+import { isUpToDate } from '../log/replicated-log.ts';
+import { canLoseNewVoter, canLoseReplacement, uselessReplacement, votesSoon } from '../membership/membership-keeper.ts';
+import { type HeardReport, reachableMs } from './member-reports.ts';
+
+/** A clock that differs by more than this from the others is wrong: messages do not take that long. */
+const maxClockOffsetMs = 5_000;
+
+/** A disk that needs this long for a write is overloaded or defective, and delays all writes while its member leads. */
+export const slowDiskMs = 500;
+
+/** A process that waits this long for the CPU delays all its clients. */
+export const slowProcessMs = 500;
+
+/** One machine that fails is not a problem of the network. */
+const usualFailovers = 3;
+
+/** New releases and options can require some. */
+export const usualRestarts = 3;
+
+/** A member that has just started is still connecting to the others. */
+const settledSeconds = 30;
+
+/** What a member knows about itself and its cluster at one moment. */
+export interface Situation {
+  readonly self: NodeId;
+  readonly nowMs: number;
+  readonly startedMs: number;
+  readonly caughtUpAtMs: number | null;
+  readonly storageFailure: string | null;
+  readonly raft: RaftStatus;
+  readonly state: { readonly appliedIndex: number; readonly memoryBytes: number };
+  readonly founding: {
+    readonly findings: readonly Finding[];
+    readonly founders: readonly Founder[];
+    /** Whether the cluster began with a backup. */
+    readonly isRestored: boolean;
+  };
+  readonly members: readonly MemberStatus[];
+  /** Voters that can be part of a majority now. */
+  readonly able: readonly NodeId[];
+  readonly failuresTolerated: number;
+  readonly own: MemberReport;
+  /** The latest of each member, also of those that stopped. The own one is the first. */
+  readonly reports: ReadonlyMap<NodeId, HeardReport>;
+  /** Why this member cannot send to others. */
+  readonly unconnected: ReadonlyMap<NodeId, string>;
+  /** Members that run, and wait until they can take part in a cluster. */
+  readonly waiting: readonly NodeId[];
+  readonly slowProcesses: readonly NodeId[];
+  readonly slowDisks: readonly NodeId[];
+  /** The machines of members that run on several. */
+  readonly copies: ReadonlyMap<NodeId, readonly string[]>;
+  /** How far this member's clock is ahead of the other members' clocks. */
+  readonly clockOffsetMs: number;
+}
+
+/** `null` if the check finds nothing. */
+type Found = Finding | null;
+
+const found = (...findings: readonly Found[]) => findings.filter((each) => each !== null);
+
+/** What is wrong, the most urgent first. */
+export function diagnose(situation: Situation): readonly Finding[] {
+  const { raft, members, able, failuresTolerated, founding, reports } = situation;
+  const alerts = alertsIn(situation);
+  const blockers = writeBlockers({ leader: raft.leaderId, members });
+  const drained = members.flatMap(({ id, drained }) => (drained ? id : []));
+  // Another member can fail after these were drained.
+  const needed = drained.filter((id) => able.includes(id));
+  const replacedBy = (id: NodeId) => reports.get(id)?.report.replaces ?? null;
+  return found(
+    blockers.length > 0 ? finding('writes-blocked', blockers) : null,
+    needed.length > failuresTolerated ? finding('drained-needed', needed, failuresTolerated) : null,
+    ...alerts.filter((each) => !isReminder(each)),
+    ...raft.membership.learners.map((id) => uselessReplacement(id, raft.membership, founding.founders, { replacedBy })),
+    ...rejectedClients(situation),
+    ...drained.map((id) => finding('drained', [id])),
+    ...alerts.filter(isReminder),
+  );
+}
+
+/** The findings that the health, the log and the metrics have, too. */
+export function alertsIn(situation: Situation): readonly Finding[] {
+  const { raft, reports, founding, storageFailure } = situation;
+  const outage = outageIn(situation);
+  if (storageFailure !== null) return found(outage);
+  const ofFounding = founding.findings.filter((each) => !isReminder(each));
+  const { leaseClock } = reports.get(raft.leaderId ?? '')?.report ?? {};
+  // While a member is missing, nobody should think of restarting another one.
+  const isComplete = outage === null && raft.membership.voters.every((id) => hears(situation, id));
+  const main = ofFounding.length > 0 ? ofFounding : outage ? withCauses(outage, situation) : ofMembers(situation);
+  // Also during an outage: they can be its cause, or make a restart dangerous. Members that stopped may not start again.
+  const ofData = memberIds(raft.membership).flatMap((id) => {
+    const { dataFindings = [], dataAdvice = '' } = reports.get(id)?.report ?? {};
+    return reported(id, dataFindings, dataAdvice);
+  });
+  return found(
+    ...(outage ? [...main, ...ofData] : [...ofData, ...main]),
+    frequentRestarts(situation) ?? frequentFailovers(situation),
+    fullDisks(situation),
+    differentOptions(situation),
+    lowMemory(situation),
+    wrongClock(situation),
+    ...(leaseClock ? diagnoseLeaseClock(leaseClock) : []),
+    ...(isComplete ? founding.findings.filter(isReminder) : []),
+  );
+}
+
+/** Why this member cannot serve clients, or its data may be old. */
+export function outageIn(situation: Situation): Found {
+  const { self, raft, storageFailure, caughtUpAtMs, nowMs, startedMs } = situation;
+  if (storageFailure !== null) return finding('storage-failed', [self], storageFailure);
+  if (raft.leaderId === null) return whyNoLeader(situation);
+  const slowLeader = nowMs - startedMs < settledSeconds * 1_000 ? null : raft.leaderId;
+  if (caughtUpAtMs === null) return finding('catching-up', [self], slowLeader);
+  if (isUpToDate(caughtUpAtMs, nowMs)) return null;
+  return finding('reads-unconfirmed', [self], raft.leaderId, leaderOfOthers(situation));
+}
+
+function whyNoLeader(situation: Situation): Finding {
+  const { self, raft, founding, state } = situation;
+  const { voters, votersOutgoing } = raft.membership;
+  const missing = [...new Set([...voters, ...votersOutgoing])].filter((id) => !hears(situation, id));
+  const hasMajority = (ids: readonly NodeId[]) => ids.filter((id) => missing.includes(id)).length * 2 < ids.length;
+  // Nobody votes for a member without the backup.
+  if (missing.length > 0 && founding.isRestored && state.appliedIndex === 0)
+    return finding('no-backup-yet', missing, self);
+  if (hasMajority(voters) && (votersOutgoing.length === 0 || hasMajority(votersOutgoing))) {
+    const leader = leaderOfOthers(situation);
+    return leader === null ? finding('electing', []) : finding('cut-off', [self], leader);
+  }
+  // The voters are known when the log is applied.
+  if (isStarting(situation) || raft.appliedIndex < raft.commitIndex) return finding('starting', []);
+  // It knows only the founders, and they can have left long ago.
+  if (raft.appliedIndex === 0 && !voters.includes(self)) return finding('no-data-yet', [self]);
+  return finding('no-majority', missing, hasMajority(voters));
+}
+
+/** Only reports count that arrived long after this member was up to date: earlier ones can name a leader that has failed. */
+function leaderOfOthers({ self, reports, caughtUpAtMs, startedMs }: Situation): NodeId | null {
+  const sinceMs = (caughtUpAtMs ?? startedMs) + reachableMs;
+  for (const [id, { reachable, atMs, report }] of reports) {
+    if (id !== self && reachable && atMs > sinceMs && report.leaderId !== null && !report.cutOff)
+      return report.leaderId;
+  }
+  return null;
+}
+
+/** Without a leader, the missing members matter more. With one, a slow member can be the cause of the outage. */
+function withCauses(outage: Finding, situation: Situation): readonly Finding[] {
+  const { raft, unconnected } = situation;
+  const slow = slowMember(situation);
+  if (slow && raft.leaderId !== null) return [slow];
+  const voters = [...unconnected].filter(([id]) => raft.membership.voters.includes(id));
+  return found(outage, ...voters.map(([id, problem]) => finding('no-connection', [id], problem)), slow);
+}
+
+function ofMembers(situation: Situation): readonly Finding[] {
+  const [copy] = situation.copies;
+  const copied = copy && finding('directory-copied', [copy[0]], copy[1]);
+  return found(slowMember(situation) ?? copied ?? waitingLearners(situation) ?? membersApart(situation));
+}
+
+function slowMember({ raft: { leaderId }, slowProcesses, slowDisks }: Situation): Found {
+  const slow = [...slowProcesses, ...slowDisks].sort();
+  const id = slow.find((member) => member === leaderId) ?? slow[0];
+  if (id === undefined) return null;
+  // A process that does not run notices late that a write has ended, so its disk seems to be slow as well.
+  if (slowProcesses.includes(id)) return finding('process-slow', [id], slowProcessMs, id === leaderId);
+  return finding('disk-slow', [id], slowDiskMs, id === leaderId);
+}
+
+function waitingLearners(situation: Situation): Found {
+  if (isStarting(situation)) return null;
+  const { self, raft, reports, unconnected } = situation;
+  const { voters, learners } = raft.membership;
+  for (const [id, problem] of unconnected) {
+    if (learners.includes(id) && situation.waiting.includes(id))
+      return finding('learner-unreachable', [id], problem, self);
+  }
+  const running = voters.filter((id) => hears(situation, id));
+  const replacedBy = (id: NodeId) => reports.get(id)?.report.replaces ?? '';
+  const canReplace = (id: NodeId) => {
+    const stays = (voter: NodeId) => voter !== replacedBy(id);
+    return !voters.every(stays) && canLoseReplacement(voters.filter(stays), running.filter(stays));
+  };
+  const waiting = learners.filter((id) => votesSoon(raft.membership, id) && hears(situation, id) && !canReplace(id));
+  // New voters get their votes together, but each replacement is a change of its own.
+  const replacing = waiting.filter((id) => voters.includes(replacedBy(id)));
+  const others = waiting.filter((id) => !replacing.includes(id));
+  const delayed = canLoseNewVoter(voters, running, others) ? replacing : waiting;
+  const missing = voters.filter((id) => !running.includes(id));
+  return delayed.length === 0 ? null : finding('votes-delayed', missing, delayed);
+}
+
+/**
+ * Two members that run and cannot reach each other. Everything works while another one leads, so nobody would notice before it
+ * fails. Only the other members know that both run.
+ */
+function membersApart({ self, raft, reports }: Situation): Found {
+  const settled = memberIds(raft.membership).filter((id) => {
+    const heard = reports.get(id);
+    return id !== self && heard?.reachable && heard.report.uptimeSeconds >= settledSeconds;
+  });
+  for (const from of settled) {
+    const to = settled.find((id) => reports.get(from)?.report.unconnected.includes(id));
+    if (to !== undefined) return finding('members-apart', [from, to]);
+  }
+  return null;
+}
+
+/** A crash is over within seconds, and what a member counted is lost when it crashes: the others report it. */
+function frequentRestarts({ reports }: Situation): Found {
+  const ids = new Set([...reports.values()].flatMap(({ reachable, report }) => (reachable ? report.restarting : [])));
+  return ids.size === 0 ? null : finding('frequent-restarts', [...ids].sort(), usualRestarts);
+}
+
+/** Each election is over within a second or two, so nobody would see it. */
+function frequentFailovers({ raft, reports }: Situation): Found {
+  const ofVoters = raft.membership.voters.map((id) => reports.get(id));
+  const failovers = ofVoters.reduce((sum, heard) => sum + (heard?.reachable ? heard.report.failovers : 0), 0);
+  return failovers <= usualFailovers ? null : finding('frequent-failovers', [], usualFailovers);
+}
+
+/** Disks of the same size often fill together, and then the whole cluster stops at once. Also of members that stopped. */
+function fullDisks({ raft, reports }: Situation): Found {
+  const full = memberIds(raft.membership).filter((id) => reports.get(id)?.report.diskAlmostFull);
+  return full.length === 0 ? null : finding('disk-almost-full', full);
+}
+
+/** Clients of one member would be rejected by another, or get other lease times there. */
+function differentOptions({ self, own, reports }: Situation): Found {
+  for (const [id, { reachable, report }] of reports) {
+    const options = reachable ? differingOptions(own.optionDigests, report.optionDigests) : [];
+    if (options.length > 0) return finding('options-differ', [self, id], options);
+  }
+  return null;
+}
+
+/** Names a member that has less memory than this one, and not enough. Also after it failed. */
+function lowMemory({ own, reports, state: { memoryBytes } }: Situation): Found {
+  const isHalfFull = (heapBytes: number) => memoryBytes > memoryBudget(heapBytes).state / 2;
+  for (const [id, { report }] of reports) {
+    const bytes = report.heapLimitBytes;
+    if (bytes === 0 || bytes >= own.heapLimitBytes) continue;
+    // From there on, clients with many instances get 429. They would not if that member had as much memory as the others.
+    const limitsClients = isHalfFull(bytes) && !isHalfFull(own.heapLimitBytes);
+    if (limitsClients || memoryBytes > roomForNewInstances(memoryBudget(bytes).state))
+      return finding('memory-low', [id], Math.round(bytes / 2 ** 20));
+  }
+  return null;
+}
+
+function wrongClock({ reports, clockOffsetMs }: Situation): Found {
+  const clocks = [...reports].filter(([, { reachable }]) => reachable);
+  const wrong = clocks.find(([, { clockAheadMs }]) => Math.abs(clockAheadMs + clockOffsetMs) > maxClockOffsetMs);
+  // Of two clocks, either can be wrong.
+  return wrong ? finding('clock-differs', clocks.length > 2 ? [wrong[0]] : clocks.map(([id]) => id)) : null;
+}
+
+export function diagnoseLeaseClock({ slowSinceMs, heldSinceMs, slowest }: LeaseClockReport): readonly Finding[] {
+  return found(
+    slowSinceMs > 0 ? finding('lease-clock-slow', slowest ? [slowest] : [], formatTimestamp(slowSinceMs)) : null,
+    heldSinceMs > 0 ? finding('expiry-held', [], formatTimestamp(heldSinceMs)) : null,
+  );
+}
+
+/** Of one member, this one first. A wrong token or a quota often affects all of them alike. */
+function rejectedClients({ self, raft, reports }: Situation): readonly Finding[] {
+  for (const id of [self, ...memberIds(raft.membership)]) {
+    const { reachable, report } = reports.get(id) ?? {};
+    if (reachable && report?.clientAdvice) return reported(id, report.clientFindings, report.clientAdvice);
+  }
+  return [];
+}
+
+/** Members of earlier releases report only the text. */
+function reported(id: NodeId, findings: readonly Finding[], advice: string): readonly Finding[] {
+  return findingsOf({ node: id, members: [{ id }], findings, advice });
+}
+
+function hears({ reports }: Situation, id: NodeId): boolean {
+  return reports.get(id)?.reachable ?? false;
+}
+
+/** Members that run report within this time. Naming one before could make somebody remove it. */
+function isStarting({ nowMs, startedMs }: Situation): boolean {
+  return nowMs - startedMs < reachableMs;
+}
