@@ -2,7 +2,7 @@
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { version } from '../../src/cli/terminal/version.ts';
+import { version } from '../../src/base/runtime/version.ts';
 import { ManifestClient } from '../../src/client/index.ts';
 import { Cluster, clusterSecret, program } from '../../test/process/cluster.ts';
 import { contentOf, releasedData } from '../../test/process/released-data.ts';

@@ -1,10 +1,10 @@
 import { Command, CommanderError } from 'commander';
+import { version } from '../base/runtime/version.ts';
 import { printableLines } from '../base/text/printable.ts';
 import { RegistryError } from '../model/errors.ts';
 import { warningsAbout } from './options/option-warnings.ts';
 import type { CommandIo } from './terminal/command-io.ts';
 import { CommandEnded, CommandError, commandErrorOf, exitCodes, exitCodesHelp } from './terminal/exit-codes.ts';
-import { version } from './terminal/version.ts';
 
 /** @param trailing the arguments after `--` */
 type AddCommand = (program: Command, io: CommandIo, trailing: readonly string[]) => void;

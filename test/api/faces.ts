@@ -5,8 +5,8 @@ import type { ApiOptions, OperatorService } from '../../src/api/api-options.ts';
 import { createGrpcServer } from '../../src/api/grpc/server.ts';
 import { PrometheusMetrics } from '../../src/api/metrics/metrics.ts';
 import { createRestGateway } from '../../src/api/rest/server.ts';
-import { GatewayCalls } from '../../src/cli/serve/serve-gateway.ts';
 import { grpcTransport } from '../../src/client/grpc/grpc-member.ts';
+import { GatewayCalls } from '../../src/server/serve-gateway.ts';
 import { FakeRegistry } from './fake-registry.ts';
 
 export type FaceSettings = Partial<

@@ -1,7 +1,7 @@
 import { EventEmitter } from 'node:events';
 import { describe, expect, it } from 'vitest';
+import { version } from '../../src/base/runtime/version.ts';
 import { createProgram } from '../../src/cli/program.ts';
-import { version } from '../../src/cli/terminal/version.ts';
 import { optionTable, variableOf } from '../../src/config/option-table.ts';
 import { run } from './command-line.ts';
 

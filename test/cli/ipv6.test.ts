@@ -1,9 +1,9 @@
 import { networkInterfaces } from 'node:os';
 import { expect, test } from 'vitest';
-import { serveGateway } from '../../src/cli/serve/serve-gateway.ts';
-import { serveMember } from '../../src/cli/serve/serve-member.ts';
 import { createLogger } from '../../src/config/logger.ts';
 import { readOptions } from '../../src/config/options.ts';
+import { serveGateway } from '../../src/server/serve-gateway.ts';
+import { serveMember } from '../../src/server/serve-member.ts';
 import { freePorts } from '../process/cluster.ts';
 import { waitFor } from '../process/wait-for.ts';
 

@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { version } from '../../src/cli/terminal/version.ts';
+import { version } from '../../src/base/runtime/version.ts';
 import { restoreBackup } from '../../src/node/backup/backup-files.ts';
 import { latestLevel } from '../../src/registry/levels.ts';
 import { Cluster, patientRequests } from './cluster.ts';

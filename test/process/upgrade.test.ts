@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, onTestFinished, test } from 'vitest';
 import { adminTokenOf } from '../../src/api/access.ts';
-import { version } from '../../src/cli/terminal/version.ts';
+import { version } from '../../src/base/runtime/version.ts';
 import { ManifestClient } from '../../src/client/index.ts';
 import { latestLevel } from '../../src/registry/levels.ts';
 import { Cluster, clusterSecret } from './cluster.ts';

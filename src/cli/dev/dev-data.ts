@@ -1,11 +1,11 @@
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { secretFileIn } from '../../config/secret-files.ts';
+import { createSecretFile } from '../../server/secret-file.ts';
 import { refuseIfLocked } from '../../storage/files.ts';
 import { DirectoryError, makeDirectory } from '../../storage/make-directory.ts';
 import { format } from '../../storage/member-file.ts';
 import { StorageLockedError } from '../../storage/storage.ts';
-import { createSecretFile } from '../serve/secret-file.ts';
 import { directoryHint } from '../serve/start-failure.ts';
 import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
 import { maxMembers, type PlannedMember, planCluster } from './dev-plan.ts';

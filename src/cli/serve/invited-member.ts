@@ -10,15 +10,15 @@ import type { MemberOptions } from '../../config/options.ts';
 import { renderPeers } from '../../config/peers.ts';
 import { readSavedFile } from '../../config/saved-file.ts';
 import { secretFileIn } from '../../config/secret-files.ts';
+import type { Admission, JoinRequest } from '../../server/inviter.ts';
+import { invitationFileIn, movingAway, optionsFileIn, storeOptions, tokenFileIn } from '../../server/member-files.ts';
+import { writeSecretFile } from '../../server/secret-file.ts';
 import { makeDirectory, privateUmask } from '../../storage/make-directory.ts';
 import { memberPath } from '../../storage/member-file.ts';
 import { redeem } from '../../transport/tls/invitations.ts';
 import { givenFlags, memberOptionsFrom, type ServeFlags } from '../options/member-flags.ts';
 import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
-import type { Admission, JoinRequest } from './inviter.ts';
-import { invitationFileIn, movingAway, optionsFileIn, storeOptions, tokenFileIn } from './old-data.ts';
 import { checkPorts, portsOf } from './ports.ts';
-import { writeSecretFile } from './secret-file.ts';
 
 /** Options of `serve` that the operator of a new member cannot choose. */
 const ofCluster = [

@@ -9,12 +9,12 @@ import { peerList } from '../../config/peers.ts';
 import { readClusterSecretFile, readTokenFile } from '../../config/secret-files.ts';
 import type { MemberPlace } from '../../node/backup/backup.ts';
 import type { Backup } from '../../node/backup/backup-files.ts';
+import { commonOptionNames, publicAddress } from '../../server/inviter.ts';
+import { optionsFileIn, storeOptions, tokenFileIn } from '../../server/member-files.ts';
+import { writeSecretFile } from '../../server/secret-file.ts';
 import { givenFlags, type ServeFlags } from '../options/member-flags.ts';
 import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
-import { commonOptionNames, publicAddress } from './inviter.ts';
-import { optionsFileIn, storeOptions, tokenFileIn } from './old-data.ts';
 import { tryToListen } from './ports.ts';
-import { writeSecretFile } from './secret-file.ts';
 
 type Stored = Record<string, string | number | boolean>;
 

@@ -1,19 +1,19 @@
 import { existsSync, realpathSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
 import type { DestinationStream, Logger } from 'pino';
+import { version } from '../../base/runtime/version.ts';
 import { describeOptions, warningsOf } from '../../config/describe-options.ts';
 import { gatherOptions } from '../../config/given-options.ts';
 import { createLogger } from '../../config/logger.ts';
 import { configVariable } from '../../config/option-table.ts';
 import type { MemberOptions } from '../../config/options.ts';
+import { invitationFileIn } from '../../server/member-files.ts';
+import type { RunningMember } from '../../server/serve-member.ts';
 import { isOpenToOthers, privateUmask } from '../../storage/make-directory.ts';
 import { givenFlags, memberOptionsFrom, type ServeFlags } from '../options/member-flags.ts';
 import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
 import { endAtOnce, parentEnded, watchStopSignals, within } from '../terminal/stop-signals.ts';
-import { version } from '../terminal/version.ts';
-import { invitationFileIn } from './old-data.ts';
 import { checkPorts, portsOf } from './ports.ts';
-import type { RunningMember } from './serve-member.ts';
 import { explainStartFailure } from './start-failure.ts';
 
 /** Runs a member in this process, until a signal stops it. @throws CommandError */
@@ -94,7 +94,7 @@ async function start(options: MemberOptions, logger: Logger, needsDataDir: boole
   const ports = portsOf(options, options.peers.size > 1 || options.clusterSecrets !== null);
   await checkPorts(ports, options.host);
   // Loaded after the options and ports are checked, so that mistakes are reported sooner.
-  const { serveMember } = await import('./serve-member.ts');
+  const { serveMember } = await import('../../server/serve-member.ts');
   try {
     return await serveMember(options, logger, needsDataDir);
   } catch (error) {

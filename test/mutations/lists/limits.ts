@@ -24,7 +24,7 @@ export const limitMutations: readonly Mutation[] = [
     file: 'src/node/context/members-service.ts',
     search: 'return isMember === true || service !== membersService;',
     replacement: 'return true;',
-    caughtBy: [{ test: 'test/cli/serve/serve-member.test.ts', named: 'rejects a client that writes to it over gRPC' }],
+    caughtBy: [{ test: 'test/server/serve-member.test.ts', named: 'rejects a client that writes to it over gRPC' }],
   },
   {
     problem: null,
@@ -325,7 +325,7 @@ export const limitMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'A gateway that was paused forwards old writes',
-    file: 'src/cli/serve/serve-gateway.ts',
+    file: 'src/server/serve-gateway.ts',
     search: '    this.#pauses.rejectOldWrite(options.arrivedMs);\n    return super.register',
     replacement: '    return super.register',
     caughtBy: [{ test: 'test/cli/commands/cluster/serve.test.ts', named: 'may have waited while it was paused' }],

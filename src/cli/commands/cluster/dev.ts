@@ -1,4 +1,5 @@
 import { type Command, Option } from 'commander';
+import { version } from '../../../base/runtime/version.ts';
 import { privateUmask } from '../../../storage/make-directory.ts';
 import { DevCluster } from '../../dev/dev-cluster.ts';
 import { prepareData } from '../../dev/dev-data.ts';
@@ -20,7 +21,6 @@ import type { CommandIo } from '../../terminal/command-io.ts';
 import { CommandError, exitCodes } from '../../terminal/exit-codes.ts';
 import { type Colour, paint, renderTable } from '../../terminal/output.ts';
 import { watchStopSignals } from '../../terminal/stop-signals.ts';
-import { version } from '../../terminal/version.ts';
 
 interface DevFlags {
   readonly nodes: string;

@@ -1,6 +1,7 @@
 import { lstatSync, rmSync, statSync } from 'node:fs';
 import { readFile, writeFile } from 'node:fs/promises';
 import type { Command } from 'commander';
+import { version } from '../../../base/runtime/version.ts';
 import { type Check, checksOf } from '../../cluster/checks.ts';
 import { survey, type View, viewsOf } from '../../cluster/member-views.ts';
 import { addConfigOption, useAddressOfConfig } from '../../options/config-option.ts';
@@ -9,7 +10,6 @@ import { durationMsOf } from '../../options/flag-values.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';
 import { CommandError, exitCodes, exitCodesHelp } from '../../terminal/exit-codes.ts';
 import { type Column, renderData, renderTable, toJson } from '../../terminal/output.ts';
-import { version } from '../../terminal/version.ts';
 
 interface DoctorFlags extends ConnectionFlags {
   readonly bundle?: string;

@@ -1,15 +1,15 @@
 import { type Command, Option } from 'commander';
 import type { Logger } from 'pino';
 import type { ZodType } from 'zod';
+import { version } from '../../../base/runtime/version.ts';
 import { addressOf } from '../../../config/addresses.ts';
 import { createLogger } from '../../../config/logger.ts';
 import { hostNames, isHostAndPort, listenHost, oneOf, port } from '../../../config/option-schemas.ts';
 import { variableOf } from '../../../config/option-table.ts';
-import type { GatewayOptions, RunningGateway } from '../../serve/serve-gateway.ts';
+import type { GatewayOptions, RunningGateway } from '../../../server/serve-gateway.ts';
 import { explainStartFailure } from '../../serve/start-failure.ts';
 import { CommandError, exitCodes } from '../../terminal/exit-codes.ts';
 import { watchStopSignals, within } from '../../terminal/stop-signals.ts';
-import { version } from '../../terminal/version.ts';
 
 interface GatewayFlags {
   readonly endpoints?: string;
@@ -104,7 +104,7 @@ async function gateway(options: GatewayOptions): Promise<void> {
 }
 
 async function start(options: GatewayOptions, logger: Logger): Promise<RunningGateway> {
-  const { serveGateway } = await import('../../serve/serve-gateway.ts');
+  const { serveGateway } = await import('../../../server/serve-gateway.ts');
   try {
     return await serveGateway(options, logger);
   } catch (error) {

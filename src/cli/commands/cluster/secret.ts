@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 import { errorText } from '../../../base/text/error-text.ts';
-import { createSecretFile } from '../../serve/secret-file.ts';
+import { createSecretFile } from '../../../server/secret-file.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';
 import { CommandError, exitCodes, exitCodesHelp } from '../../terminal/exit-codes.ts';
 

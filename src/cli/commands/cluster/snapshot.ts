@@ -16,12 +16,12 @@ import {
   UsedDirectoryError,
 } from '../../../node/backup/backup-files.ts';
 import { formatTimestamp } from '../../../registry/catalog/views.ts';
+import { flagsForMoved, movingAway, renderFlags } from '../../../server/member-files.ts';
 import { reasonsOf } from '../../../storage/failures.ts';
 import { makeDirectory, privateUmask } from '../../../storage/make-directory.ts';
 import { StorageFailedError, StorageLockedError } from '../../../storage/storage.ts';
 import { addOperatorOptions, callAsOperator, type OperatorFlags } from '../../cluster/operator-call.ts';
 import { dataDirFrom, flagOf, givenFlags, type ServeFlags } from '../../options/member-flags.ts';
-import { flagsForMoved, movingAway, renderFlags } from '../../serve/old-data.ts';
 import { RestoredMember } from '../../serve/restored-member.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';
 import { CommandError, exitCodes, exitCodesHelp } from '../../terminal/exit-codes.ts';

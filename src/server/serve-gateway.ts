@@ -1,20 +1,20 @@
 import type { Logger } from 'pino';
-import { connectionLimit } from '../../api/admission/connection-limit.ts';
-import { oneAddressOf } from '../../api/http/one-address.ts';
-import { PrometheusMetrics } from '../../api/metrics/metrics.ts';
-import { createRestGateway } from '../../api/rest/server.ts';
-import { systemClock } from '../../base/runtime/system-environment.ts';
-import { RegistryCalls } from '../../client/calls/registry-calls.ts';
-import { grpcTransport } from '../../client/grpc/grpc-member.ts';
-import type { ServedOptions } from '../../model/service.ts';
+import { connectionLimit } from '../api/admission/connection-limit.ts';
+import { oneAddressOf } from '../api/http/one-address.ts';
+import { PrometheusMetrics } from '../api/metrics/metrics.ts';
+import { createRestGateway } from '../api/rest/server.ts';
+import { systemClock } from '../base/runtime/system-environment.ts';
+import { RegistryCalls } from '../client/calls/registry-calls.ts';
+import { grpcTransport } from '../client/grpc/grpc-member.ts';
+import type { ServedOptions } from '../model/service.ts';
 import {
   parseHeartbeatTarget,
   parseHeartbeatTargets,
   parseMaintenance,
   parseRegistrationBody,
   parseUpdate,
-} from '../../model/validation/validation.ts';
-import { PauseDetector } from '../../node/leases/pause-detector.ts';
+} from '../model/validation/validation.ts';
+import { PauseDetector } from '../node/leases/pause-detector.ts';
 
 export interface GatewayOptions {
   /** gRPC addresses of the members. */

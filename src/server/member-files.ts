@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import { shellWord } from '../../base/text/shell-word.ts';
-import { secretFileIn } from '../../config/secret-files.ts';
+import { shellWord } from '../base/text/shell-word.ts';
+import { secretFileIn } from '../config/secret-files.ts';
 import { writeSecretFile } from './secret-file.ts';
 
 /** Where `join`, `snapshot restore` and `recover` keep the options of a member. */

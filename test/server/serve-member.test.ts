@@ -1,14 +1,14 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { type RunningGateway, serveGateway } from '../../../src/cli/serve/serve-gateway.ts';
-import { type RunningMember, serveMember, settingsOf } from '../../../src/cli/serve/serve-member.ts';
-import { ManifestClient } from '../../../src/client/grpc/index.ts';
-import { createLogger } from '../../../src/config/logger.ts';
-import { readOptions } from '../../../src/config/options.ts';
-import { differingOptions } from '../../../src/node/context/shared-options.ts';
-import { validRegistration } from '../../api/bad-input-cases.ts';
-import { errorOf, type HttpRequest, send } from '../../api/http.ts';
-import { freePorts } from '../../process/cluster.ts';
-import { waitFor } from '../../process/wait-for.ts';
+import { ManifestClient } from '../../src/client/grpc/index.ts';
+import { createLogger } from '../../src/config/logger.ts';
+import { readOptions } from '../../src/config/options.ts';
+import { differingOptions } from '../../src/node/context/shared-options.ts';
+import { type RunningGateway, serveGateway } from '../../src/server/serve-gateway.ts';
+import { type RunningMember, serveMember, settingsOf } from '../../src/server/serve-member.ts';
+import { validRegistration } from '../api/bad-input-cases.ts';
+import { errorOf, type HttpRequest, send } from '../api/http.ts';
+import { freePorts } from '../process/cluster.ts';
+import { waitFor } from '../process/wait-for.ts';
 
 const host = '127.0.0.1';
 const logger = createLogger('silent');

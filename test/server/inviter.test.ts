@@ -1,11 +1,11 @@
 import { pino } from 'pino';
 import { expect, test } from 'vitest';
-import { type Admission, Inviter } from '../../../src/cli/serve/inviter.ts';
-import { readOptions } from '../../../src/config/options.ts';
-import type { Member } from '../../../src/node/member.ts';
-import { initialMembership, isMember } from '../../../src/raft/membership.ts';
-import type { Membership } from '../../../src/raft/types.ts';
-import type { GrpcTransport } from '../../../src/transport/grpc/grpc-transport.ts';
+import { readOptions } from '../../src/config/options.ts';
+import type { Member } from '../../src/node/member.ts';
+import { initialMembership, isMember } from '../../src/raft/membership.ts';
+import type { Membership } from '../../src/raft/types.ts';
+import { type Admission, Inviter } from '../../src/server/inviter.ts';
+import type { GrpcTransport } from '../../src/transport/grpc/grpc-transport.ts';
 
 /** What a new member gets from `a`, which has `a` and `b` in its --peers. */
 async function admission(change: Partial<Membership>, replaces?: string): Promise<Admission | undefined> {

@@ -1,10 +1,10 @@
 import { resolve } from 'node:path';
-import type { MemberOptions } from '../../config/options.ts';
-import { names } from '../../model/advice/advice-text.ts';
-import { findingsOf, has } from '../../model/advice/findings.ts';
-import { RegistryError } from '../../model/errors.ts';
-import type { ClusterStatus } from '../../model/service.ts';
-import { flagsForMoved, movingAway, renderFlags } from './old-data.ts';
+import type { MemberOptions } from '../config/options.ts';
+import { names } from '../model/advice/advice-text.ts';
+import { findingsOf, has } from '../model/advice/findings.ts';
+import { RegistryError } from '../model/errors.ts';
+import type { ClusterStatus } from '../model/service.ts';
+import { flagsForMoved, movingAway, renderFlags } from './member-files.ts';
 
 /**
  * Clients retry until there is a leader. An operator has to know when that cannot help.
