@@ -4,8 +4,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Level } from 'level';
 import { pino } from 'pino';
+import { Scheduler } from '../../src/base/runtime/scheduler.ts';
 import { systemClock } from '../../src/base/runtime/system-environment.ts';
-import { Turns } from '../../src/base/runtime/turns.ts';
 import { EventArchive } from '../../src/history/archive/event-archive.ts';
 import { History } from '../../src/history/history.ts';
 import type { HistoryQuery } from '../../src/model/history.ts';
@@ -37,7 +37,7 @@ try {
   const archive = new EventArchive(() => database, pino({ level: 'warn' }), { recentBytes: 0 });
   await archive.open();
   const start = { revision, wallMs: startMs };
-  const stored = new History(start, new Turns(systemClock), {}, archive);
+  const stored = new History(start, new Scheduler(systemClock), {}, archive);
   const cpuBefore = process.cpuUsage();
   for (const [count, event] of events.entries()) {
     stored.append(event);
@@ -65,7 +65,7 @@ try {
     let changes = 0;
     for (let round = 0; round < rounds; round++) {
       // A new history remembers no earlier query.
-      const history = new History(start, new Turns(systemClock), {}, archive);
+      const history = new History(start, new Scheduler(systemClock), {}, archive);
       for (const event of events) history.append(event);
       const beganMs = performance.now();
       changes = (await history.search(query)).page.changes.length;

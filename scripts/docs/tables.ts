@@ -6,7 +6,7 @@ import { parse } from 'yaml';
 import { errorTable } from '../../src/api/error-table.ts';
 import { memberGauges } from '../../src/api/metrics/member-gauges.ts';
 import { PrometheusMetrics } from '../../src/api/metrics/metrics.ts';
-import { groups, type Operation } from '../../src/api/rest/contract/operation.ts';
+import { type Endpoint, groups } from '../../src/api/rest/contract/endpoint.ts';
 import * as otherOperations from '../../src/api/rest/contract/other-operations.ts';
 import * as readOperations from '../../src/api/rest/contract/read-operations.ts';
 import * as writeOperations from '../../src/api/rest/contract/write-operations.ts';
@@ -50,14 +50,14 @@ async function commands(): Promise<string> {
 }
 
 function routes(): string {
-  const operations: Operation[] = Object.values({ ...writeOperations, ...readOperations, ...otherOperations });
+  const operations: Endpoint[] = Object.values({ ...writeOperations, ...readOperations, ...otherOperations });
   const rows = Object.keys(groups)
     .flatMap((group) => operations.filter((operation) => operation.group === group))
-    .sort((a, b) => Number(a.admin ?? false) - Number(b.admin ?? false))
-    .map(({ method, prefixes, path, summary, writes, admin }) => [
+    .sort((a, b) => Number(a.operation.right === 'admin') - Number(b.operation.right === 'admin'))
+    .map(({ method, prefixes, path, summary, operation: { right } }) => [
       code(`${method} ${prefixes[0]}${path}`),
       summary,
-      admin ? 'admin' : writes ? 'write' : '',
+      right === 'admin' || right === 'write' ? right : '',
     ]);
   return markdownTable([['request', 'purpose', 'token'], ...rows]);
 }

@@ -1,13 +1,12 @@
 import type { Logger } from 'pino';
-import { processBudget } from '../base/runtime/memory-budget.ts';
 import type { MemberRole } from '../model/member-role.ts';
-import type { ClusterService, RegistryService } from '../model/service.ts';
-import type { HeldMemory } from './admission/held-memory.ts';
+import type { ClusterService, ServedRegistry } from '../model/service.ts';
+import type { Budget } from './admission/budget.ts';
 import type { ApiMetrics } from './metrics/api-metrics.ts';
 
 /** Options of REST and gRPC. */
 export interface ApiOptions {
-  readonly registry: RegistryService;
+  readonly registry: ServedRegistry;
   readonly cluster: ClusterService;
   /** Bearer token that writes require; `null` for none. Several while it is being replaced. */
   readonly authToken: string | readonly string[] | null;
@@ -31,7 +30,7 @@ export interface ApiOptions {
   /** `false`: Fastify serves all REST requests. Tests compare the two. */
   readonly hasFastPath?: boolean | undefined;
   /** One for all APIs of the process when absent. */
-  readonly heldMemory?: HeldMemory | undefined;
+  readonly budget?: Budget | undefined;
 }
 
 /** What only operators may ask of a member. */
@@ -73,10 +72,6 @@ export interface Invitation {
 }
 
 export interface ApiLimits {
-  /** Requests in progress; a fifth is reserved for heartbeats. */
-  readonly requestsInFlight: number;
-  /** Open gRPC calls, including watches and streams of heartbeats. */
-  readonly grpcCalls: number;
   /** Body of a request about one instance. The record in it has a limit of its own. */
   readonly bodyBytes: number;
   /** Body of a batch of heartbeats. */
@@ -89,8 +84,6 @@ export interface ApiLimits {
 }
 
 const defaultLimits: ApiLimits = {
-  requestsInFlight: 10_000,
-  grpcCalls: processBudget.calls,
   bodyBytes: 64 * 1024,
   heartbeatsBodyBytes: 1024 * 1024,
   heartbeatsPerRequest: 5_000,

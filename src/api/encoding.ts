@@ -1,9 +1,4 @@
-import { systemClock } from '../base/runtime/system-environment.ts';
-import { Turns } from '../base/runtime/turns.ts';
 import { pace, type Sliced } from '../base/slices.ts';
-
-/** Shared by all APIs of this process, which encode long responses in slices. */
-export const encodingTurns = new Turns(systemClock);
 
 /** Of a response, encoded in one go. Records can be 20 times as long as common ones, so their number says little. */
 export const bytesPerSlice = 64 * 1024;
@@ -18,4 +13,11 @@ export function* concatenating(parts: readonly Uint8Array[]): Sliced<Buffer> {
     at += part.length;
   }
   return all;
+}
+
+/** How elements become JSON. */
+export interface ElementJson<T> {
+  one(element: T): string;
+  /** With a comma before it. */
+  next(element: T): Buffer;
 }

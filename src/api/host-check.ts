@@ -34,11 +34,11 @@ export class HostCheck {
   check({ method, headers }: Pick<IncomingMessage, 'method' | 'headers'>): void {
     // `Origin: null` is a page too, for instance one in a sandbox.
     const isWriteOfPage = headers.origin !== undefined && !safeMethods.has(method);
-    if (isWriteOfPage || this.#isOnLoopback) this.refuseForeign(headers);
+    if (isWriteOfPage || this.#isOnLoopback) this.refuseForeign(headers.host);
   }
 
   /** @throws RegistryError `forbidden` */
-  refuseForeign({ host }: IncomingMessage['headers']): void {
+  refuseForeign(host: string | undefined): void {
     // Without a host name, as in HTTP/1.0, it is no browser.
     if (!host || this.#accepts(nameIn(host))) return;
     throw new RegistryError(

@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { RegistryError } from '../model/errors.ts';
 import { memberRoles } from '../model/member-role.ts';
-import type { InvitationRequest, OperatorService } from './api-options.ts';
+import type { InvitationRequest } from './api-options.ts';
 
 export const invitationRequest = z.strictObject({
   replaces: z
@@ -20,10 +20,4 @@ export function parseInvitationRequest(body: unknown): InvitationRequest {
   const [{ path = [], message = '' } = {}] = error.issues;
   const field = path.join('.') || undefined;
   throw new RegistryError('validation_error', `${field ?? 'The request body'} is not valid. ${message}.`, { field });
-}
-
-/** @throws RegistryError in a gateway */
-export function ofMember(operations: OperatorService | undefined): OperatorService {
-  if (operations) return operations;
-  throw new RegistryError('not_found', 'A gateway cannot do this. Send the request to a member.');
 }

@@ -2,7 +2,7 @@ import { objectOf } from '../base/sparse-objects.ts';
 import { nearestName } from '../base/text/nearest-name.ts';
 import type { InstanceUpdate, RegistrationBody, RegistrationWarning } from '../model/records.ts';
 import { addressProblems } from '../model/validation/address-problems.ts';
-import { scrapeKeys } from './rest/prometheus-targets.ts';
+import { scrapeKeys } from './prometheus-targets.ts';
 
 /** Interface types that clients look for by exactly these names. */
 const interfaceTypes = ['REST', 'gRPC', 'CLI', 'MCP', 'Native'] as const;

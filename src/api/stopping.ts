@@ -1,4 +1,5 @@
 import { RegistryError } from '../model/errors.ts';
+import { stuckMs } from './admission/held-memory.ts';
 
 /** Ends streams when this member stops, so that their clients continue at another member. */
 export function stopping(): RegistryError {
@@ -7,13 +8,15 @@ export function stopping(): RegistryError {
   });
 }
 
-/** A stream ends if its client reads nothing for this long. */
-export const stuckMs = 30_000;
-
-export function tooSlow(): RegistryError {
-  return new RegistryError(
-    'service_unavailable',
-    `The client has read nothing for ${stuckMs / 1_000} s. Resume after the last event that it received.`,
-    { retryAfterSeconds: 1, details: { reason: 'too_slow' } },
-  );
+/** Waits until the client of a watch has read. @throws RegistryError when it does not */
+export function unlessStuck(read: Promise<unknown>): Promise<unknown> {
+  return new Promise((resolve, reject) => {
+    const stuck = setTimeout(() => {
+      const message = `The client has read nothing for ${stuckMs / 1_000} s. Resume after the last event that it received.`;
+      reject(
+        new RegistryError('service_unavailable', message, { retryAfterSeconds: 1, details: { reason: 'too_slow' } }),
+      );
+    }, stuckMs);
+    void read.then(resolve).finally(() => clearTimeout(stuck));
+  });
 }

@@ -1,6 +1,6 @@
 import { RecentMap } from '../base/recent-map.ts';
 import { OneAtATime } from '../base/runtime/one-at-a-time.ts';
-import type { Requester, Turns } from '../base/runtime/turns.ts';
+import type { Requester, Scheduler } from '../base/runtime/scheduler.ts';
 import type { HistoryQuery } from '../model/history.ts';
 import type { RegistryEvent } from '../model/machine.ts';
 import { matchingCost } from '../model/queries/filters.ts';
@@ -57,7 +57,7 @@ export interface NextEvents {
 export class History {
   readonly limits: HistoryLimits;
   readonly #archive: EventArchive | undefined;
-  readonly #turns: Turns;
+  readonly #scheduler: Scheduler;
   #recent: EventHistory;
   /** Each page needs a list of all changes that match. */
   readonly #searches = new OneAtATime();
@@ -66,9 +66,9 @@ export class History {
   #pages: ReturnType<typeof newPages> | null = null;
 
   /** @param turns for searches */
-  constructor(start: HistoryStart, turns: Turns, limits: Partial<HistoryLimits> = {}, archive?: EventArchive) {
+  constructor(start: HistoryStart, scheduler: Scheduler, limits: Partial<HistoryLimits> = {}, archive?: EventArchive) {
     this.limits = { historyEvents: 50_000, historyBytes: 256 * 1024 ** 2, ...limits };
-    this.#turns = turns;
+    this.#scheduler = scheduler;
     this.#archive = archive;
     this.#recent = this.#recentFrom(start);
     // Otherwise the first entry of the log says where the events begin.
@@ -154,7 +154,7 @@ export class History {
       this.#archive,
       { ...query, before },
       Date.parse(begins_at),
-      this.#turns,
+      this.#scheduler,
       requester,
     );
     return { ...read, page: { ...read.page, ...older }, isArchived: true };
@@ -168,7 +168,7 @@ export class History {
       // Thousands of queries can wait here, and would take minutes after their client has gone.
       check?.();
       // Once it has begun, the first client may go away while others wait.
-      const result = this.#turns.inSlices(this.#changesFor(query).reading(query), { client });
+      const result = Promise.resolve(this.#scheduler.inSlices(this.#changesFor(query).reading(query), { client }));
       pages.set(key, { limit: query.limit ?? defaultHistoryLimit, result });
       return result;
     };

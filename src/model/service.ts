@@ -1,3 +1,4 @@
+import type { Eventually } from '../base/eventually.ts';
 import type { Finding } from './advice/findings.ts';
 import type { DependencyGraph } from './dependencies.ts';
 import type { FigureHistory, MemberFigures } from './figures.ts';
@@ -56,13 +57,8 @@ export interface ServedOptions extends ReadOptions {
   readonly overLimit?: Error | undefined;
   /** Whether the client has gone away. Long work for it ends then. */
   readonly isGone?: (() => boolean) | undefined;
-  /**
-   * Called before a search begins. It waits until this turn of the event loop has time for it.
-   * @param isInOneService such a search is short, and does not wait for others
-   */
-  readonly turn?: ((isInOneService?: boolean) => Promise<void>) | undefined;
   /** Called with the estimated memory of the records before they are made. They wait until it resolves. */
-  readonly reserve?: ((bytes: number) => Promise<void>) | undefined;
+  readonly reserve?: ((bytes: number) => Eventually<void>) | undefined;
   /** Counts memory that the call keeps. @returns gives it back earlier than the end of the call. @throws RegistryError `service_unavailable` */
   readonly keep?: ((bytes: number) => () => void) | undefined;
 }
@@ -246,6 +242,13 @@ export interface RegistryService {
    * ends when `signal` says so, and throws where this member cannot go on: a watcher then resumes, here or elsewhere.
    */
   watch(query: WatchQuery, options?: ServedOptions): AsyncIterable<WatchEvent>;
+}
+
+/** The registry behind an API. A member returns a lookup at once if it need not wait. */
+export interface ServedRegistry extends Omit<RegistryService, 'getInstances'> {
+  getInstances(
+    ...query: Parameters<RegistryService['getInstances']>
+  ): Eventually<ReadResponse<readonly InstanceRecord[]>>;
 }
 
 export interface MemberStatus {

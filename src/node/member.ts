@@ -1,5 +1,4 @@
-import { Backlog } from '../base/runtime/backlog.ts';
-import { Turns } from '../base/runtime/turns.ts';
+import { Scheduler } from '../base/runtime/scheduler.ts';
 import { RegistryError } from '../model/errors.ts';
 import { DataLossError } from '../raft/data-loss.ts';
 import { memberIds } from '../raft/membership.ts';
@@ -109,8 +108,7 @@ export class Member {
       settings,
       environment,
       raft,
-      backlog: environment.backlog ?? new Backlog(),
-      turns: new Turns(environment.clock),
+      scheduler: environment.scheduler ?? new Scheduler(environment.clock),
       state,
       standing: raft.standing(),
       leadsSinceMs: null,
@@ -167,7 +165,7 @@ export class Member {
     const { clusterId, nodeId, peers, forRestore } = this.#settings;
     const origin = { clusterId, clusterIdentity: this.#parts.founding.clusterIdentity, savedBy: nodeId, ...forRestore };
     const state = await this.#wholeState();
-    return encodeBackup(state, this.#environment.clock, this.#context.standing.membership, origin, peers);
+    return encodeBackup(state, this.#context.scheduler, this.#context.standing.membership, origin, peers);
   }
 
   /** @throws RegistryError if that is impossible or takes too long */
@@ -242,8 +240,8 @@ export class Member {
         'this process was paused; the time is not counted for any lease',
       );
     }
-    this.#context.backlog.tick(elapsedMs);
-    this.#parts.served.heard(this.#settings.nodeId, this.#context.backlog);
+    this.#context.scheduler.backlog.tick(elapsedMs);
+    this.#parts.served.heard(this.#settings.nodeId, this.#context.scheduler.backlog);
     this.#coreMs += this.#settings.tickMs;
     this.#reportMissedTicks();
     this.#parts.founding.tick();
@@ -354,7 +352,7 @@ export class Member {
   #send(to: NodeId, message: PeerMessage): void {
     if (this.#context.failure) return;
     if (message.type === 'heartbeat-response' && this.#parts.replica.calls.isKeepingUp) {
-      const { servedMs, cleanMs } = this.#context.backlog;
+      const { servedMs, cleanMs } = this.#context.scheduler.backlog;
       Object.assign(message, { served: { servedMs, cleanMs } });
     }
     if (to === this.#settings.nodeId) receiveOwn(this.#parts, message);

@@ -1,5 +1,4 @@
 import { memoryBudget } from '../base/runtime/memory-budget.ts';
-import { Turns } from '../base/runtime/turns.ts';
 import type { Sliced } from '../base/slices.ts';
 import { HistoryCopier } from '../history/archive/history-copier.ts';
 import { History } from '../history/history.ts';
@@ -86,8 +85,8 @@ export class Parts implements StateMachine {
     this.replica = new Replica(context, { machine: this, proposals, snapshots, founding, load });
 
     const limits = { historyBytes: memoryBudget(settings.heapLimitBytes).history, ...settings.watchLimits };
-    this.history = new History(context.state.position, context.turns, limits, archive);
-    this.watches = new WatchHub(this.history, new Turns(clock), limits.queuedEvents);
+    this.history = new History(context.state.position, context.scheduler, limits, archive);
+    this.watches = new WatchHub(this.history, context.scheduler, limits.queuedEvents);
     this.historyCopier = archive && new HistoryCopier(archive, context);
     const { replica: log, watches } = this;
     this.local = new LocalRegistry(context, { log, founding, pauses, levels, watches, quotas });

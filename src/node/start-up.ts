@@ -1,4 +1,5 @@
 import type { Random } from '../base/clock.ts';
+import { Scheduler } from '../base/runtime/scheduler.ts';
 import { initialMembership, memberIds } from '../raft/membership.ts';
 import type { RegistryState } from '../registry/registry-state.ts';
 import { isDamage } from '../storage/failures.ts';
@@ -16,7 +17,7 @@ export async function loadData(
   const { storage, clock, random, logger } = environment;
   const withState = async (opened: OpenedStorage) => ({
     opened,
-    state: await readSnapshot(storage, clock, featureLevel),
+    state: await readSnapshot(storage, new Scheduler(clock), featureLevel),
   });
   try {
     return await withState(await openOrInitialise(settings, environment));

@@ -5,9 +5,9 @@ import { oneAddressOf } from '../api/http/one-address.ts';
 import { PrometheusMetrics } from '../api/metrics/metrics.ts';
 import { createRestGateway } from '../api/rest/server.ts';
 import { isLoopback } from '../base/loopback.ts';
-import { processBacklog } from '../base/runtime/backlog.ts';
 import { processBudget } from '../base/runtime/memory-budget.ts';
 import { heapLimitBytes } from '../base/runtime/process-heap.ts';
+import { processScheduler } from '../base/runtime/scheduler.ts';
 import { processMemoryBytes, systemClock, systemRandom } from '../base/runtime/system-environment.ts';
 import { version } from '../base/runtime/version.ts';
 import { addressOf, hostNamesOf } from '../config/addresses.ts';
@@ -73,7 +73,7 @@ export async function serveMember(
   if (files) await migrate(options.dataDir, settings, logger);
   let backups: BackupSchedule | null = null;
   const member = await Member.start(settings, {
-    backlog: processBacklog,
+    scheduler: processScheduler,
     clock: systemClock,
     random: systemRandom,
     storage,

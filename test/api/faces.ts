@@ -16,7 +16,7 @@ export type FaceSettings = Partial<
     | 'authToken'
     | 'hasFastPath'
     | 'heartbeatRejected'
-    | 'heldMemory'
+    | 'budget'
     | 'limits'
     | 'logger'
     | 'memberAddresses'

@@ -1,8 +1,8 @@
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { beforeEach, expect, test } from 'vitest';
+import { Scheduler } from '../../src/base/runtime/scheduler.ts';
 import { systemClock } from '../../src/base/runtime/system-environment.ts';
-import { Turns } from '../../src/base/runtime/turns.ts';
 import { History } from '../../src/history/history.ts';
 import { listed } from '../registry/instances.ts';
 import { MachineDriver, registration } from '../registry/machine-driver.ts';
@@ -18,7 +18,7 @@ function register(id: string): void {
 beforeEach(() => {
   machine = new MachineDriver();
   machine.openTerm(1, false);
-  history = new History(machine.state.position, new Turns(systemClock));
+  history = new History(machine.state.position, new Scheduler(systemClock));
   register('a');
 });
 
@@ -40,8 +40,8 @@ test('equal queries share one page until the next change', async () => {
 test('different pages are read one at a time, because each needs a list of all matches', async () => {
   let reading = 0;
   let most = 0;
-  class CountedTurns extends Turns {
-    override async inSlices<T>(...parameters: Parameters<typeof Turns.prototype.inSlices<T>>): Promise<T> {
+  class CountedTurns extends Scheduler {
+    override async inSlices<T>(...parameters: Parameters<typeof Scheduler.prototype.inSlices<T>>): Promise<T> {
       most = Math.max(most, ++reading);
       return super.inSlices<T>(...parameters).finally(() => reading--);
     }
@@ -77,7 +77,7 @@ test('a history that a snapshot replaced is read again, also at the same revisio
 test('pages keep no long registrations in memory that the history has forgotten (flood of updates)', async () => {
   setFlagsFromString('--expose-gc');
   const collect = runInNewContext('gc') as () => void;
-  history = new History({ revision: 0, wallMs: 0 }, new Turns(systemClock), { historyEvents: 1 });
+  history = new History({ revision: 0, wallMs: 0 }, new Scheduler(systemClock), { historyEvents: 1 });
   collect();
   const before = process.memoryUsage().heapUsed;
   for (let revision = 1; revision <= 1_000; revision++) {

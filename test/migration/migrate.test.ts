@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pino } from 'pino';
 import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest';
-import { systemClock } from '../../src/base/runtime/system-environment.ts';
+import { processScheduler } from '../../src/base/runtime/scheduler.ts';
 import { type MigratingMember, migrate } from '../../src/migration/migrate.ts';
 import { readSnapshot } from '../../src/node/log/snapshot-keeper.ts';
 import type { RegistryState } from '../../src/registry/registry-state.ts';
@@ -35,7 +35,7 @@ async function migrated(place: string, member = alone): Promise<RegistryState> {
   await migrate(place, member, logger);
   const storage = new DurableStorage(new ReadOnlyFiles(place));
   await storage.open();
-  return readSnapshot(storage, systemClock).finally(() => storage.close());
+  return readSnapshot(storage, processScheduler).finally(() => storage.close());
 }
 
 async function migratedThree(): Promise<readonly RegistryState[]> {

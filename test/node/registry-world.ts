@@ -1,6 +1,6 @@
 import { Backlog } from '../../src/base/runtime/backlog.ts';
+import { Scheduler } from '../../src/base/runtime/scheduler.ts';
 import { systemClock } from '../../src/base/runtime/system-environment.ts';
-import { Turns } from '../../src/base/runtime/turns.ts';
 import { History } from '../../src/history/history.ts';
 import type { MemberContext } from '../../src/node/context/member-context.ts';
 import { PendingCalls } from '../../src/node/log/pending-calls.ts';
@@ -64,7 +64,10 @@ export class RegistryWorld implements ReplicatedLog {
       founding: this.founding,
       pauses: { rejectOldWrite: () => this.rejectOldWrite() },
       levels: { check: () => this.checkLevel() },
-      watches: new WatchHub(new History(this.machine.state.position, this.context.turns), new Turns(systemClock)),
+      watches: new WatchHub(
+        new History(this.machine.state.position, this.context.scheduler),
+        new Scheduler(systemClock),
+      ),
       quotas: new Quotas(this.context, testReports()),
     });
   }

@@ -1,7 +1,7 @@
 import { pino } from 'pino';
 import { Backlog } from '../../src/base/runtime/backlog.ts';
+import { Scheduler } from '../../src/base/runtime/scheduler.ts';
 import { systemClock, systemRandom } from '../../src/base/runtime/system-environment.ts';
-import { Turns } from '../../src/base/runtime/turns.ts';
 import { defaultTtlPolicy } from '../../src/model/lease-times.ts';
 import type { MemberEnvironment } from '../../src/node/context/environment.ts';
 import type { MemberContext, Reports } from '../../src/node/context/member-context.ts';
@@ -73,7 +73,7 @@ export function testContext({ settings, environment, raft, ...rest }: ContextOve
     },
     raft: (raft ?? emptyRaft) as RaftCore,
     backlog: new Backlog(),
-    turns: new Turns(environment?.clock ?? systemClock),
+    scheduler: new Scheduler(environment?.clock ?? systemClock),
     state: new RegistryState(),
     standing: emptyRaft.standing(),
     leadsSinceMs: null,

@@ -14,9 +14,6 @@ const exceptions = [
   'node/context/settings.ts → node/backup/backup.ts',
 ];
 
-/** Folders that still have too many files. */
-const fullFolders = ['api', 'api/rest'];
-
 const files = filesBelow('src');
 const modules = files.filter((file) => /\.tsx?$/.test(file));
 const imports = modules.flatMap((file) => typeScriptImports(file, read(`src/${file}`)));
@@ -41,7 +38,7 @@ describe('the folders of src', () => {
   test('have at most 20 files', () => {
     const folders = files.map((file) => posix.dirname(file));
     const isFull = (folder: string) => folders.filter((other) => other === folder).length > 20;
-    expect([...new Set(folders)].filter(isFull).filter((folder) => !fullFolders.includes(folder))).toEqual([]);
+    expect([...new Set(folders)].filter(isFull)).toEqual([]);
   });
 
   test('import only what the table allows', () => {

@@ -1,5 +1,5 @@
 import { setImmediate } from 'node:timers';
-import { type Backlog, processBacklog } from '../../base/runtime/backlog.ts';
+import type { Backlog } from '../../base/runtime/backlog.ts';
 
 /** Of Node's ports. The kernel drops further connections, and does not say so. */
 const queueLength = 511;
@@ -27,7 +27,7 @@ export class AcceptQueue {
   /** Until so many are accepted, heartbeats of other clients may wait. */
   #othersUntil = 0;
 
-  constructor(backlog = processBacklog) {
+  constructor(backlog: Backlog) {
     this.#backlog = backlog;
   }
 

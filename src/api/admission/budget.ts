@@ -1,119 +1,209 @@
-import { processBudget } from '../../base/runtime/memory-budget.ts';
+import type { Eventually } from '../../base/eventually.ts';
+import { heapLimitBytes } from '../../base/runtime/process-heap.ts';
 import { SharedLimit } from '../../base/runtime/shared-limit.ts';
 import { RegistryError } from '../../model/errors.ts';
-import { heapGuard } from './heap-guard.ts';
+import { HeapGuard } from './heap-guard.ts';
+import { HeldMemory } from './held-memory.ts';
 
-/** A fifth of the places is kept for heartbeats: when there is not enough for all, nobody shall lose its lease. */
-export function placesBesideHeartbeats(places: number): number {
-  return Math.max(1, Math.floor(places * 0.8));
+export type CallLane = 'heartbeat' | 'monitoring' | 'request' | 'watch';
+
+export interface LaneSize {
+  /** Calls in progress, at most. */
+  readonly places: number;
+  readonly bytes: number;
 }
 
-/** Memory of URL and headers, or of a parsed body, that is not counted. Those of most requests take less. */
-const usualBytes = 4 * 1024;
+export interface BudgetSizes extends Readonly<Record<CallLane, LaneSize>> {
+  /** For long responses that are being built. Further ones wait. */
+  readonly responseBytes: number;
+  /** For incomplete requests and unread responses. Beyond it, connections are closed. */
+  readonly heldBytes: number;
+}
 
-/** Memory of a request whose client is gone, at most. */
-const abandonedBytes = 30 * 1024;
+const mebibyte = 1024 * 1024;
 
-/** `watch`: watches and long polls. They have a limit of their own. */
-export type RequestKind = 'heartbeat' | 'watch' | 'other';
+/** What clients may take of the heap. */
+export function budgetSizes(heapBytes: number): BudgetSizes {
+  return {
+    heartbeat: { places: 32_768, bytes: heapBytes / 8 },
+    monitoring: { places: 10_000, bytes: heapBytes / 64 },
+    request: { places: 10_000, bytes: heapBytes / 8 },
+    watch: { places: 10_000, bytes: heapBytes / 6 },
+    responseBytes: Math.min(32 * mebibyte, heapBytes / 16),
+    heldBytes: Math.min(64 * mebibyte, heapBytes / 8),
+  };
+}
 
-/** Counts the requests in progress and their memory, and refuses those beyond the limits at once, except for heartbeats. */
-export class AdmissionGate {
-  readonly #places: SharedLimit;
-  readonly #limits: Readonly<Record<Exclude<RequestKind, 'watch'>, number>>;
-  /** One kind must not take the memory of another. */
-  readonly #memory: Readonly<Record<RequestKind | 'monitoring', SharedLimit>>;
+/** Memory of a call without its headers and its body. A watch also keeps its connection. */
+const bytesPerCall: Readonly<Record<CallLane, number>> = {
+  heartbeat: 6 * 1024,
+  monitoring: 8 * 1024,
+  request: 8 * 1024,
+  watch: 14 * 1024,
+};
 
-  /**
-   * @param limit requests in progress at once; those that are not heartbeats have four fifths of it
-   * @param bytes memory for the requests of each kind
-   */
-  constructor(limit: number, bytes = processBudget.clients) {
-    const memory = () => new SharedLimit(bytes);
-    this.#memory = { heartbeat: memory(), watch: memory(), other: memory(), monitoring: memory() };
-    this.#places = new SharedLimit(limit);
-    this.#limits = { heartbeat: limit, other: placesBesideHeartbeats(limit) };
+/** Shorter responses do not wait. */
+export const longBytes = 16 * 1024;
+
+/** One amount counts as at most this share of its lane, so that it is possible at all. */
+const mostOfLane = 1 / 4;
+
+interface Lane {
+  readonly name: CallLane;
+  readonly memory: SharedLimit;
+  /** What a call counts at least. This limits their number. */
+  readonly placeBytes: number;
+}
+
+/**
+ * The memory that clients may take in this process, on all ports. No lane can take that of another, and no client more than is left
+ * for all others.
+ */
+export class Budget {
+  readonly held: HeldMemory;
+  readonly responses: Responses;
+  /** The last resort, if the estimates are wrong. */
+  readonly guard: HeapGuard;
+  readonly #lanes: Readonly<Record<CallLane, Lane>>;
+
+  /** @param heldTimeoutMs after which a client that does not send or read is cut off */
+  constructor(given: Partial<BudgetSizes> = {}, heldTimeoutMs?: number) {
+    const sizes = { ...budgetSizes(heapLimitBytes), ...given };
+    const lane = (name: CallLane): Lane => {
+      const { places, bytes } = sizes[name];
+      const placeBytes = Math.floor(bytes / places);
+      return { name, placeBytes, memory: new SharedLimit(placeBytes * places) };
+    };
+    this.#lanes = {
+      heartbeat: lane('heartbeat'),
+      monitoring: lane('monitoring'),
+      request: lane('request'),
+      watch: lane('watch'),
+    };
+    this.held = new HeldMemory(sizes.heldBytes, heldTimeoutMs);
+    this.responses = new Responses(sizes.responseBytes);
+    this.guard = new HeapGuard(this.held, sizes.heldBytes / 64);
   }
 
   /**
-   * @param kind `null` for monitoring, which is served under any load
-   * @param headBytes memory of its URL and headers, or of its gRPC message
-   * @throws RegistryError `service_unavailable` when there is no place or no memory for this client
+   * @param bytes of the URL and the headers
+   * @throws RegistryError when there is no room for this client: `rate_limit_exceeded` for a watch, else `service_unavailable`
    */
-  enter(kind: RequestKind | null, client: string, headBytes = 0): Account {
-    const memory = this.#memory[kind ?? 'monitoring'];
-    const takesPlace = kind === 'heartbeat' || kind === 'other';
-    const refusal = takesPlace ? this.#refusalOfPlace(kind, client) : null;
-    if (!takesPlace && memory.heldBy(client) > 0 && !memory.hasRoom(client, 0)) throw tooMuchMemory();
-    const account = new Account(client, memory, takesPlace && !refusal ? this.#places : null, kind === 'heartbeat');
-    if (refusal) account.refuse(refusal);
-    // Heartbeats and monitoring are never refused for their length, or for a full heap.
-    if (kind === 'heartbeat' || kind === null) return account;
-    try {
-      if (heapGuard.refuses(client)) throw tooMuchMemory();
-      account.keep(headBytes);
-    } catch (error) {
-      account.close();
-      throw error;
-    }
-    return account;
-  }
-
-  #refusalOfPlace(kind: Exclude<RequestKind, 'watch'>, client: string): RegistryError | null {
-    const limit = this.#limits[kind];
-    if (this.#places.hasRoom(client, 1, limit)) return null;
-    const reason =
-      this.#places.taken >= limit
-        ? 'This member is overloaded.'
-        : `This member is busy, and ${client} already has ${this.#places.heldBy(client)} requests in progress.`;
-    return new RegistryError('service_unavailable', `${reason} Retry in a moment, or use another member.`, {
-      retryAfterSeconds: 1,
-    });
+  enter(lane: CallLane, client: string, bytes: number): Ticket {
+    if ((lane === 'request' || lane === 'watch') && this.guard.refuses(client)) throw tooMuchMemory();
+    const ticket = new Ticket(this.#lanes[lane], client);
+    if (!ticket.grow(bytesPerCall[lane] + bytes)) ticket.refuse(noPlace(this.#lanes[lane], client));
+    return ticket;
   }
 }
 
-/** The place and the memory of one request, until its work is done and its response is read. */
-export class Account {
+/** The place and the memory of one call, until its work is done and its response is read. */
+export class Ticket {
+  /** Why a heartbeat has no room. It goes on, because the registry renews known leases under any load. */
+  overLimit: RegistryError | undefined;
+  readonly #lane: Lane;
   readonly #client: string;
-  readonly #memory: SharedLimit;
-  readonly hasPlace: boolean;
-  readonly #isHeartbeat: boolean;
-  /** For `ServedOptions.overLimit`. */
-  overLimit: Error | undefined;
-  /** Each gives something back. `null` when the account is closed. */
-  #taken: (() => void)[] | null;
+  #bytes = 0;
+  #countedBytes = 0;
+  #isClosed = false;
 
-  constructor(client: string, memory: SharedLimit, places: SharedLimit | null, isHeartbeat: boolean) {
-    this.#isHeartbeat = isHeartbeat;
+  constructor(lane: Lane, client: string) {
+    this.#lane = lane;
     this.#client = client;
-    this.#memory = memory;
-    this.hasPlace = places !== null;
-    this.#taken = places ? [places.take(client)] : [];
   }
 
-  /** Counts a part of the request. @throws RegistryError `service_unavailable` when there is no memory for this client */
-  keep(bytes: number): void {
-    const counted = bytes - usualBytes;
-    if (counted <= 0) return;
-    if (this.#memory.taken > 0 && !this.#memory.hasRoom(this.#client, counted)) this.refuse(tooMuchMemory());
-    else this.#taken?.push(this.#memory.take(this.#client, counted));
+  get lane(): CallLane {
+    return this.#lane.name;
   }
 
-  /** @throws `error`, except for heartbeats: the registry decides on them, because it knows their leases */
-  refuse(error: Error): void {
-    if (!this.#isHeartbeat) throw error;
+  /** @param bytes negative to give them back @returns false if there is no room */
+  grow(bytes: number): boolean {
+    if (this.#isClosed) return true;
+    const { memory, placeBytes } = this.#lane;
+    const counted = Math.max(placeBytes, Math.floor(Math.min(this.#bytes + bytes, memory.total * mostOfLane)));
+    const more = counted - this.#countedBytes;
+    if (more > 0 && !memory.hasRoom(this.#client, more)) return false;
+    if (more !== 0) memory.add(this.#client, more);
+    this.#bytes += bytes;
+    this.#countedBytes = counted;
+    return true;
+  }
+
+  /** @returns gives them back. @throws RegistryError `service_unavailable` when there is no room */
+  keep(bytes: number): () => void {
+    if (this.grow(bytes)) return () => void this.grow(-bytes);
+    this.refuse(tooMuchMemory());
+    return () => {};
+  }
+
+  /** @throws `error`, except for heartbeats */
+  refuse(error: RegistryError): void {
+    if (this.#lane.name !== 'heartbeat') throw error;
     this.overLimit ??= error;
   }
 
-  /** The client is gone, and the work continues. Without a place, nothing else would limit such requests. */
-  abandon(): void {
-    if (!this.hasPlace) this.#taken?.push(this.#memory.take(this.#client, abandonedBytes));
+  close(): void {
+    if (!this.#isClosed) this.#lane.memory.add(this.#client, -this.#countedBytes);
+    this.#isClosed = true;
+  }
+}
+
+interface WaitingResponse {
+  readonly bytes: number;
+  readonly begin: (end: () => void) => void;
+}
+
+/** Long responses that are being built. Those that do not fit wait, in order for each client. */
+class Responses {
+  readonly #memory: SharedLimit;
+  readonly #waiting = new Map<string, WaitingResponse[]>();
+
+  constructor(bytes: number) {
+    this.#memory = new SharedLimit(bytes);
   }
 
-  close(): void {
-    for (const giveBack of this.#taken ?? []) giveBack();
-    this.#taken = null;
+  countedOf(estimatedBytes: number): number {
+    return Math.floor(Math.min(estimatedBytes, this.#memory.total * mostOfLane));
   }
+
+  /** Waits until the response may be built. @returns to be called when it is built */
+  begin(client: string, bytes: number): Eventually<() => void> {
+    if (!this.#waiting.has(client) && this.#memory.hasRoom(client, bytes)) return this.#take(client, bytes);
+    const waiting = this.#waiting.get(client) ?? [];
+    this.#waiting.set(client, waiting);
+    return new Promise((begin) => waiting.push({ bytes, begin }));
+  }
+
+  #take(client: string, bytes: number): () => void {
+    const giveBack = this.#memory.take(client, bytes);
+    return () => {
+      giveBack();
+      for (const [waitingClient, waiting] of this.#waiting) this.#beginWaiting(waitingClient, waiting);
+    };
+  }
+
+  #beginWaiting(client: string, waiting: WaitingResponse[]): void {
+    for (let next = waiting[0]; next && this.#memory.hasRoom(client, next.bytes); next = waiting[0]) {
+      waiting.shift();
+      next.begin(this.#take(client, next.bytes));
+    }
+    if (waiting.length === 0) this.#waiting.delete(client);
+  }
+}
+
+function noPlace({ name, memory }: Lane, client: string): RegistryError {
+  const calls = name === 'watch' ? 'watches and long polls' : 'requests';
+  const problem =
+    memory.heldBy(client) === 0
+      ? `This member is overloaded: it has no place for further ${calls}.`
+      : `This member has few places left for ${calls}, and ${client} already has its share of them.`;
+  return name === 'watch'
+    ? new RegistryError('rate_limit_exceeded', `${problem} Use another member, or retry later.`, {
+        retryAfterSeconds: 5,
+      })
+    : new RegistryError('service_unavailable', `${problem} Retry in a moment, or use another member.`, {
+        retryAfterSeconds: 1,
+      });
 }
 
 function tooMuchMemory(): RegistryError {
@@ -123,3 +213,6 @@ function tooMuchMemory(): RegistryError {
     { retryAfterSeconds: 1 },
   );
 }
+
+/** Of all APIs of this process. */
+export const clientBudget = new Budget();

@@ -1,10 +1,9 @@
 import type { Server, Socket } from 'node:net';
 import type { Logger } from 'pino';
-import { processBacklog } from '../../base/runtime/backlog.ts';
-import { receiveTurns } from '../receive-turns.ts';
+import { processScheduler } from '../../base/runtime/scheduler.ts';
 import { AcceptQueue } from './accept-queue.ts';
 import { clientOf } from './client-address.ts';
-import { heapGuard, type OpenConnection } from './heap-guard.ts';
+import type { HeapGuard, OpenConnection } from './heap-guard.ts';
 
 const logEveryMs = 60_000;
 
@@ -32,13 +31,15 @@ export class Connections {
   readonly #limit: number;
   readonly #port: 'REST' | 'gRPC';
   readonly #logger: Logger;
+  readonly #guard: HeapGuard;
   readonly #bySocket = new Map<Socket, Connection>();
   readonly #byClient = new Map<string, ClientConnections>();
-  readonly #queue = new AcceptQueue();
+  readonly #queue = new AcceptQueue(processScheduler.backlog);
   #closed = 0;
   #loggedMs = Number.NEGATIVE_INFINITY;
 
-  constructor(limit: number, port: 'REST' | 'gRPC', logger: Logger) {
+  constructor(limit: number, port: 'REST' | 'gRPC', logger: Logger, guard: HeapGuard) {
+    this.#guard = guard;
     this.#limit = limit;
     this.#port = port;
     this.#logger = logger;
@@ -46,7 +47,7 @@ export class Connections {
 
   watch(server: Server): void {
     server.on('connection', (socket) => this.#accept(socket));
-    server.once('listening', () => server.once('close', heapGuard.watch(this.#bySocket, this.#logger)));
+    server.once('listening', () => server.once('close', this.#guard.watch(this.#bySocket, this.#logger)));
   }
 
   #accept(socket: Socket): void {
@@ -55,7 +56,7 @@ export class Connections {
     // It was reset already, but its request can still be read. Neither the history nor a quota would know its client.
     // Unix sockets never have an address, and no port either.
     if (socket.remoteAddress === undefined && socket.localPort !== undefined) {
-      processBacklog.dropped();
+      processScheduler.backlog.dropped();
       socket.destroy();
       return;
     }
@@ -64,7 +65,7 @@ export class Connections {
     const connection: Connection = { socket, client, ofClient, requests: 0, hasHeartbeats: false };
     if (this.#bySocket.size >= this.#limit) {
       const closed = this.#replaceableFor(ofClient) ?? connection;
-      if (closed === connection || closed.hasHeartbeats) processBacklog.dropped();
+      if (closed === connection || closed.hasHeartbeats) processScheduler.backlog.dropped();
       this.#log(closed.client);
       this.#forget(closed);
       closed.socket.destroy();
@@ -149,7 +150,7 @@ function endInTurns(socket: Socket, client: string): void {
   const emit = socket.emit.bind(socket) as (event: string | symbol, ...values: unknown[]) => boolean;
   socket.emit = (event: string | symbol, ...values: unknown[]) => {
     if (!lastEvents.has(event)) return emit(event, ...values);
-    receiveTurns.run(client, () => {
+    processScheduler.run('receive', client, () => {
       // The connection may have been closed in the meantime. Nothing may follow that.
       if (event !== 'end' || !socket.destroyed) emit(event, ...values);
     });

@@ -1,8 +1,7 @@
 import type { Socket } from 'node:net';
 import type { Logger } from 'pino';
-import { processBudget } from '../../base/runtime/memory-budget.ts';
 import { whenHeapIsNearlyFull } from '../../base/runtime/process-heap.ts';
-import { type HeldMemory, heldMemory } from './held-memory.ts';
+import type { HeldMemory } from './held-memory.ts';
 
 /** Of a connection, and of each open request. It only decides who is first, so it need not be right. */
 const bytesEach = 8 * 1024;
@@ -92,6 +91,3 @@ export class HeapGuard {
     return [...groups.values()];
   }
 }
-
-/** Of all ports of this process. */
-export const heapGuard = new HeapGuard(heldMemory, processBudget.clients / 64);

@@ -1,7 +1,5 @@
-import type { OperatorService } from '../api-options.ts';
-import { ofMember, parseInvitationRequest } from '../operator-requests.ts';
-import { type CallContext, unary } from './calls.ts';
-import type { Implementation } from './protocol/grpc-server.ts';
+import { type Operation, operations } from '../operations.ts';
+import { type Translation, type Translations, unary } from './calls.ts';
 
 /** The fields of all its requests. A number or text that is not set is 0 or empty in a message. */
 interface AdminRequest {
@@ -12,26 +10,18 @@ interface AdminRequest {
   readonly valid_seconds?: number;
 }
 
-/** `manifest.v1.Admin`. The admin token is checked when a call arrives. */
-export function adminImplementation(context: CallContext): Implementation {
-  const method = (name: string, respond: (operations: OperatorService, request: AdminRequest) => Promise<unknown>) =>
-    unary<AdminRequest, object>(
-      context,
-      { name, admission: 'other' },
-      async (request) => (await respond(ofMember(context.operations), request)) ?? {},
-    );
-  return {
-    InviteMember: method('InviteMember', (operations, { replaces, role, valid_seconds }) =>
-      operations.invite(
-        parseInvitationRequest({
-          replaces: replaces || undefined,
-          role,
-          valid_seconds: valid_seconds || undefined,
-        }),
-      ),
-    ),
-    RemoveMember: method('RemoveMember', (operations, { member = '' }) => operations.removeMember(member)),
-    DrainMember: method('DrainMember', (operations, { member = '', undo }) => operations.drainMember(member, !undo)),
-    TransferLeader: method('TransferLeader', (operations, { member = '' }) => operations.moveLeadership(member)),
-  };
+function method<In>(operation: Operation<In>, inputOf: (request: AdminRequest) => In): Translation {
+  return unary<AdminRequest>(operation, async (request, call) => (await call.run(operation, inputOf(request))) ?? {});
 }
+
+/** `manifest.v1.Admin` */
+export const adminMethods: Translations = {
+  InviteMember: method(operations.invite, ({ replaces, role, valid_seconds }) => ({
+    replaces: replaces || undefined,
+    role,
+    valid_seconds: valid_seconds || undefined,
+  })),
+  RemoveMember: method(operations.removeMember, ({ member = '' }) => member),
+  DrainMember: method(operations.drainMember, ({ member = '', undo }) => ({ id: member, isDrained: !undo })),
+  TransferLeader: method(operations.moveLeadership, ({ member = '' }) => member),
+};

@@ -1,31 +1,11 @@
-import type { MethodDefinition } from '@grpc/grpc-js';
-import { systemClock } from '../../base/runtime/system-environment.ts';
+import type { Eventually } from '../../base/eventually.ts';
+import { processScheduler } from '../../base/runtime/scheduler.ts';
 import { longStep, pace, type Sliced } from '../../base/slices.ts';
-import { concatenating, encodingTurns } from '../encoding.ts';
-import { checkPresent, type UnaryCall } from './calls.ts';
+import { concatenating } from '../encoding.ts';
+import type { Call } from '../pipeline.ts';
 
 interface Serializer {
   serialize(message: object): Uint8Array;
-}
-
-/** A response as it goes over the wire. */
-export class Encoded {
-  readonly bytes: Buffer;
-
-  constructor(bytes: Buffer) {
-    this.bytes = bytes;
-  }
-}
-
-/** Sends responses that are encoded already as they are. */
-export function takingEncoded<Request, Response>(
-  method: MethodDefinition<Request, Response>,
-): MethodDefinition<Request, Response | Encoded> {
-  return {
-    ...method,
-    responseSerialize: (response) =>
-      response instanceof Encoded ? response.bytes : method.responseSerialize(response),
-  };
 }
 
 /**
@@ -38,20 +18,9 @@ export function encodedInSlices<Element extends object>(
   { serialize }: Serializer,
   response: object,
   toElement: (element: Element) => object,
-  call: UnaryCall,
-): Promise<Encoded> {
-  return inTurns(encoding(serialize, response, toElement), call);
-}
-
-/** @param call clients take turns, and the work for a client that is gone ends */
-export async function inTurns(work: Sliced<Buffer>, call: UnaryCall): Promise<Encoded> {
-  const turn = call.turnToSend();
-  if (turn) await turn;
-  const first = pace.slice(work, systemClock, true);
-  if (first.done) return new Encoded(first.value);
-  const requester = { client: call.client(), check: () => checkPresent(call) };
-  await encodingTurns.next(requester);
-  return new Encoded(await encodingTurns.inSlices(work, requester));
+  call: Call,
+): Eventually<Buffer> {
+  return processScheduler.inSlices(encoding(serialize, response, toElement), call);
 }
 
 function* encoding<Element extends object>(

@@ -1,43 +1,68 @@
-import type { Server } from '@grpc/grpc-js';
-import { HealthImplementation, type ServingStatus } from 'grpc-health-check';
+import { once } from 'node:events';
+import type { ServingStatus } from 'grpc-health-check';
 import type { Logger } from 'pino';
+import { RegistryError } from '../../model/errors.ts';
 import type { ClusterService } from '../../model/service.ts';
 import { clusterServiceName, registryServiceName } from '../../wire/protocol.ts';
-import type { GrpcServer } from './protocol/grpc-server.ts';
+import { operations } from '../operations.ts';
+import { stopping } from '../stopping.ts';
+import { type Exchange, type Translations, unary } from './calls.ts';
 
 /** How old the health that `grpc.health.v1` tells may be. */
 const refreshMs = 1_000;
+
+interface HealthRequest {
+  readonly service: string;
+}
 
 /** `grpc.health.v1.Health`, updated from the member's own report for those who watch it. */
 export class HealthService {
   readonly #cluster: ClusterService;
   readonly #logger: Logger;
-  readonly #health = new HealthImplementation({
-    '': 'NOT_SERVING',
-    [registryServiceName]: 'NOT_SERVING',
-    [clusterServiceName]: 'SERVING',
-  });
+  readonly #watchers = new Set<() => void>();
   #shown: ServingStatus = 'NOT_SERVING';
-  #timer: NodeJS.Timeout | null = null;
+  #timer: NodeJS.Timeout | undefined;
   #stopped = false;
+
+  readonly methods: Translations = {
+    Check: unary<HealthRequest>(operations.describe, ({ service }) => {
+      const status = this.#statuses().get(service);
+      if (status) return { status };
+      throw new RegistryError('service_not_found', `Health status unknown for service ${service}`);
+    }),
+    List: unary(operations.describe, () => ({
+      statuses: Object.fromEntries([...this.#statuses()].map(([service, status]) => [service, { status }])),
+    })),
+    Watch: { operation: operations.describeInStream, serve: (exchange) => this.#watch(exchange) },
+  };
 
   constructor(cluster: ClusterService, logger: Logger) {
     this.#cluster = cluster;
     this.#logger = logger;
   }
 
-  addTo(server: GrpcServer): void {
-    const known = new Set(['', registryServiceName, clusterServiceName]);
-    this.#health.addToServer({
-      addService(definition, { watch, ...others }) {
-        // The library keeps the name of every service that anybody watched.
-        const watchKnown = (call: { readonly request: { readonly service: string }; write(message: object): void }) => {
-          if (known.has(call.request.service)) (watch as (call: unknown) => void)(call);
-          else call.write({ status: 'SERVICE_UNKNOWN' });
-        };
-        server.addService(definition, { ...others, watch: watchKnown });
-      },
-    } as Server);
+  #statuses(): ReadonlyMap<string, ServingStatus> {
+    return new Map([
+      ['', this.#shown],
+      [registryServiceName, this.#shown],
+      [clusterServiceName, 'SERVING'],
+    ]);
+  }
+
+  async #watch(exchange: Exchange): Promise<never> {
+    const { service } = exchange.request<HealthRequest>();
+    const { signal } = exchange.call;
+    let sent: string | undefined;
+    const sendIfNew = () => {
+      const status = this.#statuses().get(service) ?? 'SERVICE_UNKNOWN';
+      if (status !== sent) void exchange.sendCounted({ status });
+      sent = status;
+    };
+    sendIfNew();
+    this.#watchers.add(sendIfNew);
+    if (!signal.aborted) await once(signal, 'abort');
+    this.#watchers.delete(sendIfNew);
+    throw stopping();
   }
 
   /** Looks at once, and then again and again until `stop`. */
@@ -50,7 +75,7 @@ export class HealthService {
   /** Tells those who watch that this server goes away. */
   stop(): void {
     this.#stopped = true;
-    if (this.#timer) clearTimeout(this.#timer);
+    clearTimeout(this.#timer);
     this.#show('NOT_SERVING');
   }
 
@@ -67,6 +92,6 @@ export class HealthService {
   #show(status: ServingStatus): void {
     if (status === this.#shown) return;
     this.#shown = status;
-    for (const service of ['', registryServiceName]) this.#health.setStatus(service, status);
+    for (const sendIfNew of this.#watchers) sendIfNew();
   }
 }

@@ -1,12 +1,13 @@
 import protobuf from 'protobufjs';
+import type { Eventually } from '../../base/eventually.ts';
+import { processScheduler } from '../../base/runtime/scheduler.ts';
 import { longStep, pace, type Sliced } from '../../base/slices.ts';
 import type { InstanceRecord } from '../../model/records.ts';
 import { messageOf } from '../../wire/protocol.ts';
 import type { ListServicesResponse } from '../../wire/query-messages.ts';
 import { concatenating } from '../encoding.ts';
+import type { Call } from '../pipeline.ts';
 import { RegistrationMemory } from '../registration-memory.ts';
-import type { UnaryCall } from './calls.ts';
-import { type Encoded, inTurns } from './encoded.ts';
 
 const instance = messageOf<object>('manifest.v1.Instance');
 const page = messageOf<object>('manifest.v1.ListServicesResponse');
@@ -33,8 +34,8 @@ export function recordBytes(record: InstanceRecord): Uint8Array {
 type PageFacts = Partial<Omit<ListServicesResponse, 'instances'>>;
 
 /** `GetServiceResponse` or `ListServicesResponse`, encoded in slices. Each record is encoded only once. */
-export function encodedPage(facts: PageFacts, records: readonly InstanceRecord[], call: UnaryCall): Promise<Encoded> {
-  return inTurns(encodingPage(facts, records), call);
+export function encodedPage(facts: PageFacts, records: readonly InstanceRecord[], call: Call): Eventually<Buffer> {
+  return processScheduler.inSlices(encodingPage(facts, records), call);
 }
 
 function* encodingPage(facts: PageFacts, records: readonly InstanceRecord[]): Sliced<Buffer> {

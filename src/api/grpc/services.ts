@@ -1,3 +1,5 @@
+import protobuf from 'protobufjs';
+import { andThen } from '../../base/eventually.ts';
 import { RegistryError } from '../../model/errors.ts';
 import {
   parseCatalogQuery,
@@ -9,8 +11,7 @@ import {
   parseSearchQuery,
 } from '../../model/queries/queries.ts';
 import { parametersOf } from '../../model/queries/query-parameters.ts';
-import type { HeartbeatTarget, MaintenanceUpdate, Registration } from '../../model/records.ts';
-import type { ServedOptions } from '../../model/service.ts';
+import type { Registration } from '../../model/records.ts';
 import { parseName } from '../../model/validation/validation.ts';
 import {
   type StatusRequest,
@@ -37,15 +38,14 @@ import {
   toQueryResponse,
 } from '../../wire/query-messages.ts';
 import { fromUpdateRequest, type UpdateRequest } from '../../wire/update-messages.ts';
-import { parseHeartbeatBatch } from '../heartbeat-batch.ts';
-import { countHeartbeats } from '../heartbeat-counting.ts';
-import { warningsFor, warningsForUpdate } from '../registration-warnings.ts';
-import { type CallContext, type CallRules, type UnaryCall, unary } from './calls.ts';
+import { checkBatchLength } from '../heartbeats.ts';
+import { type Operation, operations } from '../operations.ts';
+import type { Freshness, Pipeline } from '../pipeline.ts';
+import { type Translation, type Translations, unary } from './calls.ts';
 import { encodedInSlices } from './encoded.ts';
-import { type HeartbeatsRequest, heartbeatStream } from './heartbeat-stream.ts';
-import type { Implementation } from './protocol/grpc-server.ts';
+import { serveHeartbeatStream } from './heartbeat-stream.ts';
 import { encodedPage } from './record-bytes.ts';
-import { watchStream } from './watch-stream.ts';
+import { serveWatch } from './watch-stream.ts';
 
 const catalog = messageOf<object>('manifest.v1.GetCatalogResponse');
 const overview = messageOf<object>('manifest.v1.GetOverviewResponse');
@@ -59,111 +59,102 @@ const mostServiceBytes = 4 * 1024 * 1024;
 
 const noFilter = parseInstanceFilter({});
 
-/** `manifest.v1.Registry` */
-export function registryImplementation(context: CallContext): Implementation {
-  const { registry, limits } = context;
-  const leases = countHeartbeats(registry, context.metrics);
-  const write = (name: string): CallRules => ({ name, admission: 'other', isWrite: true });
-  const renewal = (name: string): CallRules => ({ name, admission: 'heartbeat', isWrite: true, isTrivial: () => true });
-  const read = (name: string): CallRules => ({ name, admission: 'other' });
-  const heldRead = (name: string): CallRules<Pick<ReadRequest, 'after_revision'>> => ({
-    name,
-    admission: ({ after_revision }) => (after_revision === undefined ? 'other' : 'watch'),
-  });
-  const getService: CallRules<GetServiceRequest> = {
-    ...heldRead('GetService'),
-    isTrivial: ({ filter, after_revision }) => after_revision === undefined && isEmptyFilter(filter),
+/** A method whose messages are the input and the result of its operation. */
+function plain<In>(operation: Operation<In, object>): Translation {
+  return unary<In>(operation, (request, call) => call.run(operation, request));
+}
+
+/** `manifest.v1.Registry`. A number or text that is not set is 0 or empty in a message. */
+export function registryMethods(pipeline: Pipeline): Translations {
+  const { heartbeatsBodyBytes, heartbeatsPerRequest } = pipeline.services.limits;
+  // A message of 1 MiB has room for 500,000 empty heartbeats, which take 0.4 s to decode.
+  const batches = {
+    limitBytes: heartbeatsBodyBytes,
+    check: (message: Buffer) => checkBatchLength(countFields(message), heartbeatsPerRequest),
   };
   return {
-    Register: unary<Registration, object>(context, write('Register'), async (request, options, call) => {
-      // A version that is not set is empty in the message.
+    Register: unary<Registration>(operations.register, async (request, call) => {
       const registration = { ...request, version: request.version || undefined };
-      const client = call.client();
-      const result = await registry.register(registration, options);
-      return { ...result, warnings: warningsFor(request, client) };
+      const { result, warnings } = await call.run(operations.register, registration);
+      return { ...result, warnings };
     }),
-    Heartbeat: unary<HeartbeatTarget, object>(context, renewal('Heartbeat'), (target, options) =>
-      leases.heartbeat(target, options),
+    Heartbeat: plain(operations.heartbeat),
+    Heartbeats: { ...plain(operations.heartbeats), ...batches },
+    HeartbeatStream: {
+      operation: operations.heartbeats,
+      serve: (exchange) => serveHeartbeatStream(pipeline, exchange),
+      ...batches,
+    },
+    Deregister: plain(operations.deregister),
+    Update: unary<UpdateRequest>(operations.update, (request, call) =>
+      call.run(operations.update, fromUpdateRequest(request)),
     ),
-    Heartbeats: unary<HeartbeatsRequest, object>(context, renewal('Heartbeats'), ({ instances }, options) =>
-      leases.heartbeats(parseHeartbeatBatch({ instances }, limits.heartbeatsPerRequest), options),
-    ),
-    HeartbeatStream: heartbeatStream(context, leases),
-    Deregister: unary<HeartbeatTarget, object>(context, write('Deregister'), (target, options) =>
-      registry.deregister(target, options),
-    ),
-    Update: unary<UpdateRequest, object>(context, write('Update'), async (request, options, call) => {
-      const update = fromUpdateRequest(request);
-      const client = call.client();
-      return { instance: await registry.update(update, options), warnings: warningsForUpdate(update, client) };
-    }),
-    SetMaintenance: unary<MaintenanceUpdate, object>(context, write('SetMaintenance'), (update, options) =>
-      registry.setMaintenance(update, options),
-    ),
-    GetCatalog: unary<ListServicesRequest, object>(context, heldRead('GetCatalog'), async (request, options, call) => {
+    SetMaintenance: plain(operations.setMaintenance),
+    GetCatalog: unary<ListServicesRequest>(operations.catalog, async (request, call) => {
       const { filter, limit, cursor } = request;
       const query = { ...fromFilter(filter), limit: limit || undefined, cursor: cursor || undefined };
-      const result = await registry.catalog(
-        parseCatalogQuery(parametersOf(query)),
-        readOptions(request, options, call),
-      );
+      const result = await call.run(operations.catalog, parseCatalogQuery(parametersOf(query)), freshnessOf(request));
       const { services, total, next: next_cursor } = result.value;
       const response = { ...toQueryResponse(result), services, total, next_cursor };
       return encodedInSlices(catalog, response, (service) => service, call);
     }),
-    GetService: unary<GetServiceRequest, object>(context, getService, async (request, options, call) => {
+    GetService: unary<GetServiceRequest>(operations.instances, (request, call) => {
       const name = parseName(request.name);
       const filter = isEmptyFilter(request.filter)
         ? noFilter
         : parseInstanceFilter(parametersOf(fromFilter(request.filter)));
-      const result = await registry.getInstances(name, filter, readOptions(request, options, call));
-      const encoded = await encodedPage(toQueryResponse(result), result.value, call);
-      if (encoded.bytes.length <= mostServiceBytes) return encoded;
-      throw new RegistryError(
-        'payload_too_large',
-        `${name} has too many instances for one message. Use ListServices with filter.services, page by page.`,
-        { details: { limit_bytes: mostServiceBytes } },
+      return andThen(call.run(operations.instances, { name, filter }, freshnessOf(request)), (result) =>
+        andThen(encodedPage(toQueryResponse(result), result.value, call), (bytes) => unlessTooLong(bytes, name)),
       );
     }),
-    ListServices: unary<ListServicesRequest, object>(
-      context,
-      heldRead('ListServices'),
-      async (request, options, call) => {
-        // A number or text that is not set is 0 or empty in a message.
-        const page = { limit: request.limit || undefined, offset: request.offset || undefined };
-        const query = { ...fromFilter(request.filter), ...page, cursor: request.cursor || undefined };
-        const result = await registry.list(parseListQuery(parametersOf(query)), readOptions(request, options, call));
-        const { instances, total, next: next_cursor } = result.value;
-        return encodedPage({ total, next_cursor, ...toQueryResponse(result) }, instances, call);
-      },
-    ),
-    GetHistory: unary<GetHistoryRequest, object>(context, heldRead('GetHistory'), async (request, options, call) => {
+    ListServices: unary<ListServicesRequest>(operations.list, async (request, call) => {
+      const page = { limit: request.limit || undefined, offset: request.offset || undefined };
+      const query = { ...fromFilter(request.filter), ...page, cursor: request.cursor || undefined };
+      const result = await call.run(operations.list, parseListQuery(parametersOf(query)), freshnessOf(request));
+      const { instances, total, next: next_cursor } = result.value;
+      return encodedPage({ total, next_cursor, ...toQueryResponse(result) }, instances, call);
+    }),
+    GetHistory: unary<GetHistoryRequest>(operations.history, async (request, call) => {
       const query = parseHistoryQuery(parametersOf(fromGetHistoryRequest(request)));
-      const result = await registry.history(query, readOptions(request, options, call));
+      const result = await call.run(operations.history, query, freshnessOf(request));
       const response = { ...toGetHistoryResponse(result.value), ...toQueryResponse(result) };
       return encodedInSlices(history, response, toHistoryMessage, call);
     }),
-    Search: unary<SearchRequest, object>(context, read('Search'), async (request, options, call) => {
+    Search: unary<SearchRequest>(operations.search, async (request, call) => {
       const query = parseSearchQuery({ q: request.text, limit: request.limit || undefined });
-      const result = await registry.search(query, readOptions(request, options, call));
+      const result = await call.run(operations.search, query, freshnessOf(request));
       return encodedInSlices(search, { hits: result.value, ...toQueryResponse(result) }, (hit) => hit, call);
     }),
-    GetDependencies: unary<Pick<ReadRequest, 'consistency'>, object>(
-      context,
-      read('GetDependencies'),
-      async (request, options, call) => {
-        const result = await registry.dependencies(readOptions(request, options, call));
-        const response = { ...result.value, ...toQueryResponse(result) };
-        return encodedInSlices(dependencies, response, toDependencyMessage, call);
-      },
-    ),
-    GetOverview: unary<ReadRequest, object>(context, heldRead('GetOverview'), async (request, options, call) => {
-      const result = await registry.overview(readOptions(request, options, call));
-      const response = { ...result.value, ...toQueryResponse(result) };
-      return encodedInSlices(overview, response, (problem) => problem, call);
+    GetDependencies: unary<ReadRequest>(operations.dependencies, async (request, call) => {
+      const result = await call.run(operations.dependencies, undefined, freshnessOf(request));
+      return encodedInSlices(dependencies, { ...result.value, ...toQueryResponse(result) }, toDependencyMessage, call);
     }),
-    Watch: watchStream(context),
+    GetOverview: unary<ReadRequest>(operations.overview, async (request, call) => {
+      const result = await call.run(operations.overview, undefined, freshnessOf(request));
+      return encodedInSlices(overview, { ...result.value, ...toQueryResponse(result) }, (problem) => problem, call);
+    }),
+    Watch: { operation: operations.watch, serve: serveWatch },
   };
+}
+
+/** `manifest.v1.Cluster` */
+export const clusterMethods: Translations = {
+  Status: unary<StatusRequest>(operations.status, async ({ state_hash }, call) =>
+    toStatusResponse(await call.run(state_hash ? operations.stateHash : operations.status, undefined)),
+  ),
+  Health: unary(operations.health, async (_, call) => toHealthResponse(await call.run(operations.health, undefined))),
+  Watchers: unary<WatchersRequest>(operations.watchers, async ({ service }, call) => {
+    const response = { watchers: await call.run(operations.watchers, parseName(service, 'service')) };
+    return encodedInSlices(watchers, response, (watcher) => watcher, call);
+  }),
+  Figures: unary(operations.figures, async (_, call) =>
+    toFiguresResponse(await call.run(operations.figures, undefined)),
+  ),
+};
+
+function freshnessOf({ consistency, after_revision: index, wait }: ReadRequest): Freshness {
+  const hold = parseHold({ index, wait: wait === undefined ? undefined : `${Math.round(wait * 1_000)}ms` });
+  return { consistency: parseConsistency(consistency), hold: hold ?? undefined };
 }
 
 /** Lists and maps are part of a decoded message even if they are empty. */
@@ -171,49 +162,19 @@ function isEmptyFilter(filter: FilterMessage | undefined): boolean {
   return !filter || Object.values(filter).every((each) => typeof each === 'object' && Object.keys(each).length === 0);
 }
 
-function readOptions(request: ReadRequest, options: ServedOptions, call: UnaryCall): ServedOptions {
-  const { after_revision: index, wait } = request;
-  const hold = parseHold({ index, wait: wait === undefined ? undefined : `${Math.round(wait * 1_000)}ms` });
-  // Field by field: a copy of an object that gets more fields takes a tenth of the time of a read.
-  return {
-    arrivedMs: options.arrivedMs,
-    requestId: options.requestId,
-    authToken: options.authToken,
-    timeoutMs: options.timeoutMs,
-    consistency: parseConsistency(request.consistency),
-    turn: (isInOneService) => call.turnToSearch(isInOneService),
-    reserve: (bytes) => call.reserve(bytes),
-    client: call.client(),
-    isGone: () => call.isGone(),
-    hold: hold ? { ...hold, signal: call.endSignal() } : undefined,
-  };
+function unlessTooLong(response: Buffer, name: string): Buffer {
+  if (response.length <= mostServiceBytes) return response;
+  throw new RegistryError(
+    'payload_too_large',
+    `${name} has too many instances for one message. Use ListServices with filter.services, page by page.`,
+    { details: { limit_bytes: mostServiceBytes } },
+  );
 }
 
-/** `manifest.v1.Cluster`. Available under any load, like the same requests over REST. */
-export function clusterImplementation(context: CallContext): Implementation {
-  const { cluster } = context;
-  const look = (name: string): CallRules => ({ name, admission: null });
-  return {
-    Status: unary<StatusRequest, object>(
-      context,
-      { ...look('Status'), admission: ({ state_hash }) => (state_hash ? 'other' : null) },
-      async (request, options) =>
-        toStatusResponse(await cluster.status({ ...options, stateHash: request.state_hash === true })),
-    ),
-    Health: unary<object, object>(context, look('Health'), async (_request, options) =>
-      toHealthResponse(await cluster.health(options)),
-    ),
-    Watchers: unary<WatchersRequest, object>(
-      context,
-      { name: 'Watchers', admission: 'other' },
-      async ({ service }, options, call) => {
-        const name = parseName(service, 'service');
-        const response = { watchers: await cluster.watchers(name, readOptions({}, options, call)) };
-        return encodedInSlices(watchers, response, (watcher) => watcher, call);
-      },
-    ),
-    Figures: unary<object, object>(context, look('Figures'), async (_request, options) =>
-      toFiguresResponse(await cluster.figures(options)),
-    ),
-  };
+/** Fields of a message, without those of the messages in it. @throws Error if it is not a message */
+function countFields(bytes: Buffer): number {
+  const reader = protobuf.Reader.create(bytes);
+  let count = 0;
+  for (; reader.pos < reader.len; count++) reader.skipType(reader.uint32() & 7);
+  return count;
 }

@@ -1,9 +1,8 @@
 import type { IncomingMessage, RequestListener, Server } from 'node:http';
 import type { Socket } from 'node:net';
-import { processBacklog } from '../../base/runtime/backlog.ts';
+import { processScheduler } from '../../base/runtime/scheduler.ts';
 import { clientOf } from '../admission/client-address.ts';
-import { ChangingMemory, type HeldMemory } from '../admission/held-memory.ts';
-import { receiveTurns } from '../receive-turns.ts';
+import type { HeldMemory } from '../admission/held-memory.ts';
 
 /** Of requests that waited for their turn. */
 const arrivals = new WeakMap<IncomingMessage, number>();
@@ -19,11 +18,11 @@ export function beginInTurns(server: Server): void {
   const [handle] = server.listeners('request') as [RequestListener];
   server.off('request', handle);
   server.on('request', (request, response) => {
-    if (receiveTurns.hasTime()) return handle(request, response);
+    if (processScheduler.isFree('receive')) return handle(request, response);
     const { socket } = request;
     arrivals.set(request, arrivalOf(request));
-    receiveTurns.wait(clientOf(socket.remoteAddress ?? ''), () => {
-      if (socket.destroyed) processBacklog.dropped();
+    processScheduler.later('receive', clientOf(socket.remoteAddress ?? ''), () => {
+      if (socket.destroyed) processScheduler.backlog.dropped();
       else handle(request, response);
     });
   });
@@ -37,13 +36,13 @@ export function beginInTurns(server: Server): void {
 export function parseInTurns(server: Server, memory: HeldMemory): void {
   server.on('connection', (socket: Socket & { readonly _paused?: boolean }) => {
     const client = clientOf(socket.remoteAddress ?? '');
-    const waiting = new ChangingMemory(memory, () => socket);
+    const waiting = memory.of(socket);
     let isWaiting = false;
     let isTurn = false;
     const emit = socket.emit.bind(socket) as (event: string | symbol, ...values: unknown[]) => boolean;
     socket.emit = (event: string | symbol, ...values: unknown[]) => {
       if (event !== 'data') return emit(event, ...values);
-      if (isTurn || receiveTurns.hasTime()) {
+      if (isTurn || processScheduler.isFree('receive')) {
         isTurn = false;
         waiting.set(0);
         emit(event, ...values);
@@ -59,31 +58,27 @@ export function parseInTurns(server: Server, memory: HeldMemory): void {
       if (!packets.has(socket)) packets.set(socket, performance.now());
       const proceed = () => {
         isWaiting = false;
-        if (socket.destroyed) processBacklog.dropped();
+        if (socket.destroyed) processScheduler.backlog.dropped();
         // Node has paused it because the client does not read its responses, and resumes it later.
         if (socket._paused || socket.destroyed) return;
         isTurn = true;
         socket.resume();
       };
-      receiveTurns.wait(client, proceed, bytes.length);
+      processScheduler.later('receive', client, proceed, bytes.length);
       return true;
     };
     socket.once('close', () => waiting.set(0));
-    keepDataEvents(socket);
+    // Without a listener that is added after the parser of Node, it takes the bytes before there is an event.
+    socket.on('data', () => {});
   });
 }
 
-/** Without a listener that is added after the parser of Node, it takes the bytes before there is an event. */
-export function keepDataEvents(socket: Socket): void {
-  socket.on('data', () => {});
-}
-
-/** When the packet was read that is being parsed. */
-export function arrivalOn(socket: Socket): number {
-  return packets.get(socket) ?? performance.now();
+/** The next packet of this socket was read earlier. */
+export function noteArrival(socket: Socket, arrivedMs: number): void {
+  packets.set(socket, arrivedMs);
 }
 
 /** When a request was read. To be called when it begins. */
 export function arrivalOf(request: IncomingMessage): number {
-  return arrivals.get(request) ?? arrivalOn(request.socket);
+  return arrivals.get(request) ?? packets.get(request.socket) ?? performance.now();
 }

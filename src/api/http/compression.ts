@@ -3,7 +3,6 @@ import { promisify } from 'node:util';
 import { createGzip, gzip } from 'node:zlib';
 import type { FastifyInstance } from 'fastify';
 import { SharedLimit } from '../../base/runtime/shared-limit.ts';
-import { clientOf } from '../admission/client-address.ts';
 import type { RestReply, RestRequest } from './route.ts';
 
 /** Shorter responses fit into one or two packets anyway. */
@@ -44,7 +43,7 @@ export class Compression {
         done(null, payload);
       } else if (payload instanceof Readable) {
         reply.header('content-encoding', 'gzip');
-        done(null, pipeline(payload, createGzip(gzipOptions), this.#places.take(clientOf(request.ip))));
+        done(null, pipeline(payload, createGzip(gzipOptions), this.#places.take(request.call.client)));
       } else {
         void this.compress(request, reply, payload as string | Buffer).then((body) => done(null, body));
       }
@@ -52,19 +51,19 @@ export class Compression {
   }
 
   /** Whether this body is to be compressed. Tells caches that it depends on the request. */
-  isFor({ method, headers, ip }: RestRequest, reply: RestReply, body: unknown): boolean {
+  isFor({ method, headers, call }: RestRequest, reply: RestReply, body: unknown): boolean {
     if (method !== 'GET' && method !== 'HEAD') return false;
     // If a stream fails before its first bytes, the error response comes through here with the same headers.
     reply.removeHeader('content-encoding');
     const vary = String(reply.getHeader('vary') ?? '');
     if (!vary.includes('accept-encoding'))
       reply.header('vary', vary === '' ? 'accept-encoding' : `${vary}, accept-encoding`);
-    return isLong(body) && acceptsGzip(headers['accept-encoding']) && this.#places.hasRoom(clientOf(ip));
+    return isLong(body) && acceptsGzip(headers['accept-encoding']) && this.#places.hasRoom(call.client);
   }
 
   /** @returns the body itself if that fails */
-  compress({ ip }: RestRequest, reply: RestReply, body: string | Buffer): Promise<string | Buffer> {
-    const leave = this.#places.take(clientOf(ip));
+  compress({ call }: RestRequest, reply: RestReply, body: string | Buffer): Promise<string | Buffer> {
+    const leave = this.#places.take(call.client);
     return new Promise((resolve) =>
       gzip(body, gzipOptions, (error, compressed) => {
         leave();

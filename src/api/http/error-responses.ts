@@ -8,14 +8,14 @@ import { asRegistryError, errorBody, retryAfterSeconds, statusOf } from '../erro
 import { requestIdFrom } from '../request-id.ts';
 import { closedText, retryText } from './event-text.ts';
 import type { OpenResponses } from './open-responses.ts';
-import type { RestReply, RestRequest } from './route.ts';
+import type { RestReply } from './route.ts';
 
 /** Sends the response for an error of Fastify, or of a route that it serves. */
 export function sendFastifyError(thrown: unknown, request: FastifyRequest, reply: FastifyReply): RestReply {
-  const error = translate(thrown, request);
-  if (!(error instanceof RegistryError && error.retryable && isEventSource(request))) {
-    return sendError(error, request, reply, request.log);
-  }
+  const translated = translate(thrown, request, reply);
+  // A request with an invalid URL has no call.
+  const error = request.call?.explain(translated) ?? asRegistryError(translated);
+  if (!(error.retryable && isEventSource(request))) return sendError(error, request.id, reply);
   // After any other status, an EventSource never connects again (HTML Standard, 9.2.3).
   return reply
     .status(200)
@@ -35,15 +35,7 @@ function isEventSource({ method, headers, routeOptions }: FastifyRequest): boole
   return headers['last-event-id'] !== undefined || headers['user-agent']?.startsWith('Mozilla/') === true;
 }
 
-export function sendError(
-  thrown: unknown,
-  request: RestRequest,
-  reply: RestReply,
-  logger: Pick<Logger, 'error'>,
-): RestReply {
-  const error = asRegistryError(thrown);
-  if (error.code === 'internal_error' && !isOfLostClient(thrown, reply))
-    logger.error({ requestId: request.id, err: thrown }, 'a request failed with an unexpected error');
+export function sendError(error: RegistryError, requestId: string, reply: RestReply): RestReply {
   const waitSeconds = retryAfterSeconds(error);
   if (waitSeconds !== null) reply.header('retry-after', waitSeconds);
   // A client could take another revision for its position, and miss the changes before it.
@@ -52,20 +44,18 @@ export function sendError(
   return reply
     .status(statusOf(error).http)
     .header('cache-control', 'no-store')
-    .header('x-request-id', request.id)
-    .send(errorBody(error, request.id));
-}
-
-/** Fastify destroys the stream of a response whose client has disconnected. Anybody could fill the log with that. */
-function isOfLostClient(thrown: unknown, { raw }: RestReply): boolean {
-  return raw.destroyed && (thrown as { readonly code?: unknown }).code === 'ERR_STREAM_PREMATURE_CLOSE';
+    .header('x-request-id', requestId)
+    .send(errorBody(error, requestId));
 }
 
 /** Translates errors of the framework. */
-function translate(thrown: unknown, request: FastifyRequest): unknown {
+function translate(thrown: unknown, request: FastifyRequest, reply: FastifyReply): unknown {
   if (thrown instanceof RegistryError) return thrown;
   const { code, statusCode } = thrown as { readonly code?: unknown; readonly statusCode?: unknown };
   switch (code) {
+    case 'ERR_STREAM_PREMATURE_CLOSE':
+      // Fastify destroys the stream of a response whose client has disconnected. Anybody could fill the log with that.
+      return reply.raw.destroyed ? new RegistryError('service_unavailable', 'The client is gone.') : thrown;
     case 'FST_ERR_CTP_INVALID_MEDIA_TYPE': {
       const sent = request.headers['content-type'];
       return new RegistryError(

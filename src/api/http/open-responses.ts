@@ -3,7 +3,6 @@ import type { Socket } from 'node:net';
 import { madeOnce } from '../../base/made-once.ts';
 import { asSparse } from '../../base/sparse-objects.ts';
 import type { HeldMemory } from '../admission/held-memory.ts';
-import { receiveTurns } from '../receive-turns.ts';
 import { memoryOfHead } from './requests.ts';
 
 interface Connection {
@@ -51,9 +50,7 @@ export class OpenResponses {
       request.headers = asSparse(request.headers);
       const connection = this.#connectionOf(request.socket);
       connection.open.add(response);
-      const { size } = connection.open;
-      // Under load, two are enough: parsing ten from each of thousands of connections takes more than a second.
-      if (size === maxPipelined || (size > 1 && receiveTurns.isOverloaded)) {
+      if (connection.open.size === maxPipelined) {
         response.shouldKeepAlive = false;
         skipFurtherRequests(request.socket);
       }
@@ -68,8 +65,9 @@ export class OpenResponses {
 
   /** Behind a watch, a request keeps its headers as long as the watch is open. */
   #countWaiting(request: IncomingMessage, response: ServerResponse): void {
-    const waiting = this.#memory.hold(bytesPerRequest + memoryOfHead(request), () => request.socket);
-    const release = () => waiting.release();
+    const waiting = this.#memory.of(request.socket);
+    waiting.set(bytesPerRequest + memoryOfHead(request));
+    const release = () => waiting.set(0);
     response.once('socket', release).once('close', release);
   }
 

@@ -1,15 +1,9 @@
 import type { IncomingMessage } from 'node:http';
 import { RegistryError } from '../../model/errors.ts';
-import { optional, parseConsistency } from '../../model/queries/queries.ts';
-import type { ServedOptions } from '../../model/service.ts';
+import { optional, parseConsistency, parseHold } from '../../model/queries/queries.ts';
 import { leaseId } from '../../model/validation/registration-schemas.ts';
-import { bearerToken } from '../access.ts';
-import { clientOf } from '../admission/client-address.ts';
-import type { Closing } from '../closing.ts';
-import { ResponseRoom } from '../long-responses.ts';
-import { idempotencyKeyHeader } from '../request-id.ts';
-import { turnToSearch } from '../request-turns.ts';
-import type { RestReply, RestRequest } from './route.ts';
+import type { Freshness } from '../pipeline.ts';
+import type { RestRequest } from './route.ts';
 
 /** The query string: a string, or an array where a parameter was repeated. */
 export function queryOf(request: RestRequest): Readonly<Record<string, unknown>> {
@@ -110,61 +104,10 @@ export function refuseEncodings({ headers }: IncomingMessage): void {
   });
 }
 
-export function callOptions(request: RestRequest, passTokenOn: boolean): ServedOptions {
-  return {
-    requestId: request.id,
-    client: clientOf(request.ip),
-    idempotencyKey: idempotencyKeyOf(request),
-    arrivedMs: request.exchange.arrivedMs,
-    overLimit: request.exchange.account?.overLimit,
-    authToken: passTokenOn ? tokenForMember(request) : undefined,
-  };
-}
-
-/** Members accept 16 KiB of headers. If one rejected more, the gateway would take that for a failure of the member. */
-const maxForwardedCharacters = 4 * 1024;
-
-/**
- * Reads need no token. Long ones would let a few watches take all places that the gateway has at a member.
- * @throws RegistryError `validation_error` for a header that is too long to send to a member
- */
-function tokenForMember({ method, headers }: RestRequest): string | undefined {
-  const isRead = method === 'GET' || method === 'HEAD';
-  for (const field of isRead ? [idempotencyKeyHeader] : [idempotencyKeyHeader, 'authorization']) {
-    if ((headers[field]?.length ?? 0) <= maxForwardedCharacters) continue;
-    const message = `The header "${field}" must have at most ${maxForwardedCharacters} characters.`;
-    throw new RegistryError('validation_error', message, { field });
-  }
-  return isRead ? undefined : (bearerToken(headers.authorization) ?? undefined);
-}
-
-/** @throws RegistryError `validation_error` for characters that the gateway could not send to a member in gRPC metadata */
-function idempotencyKeyOf({ headers }: RestRequest): string | undefined {
-  const key = headers[idempotencyKeyHeader]?.toString() || undefined;
-  if (key === undefined || /^[ -~]*$/.test(key)) return key;
-  throw new RegistryError(
-    'validation_error',
-    'The header "Idempotency-Key" can contain only printable ASCII characters. Use a UUID, for example.',
-    { field: idempotencyKeyHeader },
-  );
-}
-
-/** As `callOptions`, for reads, whose response may be long. */
-export function readOptions(request: RestRequest, reply: RestReply, passTokenOn: boolean): ServedOptions {
-  const client = clientOf(request.ip);
-  const room = new ResponseRoom(client);
-  request.exchange.room = room;
-  // Not with a spread, which would take a tenth of the time of a lookup.
-  return {
-    requestId: request.id,
-    idempotencyKey: idempotencyKeyOf(request),
-    authToken: passTokenOn ? tokenForMember(request) : undefined,
-    consistency: parseConsistency(queryOf(request).consistency),
-    client,
-    isGone: () => reply.raw.destroyed,
-    turn: (isInOneService) => turnToSearch(client, isInOneService),
-    reserve: room.reserve,
-  };
+/** The parameters `consistency`, `index` and `wait`. @throws RegistryError `invalid_parameter` */
+export function freshnessOf(request: RestRequest): Freshness {
+  const query = queryOf(request);
+  return { hold: parseHold(query), consistency: parseConsistency(query.consistency) };
 }
 
 /**
@@ -190,18 +133,4 @@ export function targetOf(request: RestRequest): Record<string, unknown> {
     });
   }
   return { ...body, ...target };
-}
-
-/** Aborted when the client disconnects, the response is sent, or `closing` is aborted. */
-export function endSignal(reply: RestReply, closing: Closing): AbortSignal {
-  const end = new AbortController();
-  const abort = () => {
-    closing.forget(abort);
-    end.abort();
-  };
-  closing.listen(abort);
-  reply.raw.once('close', abort);
-  // The client may have disconnected already.
-  if (closing.aborted || reply.raw.destroyed) abort();
-  return end.signal;
 }

@@ -1,7 +1,7 @@
 import type { IncomingHttpHeaders } from 'node:http';
-import type { RequestKind } from '../admission/budget.ts';
-import type { Operation } from '../rest/contract/operation.ts';
-import type { Exchange } from './exchange.ts';
+import type { Eventually } from '../../base/eventually.ts';
+import type { Call } from '../pipeline.ts';
+import type { Endpoint } from '../rest/contract/endpoint.ts';
 
 /** What routes need of a request. Fastify and the fast path both provide it. */
 export interface RestRequest {
@@ -11,15 +11,11 @@ export interface RestRequest {
   readonly query: unknown;
   readonly params: unknown;
   readonly body: unknown;
-  readonly ip: string;
-  readonly id: string;
-  readonly exchange: Exchange;
+  readonly call: Call;
 }
 
 /** What routes need of a response. Names of headers are in lower case. */
 export interface RestReply {
-  /** Closed when the client is gone. */
-  readonly raw: { readonly destroyed: boolean; once(event: 'close', listener: () => void): unknown };
   status(status: number): RestReply;
   header(name: string, value: string | number): RestReply;
   getHeader(name: string): unknown;
@@ -29,19 +25,19 @@ export interface RestReply {
   send(body?: unknown): RestReply;
 }
 
-/** An operation and its implementation. */
+/** Translates between the requests of an endpoint and its operation. */
 export interface Route {
-  readonly operation: Operation;
-  /**
-   * The limit that a request counts against. `null`: none, because the request is cheap and must succeed under any load.
-   */
-  readonly admission: RequestKind | null | ((request: RestRequest) => RequestKind | null);
+  readonly endpoint: Endpoint;
   readonly bodyBytes?: number;
-  handle(request: RestRequest, reply: RestReply): Promise<RestReply>;
+  handle(request: RestRequest, reply: RestReply): Eventually<void>;
+}
+
+export function route(endpoint: Endpoint, handle: Route['handle']): Route {
+  return { endpoint, handle };
 }
 
 /** Where it is served; parameters as `:name`. */
-export function pathsOf({ operation: { path, prefixes } }: Route): string[] {
+export function pathsOf({ endpoint: { path, prefixes } }: Route): string[] {
   return prefixes.map((prefix) => prefix + path.replace(/\{(\w+)\}/g, ':$1'));
 }
 
@@ -67,7 +63,7 @@ export class RouteTable {
 
   find(method: string, segments: readonly string[]): RoutePath | undefined {
     return this.#paths[segments.length]?.find(
-      (each) => each.route.operation.method === method && matchSegments(each.segments, segments),
+      (each) => each.route.endpoint.method === method && matchSegments(each.segments, segments),
     );
   }
 

@@ -1,6 +1,9 @@
 import { Readable } from 'node:stream';
+import type { Eventually } from '../../base/eventually.ts';
+import { processScheduler } from '../../base/runtime/scheduler.ts';
 import type { Sliced } from '../../base/slices.ts';
-import { bytesPerSlice, concatenating, encodingTurns } from '../encoding.ts';
+import type { ElementJson } from '../encoding.ts';
+import { bytesPerSlice, concatenating } from '../encoding.ts';
 
 /** Longer lists are sent while they are encoded, so their length is not known in advance. */
 const mostElementsAtOnce = 1_000;
@@ -13,13 +16,6 @@ export class ListInPieces {
   constructor(pieces: AsyncIterable<string>) {
     this.pieces = pieces;
   }
-}
-
-/** How elements become JSON. */
-export interface ElementJson<T> {
-  one(element: T): string;
-  /** With a comma before it. */
-  next(element: T): Buffer;
 }
 
 /** @param toJson the same text as `JSON.stringify` makes, or less */
@@ -36,11 +32,11 @@ const whole: ElementJson<unknown> = elementJson(JSON.stringify);
  * @param client clients take turns
  * @param json of the body, or of its elements where it is a list
  */
-export async function jsonInSlices<T extends object>(
+export function jsonInSlices<T extends object>(
   body: T | readonly T[] | ListInPieces,
   client: string,
   json: ElementJson<T> = whole,
-): Promise<string | Buffer | Readable> {
+): Eventually<string | Buffer | Readable> {
   if (body instanceof ListInPieces) return Readable.from(sendingPieces(body, client), { objectMode: false });
   // A single record has no long list.
   if (json !== whole && !isList(body)) return json.one(body);
@@ -48,7 +44,7 @@ export async function jsonInSlices<T extends object>(
   const longest = Math.max(0, ...lists.map(({ length }) => length));
   if (longest === 0 && !isList(body)) return json.one(body);
   if (longest > mostElementsAtOnce) return Readable.from(sending(body, client, json), { objectMode: false });
-  return encodingTurns.inSlices(gathering(body, json), { client });
+  return processScheduler.inSlices(gathering(body, json), { client });
 }
 
 async function* sending<T extends object>(
@@ -58,7 +54,7 @@ async function* sending<T extends object>(
 ): AsyncGenerator<Buffer> {
   for (const { parts } of slicesOf(body, json)) {
     yield Buffer.concat(parts);
-    await encodingTurns.next({ client });
+    await processScheduler.next({ client });
   }
 }
 
@@ -67,7 +63,7 @@ async function* sendingPieces({ pieces }: ListInPieces, client: string): AsyncGe
   for await (const piece of pieces) {
     yield Buffer.from(before + piece);
     before = ',';
-    await encodingTurns.next({ client });
+    await processScheduler.next({ client });
   }
   yield Buffer.from(before === '[' ? '[]' : ']');
 }

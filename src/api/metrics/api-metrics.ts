@@ -1,9 +1,9 @@
-/** Metrics of REST and gRPC. */
+export type Protocol = 'REST' | 'gRPC';
+
+/** Metrics of all protocols. */
 export interface ApiMetrics {
-  /** @param endpoint the route's pattern, never the path: paths are without number */
-  httpServed(endpoint: string, method: string, status: number, durationSeconds: number): void;
-  /** @param code the gRPC status */
-  grpcServed(method: string, code: number): void;
+  /** @param endpoint the pattern of a route or the name of a gRPC method, so that no client can make up labels */
+  served(protocol: Protocol, endpoint: string, method: string, status: number, durationSeconds: number): void;
   heartbeatsServed(succeeded: number, failed: number): void;
   readonly contentType: string;
   /** All metrics as text, in the format of `contentType`. */

@@ -1,11 +1,12 @@
 import { Counter, Gauge, Histogram, Registry } from 'prom-client';
+import { processScheduler } from '../../base/runtime/scheduler.ts';
 import { SharedWork } from '../../base/runtime/shared-work.ts';
 import { RegistryError } from '../../model/errors.ts';
 import type { ClusterService } from '../../model/service.ts';
 import type { MemberMetrics } from '../../node/context/member-metrics.ts';
-import { encodingTurns } from '../encoding.ts';
-import type { ApiMetrics } from './api-metrics.ts';
+import type { ApiMetrics, Protocol } from './api-metrics.ts';
 import { memberGauges } from './member-gauges.ts';
+import { RequestCounts, seconds } from './request-counts.ts';
 import { SuccessWindow } from './success-window.ts';
 
 /** Values that are read when somebody asks, by metric name without the prefix. */
@@ -24,10 +25,7 @@ const healthTimeoutMs = 2_000;
 /** Everything that `GET /v1/metrics` shows, in a registry of its own. */
 export class PrometheusMetrics implements MemberMetrics, ApiMetrics {
   readonly #registry = new Registry();
-  readonly #httpRequests: Counter;
-  readonly #httpDuration: Histogram;
-  /** Calls since the last scrape, by method and status code. A counter with labels is too slow for each call. */
-  readonly #grpcCalls = new Map<string, number[]>();
+  readonly #requests: RequestCounts;
   readonly #writeDuration: Histogram;
   readonly #entriesPerWrite: Histogram;
   readonly #bytesPerWrite: Histogram;
@@ -41,7 +39,7 @@ export class PrometheusMetrics implements MemberMetrics, ApiMetrics {
   /** Takes milliseconds, and is asked for under any load. */
   readonly #rendering = new SharedWork(
     () => this.#registry.metrics(),
-    () => encodingTurns.end(),
+    () => processScheduler.end(),
   );
 
   /** @param nowMs a clock that never goes back */
@@ -53,36 +51,11 @@ export class PrometheusMetrics implements MemberMetrics, ApiMetrics {
       help: 'When this process started, in seconds since 1970',
       registers,
     }).set(performance.timeOrigin / 1_000);
-    const seconds = [0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5];
-    this.#httpRequests = new Counter({
-      name: 'manifest_http_requests_total',
-      help: 'HTTP requests',
-      labelNames: ['endpoint', 'method', 'status'],
-      registers,
-    });
-    this.#httpDuration = new Histogram({
-      name: 'manifest_http_request_duration_seconds',
-      help: 'Time from the request to the response',
-      labelNames: ['endpoint', 'method'],
-      buckets: seconds,
-      registers,
-    });
-    const grpcRequests: Counter = new Counter({
-      name: 'manifest_grpc_requests_total',
-      help: 'gRPC calls',
-      labelNames: ['method', 'code'],
-      registers,
-      collect: () => {
-        for (const [method, counts] of this.#grpcCalls) {
-          for (const [code, count] of Object.entries(counts)) grpcRequests.inc({ method, code }, count);
-        }
-        this.#grpcCalls.clear();
-      },
-    });
+    this.#requests = new RequestCounts(this.#registry);
     this.#writeDuration = new Histogram({
       name: 'manifest_storage_write_duration_seconds',
       help: 'Time of one synced write to the log',
-      buckets: seconds,
+      buckets: [...seconds],
       registers,
     });
     this.#entriesPerWrite = new Histogram({
@@ -100,7 +73,7 @@ export class PrometheusMetrics implements MemberMetrics, ApiMetrics {
     this.#loopDelay = new Histogram({
       name: 'manifest_event_loop_delay_seconds',
       help: 'How much later than planned a timer ran',
-      buckets: seconds,
+      buckets: [...seconds],
       registers,
     });
     this.#expiries = new Counter({
@@ -183,16 +156,8 @@ export class PrometheusMetrics implements MemberMetrics, ApiMetrics {
     return this.#rendering.result();
   }
 
-  /** @param endpoint the route's pattern, so that no client can make up labels */
-  httpServed(endpoint: string, method: string, status: number, durationSeconds: number): void {
-    this.#httpRequests.inc({ endpoint, method, status: String(status) });
-    this.#httpDuration.observe({ endpoint, method }, durationSeconds);
-  }
-
-  grpcServed(method: string, code: number): void {
-    const counts = this.#grpcCalls.get(method) ?? [];
-    if (counts.length === 0) this.#grpcCalls.set(method, counts);
-    counts[code] = (counts[code] ?? 0) + 1;
+  served(protocol: Protocol, endpoint: string, method: string, status: number, durationSeconds: number): void {
+    this.#requests.add(protocol, endpoint, method, status, durationSeconds);
   }
 
   heartbeatsServed(succeeded: number, failed: number): void {

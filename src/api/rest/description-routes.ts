@@ -1,24 +1,22 @@
 import { contentTag, namesTag } from '../http/entity-tag.ts';
 import type { RestReply, RestRequest, Route } from '../http/route.ts';
+import type { Endpoint } from './contract/endpoint.ts';
 import type { OpenApiDocument } from './contract/openapi.ts';
-import type { Operation } from './contract/operation.ts';
 import { getDescription, getDocs } from './contract/other-operations.ts';
 import { contentSecurityPolicy, docsPage, type Theme, withAddress } from './docs-page.ts';
 
 /** The OpenAPI document and the API reference. @param describe called once, by the first request */
 export function descriptionRoutes(describe: () => OpenApiDocument): Route[] {
   const row = (
-    operation: Operation,
+    endpoint: Endpoint,
     type: string,
     headers: Record<string, string>,
     text: (request: RestRequest) => Tagged,
   ): Route => ({
-    operation,
-    // Costs no more than rejecting the request.
-    admission: null,
-    async handle(request, reply) {
+    endpoint,
+    handle(request, reply) {
       for (const [name, value] of Object.entries(headers)) reply.header(name, value);
-      return say(request, reply, type, text(request));
+      say(request, reply, type, text(request));
     },
   });
   const document = remembered(describe);
@@ -62,10 +60,10 @@ function withTag(text: string): Tagged {
   return { text, tag: contentTag(text) };
 }
 
-function say(request: RestRequest, reply: RestReply, type: string, { text, tag }: Tagged): RestReply {
+function say(request: RestRequest, reply: RestReply, type: string, { text, tag }: Tagged): void {
   reply.header('etag', tag).header('cache-control', 'no-cache');
-  if (namesTag(request.headers['if-none-match'], tag)) return reply.status(304).send();
-  return reply.type(type).send(text);
+  if (namesTag(request.headers['if-none-match'], tag)) reply.status(304).send();
+  else reply.type(type).send(text);
 }
 
 function remembered<T>(make: () => T): () => T {

@@ -2,34 +2,28 @@ import { parseInstanceFilter } from '../../model/queries/queries.ts';
 import { serviceFilters } from '../../model/queries/query-parameters.ts';
 import type { InstanceRecord } from '../../model/records.ts';
 import type { InstancePage, ReadResponse } from '../../model/service.ts';
-import type { ApiOptions } from '../api-options.ts';
-import { queryOf, readOptions } from '../http/requests.ts';
-import type { Route } from '../http/route.ts';
+import { freshnessOf, queryOf } from '../http/requests.ts';
+import { type Route, route } from '../http/route.ts';
 import { ListInPieces } from '../http/sliced-json.ts';
+import { operations } from '../operations.ts';
+import { textsOf } from '../prometheus-targets.ts';
 import { getPrometheusTargets } from './contract/read-operations.ts';
 import { listPages } from './list-pages.ts';
-import { textsOf } from './prometheus-targets.ts';
 import { conditions, show } from './reads.ts';
 
 /** For programs that discover instances in a form of their own. */
-export function discoveryRoutes({ registry, passTokenOn }: ApiOptions): Route[] {
-  return [
-    {
-      operation: getPrometheusTargets,
-      admission: 'other',
-      async handle(request, reply) {
-        const filter = parseInstanceFilter(queryOf(request), [...serviceFilters, 'consistency']);
-        const pages = listPages(registry, filter, readOptions(request, reply, passTokenOn));
-        // The first says how fresh the result is; should a later one fail, the connection breaks, and nothing is taken over.
-        const first = await pages.next();
-        if (first.done) throw new Error('A list has no page.');
-        const { instances } = first.value.value;
-        const body = new ListInPieces(targetTexts(instances, pages));
-        return show(request, reply, first.value, ['prometheus', conditions(filter)], body);
-      },
-    },
-  ];
-}
+export const discoveryRoutes: readonly Route[] = [
+  route(getPrometheusTargets, async (request, reply) => {
+    const filter = parseInstanceFilter(queryOf(request), [...serviceFilters, 'consistency']);
+    const pages = listPages((query) => request.call.run(operations.list, query, freshnessOf(request)), filter);
+    // The first says how fresh the result is; should a later one fail, the connection breaks, and nothing is taken over.
+    const first = await pages.next();
+    if (first.done) throw new Error('A list has no page.');
+    const { instances } = first.value.value;
+    const body = new ListInPieces(targetTexts(instances, pages));
+    return show(request, reply, first.value, ['prometheus', conditions(filter)], body);
+  }),
+];
 
 async function* targetTexts(
   first: readonly InstanceRecord[],

@@ -1,12 +1,7 @@
+import type { Eventually } from '../../base/eventually.ts';
 import { RegistryError } from '../../model/errors.ts';
 import { maxLimit } from '../../model/queries/query-parameters.ts';
-import type {
-  InstanceFilter,
-  InstancePage,
-  ReadResponse,
-  RegistryService,
-  ServedOptions,
-} from '../../model/service.ts';
+import type { InstanceFilter, InstancePage, ListQuery, ReadResponse } from '../../model/service.ts';
 
 /**
  * Reads all pages of a list. Each instance that is registered the whole time is returned once. No page is older than the
@@ -14,13 +9,12 @@ import type {
  * @throws RegistryError if a page cannot be read or is older, so that an incomplete list is never taken for a complete one
  */
 export async function* listPages(
-  registry: Pick<RegistryService, 'list'>,
+  list: (query: ListQuery) => Eventually<ReadResponse<InstancePage>>,
   filter: InstanceFilter,
-  options: ServedOptions,
 ): AsyncGenerator<ReadResponse<InstancePage>, void> {
   let oldest = 0;
   for (let cursor: string | null = ''; cursor !== null; ) {
-    const page: ReadResponse<InstancePage> = await registry.list({ ...filter, limit: maxLimit, cursor }, options);
+    const page: ReadResponse<InstancePage> = await list({ ...filter, limit: maxLimit, cursor });
     if (page.revision < oldest) {
       throw new RegistryError(
         'service_unavailable',

@@ -1,24 +1,23 @@
+import { andThen, type Eventually } from '../../base/eventually.ts';
 import { RegistryError } from '../../model/errors.ts';
 import {
   holdParameters,
   parseCatalogQuery,
   parseHistoryQuery,
-  parseHold,
   parseInstanceFilter,
   parseListQuery,
   parseSearchQuery,
 } from '../../model/queries/queries.ts';
-import type { InstanceFilter, ReadResponse, ServedOptions } from '../../model/service.ts';
+import type { InstanceRecord } from '../../model/records.ts';
+import type { InstanceFilter, ReadResponse } from '../../model/service.ts';
 import { parseInstanceId, parseName } from '../../model/validation/validation.ts';
-import { clientOf } from '../admission/client-address.ts';
-import type { ApiOptions } from '../api-options.ts';
-import type { Closing } from '../closing.ts';
+import type { ElementJson } from '../encoding.ts';
 import { entityTag, namesTag } from '../http/entity-tag.ts';
-import { endSignal, pathParameter, queryOf, readOptions, refuseOtherParameters } from '../http/requests.ts';
-import type { RestReply, RestRequest, Route } from '../http/route.ts';
-import { type ElementJson, jsonInSlices, type ListInPieces } from '../http/sliced-json.ts';
-import { turnToSend } from '../request-turns.ts';
-import type { Operation } from './contract/operation.ts';
+import { jsonWith, parseFields } from '../http/fields.ts';
+import { freshnessOf, pathParameter, queryOf, refuseOtherParameters } from '../http/requests.ts';
+import { type RestReply, type RestRequest, type Route, route } from '../http/route.ts';
+import { jsonInSlices, type ListInPieces } from '../http/sliced-json.ts';
+import { operations } from '../operations.ts';
 import {
   getCatalog,
   getHistory,
@@ -29,103 +28,101 @@ import {
   listInstances,
   search,
 } from './contract/read-operations.ts';
-import { jsonWith, parseFields } from './fields.ts';
 
 const recordParameters = ['consistency', 'fields'] as const;
 
 const readParameters = [...recordParameters, ...holdParameters] as const;
 
-/** @param closing ends long polls, which then respond with the current state */
-export function readRoutes({ registry, passTokenOn }: ApiOptions, closing: Closing): Route[] {
-  /** The options of a read, with long polling if the query requests it. Ends when the client disconnects. */
-  const heldCallOf = (request: RestRequest, reply: RestReply): ServedOptions => {
-    const hold = parseHold(queryOf(request));
-    const options = readOptions(request, reply, passTokenOn);
-    return hold ? { ...options, hold: { ...hold, signal: endSignal(reply, closing) } } : options;
-  };
-  const instancesOf = async (request: RestRequest, reply: RestReply) => {
-    const name = parseName(pathParameter(request, 'name'));
-    const filter = parseInstanceFilter(queryOf(request), readParameters);
+export const readRoutes: readonly Route[] = [
+  route(listInstances, async (request, reply) => {
+    const query = parseListQuery(queryOf(request), readParameters);
     const fields = parseFields(queryOf(request));
-    const result = await registry.getInstances(name, filter, heldCallOf(request, reply));
-    return { name, filter, fields, result, question: [name, conditions(filter), fields] };
-  };
-  const row = (operation: Operation, handle: Route['handle']): Route => ({
-    operation,
-    admission: (request) => (queryOf(request).index === undefined ? 'other' : 'watch'),
-    handle,
-  });
-
-  return [
-    row(listInstances, async (request, reply) => {
-      const query = parseListQuery(queryOf(request), readParameters);
-      const fields = parseFields(queryOf(request));
-      const result = await registry.list(query, heldCallOf(request, reply));
-      const { instances, total, next } = result.value;
-      reply.header('x-total-count', total);
-      if (next !== null) {
-        const page =
-          query.cursor === undefined ? { offset: String(query.offset + instances.length) } : { cursor: next };
-        reply.header('x-manifest-cursor', next);
-        reply.header('link', `<${nextPage(request, { limit: String(query.limit), ...page })}>; rel="next"`);
-      }
-      return show(request, reply, result, ['list', conditions(query), fields], instances, jsonWith(fields));
-    }),
-    row(getCatalog, async (request, reply) => {
-      const query = parseCatalogQuery(queryOf(request), ['consistency', ...holdParameters]);
-      const result = await registry.catalog(query, heldCallOf(request, reply));
-      const { services, total, next } = result.value;
-      reply.header('x-total-count', total);
-      if (next !== null) {
-        reply.header('x-manifest-cursor', next);
-        reply.header('link', `<${nextPage(request, { cursor: next })}>; rel="next"`);
-      }
-      return show(request, reply, result, ['catalog', conditions(query)], services);
-    }),
-    row(getOverview, async (request, reply) => {
-      refuseOtherParameters(request, getOverview.query);
-      const result = await registry.overview(heldCallOf(request, reply));
-      // Problems can end with time, without a new revision.
-      const problems = result.value.problems.map(({ service, kind }) => [service, kind]);
-      return show(request, reply, result, ['overview', problems], result.value);
-    }),
-    row(getHistory, async (request, reply) => {
-      const query = parseHistoryQuery(queryOf(request), ['consistency', ...holdParameters]);
-      const result = await registry.history(query, heldCallOf(request, reply));
-      // Members remember different parts of the past, and copy or repair older parts without a new revision.
-      const { begins_after, next, searched_back_to, changes } = result.value;
-      const found = [begins_after, next, searched_back_to, changes.length, changes.at(-1)?.first_revision];
-      const question = ['history', conditions(query), found];
-      return show(request, reply, result, question, result.value);
-    }),
-    row(search, async (request, reply) => {
-      const query = parseSearchQuery(queryOf(request), ['consistency']);
-      const result = await registry.search(query, readOptions(request, reply, passTokenOn));
-      return show(request, reply, result, ['search', conditions(query)], result.value);
-    }),
-    row(getService, async (request, reply) => {
-      const { name, filter, fields, result, question } = await instancesOf(request, reply);
-      const [first, ...others] = result.value;
+    const result = await request.call.run(operations.list, query, freshnessOf(request));
+    const { instances, total, next } = result.value;
+    reply.header('x-total-count', total);
+    if (next !== null) {
+      const page = query.cursor === undefined ? { offset: String(query.offset + instances.length) } : { cursor: next };
+      reply.header('x-manifest-cursor', next);
+      reply.header('link', `<${nextPage(request, { limit: String(query.limit), ...page })}>; rel="next"`);
+    }
+    return show(request, reply, result, ['list', conditions(query), fields], instances, jsonWith(fields));
+  }),
+  route(getCatalog, async (request, reply) => {
+    const query = parseCatalogQuery(queryOf(request), ['consistency', ...holdParameters]);
+    const result = await request.call.run(operations.catalog, query, freshnessOf(request));
+    const { services, total, next } = result.value;
+    reply.header('x-total-count', total);
+    if (next !== null) {
+      reply.header('x-manifest-cursor', next);
+      reply.header('link', `<${nextPage(request, { cursor: next })}>; rel="next"`);
+    }
+    return show(request, reply, result, ['catalog', conditions(query)], services);
+  }),
+  route(getOverview, async (request, reply) => {
+    refuseOtherParameters(request, getOverview.query);
+    const result = await request.call.run(operations.overview, undefined, freshnessOf(request));
+    // Problems can end with time, without a new revision.
+    const problems = result.value.problems.map(({ service, kind }) => [service, kind]);
+    return show(request, reply, result, ['overview', problems], result.value);
+  }),
+  route(getHistory, async (request, reply) => {
+    const query = parseHistoryQuery(queryOf(request), ['consistency', ...holdParameters]);
+    const result = await request.call.run(operations.history, query, freshnessOf(request));
+    // Members remember different parts of the past, and copy or repair older parts without a new revision.
+    const { begins_after, next, searched_back_to, changes } = result.value;
+    const found = [begins_after, next, searched_back_to, changes.length, changes.at(-1)?.first_revision];
+    const question = ['history', conditions(query), found];
+    return show(request, reply, result, question, result.value);
+  }),
+  route(search, async (request, reply) => {
+    const query = parseSearchQuery(queryOf(request), ['consistency']);
+    const result = await request.call.run(operations.search, query, freshnessOf(request));
+    return show(request, reply, result, ['search', conditions(query)], result.value);
+  }),
+  route(getService, (request, reply) =>
+    withInstances(request, (result, name, filter, fields) => {
+      const { value } = result;
+      const [first] = value;
       if (!first)
         throw notRegistered(reply, result, `No instance of service '${name}' is registered${narrowed(filter)}.`);
-      const body = others.length === 0 ? first : result.value;
-      return show(request, reply, result, ['service', ...question], body, jsonWith(fields));
+      const question = ['service', name, conditions(filter), fields];
+      return show(request, reply, result, question, value.length === 1 ? first : value, jsonWith(fields));
     }),
-    row(getServiceInstances, async (request, reply) => {
-      const { fields, result, question } = await instancesOf(request, reply);
-      return show(request, reply, result, ['instances', ...question], result.value, jsonWith(fields));
-    }),
-    row(getInstance, async (request, reply) => {
-      const name = parseName(pathParameter(request, 'name'));
-      const id = parseInstanceId(pathParameter(request, 'id'));
-      refuseOtherParameters(request, recordParameters);
-      const fields = parseFields(queryOf(request));
-      const result = await registry.getInstances(name, { instance_id: id }, readOptions(request, reply, passTokenOn));
+  ),
+  route(getServiceInstances, (request, reply) =>
+    withInstances(request, (result, name, filter, fields) =>
+      show(request, reply, result, ['instances', name, conditions(filter), fields], result.value, jsonWith(fields)),
+    ),
+  ),
+  route(getInstance, (request, reply) => {
+    const name = parseName(pathParameter(request, 'name'));
+    const id = parseInstanceId(pathParameter(request, 'id'));
+    refuseOtherParameters(request, recordParameters);
+    const fields = parseFields(queryOf(request));
+    const filter = { instance_id: id };
+    return andThen(request.call.run(operations.instances, { name, filter }, freshnessOf(request)), (result) => {
       const [instance] = result.value;
       if (!instance) throw notRegistered(reply, result, `No instance '${id}' of service '${name}' is registered.`);
       return show(request, reply, result, ['instance', name, id, fields], instance, jsonWith(fields));
-    }),
-  ];
+    });
+  }),
+];
+
+/** Reads the instances of the service in the path. */
+function withInstances(
+  request: RestRequest,
+  respond: (
+    result: ReadResponse<readonly InstanceRecord[]>,
+    name: string,
+    filter: InstanceFilter,
+    fields: ReturnType<typeof parseFields>,
+  ) => Eventually<void>,
+): Eventually<void> {
+  const name = parseName(pathParameter(request, 'name'));
+  const filter = parseInstanceFilter(queryOf(request), readParameters);
+  const fields = parseFields(queryOf(request));
+  const reading = request.call.run(operations.instances, { name, filter }, freshnessOf(request));
+  return andThen(reading, (result) => respond(result, name, filter, fields));
 }
 
 /**
@@ -134,22 +131,32 @@ export function readRoutes({ registry, passTokenOn }: ApiOptions, closing: Closi
  * @param question the query, for the tag
  * @param json of the body, or of its elements where it is a list
  */
-export async function show<T extends object>(
+export function show<T extends object>(
   request: RestRequest,
   reply: RestReply,
   result: ReadResponse<unknown>,
   question: readonly unknown[],
   body: T | readonly T[] | ListInPieces,
   json?: ElementJson<T>,
-): Promise<RestReply> {
-  const client = clientOf(request.ip);
-  await turnToSend(client);
+): Eventually<void> {
   const tag = entityTag(result.revision, question);
   sayHowFresh(reply, result);
   // Clients may keep a copy, but must revalidate it.
   reply.header('etag', tag).header('cache-control', 'no-cache');
-  if (namesTag(request.headers['if-none-match'], tag)) return reply.status(304).send();
-  return reply.type('application/json; charset=utf-8').send(await jsonInSlices(body, client, json));
+  if (namesTag(request.headers['if-none-match'], tag)) return void reply.status(304).send();
+  return sendJson(request, reply, body, json);
+}
+
+/** @param json as for `show` */
+export function sendJson<T extends object>(
+  { call }: RestRequest,
+  reply: RestReply,
+  body: T | readonly T[] | ListInPieces,
+  json?: ElementJson<T>,
+): Eventually<void> {
+  return andThen(jsonInSlices(body, call.client, json), (text) => {
+    reply.type('application/json; charset=utf-8').send(text);
+  });
 }
 
 function sayHowFresh(reply: RestReply, { revision, leader, staleness_ms }: ReadResponse<unknown>): void {

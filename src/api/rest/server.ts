@@ -1,4 +1,3 @@
-import type { ServerResponse } from 'node:http';
 import { Readable } from 'node:stream';
 import fastify, {
   errorCodes,
@@ -8,28 +7,25 @@ import fastify, {
   type FastifyRequest,
   LogController,
 } from 'fastify';
+import { processScheduler } from '../../base/runtime/scheduler.ts';
 import { asSparse } from '../../base/sparse-objects.ts';
 import { RegistryError } from '../../model/errors.ts';
-import { AdmissionGate } from '../admission/budget.ts';
 import { clientOf } from '../admission/client-address.ts';
-import { Connections } from '../admission/connections.ts';
-import { type HeldMemory, heldMemory } from '../admission/held-memory.ts';
-import { type ApiLimits, type ApiOptions, completeLimits } from '../api-options.ts';
-import { Closing } from '../closing.ts';
-import { HostCheck } from '../host-check.ts';
+import { stuckMs } from '../admission/held-memory.ts';
+import type { ApiOptions } from '../api-options.ts';
 import { arrivalOf, beginInTurns, parseInTurns } from '../http/arriving-requests.ts';
+import { Compression } from '../http/compression.ts';
 import { allowPagesOfMembers } from '../http/cross-origin.ts';
 import { rejectBrokenRequest, rejectConnect, sendFastifyError } from '../http/error-responses.ts';
-import { type Exchange, Exchanges } from '../http/exchange.ts';
+import { clientWentAway, HttpArrival, openCall } from '../http/exchange.ts';
 import { addFastPath } from '../http/fast-path/connection.ts';
+import { parseJsonBody } from '../http/json-body.ts';
 import { OpenResponses } from '../http/open-responses.ts';
 import { maxHeaders, memoryOfHead, refuseEncodings, refuseOddHeaders } from '../http/requests.ts';
-import { pathsOf, type RestReply, type Route, RouteTable } from '../http/route.ts';
-import { receiveTurns } from '../receive-turns.ts';
+import { pathsOf, type Route, RouteTable } from '../http/route.ts';
+import { type Call, Pipeline } from '../pipeline.ts';
 import { requestIdFrom, requestIdHeader } from '../request-id.ts';
-import { turnToBegin } from '../request-turns.ts';
-import { stuckMs } from '../stopping.ts';
-import { operationRoutes } from './cluster.ts';
+import { clusterRoutes } from './cluster.ts';
 import { describeApi } from './contract/openapi.ts';
 import { dependencyRoutes } from './dependencies.ts';
 import { descriptionRoutes } from './description-routes.ts';
@@ -57,36 +53,32 @@ const maxPathParameterCharacters = 16 * 1024;
  * The REST API. The caller calls `listen` and `close`. `close` ends watches and long polls, and rejects new requests.
  */
 export function createRestGateway(options: ApiOptions): FastifyInstance {
-  const limits = completeLimits(options.limits);
-  const closing = new Closing();
+  const pipeline = new Pipeline(options, 'REST');
   const routes: Route[] = [
-    ...writeRoutes(options, limits),
-    ...readRoutes(options, closing),
-    ...dependencyRoutes(options),
-    watchRoute(options, closing),
-    ...operationRoutes(options),
-    ...discoveryRoutes(options),
-    ...descriptionRoutes(() => describeApi(routes)),
+    ...writeRoutes(pipeline.services),
+    ...readRoutes,
+    ...dependencyRoutes,
+    watchRoute,
+    ...clusterRoutes,
+    ...discoveryRoutes,
+    ...descriptionRoutes(() => describeApi(routes.map(({ endpoint }) => endpoint))),
   ];
   const table = new RouteTable(routes);
-  const connections = new Connections(limits.connections, 'REST', options.logger);
-  const hosts = new HostCheck(options.allowedHosts ?? []);
-  const exchanges = new Exchanges(options, new AdmissionGate(limits.requestsInFlight), connections, hosts);
-  const app = createServer(options, limits);
+  const compression = new Compression();
+  const { hosts } = pipeline.services.access;
+  const app = createServer(pipeline);
   const { server } = app;
-  const memory = options.heldMemory ?? heldMemory;
-  if (options.hasFastPath ?? true) addFastPath(server, { table, exchanges, hosts, memory, logger: options.logger });
-  parseInTurns(server, memory);
-  connections.watch(server);
+  parseInTurns(server, pipeline.budget.held);
+  if (options.hasFastPath ?? true) addFastPath(server, { table, pipeline, compression });
+  pipeline.connections.watch(server);
   hosts.watch(server);
   app.addHook('preClose', async () => {
-    // Open watches and long polls would keep the server from closing.
-    closing.abort();
-    // So would an incomplete request: Node has no timeout for it from now on.
+    pipeline.close();
+    // An incomplete request would keep the server from closing: Node has no timeout for it from now on.
     setTimeout(() => server.closeAllConnections(), closeGraceMs).unref();
   });
   skipStreamsOfHead(app);
-  followExchanges(app, exchanges, memory);
+  followCalls(app, pipeline, compression);
   app.addHook('onRequest', ({ raw }, _reply, done) => {
     refuseOddHeaders(raw);
     hosts.check(raw);
@@ -97,7 +89,7 @@ export function createRestGateway(options: ApiOptions): FastifyInstance {
   if (options.memberAddresses) allowPagesOfMembers(app, options.memberAddresses, options.allowedHosts);
   refuseUnmatched(app, table);
   app.setErrorHandler(sendFastifyError);
-  for (const route of routes) serve(app, route, exchanges);
+  for (const route of routes) serve(app, route);
   serveWebUi(app);
   return app;
 }
@@ -106,8 +98,8 @@ function noCompiler(): never {
   throw new Error('A route has a schema, but this server has no schema compiler.');
 }
 
-function createServer({ logger, heldMemory: memory = heldMemory }: ApiOptions, limits: ApiLimits): FastifyInstance {
-  const answers = new OpenResponses(memory);
+function createServer({ services: { logger, limits }, budget }: Pipeline): FastifyInstance {
+  const answers = new OpenResponses(budget.held);
   const app = fastify({
     loggerInstance: logger as FastifyBaseLogger,
     logController: new LogController({ disableRequestLogging: true }),
@@ -132,7 +124,9 @@ function createServer({ logger, heldMemory: memory = heldMemory }: ApiOptions, l
     routerOptions: { ignoreTrailingSlash: true, maxParamLength: maxPathParameterCharacters },
     // Thousands of requests can be invalid, or reach their timeout, at the same time.
     clientErrorHandler: (error, socket) =>
-      receiveTurns.run(clientOf(socket.remoteAddress ?? ''), () => rejectBrokenRequest(error, socket, logger, answers)),
+      processScheduler.run('receive', clientOf(socket.remoteAddress ?? ''), () =>
+        rejectBrokenRequest(error, socket, logger, answers),
+      ),
     frameworkErrors: (error, request, reply) => {
       sendFastifyError(error, request, reply);
     },
@@ -154,7 +148,8 @@ function createServer({ logger, heldMemory: memory = heldMemory }: ApiOptions, l
     { parseAs: 'buffer' },
     async (request: FastifyRequest, body: string | Buffer) => {
       refuseEncodings(request.raw);
-      return request.exchange.parse(body as Buffer);
+      // It is parsed in the turn of its call.
+      return body;
     },
   );
   // Some clients send a request without a body as chunks. Only its end shows that it is empty.
@@ -168,33 +163,38 @@ function createServer({ logger, heldMemory: memory = heldMemory }: ApiOptions, l
   return app;
 }
 
-function followExchanges(app: FastifyInstance, exchanges: Exchanges, memory: HeldMemory): void {
+/** Opens and closes the call of each request, and counts what waits for its client. */
+function followCalls(app: FastifyInstance, pipeline: Pipeline, compression: Compression): void {
   // Declared, so that all requests have the same hidden class.
-  app.decorateRequest('exchange');
+  app.decorateRequest('call');
   app.addHook('onRequest', (request, reply, done) => {
+    const { raw, id, method } = request;
     // In the first hook: also a rejected request is kept until its response is sent.
     request.query = asSparse(request.query ?? {});
-    request.exchange = exchanges.begin(request.raw.socket, request.id, reply, arrivalOf(request.raw));
+    const peer = { socket: raw.socket, client: clientOf(request.ip) };
+    request.call = openCall(pipeline, new HttpArrival(peer, raw.headers, id, arrivalOf(raw), memoryOfHead(raw)), reply);
     reply.raw.on('close', () => {
-      const status = reply.raw.writableFinished ? reply.statusCode : null;
-      exchanges.end(request, request.routeOptions.url ?? 'unmatched', status);
+      const status = reply.raw.writableFinished ? reply.statusCode : clientWentAway;
+      request.call.close({ endpoint: request.routeOptions.url ?? 'unmatched', method, status });
     });
     done();
   });
-  app.addHook('preParsing', ({ raw: { headers, socket }, exchange }, _reply, payload, done) => {
+  app.addHook('preParsing', ({ raw: { headers }, call }, _reply, payload, done) => {
     if (headers['content-length'] !== undefined || headers['transfer-encoding'] !== undefined) {
-      const body = memory.hold(0, () => socket);
-      exchange.body = body;
-      payload.on('data', (bytes: Buffer) => body.grow(bytes.length + bytesPerPart)).once('end', () => body.release());
+      let bytes = 0;
+      payload.on('data', ({ length }: Buffer) => {
+        bytes += length + bytesPerPart;
+        call.hold(bytes);
+      });
     }
     done(null, payload);
   });
   // Before the memory is counted: what is held until the client has read it is the compressed response.
-  exchanges.compression.addTo(app);
-  app.addHook('onSend', ({ exchange }, reply, payload, done) => {
+  compression.addTo(app);
+  app.addHook('onSend', ({ call }, reply, payload, done) => {
     // Its length is not known, and it may take as long as it keeps moving. The timeout closes the connection.
     if (payload instanceof Readable) reply.raw.setTimeout(stuckMs);
-    exchange.holdResponse(payload);
+    call.holdResponse(payload instanceof Readable ? null : ((payload as string | Buffer | undefined)?.length ?? 0));
     done(null, payload);
   });
 }
@@ -241,45 +241,37 @@ function refuseUnmatched(app: FastifyInstance, routes: RouteTable): void {
 
 declare module 'fastify' {
   interface FastifyRequest {
-    exchange: Exchange;
+    call: Call;
   }
 }
 
-function serve(app: FastifyInstance, route: Route, exchanges: Exchanges): void {
-  const { operation, bodyBytes } = route;
+function serve(app: FastifyInstance, route: Route): void {
+  const { endpoint, bodyBytes } = route;
   for (const url of pathsOf(route)) {
     app.route({
-      method: operation.method,
+      method: endpoint.method,
       url,
       ...(bodyBytes === undefined ? {} : { bodyLimit: bodyBytes }),
-      onRequest: (request, _reply, done) => {
-        // Before the body is read.
-        exchanges.admit(route, request, memoryOfHead(request.raw));
+      onRequest: ({ call }, _reply, done) => {
+        call.admit(endpoint.operation);
         done();
       },
       handler: (request, reply) => {
-        const work = begin(route, request, reply);
-        request.exchange.work = work;
-        return work;
+        const { raw: response } = reply;
+        // With pipelining, a response waits for the earlier ones. Behind a watch, a long one would keep its memory for good.
+        if (response.socket || request.body) begin(route, request, reply);
+        else response.once('socket', () => queueMicrotask(() => begin(route, request, reply)));
       },
     });
   }
 }
 
-async function begin(route: Route, request: FastifyRequest, reply: FastifyReply): Promise<RestReply> {
-  // A request with a body has waited before its body was parsed.
-  if ((request.body ?? null) === null) {
-    await turnToRespond(reply.raw);
-    await turnToBegin(request.exchange.kind, clientOf(request.ip));
-  }
-  return route.handle(request, reply);
-}
-
-/**
- * Waits until the earlier responses of the connection are sent, or it is closed: a client can send requests before it has them
- * (pipelining). Behind a watch, which never ends, long responses would keep their memory from other clients.
- */
-async function turnToRespond(response: ServerResponse): Promise<void> {
-  if (response.socket || response.destroyed) return;
-  await new Promise((resolve) => response.once('socket', resolve).once('close', resolve));
+function begin(route: Route, request: FastifyRequest, reply: FastifyReply): void {
+  const bodyBytes = (request.body as Buffer | undefined)?.length ?? 0;
+  const work = () => {
+    request.call.hold(0);
+    request.body = bodyBytes > 0 ? parseJsonBody(request.body as Buffer) : undefined;
+    return route.handle(request, reply);
+  };
+  request.call.begin(work, (thrown) => sendFastifyError(thrown, request, reply), bodyBytes);
 }

@@ -5,16 +5,13 @@ import { RegistryError } from '../../model/errors.ts';
 import { parseConsistency, parseWatchQuery } from '../../model/queries/queries.ts';
 import type { WatchEvent } from '../../model/records.ts';
 import type { WatchQuery } from '../../model/service.ts';
-import { clientOf } from '../admission/client-address.ts';
-import { type Held, type HeldMemory, heldMemory } from '../admission/held-memory.ts';
-import type { ApiOptions } from '../api-options.ts';
-import type { Closing } from '../closing.ts';
-import { asRegistryError, errorBody } from '../error-table.ts';
+import { errorBody } from '../error-table.ts';
 import { aheadText, closedText, commentText, eventText, retryText } from '../http/event-text.ts';
-import { callOptions, endSignal, queryOf } from '../http/requests.ts';
+import { queryOf } from '../http/requests.ts';
 import type { Route } from '../http/route.ts';
-import { turnToSearch } from '../request-turns.ts';
-import { stopping, stuckMs, tooSlow } from '../stopping.ts';
+import { operations } from '../operations.ts';
+import type { Call } from '../pipeline.ts';
+import { stopping, unlessStuck } from '../stopping.ts';
 import { watch } from './contract/read-operations.ts';
 
 const commentEveryMs = 15_000;
@@ -22,50 +19,36 @@ const commentEveryMs = 15_000;
 /** Unsent text of a connection from which the watch waits for the client. */
 const maxBufferedBytes = 256 * 1024;
 
-/** `GET /watch`: changes as Server-Sent Events. @param closing ends every watch, because this process stops */
-export function watchRoute(
-  { registry, passTokenOn, logger, heldMemory: memory = heldMemory }: ApiOptions,
-  closing: Closing,
-): Route {
-  return {
-    operation: watch,
-    admission: 'watch',
-    // The fast path leaves watches to Fastify.
-    async handle(request: FastifyRequest, reply: FastifyReply) {
-      const raw = queryOf(request);
-      const query = resumed(parseWatchQuery(raw, ['consistency']), request);
-      const consistency = parseConsistency(raw.consistency);
-      reply.header('cache-control', 'no-store');
-      if (request.method === 'HEAD') return reply.type('text/event-stream; charset=utf-8').send();
-      const signal = endSignal(reply, closing);
-      const client = clientOf(request.ip);
-      const turn = () => turnToSearch(client);
-      const options = { ...callOptions(request, passTokenOn), turn, consistency, signal };
-      const events = registry.watch(query, options)[Symbol.asyncIterator]();
-      // Until the first event, the watch can fail with an error response.
-      let next: IteratorResult<WatchEvent> | null = await events.next();
-      begin(reply, retryText() + aheadText(query.from, next.done ? undefined : next.value));
-      const stream = new EventStream(reply.raw, memory);
-      try {
-        while (!next.done) {
-          await stream.send(next.value);
-          // Thousands of watches can wait here, each with its own copy of a long record from the history on disk.
-          next = null;
-          next = await events.next();
-        }
-        stream.close(errorBody(stopping(), request.id));
-      } catch (thrown) {
-        const error = asRegistryError(thrown);
-        if (error.code === 'internal_error') logger.error({ err: thrown, requestId: request.id }, 'a watch failed');
-        else logger.debug({ requestId: request.id, reason: error.message }, 'ended a watch');
-        stream.close(errorBody(error, request.id));
-      } finally {
-        await events.return?.();
+/** `GET /watch`: changes as Server-Sent Events. The fast path leaves watches to Fastify. */
+export const watchRoute: Route = {
+  endpoint: watch,
+  async handle(request: FastifyRequest, reply: FastifyReply) {
+    const { call } = request;
+    const raw = queryOf(request);
+    const query = resumed(parseWatchQuery(raw, ['consistency']), request);
+    const consistency = parseConsistency(raw.consistency);
+    reply.header('cache-control', 'no-store');
+    if (request.method === 'HEAD') return void reply.type('text/event-stream; charset=utf-8').send();
+    const events = await call.run(operations.watch, query, { consistency });
+    // Until the first event, the watch can fail with an error response.
+    let next: IteratorResult<WatchEvent> | null = await events.next();
+    begin(reply, retryText() + aheadText(query.from, next.done ? undefined : next.value));
+    const stream = new EventStream(reply.raw, call);
+    try {
+      while (!next.done) {
+        await stream.send(next.value);
+        // Thousands of watches can wait here, each with its own copy of a long record from the history on disk.
+        next = null;
+        next = await events.next();
       }
-      return reply;
-    },
-  };
-}
+      stream.close(errorBody(stopping(), request.id));
+    } catch (thrown) {
+      stream.close(errorBody(call.explain(thrown), request.id));
+    } finally {
+      await events.return?.();
+    }
+  },
+};
 
 /** A browser that reconnects sends its position in a header, and the old URL. */
 function resumed(query: WatchQuery, request: FastifyRequest): WatchQuery {
@@ -94,19 +77,16 @@ function begin(reply: FastifyReply, text: string): void {
 class EventStream {
   readonly #response: ServerResponse;
   readonly #comments: NodeJS.Timeout;
-  readonly #memory: HeldMemory;
+  readonly #call: Call;
   #corked = false;
-  /** What the connection has not taken yet; `null` if it has taken everything. */
-  #unread: Held | null = null;
+  /** The connection has not taken everything. */
+  #isUnread = false;
 
-  constructor(response: ServerResponse, memory: HeldMemory) {
+  constructor(response: ServerResponse, call: Call) {
     this.#response = response;
-    this.#memory = memory;
+    this.#call = call;
     this.#comments = setInterval(() => response.write(commentText), commentEveryMs);
-    response.once('close', () => {
-      clearInterval(this.#comments);
-      this.#unread?.release();
-    });
+    response.once('close', () => clearInterval(this.#comments));
   }
 
   /** Resolves when more may be sent. @throws RegistryError when the client does not read */
@@ -115,7 +95,7 @@ class EventStream {
     if (response.destroyed) return;
     this.#gather();
     response.write(eventText(event));
-    if (response.writableLength > maxBufferedBytes) await this.#drained();
+    if (response.writableLength > maxBufferedBytes) await unlessStuck(this.#drained());
   }
 
   /** What is sent in one turn of the loop leaves together. */
@@ -134,21 +114,12 @@ class EventStream {
   }
 
   #drained(): Promise<void> {
-    const response = this.#response;
-    return new Promise((resolve, reject) => {
-      const end = () => {
-        clearTimeout(stuck);
-        response.off('drain', done).off('close', done);
-      };
+    return new Promise((resolve) => {
       const done = () => {
-        end();
+        this.#response.off('drain', done).off('close', done);
         resolve();
       };
-      const stuck = setTimeout(() => {
-        end();
-        reject(tooSlow());
-      }, stuckMs);
-      response.on('drain', done).on('close', done);
+      this.#response.on('drain', done).on('close', done);
     });
   }
 
@@ -157,17 +128,15 @@ class EventStream {
     const { socket, writableLength } = this.#response;
     // A socket that the client has closed calls back at once, and the text stays: this would never end.
     if (!socket?.writable || writableLength === 0) return;
-    if (!this.#unread) {
-      const unread = this.#memory.hold(0, () => socket);
-      this.#unread = unread;
-      // An empty write ends when everything before it was sent.
-      socket.write('', (error) => {
-        unread.release();
-        this.#unread = null;
-        if (!error) this.#countUnread();
-      });
-    }
-    this.#unread.grow(Math.max(0, writableLength - this.#unread.bytes));
+    this.#call.hold(writableLength);
+    if (this.#isUnread) return;
+    this.#isUnread = true;
+    // An empty write ends when everything before it was sent.
+    socket.write('', (error) => {
+      this.#call.hold(0);
+      this.#isUnread = false;
+      if (!error) this.#countUnread();
+    });
   }
 
   close(error: unknown): void {

@@ -1,17 +1,9 @@
-import type { InstanceUpdate, RegistrationBody } from '../../model/records.ts';
-import { clientOf } from '../admission/client-address.ts';
-import type { ApiLimits, ApiOptions } from '../api-options.ts';
-import { parseHeartbeatBatch } from '../heartbeat-batch.ts';
-import { countHeartbeats } from '../heartbeat-counting.ts';
-import {
-  callOptions,
-  refuseConditions,
-  refuseOtherParameters,
-  targetOf,
-  wantsRepresentation,
-} from '../http/requests.ts';
+import { RegistryError } from '../../model/errors.ts';
+import { checkBatchLength, type HeartbeatBatch } from '../heartbeats.ts';
+import { refuseConditions, refuseOtherParameters, targetOf, wantsRepresentation } from '../http/requests.ts';
 import type { RestReply, RestRequest, Route } from '../http/route.ts';
-import { warningsFor, warningsForUpdate } from '../registration-warnings.ts';
+import { operations, type Services } from '../operations.ts';
+import type { Endpoint } from './contract/endpoint.ts';
 import {
   deregisterInstance,
   heartbeat,
@@ -22,95 +14,74 @@ import {
   updateInstance,
 } from './contract/write-operations.ts';
 
-export function writeRoutes(options: ApiOptions, limits: ApiLimits): Route[] {
-  const { registry, passTokenOn } = options;
-  const leases = countHeartbeats(registry, options.metrics);
-  const callOf = (request: RestRequest) => callOptions(request, passTokenOn);
-  const renew = async (request: RestRequest, reply: RestReply, target: unknown) =>
-    acknowledge(request, reply, await leases.heartbeat(target, callOf(request)));
-  const { bodyBytes } = limits;
-
-  const routes: Route[] = [
-    {
-      operation: registerInstance,
-      bodyBytes,
-      admission: 'other',
-      async handle(request, reply) {
-        const { created, ...result } = await registry.register(request.body, callOf(request));
-        reply.header('x-manifest-index', result.revision);
-        if (created) reply.header('location', `/v1/services/${result.name}/${result.id}`);
-        const warnings = warningsFor(request.body as RegistrationBody, clientOf(request.ip));
-        return reply.status(created ? 201 : 200).send(warnings.length > 0 ? { ...result, warnings } : result);
-      },
-    },
-    {
-      operation: updateInstance,
-      bodyBytes,
-      admission: 'other',
-      async handle(request, reply) {
-        const record = await registry.update(targetOf(request), callOf(request));
-        const warnings = warningsForUpdate((request.body ?? {}) as InstanceUpdate, clientOf(request.ip));
-        return reply
-          .header('x-manifest-index', record.revision)
-          .send(warnings.length > 0 ? { ...record, warnings } : record);
-      },
-    },
-    {
-      operation: setMaintenance,
-      bodyBytes,
-      admission: 'other',
-      async handle(request, reply) {
-        const result = await registry.setMaintenance(targetOf(request), callOf(request));
-        return reply.header('x-manifest-index', result.revision).send(result);
-      },
-    },
-    {
-      operation: heartbeatInstance,
-      bodyBytes,
-      admission: 'heartbeat',
-      handle: (request, reply) => renew(request, reply, targetOf(request)),
-    },
-    {
-      operation: heartbeat,
-      bodyBytes,
-      admission: 'heartbeat',
-      handle: (request, reply) => renew(request, reply, request.body),
-    },
-    {
-      operation: heartbeats,
-      admission: 'heartbeat',
-      bodyBytes: limits.heartbeatsBodyBytes,
-      async handle(request, reply) {
-        const call = callOf(request);
-        const instances = parseHeartbeatBatch(request.body, limits.heartbeatsPerRequest);
-        return reply.send(await leases.heartbeats(instances, call));
-      },
-    },
-    {
-      operation: deregisterInstance,
-      bodyBytes,
-      admission: 'other',
-      async handle(request, reply) {
-        const call = callOf(request);
-        const result = await registry.deregister(targetOf(request), call);
-        // A client that watches from here does not receive its own change.
-        reply.header('x-manifest-index', registry.position?.().revision ?? 0);
-        return acknowledge(request, reply, result);
-      },
-    },
-  ];
-  // A misspelled parameter must not turn a fenced request into one without a fence.
-  return routes.map((route) => ({
-    ...route,
-    async handle(request, reply) {
-      refuseOtherParameters(request, route.operation.query ?? []);
+export function writeRoutes({ registry, limits }: Services): Route[] {
+  const row = (endpoint: Endpoint, handle: Route['handle'], bodyBytes = limits.bodyBytes): Route => ({
+    endpoint,
+    bodyBytes,
+    handle(request, reply) {
+      // A misspelled parameter must not turn a fenced request into one without a fence.
+      refuseOtherParameters(request, endpoint.query ?? []);
       refuseConditions(request);
-      return route.handle(request, reply);
+      return handle(request, reply);
     },
-  }));
+  });
+  const renew = async (request: RestRequest, reply: RestReply, target: unknown) =>
+    acknowledge(request, reply, await request.call.run(operations.heartbeat, target));
+
+  return [
+    row(registerInstance, async ({ call, body }, reply) => {
+      const { result: registered, warnings } = await call.run(operations.register, body);
+      const { created, ...result } = registered;
+      reply.header('x-manifest-index', result.revision);
+      if (created) reply.header('location', `/v1/services/${result.name}/${result.id}`);
+      reply.status(created ? 201 : 200).send(warnings.length > 0 ? { ...result, warnings } : result);
+    }),
+    row(updateInstance, async (request, reply) => {
+      const { instance, warnings } = await request.call.run(operations.update, targetOf(request));
+      reply
+        .header('x-manifest-index', instance.revision)
+        .send(warnings.length > 0 ? { ...instance, warnings } : instance);
+    }),
+    row(setMaintenance, async (request, reply) => {
+      const result = await request.call.run(operations.setMaintenance, targetOf(request));
+      reply.header('x-manifest-index', result.revision).send(result);
+    }),
+    row(heartbeatInstance, (request, reply) => renew(request, reply, targetOf(request))),
+    row(heartbeat, (request, reply) => renew(request, reply, request.body)),
+    row(
+      heartbeats,
+      async ({ call, body }, reply) => {
+        reply.send(await call.run(operations.heartbeats, parseBatch(body, limits.heartbeatsPerRequest)));
+      },
+      limits.heartbeatsBodyBytes,
+    ),
+    row(deregisterInstance, async (request, reply) => {
+      const result = await request.call.run(operations.deregister, targetOf(request));
+      // A client that watches from here does not receive its own change.
+      reply.header('x-manifest-index', registry.position?.().revision ?? 0);
+      acknowledge(request, reply, result);
+    }),
+  ];
 }
 
-function acknowledge(request: RestRequest, reply: RestReply, result: object): RestReply {
-  if (!wantsRepresentation(request)) return reply.status(204).send();
-  return reply.header('preference-applied', 'return=representation').send(result);
+function acknowledge(request: RestRequest, reply: RestReply, result: object): void {
+  if (wantsRepresentation(request)) reply.header('preference-applied', 'return=representation').send(result);
+  else reply.status(204).send();
+}
+
+/** @throws RegistryError `validation_error` or `payload_too_large` */
+function parseBatch(body: unknown, maxInstances: number): HeartbeatBatch {
+  const instances =
+    typeof body === 'object' && body !== null && 'instances' in body && Object.keys(body).length === 1
+      ? body.instances
+      : undefined;
+  if (!Array.isArray(instances)) {
+    throw new RegistryError(
+      'validation_error',
+      'The request body must be like {"instances": [{"name": "billing", "id": "billing-1"}]}, without other fields.',
+      { field: 'instances' },
+    );
+  }
+  checkBatchLength(instances.length, maxInstances);
+  return { instances };
 }

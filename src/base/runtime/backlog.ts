@@ -121,6 +121,3 @@ interface Renewer {
   readonly client: string;
   leases: number;
 }
-
-/** Of all APIs of this process. */
-export const processBacklog = new Backlog();

@@ -5,13 +5,7 @@ const mebibyte = 1024 * 1024;
 /** The program and the youngest objects. */
 const fixedBytes = 64 * mebibyte;
 
-/** An open gRPC call takes 3 KB. */
-const bytesPerCall = 24 * 1024;
-
-/** A heartbeat for an unknown instance takes 1.2 KB until it has failed. */
-const bytesPerHeartbeat = 12 * 1024;
-
-/** How a member divides the heap that its process may use. In bytes where nothing else is said, most of them estimated. */
+/** How a member divides the heap that its process may use. In bytes, most of them estimated. Calls have a `Budget`. */
 export interface MemoryBudget {
   /**
    * Default of `max-state-bytes`. A member that restores a snapshot has the old and the new state in memory, and the
@@ -33,14 +27,6 @@ export interface MemoryBudget {
   readonly decoded: number;
   /** Append requests in progress to one follower. */
   readonly inFlight: number;
-  /** Requests that have not arrived completely, and responses that are not read. */
-  readonly clients: number;
-  /** Long responses that are being built. */
-  readonly responses: number;
-  /** Number of open gRPC calls. */
-  readonly calls: number;
-  /** Number of heartbeats in batches that are in progress. */
-  readonly heartbeats: number;
 }
 
 export function memoryBudget(heapBytes: number): MemoryBudget {
@@ -54,10 +40,6 @@ export function memoryBudget(heapBytes: number): MemoryBudget {
     pendingWrites: heapBytes / 16,
     decoded: heapBytes / 32,
     inFlight: Math.min(16 * mebibyte, heapBytes / 32),
-    clients: Math.min(64 * mebibyte, heapBytes / 8),
-    responses: Math.min(32 * mebibyte, heapBytes / 16),
-    calls: Math.min(32_768, Math.ceil(heapBytes / bytesPerCall)),
-    heartbeats: Math.ceil(heapBytes / bytesPerHeartbeat),
   };
 }
 

@@ -26,15 +26,16 @@ export class SharedLimit {
 
   /** @returns gives the amount back; calling it again does nothing */
   take(client: string, amount = 1): () => void {
-    this.#add(client, amount);
+    this.add(client, amount);
     let isHeld = true;
     return () => {
-      if (isHeld) this.#add(client, -amount);
+      if (isHeld) this.add(client, -amount);
       isHeld = false;
     };
   }
 
-  #add(client: string, amount: number): void {
+  /** @param amount negative to give it back */
+  add(client: string, amount: number): void {
     this.#taken += amount;
     const held = this.heldBy(client) + amount;
     if (held === 0) this.#byClient.delete(client);

@@ -1,4 +1,4 @@
-import type { Requester, Turns } from '../../base/runtime/turns.ts';
+import type { Requester, Scheduler } from '../../base/runtime/scheduler.ts';
 import type { HistoryPage, HistoryQuery } from '../../model/history.ts';
 import type { RegistryEvent } from '../../model/machine.ts';
 import { formatTimestamp } from '../../registry/catalog/views.ts';
@@ -27,7 +27,7 @@ export async function searchArchive(
   archive: EventArchive,
   query: HistoryQuery & { readonly before: number },
   memoryStartMs: number,
-  turns: Turns,
+  scheduler: Scheduler,
   requester: Requester,
 ): Promise<Pick<HistoryPage, 'changes' | 'next' | 'searched_back_to'>> {
   const { client } = requester;
@@ -63,10 +63,10 @@ export async function searchArchive(
     bytes += memoryOfEvents(found);
     position = row?.firstRevision ?? part[0]?.revision ?? 0;
     searchedMs = row?.firstMs ?? part[0]?.atMs ?? searchedMs;
-    await turns.next(requester);
+    await scheduler.next(requester);
   }
   if (searchedMs < search.sinceMs) position = 0;
-  const { changes, taken } = await turns.inSlices(describingChanges(events, filter, grouped, limit), requester);
+  const { changes, taken } = await scheduler.inSlices(describingChanges(events, filter, grouped, limit), requester);
   const last = taken < events.length ? events[taken - 1] : undefined;
   return {
     changes,

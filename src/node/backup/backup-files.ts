@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { statSync } from 'node:fs';
 import { open, rm, writeFile } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
-import { systemClock } from '../../base/runtime/system-environment.ts';
+import { processScheduler } from '../../base/runtime/scheduler.ts';
 import { decodeMembership } from '../../raft/membership.ts';
 import { revisionAtFounding } from '../../registry/command-executor.ts';
 import { headerOf, type SnapshotHeader, withHeader } from '../../registry/snapshot.ts';
@@ -199,7 +199,7 @@ export async function backUpDirectory(directory: string): Promise<AsyncIterable<
   const storage = new DurableStorage(files);
   try {
     const opened = await storage.open();
-    const state = await readSnapshot(storage, systemClock);
+    const state = await readSnapshot(storage, processScheduler);
     let membership = opened?.restored.snapshot.membership;
     // The last ones may have been acknowledged, even if this member does not know that they are committed.
     for (const { index, kind, data } of opened?.restored.entries ?? []) {
@@ -216,7 +216,7 @@ export async function backUpDirectory(directory: string): Promise<AsyncIterable<
     const { clusterId, nodeId } = opened.identity;
     const clusterIdentity = identityOf(clusterId, opened.founders);
     const origin = { ...forRestoreIn(directory), clusterId, clusterIdentity, savedBy: nodeId };
-    return await encodeBackup(state, systemClock, membership, origin);
+    return await encodeBackup(state, processScheduler, membership, origin);
   } catch (error) {
     if (!(error instanceof DamagedDirectoryError)) throw error;
     throw new BackupError(

@@ -1,5 +1,4 @@
-import type { Clock } from '../../base/clock.ts';
-import { Turns } from '../../base/runtime/turns.ts';
+import type { Scheduler } from '../../base/runtime/scheduler.ts';
 import { memberIds } from '../../raft/membership.ts';
 import type { Membership, NodeId } from '../../raft/types.ts';
 import type { RegistryState } from '../../registry/registry-state.ts';
@@ -30,13 +29,12 @@ export interface BackupOrigin extends Origin {
 /** The bytes of a backup: the state at one revision, whatever is applied while the bytes are read. */
 export async function encodeBackup(
   state: RegistryState,
-  clock: Clock,
+  scheduler: Scheduler,
   membership: Membership,
   origin: BackupOrigin,
   peers?: ReadonlyMap<NodeId, string>,
 ): Promise<AsyncIterable<Uint8Array>> {
-  const turns = new Turns(clock);
-  const capture = await turns.inSlices(state.capturing());
+  const capture = await scheduler.inSlices(state.capturing());
   const { appliedIndex: index, term } = capture.header;
   const members = memberIds(membership).map((id): MemberPlace => {
     const instance = memberInstance(id);
@@ -48,7 +46,7 @@ export async function encodeBackup(
   return (async function* () {
     for (const part of parts) {
       yield part;
-      await turns.next();
+      await scheduler.next();
     }
   })();
 }

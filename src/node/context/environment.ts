@@ -1,6 +1,6 @@
 import type { Logger } from 'pino';
 import type { Clock, Random } from '../../base/clock.ts';
-import type { Backlog } from '../../base/runtime/backlog.ts';
+import type { Scheduler } from '../../base/runtime/scheduler.ts';
 import type { EventArchive } from '../../history/archive/event-archive.ts';
 import type { Storage } from '../../storage/storage.ts';
 import type { Transport } from '../../transport/transport.ts';
@@ -15,7 +15,7 @@ export interface MemberEnvironment {
   readonly logger: Logger;
   readonly metrics: MemberMetrics;
   /** Shared with the APIs, which queue heartbeats before the member sees them. If absent, the member has its own. */
-  readonly backlog?: Backlog | undefined;
+  readonly scheduler?: Scheduler | undefined;
   /** Events beyond those in memory; none if absent. */
   readonly archive?: EventArchive | undefined;
   /** Memory that this process uses; `null` if unknown. */

@@ -1,5 +1,4 @@
-import type { Backlog } from '../../base/runtime/backlog.ts';
-import type { Turns } from '../../base/runtime/turns.ts';
+import type { Scheduler } from '../../base/runtime/scheduler.ts';
 import type { Command } from '../../model/machine.ts';
 import type { NodeId, RaftCore, RaftStanding } from '../../raft/types.ts';
 import type { RegistryState } from '../../registry/registry-state.ts';
@@ -12,9 +11,7 @@ export interface MemberContext {
   readonly settings: MemberSettings;
   readonly environment: MemberEnvironment;
   readonly raft: RaftCore;
-  readonly backlog: Backlog;
-  /** Divides the time of the event loop among reads. */
-  readonly turns: Turns;
+  readonly scheduler: Scheduler;
   /** A snapshot from the leader replaces it, so do not keep it. */
   state: RegistryState;
   /** As the member noticed it last. */

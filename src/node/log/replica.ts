@@ -45,13 +45,13 @@ export class Replica implements ReplicatedLog, Position {
   #isClosed = false;
 
   constructor(context: MemberContext, parts: ReplicaParts) {
-    const { settings, environment, raft, backlog } = context;
+    const { settings, environment, raft, scheduler } = context;
     this.#context = context;
     this.#parts = parts;
     this.#raft = raft;
     this.#machine = parts.machine;
     const limits = { ...settings, maxPendingBytes: memoryBudget(settings.heapLimitBytes).pendingWrites };
-    this.calls = new PendingCalls(this, limits, environment.clock, environment.random, backlog);
+    this.calls = new PendingCalls(this, limits, environment.clock, environment.random, scheduler.backlog);
   }
 
   write(command: ClientCommand, timeoutMs: number, requestId?: string): Promise<CommandResult> {

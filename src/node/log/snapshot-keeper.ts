@@ -1,5 +1,4 @@
-import type { Clock } from '../../base/clock.ts';
-import { Turns } from '../../base/runtime/turns.ts';
+import type { Scheduler } from '../../base/runtime/scheduler.ts';
 import { checksum } from '../../codec/checksum.ts';
 import { memberIds } from '../../raft/membership.ts';
 import { type ChunkVerdict, SnapshotReceiver, SnapshotSender } from '../../raft/snapshot-transfer.ts';
@@ -134,7 +133,7 @@ export class SnapshotKeeper {
     const { clock, logger, metrics } = environment;
     const state = await this.#context.wholeState();
     const startedMs = clock.monotonicMs();
-    const capture = await new Turns(clock).inSlices(state.capturing());
+    const capture = await this.#context.scheduler.inSlices(state.capturing());
     // The events before the snapshot cannot be made again from the log.
     await environment.archive?.store({ sync: true });
     const index = capture.header.appliedIndex;
@@ -330,7 +329,7 @@ export class SnapshotKeeper {
   /** A snapshot replaces the data of this member. With one that it cannot read, it could never start again. */
   async #isReadable({ from, index, decoder, writer }: Reception, data: Uint8Array, isLast: boolean): Promise<boolean> {
     try {
-      await new Turns(this.#context.environment.clock).inSlices(decoder.pushing(data));
+      await this.#context.scheduler.inSlices(decoder.pushing(data));
       if (isLast && decoder.finish().header.appliedIndex !== index) throw new Error('The snapshot has another index.');
       return true;
     } catch (error) {
@@ -360,8 +359,8 @@ export class SnapshotKeeper {
 
   /** The state that the current snapshot holds, after one that was received became current. */
   async restored(): Promise<RegistryState> {
-    const { environment, settings } = this.#context;
-    const state = await readSnapshot(this.#storage, environment.clock, settings.featureLevel);
+    const { scheduler, settings } = this.#context;
+    const state = await readSnapshot(this.#storage, scheduler, settings.featureLevel);
     this.#currentWallMs = state.position.wallMs;
     this.#pace.begin(state.catalog.size);
     return state;
@@ -383,20 +382,19 @@ export class SnapshotKeeper {
 /** Reads the whole current snapshot, in slices. */
 export async function readSnapshot(
   storage: Storage,
-  clock: Clock,
+  scheduler: Scheduler,
   supportedLevel = latestLevel,
 ): Promise<RegistryState> {
   const reader = storage.openSnapshot();
   if (!reader) return new RegistryState({}, supportedLevel);
-  const turns = new Turns(clock);
   const decoder = new CaptureDecoder(supportedLevel);
   try {
     for (let chunk = 0; chunk < reader.snapshot.chunkCount; chunk++) {
-      await turns.inSlices(decoder.pushing(await reader.chunk(chunk)));
-      await turns.next();
+      await scheduler.inSlices(decoder.pushing(await reader.chunk(chunk)));
+      await scheduler.next();
     }
   } finally {
     reader.close();
   }
-  return turns.inSlices(RegistryState.restoring(decoder.finish(), {}, supportedLevel));
+  return scheduler.inSlices(RegistryState.restoring(decoder.finish(), {}, supportedLevel));
 }

@@ -1,14 +1,11 @@
-import type { Backlog } from '../../base/runtime/backlog.ts';
-import { processBudget } from '../../base/runtime/memory-budget.ts';
-import { SharedLimit } from '../../base/runtime/shared-limit.ts';
-import type { Turns } from '../../base/runtime/turns.ts';
+import type { Scheduler } from '../../base/runtime/scheduler.ts';
 import { RegistryError } from '../../model/errors.ts';
 import type { Instance, RenewedLease } from '../../model/machine.ts';
 import type { HeartbeatFailure, HeartbeatResult, HeartbeatsResult, HeartbeatTarget } from '../../model/records.ts';
+import type { ServedOptions } from '../../model/service.ts';
 import { parseHeartbeatTarget, parseHeartbeatTargets } from '../../model/validation/validation.ts';
 import { formatTimestamp } from '../../registry/catalog/views.ts';
 import type { RegistryState } from '../../registry/registry-state.ts';
-import { checkWriter, mayWrite, type WriteOptions } from '../context/members-service.ts';
 import type { ReplicatedLog } from '../log/replicated-log.ts';
 import type { Readiness } from './readiness.ts';
 
@@ -26,29 +23,18 @@ export class Heartbeats {
   readonly #state: () => RegistryState;
   readonly #log: ReplicatedLog;
   readonly #readiness: Readiness;
-  readonly #turns: Turns;
-  readonly #backlog: Backlog;
-  readonly #inBatches: SharedLimit;
+  readonly #scheduler: Scheduler;
   /** Leases whose renewal is in progress beyond the limits. Each has at most one. */
   readonly #overLimit = new Set<number>();
 
-  constructor(
-    state: () => RegistryState,
-    log: ReplicatedLog,
-    readiness: Readiness,
-    turns: Turns,
-    backlog: Backlog,
-    mostInBatches = processBudget.heartbeats,
-  ) {
-    this.#inBatches = new SharedLimit(mostInBatches);
+  constructor(state: () => RegistryState, log: ReplicatedLog, readiness: Readiness, scheduler: Scheduler) {
     this.#state = state;
     this.#log = log;
     this.#readiness = readiness;
-    this.#turns = turns;
-    this.#backlog = backlog;
+    this.#scheduler = scheduler;
   }
 
-  async renew(input: unknown, options: WriteOptions = {}): Promise<HeartbeatResult> {
+  async renew(input: unknown, options: ServedOptions = {}): Promise<HeartbeatResult> {
     const target = parseHeartbeatTarget(input);
     const { overLimit } = options;
     const [renewed] = overLimit
@@ -63,23 +49,13 @@ export class Heartbeats {
     };
   }
 
-  /** Those in progress are limited: a batch of 40 KB can take 6 MB. */
-  async renewAll(inputs: readonly unknown[], options: WriteOptions = {}): Promise<HeartbeatsResult> {
-    const { client = '' } = options;
-    const isFull = this.#inBatches.taken > 0 && !this.#inBatches.hasRoom(client, inputs.length);
-    const overLimit = options.overLimit ?? (isFull ? tooManyHeartbeats() : null);
-    if (overLimit) {
-      const { targets } = parseHeartbeatTargets(inputs);
-      const renewed = await this.#renewOverLimit(targets, overLimit, options, inputs.length);
-      if (renewed.includes(null)) throw overLimit;
-      return { renewed: renewed.length, failed: [] };
-    }
-    const leave = this.#inBatches.take(client, inputs.length);
-    try {
-      return await this.#renewBatch(inputs, options);
-    } finally {
-      leave();
-    }
+  async renewAll(inputs: readonly unknown[], options: ServedOptions = {}): Promise<HeartbeatsResult> {
+    const { overLimit } = options;
+    if (!overLimit) return this.#renewBatch(inputs, options);
+    const { targets } = parseHeartbeatTargets(inputs);
+    const renewed = await this.#renewOverLimit(targets, overLimit, options, inputs.length);
+    if (renewed.includes(null)) throw overLimit;
+    return { renewed: renewed.length, failed: [] };
   }
 
   /**
@@ -90,12 +66,12 @@ export class Heartbeats {
   #renewOverLimit(
     targets: readonly HeartbeatTarget[],
     refusal: Error,
-    options: WriteOptions,
+    options: ServedOptions,
     length = targets.length,
   ): Promise<readonly (RenewedLease | null)[]> {
     const leaseIds: number[] = [];
     for (const target of targets) {
-      const leaseId = mayWrite(target.name, options) ? this.#leaseOf(target) : null;
+      const leaseId = this.#leaseOf(target);
       if (leaseId === null || this.#overLimit.has(leaseId)) continue;
       this.#overLimit.add(leaseId);
       leaseIds.push(leaseId);
@@ -111,9 +87,9 @@ export class Heartbeats {
   }
 
   /** Renews all leases that this member knows together, and looks up the others one by one. */
-  async #renewBatch(inputs: readonly unknown[], options: WriteOptions): Promise<HeartbeatsResult> {
+  async #renewBatch(inputs: readonly unknown[], options: ServedOptions): Promise<HeartbeatsResult> {
     const { targets, malformed } = parseHeartbeatTargets(inputs);
-    const found = targets.map((target) => (mayWrite(target.name, options) ? this.#leaseOf(target) : null));
+    const found = targets.map((target) => this.#leaseOf(target));
     const known = found.filter((leaseId) => leaseId !== null);
     const renewed = known.length > 0 ? await this.#renewInLog(known, options) : [];
     if (renewed.length === inputs.length && !renewed.includes(null)) return { renewed: inputs.length, failed: [] };
@@ -128,12 +104,12 @@ export class Heartbeats {
   }
 
   /** @returns `level` for thousands of callers: they continue in several turns of the event loop */
-  #levelInTurns(options: WriteOptions): () => Promise<void> {
+  #levelInTurns(options: ServedOptions): () => Promise<void> {
     let asked = 0;
     let turn: Promise<void> | null = null;
     return () => {
       if (turn === null || asked % lookupsPerTurn === 0) {
-        turn = (turn ?? this.#readiness.catchUp(options)).then(() => this.#turns.next({ client: options.client }));
+        turn = (turn ?? this.#readiness.catchUp(options)).then(() => this.#scheduler.next({ client: options.client }));
       }
       asked++;
       return turn;
@@ -142,7 +118,7 @@ export class Heartbeats {
 
   async #renewOrFail(
     target: HeartbeatTarget,
-    options: WriteOptions,
+    options: ServedOptions,
     level: () => Promise<void>,
   ): Promise<HeartbeatFailure | null> {
     try {
@@ -161,10 +137,9 @@ export class Heartbeats {
    */
   async #renewOne(
     target: HeartbeatTarget,
-    options: WriteOptions,
+    options: ServedOptions,
     level = () => this.#readiness.catchUp(options),
   ): Promise<RenewedLease> {
-    checkWriter(target.name, options);
     let isUpToDate = false;
     for (let lookup = 0; lookup < maxLookups; lookup++) {
       const leaseId = this.#leaseOf(target);
@@ -185,9 +160,9 @@ export class Heartbeats {
    * Unlike other writes, heartbeats that waited during a pause are accepted: otherwise running instances could be removed before
    * their next one. An instance that ended meanwhile stays listed for one more lease (docs/consistency.md).
    */
-  #renewInLog(leaseIds: readonly number[], options: WriteOptions): Promise<readonly (RenewedLease | null)[]> {
+  #renewInLog(leaseIds: readonly number[], options: ServedOptions): Promise<readonly (RenewedLease | null)[]> {
     const { client = '' } = options;
-    for (const leaseId of leaseIds) this.#backlog.renewed(leaseId, client);
+    for (const leaseId of leaseIds) this.#scheduler.backlog.renewed(leaseId, client);
     if (this.#readiness.isServing) return this.#log.renew(leaseIds, client);
     return this.#readiness.untilServing(options).then(() => this.#log.renew(leaseIds, client));
   }
@@ -226,14 +201,6 @@ export class Heartbeats {
       `No instance '${id}' of service '${name}' is registered. Register it first.`,
     );
   }
-}
-
-function tooManyHeartbeats(): RegistryError {
-  return new RegistryError(
-    'service_unavailable',
-    'Too many heartbeats are in progress. Retry in a moment, or use another member.',
-    { retryAfterSeconds: 1 },
-  );
 }
 
 function failureOf({ name, id }: HeartbeatTarget, { code, message }: RegistryError): HeartbeatFailure {

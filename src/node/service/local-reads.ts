@@ -1,4 +1,6 @@
-import type { Requester, Turns } from '../../base/runtime/turns.ts';
+import { andThen, type Eventually } from '../../base/eventually.ts';
+import type { Requester, Scheduler } from '../../base/runtime/scheduler.ts';
+import { pace, type Sliced } from '../../base/slices.ts';
 import type { History } from '../../history/history.ts';
 import { instanceFilterOf } from '../../history/past-changes.ts';
 import type { DependencyGraph } from '../../model/dependencies.ts';
@@ -39,9 +41,6 @@ import { SharedRead } from './shared-read.ts';
 import type { WatchHub } from './watch-hub.ts';
 import { Watching } from './watching.ts';
 
-/** Records made before sockets and timers get their turn. */
-const recordsPerTurn = 500;
-
 /** In larger services, what a search has found takes too much memory to wait with it. */
 const mostInstancesToWait = 500;
 
@@ -55,7 +54,7 @@ export class LocalReads {
   readonly #quotas: Quotas;
   readonly #watching: Watching;
   readonly #history: History;
-  readonly #turns: Turns;
+  readonly #scheduler: Scheduler;
   #isCompleting = false;
   readonly #graphs: SharedRead<DependencyGraph>;
   readonly #overviews: SharedRead<Overview>;
@@ -65,19 +64,19 @@ export class LocalReads {
     const currentState = () => context.state;
     this.#context = context;
     this.#readiness = readiness;
-    this.#turns = context.turns;
+    this.#scheduler = context.scheduler;
     this.#quotas = quotas;
     const graphs = new GraphMaker();
     this.#graphs = new SharedRead(
       currentState,
       (state) => makingGraph(state.catalog, state.position, graphs),
-      this.#turns,
+      this.#scheduler,
       clock,
     );
     this.#overviews = new SharedRead(
       currentState,
       (state) => makingOverview(state.catalog, state.position, watches.history.recent),
-      this.#turns,
+      this.#scheduler,
       clock,
       overviewAgeMs,
     );
@@ -85,59 +84,59 @@ export class LocalReads {
     this.#history = watches.history;
   }
 
-  async getInstances(
+  /** A stale lookup in a small service is done at once, in the turn of its call. */
+  getInstances(
     name: string,
     filter: InstanceFilter,
     options: ServedOptions = {},
-  ): Promise<ReadResponse<readonly InstanceRecord[]>> {
+  ): Eventually<ReadResponse<readonly InstanceRecord[]>> {
     let isReserved = false;
-    const reserveIfLarge = () => {
+    const bytesIfLarge = () => {
       const size = filter.instance_id === undefined ? (this.#context.state.catalog.service(name)?.size ?? 0) : 1;
       isReserved = size > mostInstancesToWait;
-      return isReserved ? options.reserve?.(memoryOfRecords(size, this.#quotas.used)) : undefined;
+      return isReserved ? memoryOfRecords(size, this.#quotas.used) : 0;
     };
-    const inService = () => ({ ...filter, services: [name] });
-    const { staleness, requester } = await this.#readyToAnswer(inService, options, reserveIfLarge);
-    const { revision, leader } = this.position();
-    const instances = await this.#turns.inSlices(this.#context.state.catalog.selectingOf(name, filter), requester);
-    const value = await this.#recordsOf(instances, isReserved ? {} : options, requester);
-    return { value, revision, leader, staleness_ms: staleness };
+    const look = (requester: Requester) => {
+      const { revision, leader } = this.position();
+      const staleness_ms = this.#readiness.stalenessMs(options);
+      const selecting = this.#scheduler.inSlices(this.#context.state.catalog.selectingOf(name, filter), requester);
+      const records = andThen(selecting, (found) => this.#recordsOf(found, isReserved ? {} : options, requester));
+      return andThen(records, (value) => ({ value, revision, leader, staleness_ms }));
+    };
+    if (!options.hold && this.#readiness.isReady(options) && bytesIfLarge() === 0)
+      return look(this.#requesterOf(options));
+    return this.#turnToSearch(() => ({ ...filter, services: [name] }), options, bytesIfLarge).then(look);
   }
 
   async list(query: ListQuery, options: ServedOptions = {}): Promise<ReadResponse<InstancePage>> {
     const { limit = defaultLimit, offset = 0, cursor, ...filter } = query;
     const after = (cursor === undefined ? null : parseCursor(cursor)) ?? undefined;
-    const { staleness, requester } = await this.#readyToAnswer(() => filter, options);
-    const answer = this.#answer(null, staleness);
+    const requester = await this.#turnToSearch(() => filter, options);
+    const answer = this.#answer(null, options);
     const querying = this.#context.state.catalog.selecting(filter, limit, offset, after);
-    const { instances, total, hasMore } = await this.#turns.inSlices(querying, requester);
+    const { instances, total, hasMore } = await this.#scheduler.inSlices(querying, requester);
     const last = instances.at(-1);
     const next = hasMore && last ? cursorAfter(last.registration) : null;
     return { ...answer, value: { instances: await this.#recordsOf(instances, options, requester), total, next } };
   }
 
-  /** Many of them are made in slices. */
-  async #recordsOf(
+  #recordsOf(
     instances: readonly Instance[],
     { reserve }: ServedOptions,
     requester: Requester,
-  ): Promise<readonly InstanceRecord[]> {
-    await reserve?.(memoryOfRecords(instances.length, this.#quotas.used));
-    const records: InstanceRecord[] = [];
-    for (const instance of instances) {
-      if (records.length > 0 && records.length % recordsPerTurn === 0) await this.#turns.next(requester);
-      records.push(toRecord(instance));
-    }
-    return records;
+  ): Eventually<readonly InstanceRecord[]> {
+    const reserving = reserve?.(memoryOfRecords(instances.length, this.#quotas.used));
+    return andThen(reserving, () => this.#scheduler.inSlices(makingRecords(instances), requester));
   }
 
   async catalog(query: CatalogQuery = {}, options: ServedOptions = {}): Promise<ReadResponse<CatalogPage>> {
     const { limit = maxLimit, cursor = '', ...filter } = query;
     const { name, services: names } = filter;
-    const { staleness, requester } = await this.#readyToAnswer(() => ({ name, services: names }), options);
+    const requester = await this.#turnToSearch(() => ({ name, services: names }), options);
     const summaries = this.#context.state.catalog.summaries(filter, limit, parseCursor(cursor)?.name);
-    const { services, total, hasMore } = await this.#turns.inSlices(summaries, requester);
-    const answer = this.#answer(null, staleness);
+    const staleness_ms = this.#readiness.stalenessMs(options);
+    const { services, total, hasMore } = await this.#scheduler.inSlices(summaries, requester);
+    const answer = { ...this.position(), staleness_ms };
     await options.reserve?.(bytesPerSummary * services.length);
     const last = services.at(-1);
     const next = hasMore && last ? cursorAfter({ name: last.name, id: '' }) : null;
@@ -146,20 +145,24 @@ export class LocalReads {
 
   async history(query: HistoryQuery, options: ServedOptions = {}): Promise<ReadResponse<HistoryPage>> {
     await this.#hold(() => instanceFilterOf(query), options, query.types);
-    const staleness = await this.#readiness.ready(options);
+    await this.#readiness.ready(options);
+    await this.#scheduler.turn('long', options.client);
+    const answer = this.#answer(null, options);
     const reader = { ...this.#requesterOf(options), reserve: options.reserve };
     const { page, revision, isArchived } = await this.#history.search(query, reader);
     // Each with its earlier values.
     if (!isArchived) await options.reserve?.(memoryOfRecords(2 * page.changes.length, this.#quotas.used));
-    return { ...this.#answer(page, staleness), revision };
+    // Thousands can share a result.
+    await this.#scheduler.turn('request', options.client);
+    return { ...answer, value: page, revision };
   }
 
   async search({ text, limit = defaultSearchLimit }: SearchQuery, options: ServedOptions = {}) {
-    const { staleness, requester } = await this.#readyToAnswer(() => ({}), options);
-    const answer = this.#answer(null, staleness);
+    const requester = await this.#turnToSearch(() => ({}), options);
+    const answer = this.#answer(null, options);
     return {
       ...answer,
-      value: await this.#turns.inSlices(searching(this.#context.state.catalog, text, limit), requester),
+      value: await this.#scheduler.inSlices(searching(this.#context.state.catalog, text, limit), requester),
     };
   }
 
@@ -181,13 +184,16 @@ export class LocalReads {
     bytesOf: (value: T) => number,
     options: ServedOptions,
   ): Promise<ReadResponse<T>> {
-    const staleness = await this.#readiness.ready(options);
+    await this.#readiness.ready(options);
+    const staleness = this.#readiness.stalenessMs(options);
     const { check } = this.#requesterOf(options);
     const readyMs = this.#context.nowMs();
     const { value, revision, atMs } = await reads.result();
     await options.reserve?.(bytesOf(value));
+    await this.#scheduler.turn('request', options.client);
     check?.();
-    return { ...this.#answer(value, staleness === null ? null : Math.ceil(staleness + atMs - readyMs)), revision };
+    const staleness_ms = staleness === null ? null : Math.ceil(staleness + atMs - readyMs);
+    return { ...this.position(), value, revision, staleness_ms };
   }
 
   watch(query: WatchQuery, options: ServedOptions = {}): AsyncIterable<WatchEvent> {
@@ -195,31 +201,28 @@ export class LocalReads {
   }
 
   /**
-   * As `#ready`, after the hold if there is one.
+   * Waits for the hold if there is one, until the state is as new as the client asks for, for memory, and for a turn.
    * @param filter what a hold waits for
-   * @param reserveInOneService waits for memory, if the search is in one service
+   * @param bytesInOneService for a search in one service, which does not wait for the long ones
    */
-  async #readyToAnswer(
+  async #turnToSearch(
     filter: () => InstanceFilter,
     options: ServedOptions,
-    reserveInOneService?: () => Promise<void> | undefined,
-  ): Promise<{ readonly staleness: number | null; readonly requester: Requester }> {
+    bytesInOneService?: () => number,
+  ): Promise<Requester> {
     // Each `await` costs a few percent of a read.
     if (options.hold) await this.#hold(filter, options);
     this.#complete();
     const requester = this.#requesterOf(options);
-    if (!this.#context.state.catalog.isTidy)
-      await this.#turns.inSlices(this.#context.state.catalog.tidying(), requester);
-    const staleness = await this.#readiness.ready(options);
-    const readyMs = this.#context.nowMs();
-    const reserving = reserveInOneService
-      ? reserveInOneService()
-      : options.reserve?.(bytesPerSearchedService * this.#context.state.catalog.services);
+    const { catalog } = this.#context.state;
+    if (!catalog.isTidy) await this.#scheduler.inSlices(catalog.tidying(), requester);
+    if (!this.#readiness.isReady(options)) await this.#readiness.ready(options);
+    const bytes = bytesInOneService?.() ?? bytesPerSearchedService * this.#context.state.catalog.services;
+    const reserving = options.reserve?.(bytes);
     if (reserving) await reserving;
-    await options.turn?.(reserveInOneService !== undefined);
+    await this.#scheduler.turn(bytesInOneService ? 'request' : 'long', options.client);
     requester.check?.();
-    const waitedMs = this.#context.nowMs() - readyMs;
-    return { staleness: staleness === null ? null : Math.ceil(staleness + waitedMs), requester };
+    return requester;
   }
 
   /** Long polling, if it is requested. @param types of the changes to wait for; by default all */
@@ -249,7 +252,7 @@ export class LocalReads {
     const state = this.#context.state;
     if (state.catalog.isComplete || this.#isCompleting) return;
     this.#isCompleting = true;
-    void this.#turns.inSlices(state.catalog.completing()).finally(() => {
+    void Promise.resolve(this.#scheduler.inSlices(state.catalog.completing())).finally(() => {
       this.#isCompleting = false;
     });
   }
@@ -263,8 +266,17 @@ export class LocalReads {
     return { revision: this.#context.state.position.revision, leader: this.#context.standing.leaderId };
   }
 
-  #answer<T>(value: T, staleness_ms: number | null): ReadResponse<T> {
+  #answer<T>(value: T, options: ServedOptions): ReadResponse<T> {
     const { revision, leader } = this.position();
-    return { value, revision, leader, staleness_ms };
+    return { value, revision, leader, staleness_ms: this.#readiness.stalenessMs(options) };
   }
+}
+
+function* makingRecords(instances: readonly Instance[]): Sliced<InstanceRecord[]> {
+  const records: InstanceRecord[] = [];
+  for (const instance of instances) {
+    if (pace.isOver()) yield;
+    records.push(toRecord(instance));
+  }
+  return records;
 }

@@ -18,7 +18,7 @@ import type {
   RegistrationBody,
   RegistrationResult,
 } from '../../model/records.ts';
-import type { InstanceKey, RegistryService, ServedOptions } from '../../model/service.ts';
+import type { InstanceKey, ServedOptions, ServedRegistry } from '../../model/service.ts';
 import { sortedJson } from '../../model/validation/json-values.ts';
 import {
   parseHeartbeatTarget,
@@ -29,7 +29,7 @@ import {
 import { formatTimestamp } from '../../registry/catalog/views.ts';
 import { maxActorCharacters } from '../../registry/commands.ts';
 import type { MemberContext } from '../context/member-context.ts';
-import { checkWriter, type WriteOptions } from '../context/members-service.ts';
+import type { WriteOptions } from '../context/members-service.ts';
 import type { PauseDetector } from '../leases/pause-detector.ts';
 import type { Quotas } from '../log/quotas.ts';
 import type { ReplicatedLog } from '../log/replicated-log.ts';
@@ -56,7 +56,7 @@ interface RegistryParts {
 }
 
 /** The registry as this member offers it: writes go through the log, and `LocalReads` reads its own state. */
-export class LocalRegistry extends LocalReads implements RegistryService {
+export class LocalRegistry extends LocalReads implements ServedRegistry {
   readonly #context: MemberContext;
   readonly #parts: RegistryParts;
   readonly #readiness: Readiness;
@@ -70,13 +70,12 @@ export class LocalRegistry extends LocalReads implements RegistryService {
     this.#context = context;
     this.#parts = parts;
     this.#readiness = readiness;
-    this.#heartbeats = new Heartbeats(() => context.state, parts.log, readiness, context.turns, context.backlog);
+    this.#heartbeats = new Heartbeats(() => context.state, parts.log, readiness, context.scheduler);
     this.#updates = new Updates(context, this.#heartbeats, (...update) => this.#submitUpdate(...update));
   }
 
   async register(input: unknown, options: WriteOptions = {}): Promise<RegistrationResult> {
     const registration = parseRegistration(input, this.#context.settings.ttlPolicy, (name) => this.#makeId(name));
-    checkWriter(registration.name, options);
     let end: EndRegistration;
     try {
       end = this.#beginRegistration(registration, options);
@@ -125,13 +124,13 @@ export class LocalRegistry extends LocalReads implements RegistryService {
     const ended = type === 'updated' ? previous : type === 'deregistered' || type === 'expired' ? instance : null;
     if (!ended) return;
     this.#shares.ended(ended);
-    this.#context.backlog.ended(ended.leaseId);
+    this.#context.scheduler.backlog.ended(ended.leaseId);
   }
 
   /** The state was replaced by a snapshot. */
   restored(): void {
     this.#shares.clear();
-    this.#context.backlog.forgetLeases();
+    this.#context.scheduler.backlog.forgetLeases();
   }
 
   /**
@@ -150,7 +149,6 @@ export class LocalRegistry extends LocalReads implements RegistryService {
 
   async deregister(input: unknown, options: WriteOptions = {}): Promise<DeregistrationResult> {
     const { name, id, lease_id } = parseHeartbeatTarget(input);
-    checkWriter(name, options);
     const result = await this.#submit({ type: 'deregister', name, id, leaseId: lease_id ?? null }, options);
     if (result.type !== 'deregistered') throw refusal(result, { name, id });
     return {
@@ -161,7 +159,6 @@ export class LocalRegistry extends LocalReads implements RegistryService {
 
   async update(input: unknown, options: WriteOptions = {}): Promise<InstanceRecord> {
     const update = parseUpdate(input);
-    checkWriter(update.name, options);
     const untilMs = this.#context.nowMs() + this.#readiness.timeoutMs(options);
     await this.#readiness.catchUp(options);
     return this.#updates.update(update, options, untilMs);
@@ -178,7 +175,6 @@ export class LocalRegistry extends LocalReads implements RegistryService {
   async setMaintenance(input: unknown, options: WriteOptions = {}): Promise<MaintenanceResult> {
     const update = parseMaintenance(input);
     const { name, id } = update;
-    checkWriter(name, options);
     const command = { type: 'set-maintenance', ...update } as const;
     // An older leader could not say which members to upgrade.
     await this.#readiness.catchUp(options);

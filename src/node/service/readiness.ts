@@ -1,5 +1,4 @@
 import type { Clock } from '../../base/clock.ts';
-import type { Turns } from '../../base/runtime/turns.ts';
 import { adviceOf, type Finding } from '../../model/advice/findings.ts';
 import { RegistryError } from '../../model/errors.ts';
 import type { CallOptions, ServedOptions } from '../../model/service.ts';
@@ -22,14 +21,12 @@ export class Readiness {
   readonly #settings: MemberSettings;
   readonly #log: ReplicatedLog;
   readonly #clock: Clock;
-  readonly #turns: Turns;
 
-  constructor({ settings, environment, turns }: MemberContext, founding: FoundingState, log: ReplicatedLog) {
+  constructor({ settings, environment }: MemberContext, founding: FoundingState, log: ReplicatedLog) {
     this.#founding = founding;
     this.#settings = settings;
     this.#log = log;
     this.#clock = environment.clock;
-    this.#turns = turns;
   }
 
   get isServing(): boolean {
@@ -53,31 +50,32 @@ export class Readiness {
   }
 
   /** Resolves when this member has applied all writes that were acknowledged before. */
-  async catchUp(options: CallOptions): Promise<void> {
-    if (!this.isServing) await this.untilServing(options);
-    await this.#log.read(this.timeoutMs(options), this.#settings.leaderWaitMs);
+  catchUp(options: CallOptions): Promise<void> {
+    if (!this.isServing) return this.untilServing(options).then(() => this.catchUp(options));
+    return this.#log.read(this.timeoutMs(options), this.#settings.leaderWaitMs);
   }
 
-  /**
-   * Waits until this member may respond. @returns the greatest age of the response in milliseconds; `null` if it is linearizable
-   */
-  async ready(options: ServedOptions): Promise<number | null> {
-    if (!this.isServing) await this.untilServing(options);
-    if ((options.consistency ?? 'linearizable') === 'linearizable') {
-      await this.catchUp(options);
-      return null;
-    }
-    // Linearizable reads gather in their round to the leader.
-    await this.#turns.end();
-    const { caughtUpAtMs } = this.#log;
-    if (caughtUpAtMs === null) {
+  /** Whether this member may respond without waiting. */
+  isReady({ consistency }: ServedOptions): boolean {
+    return consistency === 'stale' && this.isServing && this.#log.caughtUpAtMs !== null;
+  }
+
+  /** Waits until this member may respond. */
+  ready(options: ServedOptions): Promise<void> {
+    if (options.consistency !== 'stale') return this.catchUp(options);
+    return this.untilServing(options).then(() => {
+      if (this.#log.caughtUpAtMs !== null) return;
       throw new RegistryError(
         'service_unavailable',
         'This member has not caught up with a leader since it started, so the age of its state is unknown. Retry in a moment or ask another member.',
         { retryAfterSeconds: 1 },
       );
-    }
-    return Math.ceil(this.#clock.monotonicMs() - caughtUpAtMs);
+    });
+  }
+
+  /** The greatest age of what a member that is ready reads now; `null` for a linearizable read. */
+  stalenessMs({ consistency }: ServedOptions): number | null {
+    return consistency === 'stale' ? Math.ceil(this.#clock.monotonicMs() - (this.#log.caughtUpAtMs ?? 0)) : null;
   }
 
   timeoutMs({ timeoutMs = this.#settings.requestTimeoutMs }: CallOptions): number {

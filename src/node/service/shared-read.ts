@@ -1,6 +1,6 @@
 import type { Clock } from '../../base/clock.ts';
+import type { Scheduler } from '../../base/runtime/scheduler.ts';
 import { SharedWork } from '../../base/runtime/shared-work.ts';
-import type { Turns } from '../../base/runtime/turns.ts';
 import type { Sliced } from '../../base/slices.ts';
 import type { RegistryState } from '../../registry/registry-state.ts';
 
@@ -20,7 +20,7 @@ export class SharedRead<T> {
   constructor(
     state: () => RegistryState,
     making: (state: RegistryState) => Sliced<Made<T>>,
-    turns: Turns,
+    scheduler: Scheduler,
     clock: Clock,
     maxAgeMs = Number.POSITIVE_INFINITY,
   ) {
@@ -31,11 +31,11 @@ export class SharedRead<T> {
         const atMs = clock.monotonicMs();
         const isCurrent = this.#latest?.revision === state().position.revision && this.#ageMs() < maxAgeMs;
         if (!this.#latest || !isCurrent) {
-          this.#latest = { ...(await turns.inSlices(making(state()))), madeMs: atMs };
+          this.#latest = { ...(await scheduler.inSlices(making(state()))), madeMs: atMs };
         }
         return { value: this.#latest.value, revision: this.#latest.revision, atMs };
       },
-      () => turns.end(),
+      () => scheduler.end(),
     );
   }
 

@@ -1,4 +1,4 @@
-import type { Turns } from '../../base/runtime/turns.ts';
+import type { Scheduler } from '../../base/runtime/scheduler.ts';
 import { pace, type Sliced } from '../../base/slices.ts';
 import { memoryReplacedBy } from '../../history/event-history.ts';
 import type { History } from '../../history/history.ts';
@@ -22,7 +22,7 @@ export class WatchHub {
   readonly #waiting = new Map<Topic, Set<Watch>>();
   /** Oldest first. */
   readonly #watches = new Set<Watch>();
-  readonly #turns: Turns;
+  readonly #scheduler: Scheduler;
   #woken = 0;
   #offeredRevision: number;
   #isOffering = false;
@@ -33,10 +33,10 @@ export class WatchHub {
   #closed: RegistryError | null = null;
 
   /** @param turns nobody else's: watchers must not wait for the long queries of others */
-  constructor(history: History, turns: Turns, queuedEvents = 1_000) {
+  constructor(history: History, scheduler: Scheduler, queuedEvents = 1_000) {
     this.history = history;
     this.queuedEvents = queuedEvents;
-    this.#turns = turns;
+    this.#scheduler = scheduler;
     this.#offeredRevision = history.recent.lastRevision;
   }
 
@@ -52,7 +52,7 @@ export class WatchHub {
   /** Watchers whose filter includes the service, oldest first. */
   async watchersOf(service: string, { client, reserve }: ServedOptions = {}): Promise<readonly Watcher[]> {
     await reserve?.(bytesPerListedWatcher * this.watchers);
-    return this.#turns.inSlices(this.#findingWatchers(service), { client });
+    return this.#scheduler.inSlices(this.#findingWatchers(service), { client });
   }
 
   *#findingWatchers(service: string): Sliced<readonly Watcher[]> {
@@ -67,7 +67,7 @@ export class WatchHub {
   /** To be called when the history has the event. */
   applied(event: RegistryEvent): void {
     this.#countReplaced(event);
-    if (!this.#isOffering) void this.#turns.inSlices(this.#offering());
+    if (!this.#isOffering) void this.#scheduler.inSlices(this.#offering());
   }
 
   #countReplaced(event: RegistryEvent): void {

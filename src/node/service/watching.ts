@@ -1,3 +1,4 @@
+import { andThen } from '../../base/eventually.ts';
 import type { NextEvents } from '../../history/history.ts';
 import { toChangeEvent } from '../../history/watching.ts';
 import { RegistryError } from '../../model/errors.ts';
@@ -57,9 +58,9 @@ export class Watching {
     const { from, initial, ...filter } = query;
     const { client } = options;
     const withState = from === undefined && initial === true;
-    if (withState) await this.#context.turns.inSlices(this.#context.state.catalog.tidying(), { client });
+    if (withState) await this.#context.scheduler.inSlices(this.#context.state.catalog.tidying(), { client });
     await this.#readiness.ready(options);
-    if (withState) await options.turn?.();
+    if (withState) await this.#context.scheduler.turn('watch', client);
     // In the same breath as the state is looked at, so that nothing falls in between.
     const watch = this.#add(filter, from ?? this.#context.state.position.revision, options);
     // A watcher that has heard nothing yet is told at once how far it has come.
@@ -69,13 +70,13 @@ export class Watching {
       let quietSinceMs = this.#context.nowMs();
       // This loop has no function of its own: `yield*` would keep the last event in memory until the next one comes.
       while (!options.signal?.aborted) {
-        if (watch.isBehind) await this.#context.turns.next({ client });
+        if (watch.isBehind) await this.#context.scheduler.next({ client });
         // An `await` for each event would cost CPU time.
         const taken = watch.take();
         const next = taken instanceof Promise ? await taken : taken;
         if (!next) {
           // Thousands of watches can get here at once, and each searches the state.
-          await options.turn?.();
+          await this.#context.scheduler.turn('watch', client);
           if (options.signal?.aborted) return;
           const { state } = this.#context;
           const { revision, foundingRevision } = state.position;
@@ -116,7 +117,7 @@ export class Watching {
         break;
       }
       yield toChangeEvent(event, watch.filter);
-      if (++delivered % eventsPerTurn === 0) await this.#context.turns.next(watch.watcher);
+      if (++delivered % eventsPerTurn === 0) await this.#context.scheduler.next(watch.watcher);
     }
     return delivered > 0;
   }
@@ -130,7 +131,7 @@ export class Watching {
     { client, keep }: ServedOptions,
     opening?: WatchEvent,
   ): AsyncGenerator<WatchEvent, void> {
-    const { state, turns } = this.#context;
+    const { state, scheduler } = this.#context;
     const { revision } = state.position;
     const { services, name } = filter;
     const free = keep?.(bytesPerReference * state.catalog.select({ services, name }, 0, 0).total);
@@ -140,15 +141,18 @@ export class Watching {
     });
     try {
       // No variable of this function may keep the instances.
-      await turns.inSlices(state.catalog.selecting(filter, Number.MAX_SAFE_INTEGER, 0), { client }).then((found) => {
-        kept.instances &&= found.instances;
-      });
+      await andThen(
+        scheduler.inSlices(state.catalog.selecting(filter, Number.MAX_SAFE_INTEGER, 0), { client }),
+        (found) => {
+          kept.instances &&= found.instances;
+        },
+      );
       if (opening) yield opening;
       for (let delivered = 0; delivered !== kept.instances?.length; ) {
         const instance = kept.instances?.[delivered];
         if (!instance) throw outdated();
         yield { type: 'current', record: toRecord(instance) };
-        if (++delivered % eventsPerTurn === 0) await turns.next({ client });
+        if (++delivered % eventsPerTurn === 0) await scheduler.next({ client });
       }
     } finally {
       forget();
@@ -184,7 +188,7 @@ export class Watching {
     const { client } = options;
     try {
       for (;;) {
-        if (watch.isBehind) await this.#context.turns.next({ client });
+        if (watch.isBehind) await this.#context.scheduler.next({ client });
         const next = await watch.take();
         const leftMs = untilMs - this.#context.nowMs();
         const hasChanged = !next || next.revisions.some((revision) => isOfTypes(next.eventOf(revision), types));

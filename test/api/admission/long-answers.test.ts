@@ -2,7 +2,7 @@ import { get } from 'node:http';
 import { connect } from 'node:net';
 import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
 import { HeldMemory } from '../../../src/api/admission/held-memory.ts';
-import { recordsJson } from '../../../src/api/rest/record-json.ts';
+import { recordsJson } from '../../../src/api/record-json.ts';
 import { type FaceSettings, type RestFace, startInFront, startInside } from '../faces.ts';
 import { FakeRegistry } from '../fake-registry.ts';
 import { sendRaw } from '../http.ts';

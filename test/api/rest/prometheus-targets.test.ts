@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, test } from 'vitest';
 import type { ApiOptions } from '../../../src/api/api-options.ts';
+import { type TargetGroup, targetOf, textsOf } from '../../../src/api/prometheus-targets.ts';
 import { listPages } from '../../../src/api/rest/list-pages.ts';
-import { type TargetGroup, targetOf, textsOf } from '../../../src/api/rest/prometheus-targets.ts';
 import { createRestGateway } from '../../../src/api/rest/server.ts';
 import { createLogger } from '../../../src/config/logger.ts';
 import { RegistryError } from '../../../src/model/errors.ts';

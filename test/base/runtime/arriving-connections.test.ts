@@ -1,8 +1,8 @@
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer } from 'node:net';
 import { expect, test } from 'vitest';
+import { Scheduler } from '../../../src/base/runtime/scheduler.ts';
 import { systemClock } from '../../../src/base/runtime/system-environment.ts';
-import { Turns } from '../../../src/base/runtime/turns.ts';
 
 test('accepts many connections between two slices of long work', async () => {
   const connections = 200;
@@ -15,7 +15,7 @@ test('accepts many connections between two slices of long work', async () => {
   await once(server, 'listening');
   const { port } = server.address() as AddressInfo;
   const sockets = Array.from({ length: connections }, () => connect(port, '127.0.0.1').on('error', () => {}));
-  await new Turns(systemClock).inSlices(
+  await new Scheduler(systemClock).inSlices(
     (function* () {
       for (; accepted < connections; slices++) yield;
     })(),

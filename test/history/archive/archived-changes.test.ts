@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import { Level } from 'level';
 import { pino } from 'pino';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { Scheduler } from '../../../src/base/runtime/scheduler.ts';
 import { systemClock } from '../../../src/base/runtime/system-environment.ts';
-import { Turns } from '../../../src/base/runtime/turns.ts';
 import { EventArchive } from '../../../src/history/archive/event-archive.ts';
 import { History } from '../../../src/history/history.ts';
 import type { HistoryQuery } from '../../../src/model/history.ts';
@@ -26,7 +26,7 @@ beforeEach(async () => {
   await archive.open();
   machine = new MachineDriver();
   machine.openTerm(1, false);
-  history = new History({ revision: 0, wallMs: 0 }, new Turns(systemClock), { historyEvents: 10 }, archive);
+  history = new History({ revision: 0, wallMs: 0 }, new Scheduler(systemClock), { historyEvents: 10 }, archive);
   for (let i = 1; i <= 400; i++) {
     if (i === 51) history.reset(machine.state.position);
     machine.wallMs += 10;
@@ -162,7 +162,7 @@ test('memory is reserved before changes are read from disk, so that many readers
 });
 
 test('a member that starts with a snapshot has the latest changes before it in memory', async () => {
-  history = new History(machine.state.position, new Turns(systemClock), {}, archive);
+  history = new History(machine.state.position, new Scheduler(systemClock), {}, archive);
   expect([...history.recent.ofService('web')]).toEqual([]);
   await history.recall(0);
   expect([...history.recent.ofService('web')].map(({ revision }) => revision)).toEqual(downTo(52, 400, 2));
@@ -178,7 +178,7 @@ test('a member that starts reads no more changes from disk than its memory keeps
   }
   await archive.store();
   const read = vi.spyOn(archive, 'around');
-  history = new History(machine.state.position, new Turns(systemClock), { historyBytes: 2 * 1024 ** 2 }, archive);
+  history = new History(machine.state.position, new Scheduler(systemClock), { historyBytes: 2 * 1024 ** 2 }, archive);
   await history.recall(0);
   const kept = history.recent.lastRevision - history.recent.startRevision;
   expect(kept).toBeGreaterThan(1);

@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import { Level } from 'level';
 import { pino } from 'pino';
 import { expect, onTestFinished, test } from 'vitest';
+import { Scheduler } from '../../../src/base/runtime/scheduler.ts';
 import { systemClock } from '../../../src/base/runtime/system-environment.ts';
-import { Turns } from '../../../src/base/runtime/turns.ts';
 import { EventArchive } from '../../../src/history/archive/event-archive.ts';
 import { History } from '../../../src/history/history.ts';
 import type { HistoryQuery } from '../../../src/model/history.ts';
@@ -47,7 +47,7 @@ class World {
 
   #installSnapshot(): void {
     const start = { revision: this.#events.length, wallMs: msOf(this.#events.length) };
-    this.#history = new History(start, new Turns(systemClock), { historyEvents: 10 }, this.#archive);
+    this.#history = new History(start, new Scheduler(systemClock), { historyEvents: 10 }, this.#archive);
   }
 
   #newEvents(): RegistryEvent[] {

@@ -1,6 +1,6 @@
 import { describe, expect, test, vi } from 'vitest';
+import { Scheduler } from '../../../src/base/runtime/scheduler.ts';
 import { systemClock } from '../../../src/base/runtime/system-environment.ts';
-import { Turns } from '../../../src/base/runtime/turns.ts';
 import { History } from '../../../src/history/history.ts';
 import { RegistryError } from '../../../src/model/errors.ts';
 import type { Instance, RegistryEvent } from '../../../src/model/machine.ts';
@@ -12,8 +12,8 @@ let revision = 0;
 
 function hubAt(start: number, { queuedEvents = 1_000, historyEvents = 50_000 } = {}): WatchHub {
   revision = start;
-  const turns = new Turns(systemClock);
-  return new WatchHub(new History({ revision, wallMs: 0 }, turns, { historyEvents }), turns, queuedEvents);
+  const scheduler = new Scheduler(systemClock);
+  return new WatchHub(new History({ revision, wallMs: 0 }, scheduler, { historyEvents }), scheduler, queuedEvents);
 }
 
 /** As when a snapshot replaces the state. */

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { Level } from 'level';
 import { pino } from 'pino';
 import { beforeEach, describe, expect, test } from 'vitest';
-import { Turns } from '../../../src/base/runtime/turns.ts';
+import { Scheduler } from '../../../src/base/runtime/scheduler.ts';
 import { EventArchive } from '../../../src/history/archive/event-archive.ts';
 import { decodeEvents, encodeEvents } from '../../../src/history/event-page.ts';
 import { History, type HistoryLimits } from '../../../src/history/history.ts';
@@ -37,7 +37,7 @@ function begin(limits: Partial<HistoryLimits> = {}, archive?: EventArchive): voi
   clock = new HandClock();
   state = new RegistryState();
   const context = testContext({ state, environment: { clock, random: { integer: () => 0, hex: () => '' } } });
-  hub = new WatchHub(new History(state.position, context.turns, limits, archive), new Turns(clock));
+  hub = new WatchHub(new History(state.position, context.scheduler, limits, archive), new Scheduler(clock));
   watching = new Watching(context, { ready: async () => null }, hub);
 }
 beforeEach(() => begin());

@@ -1,12 +1,11 @@
 import type { Socket } from 'node:net';
 import { setImmediate } from 'node:timers';
-import { processBacklog } from '../../../base/runtime/backlog.ts';
+import { processScheduler } from '../../../base/runtime/scheduler.ts';
 import { type ConnectionListener, type ConnectionOptions, ServerConnection } from '../../../http2/connection.ts';
 import type { RequestHead } from '../../../http2/request-head.ts';
 import type { Stream, StreamListener } from '../../../http2/stream.ts';
 import { clientOf } from '../../admission/client-address.ts';
-import { ChangingMemory, type HeldMemory } from '../../admission/held-memory.ts';
-import { receiveTurns } from '../../receive-turns.ts';
+import type { Held, HeldMemory } from '../../admission/held-memory.ts';
 import type { CallClient, ServerCall } from './server-call.ts';
 
 /** Time for a client to close a connection that has ended here. */
@@ -23,16 +22,16 @@ export type RequestHandler = (client: CallClient, stream: Stream, head: RequestH
 /** Passes bytes between a socket and its HTTP/2 connection. All output of one turn of the event loop is one write. */
 export class ClientConnection implements CallClient, ConnectionListener {
   readonly socket: Socket;
-  readonly peer: string;
   readonly name: string;
   readMs = 0;
   readonly #handler: RequestHandler;
+  readonly #memory: HeldMemory;
   /** Received, and not processed yet. */
-  readonly #waiting: ChangingMemory;
+  readonly #waiting: Held;
   /** Of an incomplete frame. */
-  readonly #incomplete: ChangingMemory;
+  readonly #incomplete: Held;
   /** Of output that the client does not read, and of the requests whose responses wait for it. */
-  readonly #unread: ChangingMemory;
+  readonly #unread: Held;
   readonly #connection: ServerConnection;
   /** Calls that received something in this packet; `null` between packets. */
   #toCount: Set<ServerCall> | null = null;
@@ -44,19 +43,18 @@ export class ClientConnection implements CallClient, ConnectionListener {
   #quietChecks = 0;
 
   constructor(socket: Socket, options: ConnectionOptions, memory: HeldMemory, handler: RequestHandler) {
-    const { remoteAddress = '', remotePort = 0 } = socket;
     this.socket = socket;
-    this.peer = `${remoteAddress}:${remotePort}`;
-    this.name = clientOf(remoteAddress);
+    this.#memory = memory;
+    this.name = clientOf(socket.remoteAddress);
     this.#handler = handler;
-    this.#waiting = new ChangingMemory(memory, () => socket);
-    this.#incomplete = new ChangingMemory(memory, () => socket);
-    this.#unread = new ChangingMemory(memory, () => socket);
+    this.#waiting = memory.of(socket);
+    this.#incomplete = memory.of(socket);
+    this.#unread = memory.of(socket);
     this.#connection = new ServerConnection(options, this);
     socket.setNoDelay(true);
     socket.on('data', (bytes: Buffer) => {
       this.readMs = performance.now();
-      if (receiveTurns.hasTime()) this.#receiveAll(bytes);
+      if (processScheduler.isFree('receive')) this.#receiveAll(bytes);
       else this.#receiveLater(bytes);
     });
     socket.on('error', () => {});
@@ -72,7 +70,7 @@ export class ClientConnection implements CallClient, ConnectionListener {
     let rest = bytes;
     do {
       rest = rest.subarray(this.#receive(rest.subarray(0, portionBytes)));
-    } while (rest.length > 0 && receiveTurns.hasTime());
+    } while (rest.length > 0 && processScheduler.hasTime());
     if (rest.length > 0) this.#receiveLater(rest);
     else if (this.socket.isPaused()) this.socket.resume();
   }
@@ -83,10 +81,10 @@ export class ClientConnection implements CallClient, ConnectionListener {
     this.#waiting.set(bytes.length);
     const proceed = () => {
       this.#waiting.set(0);
-      if (this.socket.destroyed) processBacklog.dropped();
+      if (this.socket.destroyed) processScheduler.backlog.dropped();
       this.#receiveAll(bytes);
     };
-    receiveTurns.wait(this.name, proceed, bytes.length);
+    processScheduler.later('receive', this.name, proceed, bytes.length);
   }
 
   /** @returns how many bytes were processed */
@@ -95,7 +93,7 @@ export class ClientConnection implements CallClient, ConnectionListener {
     const calls = new Set<ServerCall>();
     const mostBytes = this.#connection.incompleteBytes + bytes.length;
     this.#toCount = calls;
-    const leftBytes = this.#connection.receive(bytes, () => receiveTurns.hasTime());
+    const leftBytes = this.#connection.receive(bytes, () => processScheduler.hasTime());
     this.#toCount = null;
     for (const call of calls) call.countHeld();
     // Each frame has its own time to arrive.
@@ -112,6 +110,10 @@ export class ClientConnection implements CallClient, ConnectionListener {
   countLater(call: ServerCall): void {
     if (this.#toCount) this.#toCount.add(call);
     else call.countHeld();
+  }
+
+  newHeld(): Held {
+    return this.#memory.of(this.socket);
   }
 
   onOutput(): void {

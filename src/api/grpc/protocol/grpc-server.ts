@@ -1,14 +1,13 @@
 import type { Socket } from 'node:net';
-import { status as grpcStatus, type MethodDefinition, type ServiceDefinition, type sendUnaryData } from '@grpc/grpc-js';
+import { status as grpcStatus } from '@grpc/grpc-js';
+import { processScheduler } from '../../../base/runtime/scheduler.ts';
 import type { ConnectionOptions } from '../../../http2/connection.ts';
 import type { Field } from '../../../http2/hpack/tables.ts';
 import type { RequestHead } from '../../../http2/request-head.ts';
 import type { Stream, StreamListener } from '../../../http2/stream.ts';
 import type { HeldMemory } from '../../admission/held-memory.ts';
-import { receiveTurns } from '../../receive-turns.ts';
-import { CallTurns } from '../call-turns.ts';
 import { ClientConnection } from './client-connection.ts';
-import { type CallClient, type CallObserver, type Method, ServerCall } from './server-call.ts';
+import { type CallClient, type Method, ServerCall } from './server-call.ts';
 import { type CallStatus, fieldValue, repeatedFields, responseHead, trailersOf } from './status.ts';
 
 const connectionOptions: ConnectionOptions = {
@@ -27,10 +26,8 @@ const mostPathCharacters = 100;
 const aliveCheckMs = 10_000;
 const quietChecks = 3;
 
-export type Implementation = Readonly<Record<string, unknown>>;
-
-/** Called once for each method, and what it returns for each call. */
-export type ObserverFactory = (path: string, hasRequestStream: boolean) => (call: ServerCall) => CallObserver;
+/** By their paths. */
+export type Methods = Iterable<readonly [string, Method]>;
 
 const unsupportedMediaType: readonly Field[] = [{ name: ':status', value: '415' }];
 const methodNotAllowed: readonly Field[] = [
@@ -44,47 +41,32 @@ const grpcContentType = /^application\/grpc(?:$|[+;])/;
 /** For requests that were refused already. */
 const refused: StreamListener = { onData() {}, onEnd() {}, onDrain() {}, onClose() {} };
 
-/** Serves gRPC (doc/PROTOCOL-HTTP2.md of grpc/grpc) with service definitions and handlers as for `grpc-js`. */
+/** Serves gRPC (doc/PROTOCOL-HTTP2.md of grpc/grpc). */
 export class GrpcServer {
-  readonly #observe: ObserverFactory;
   readonly #memory: HeldMemory;
-  readonly #methods = new Map<string, Method>();
-  readonly #onDemand = new Map<string, () => void>();
+  readonly #methods: Map<string, Method>;
+  readonly #onDemand = new Map<string, () => Methods>();
   readonly #connections = new Set<ClientConnection>();
-  readonly #turns = new CallTurns();
   readonly #aliveTimer = setInterval(() => this.#checkAlive(), aliveCheckMs).unref();
   #onceClosed: (() => void) | null = null;
 
-  /** @param memory that incomplete frames take */
-  constructor(observe: ObserverFactory, memory: HeldMemory) {
-    this.#observe = observe;
+  /** @param memory that incomplete requests and unread responses take */
+  constructor(memory: HeldMemory, methods: Methods) {
     this.#memory = memory;
+    this.#methods = new Map(methods);
   }
 
-  addService(service: ServiceDefinition, implementation: Implementation): void {
-    for (const [name, definition] of Object.entries(service)) {
-      const { path, requestStream, originalName } = definition as MethodDefinition<unknown, unknown>;
-      const handler = implementation[name] ?? implementation[originalName ?? ''];
-      if (typeof handler !== 'function') continue;
-      this.#methods.set(path, {
-        definition: definition as MethodDefinition<unknown, unknown>,
-        handler: handler.bind(implementation) as (call: unknown, respond: sendUnaryData<unknown>) => void,
-        observe: this.#observe(path, requestStream),
-      });
-    }
-  }
-
-  /** @param add adds the services of a package when the first call to one of them arrives. For those that take long to make */
-  addOnDemand(packageName: string, add: () => void): void {
-    this.#onDemand.set(packageName, add);
+  /** @param make is called for the methods of a package when the first call to one of them arrives. For those that take long to make */
+  addOnDemand(packageName: string, make: () => Methods): void {
+    this.#onDemand.set(packageName, make);
   }
 
   /** @returns the status of the call if there is no such method */
   #methodAt(path: string): Method | CallStatus {
-    for (const [packageName, add] of this.#onDemand) {
+    for (const [packageName, make] of this.#onDemand) {
       if (!path.startsWith(`/${packageName}.`)) continue;
       try {
-        add();
+        for (const [each, method] of make()) this.#methods.set(each, method);
       } catch {
         // It may read files, for example while the process may open no more.
         return { code: grpcStatus.UNAVAILABLE, details: `The server cannot load ${packageName}. Retry later.` };
@@ -119,17 +101,14 @@ export class GrpcServer {
       return refused;
     }
     const call = new ServerCall(client, stream, head, method);
-    this.#turns.begin(
-      () => call.begin(),
-      () => client.name,
-    );
+    call.begin();
     return call;
   }
 
   #checkAlive(): void {
     // Thousands can be quiet, and be sent a PING or closed at the same time.
     for (const connection of this.#connections)
-      receiveTurns.run(connection.name, () => connection.checkAlive(quietChecks));
+      processScheduler.run('receive', connection.name, () => connection.checkAlive(quietChecks));
   }
 
   /** Takes no more calls, waits `graceMs` for those that have begun, and ends the rest. */

@@ -1,62 +1,46 @@
-import { EventEmitter } from 'node:events';
 import type { Socket } from 'node:net';
-import { status as grpcStatus, type Metadata, type MethodDefinition, type sendUnaryData } from '@grpc/grpc-js';
+import { status as grpcStatus } from '@grpc/grpc-js';
+import { processScheduler } from '../../../base/runtime/scheduler.ts';
 import { errorCode } from '../../../http2/errors.ts';
 import type { Field } from '../../../http2/hpack/tables.ts';
 import type { RequestHead } from '../../../http2/request-head.ts';
 import type { Stream, StreamListener } from '../../../http2/stream.ts';
-import { memoryOfBody } from '../../admission/body-memory.ts';
-import { receiveTurns } from '../../receive-turns.ts';
+import { type Held, stuckMs } from '../../admission/held-memory.ts';
 import { MessageReader, withPrefix } from './message-reader.ts';
-import {
-  type CallStatus,
-  fieldsOf,
-  fieldValue,
-  isStatus,
-  metadataOf,
-  responseHead,
-  statusOf,
-  timeoutOf,
-  trailersOf,
-} from './status.ts';
-import { StreamingCall } from './streaming-call.ts';
+import { type CallStatus, fieldValue, isStatus, responseHead, timeoutOf, trailersOf } from './status.ts';
 
 /** The client at the other end of a connection. */
 export interface CallClient {
   readonly socket: Socket;
-  /** Address and port, as the library `grpc-js` writes them. */
-  readonly peer: string;
   /** For limits per client. */
   readonly name: string;
   /** When the packet was read that is being processed. It may have waited for its turn since. */
   readonly readMs: number;
   /** Counts the memory of the call when all that has arrived was processed: most requests are complete then. */
   countLater(call: ServerCall): void;
+  newHeld(): Held;
 }
 
-/** Decides whether a call may begin, and counts what it takes. A method that throws a status ends the call with it. */
-export interface CallObserver {
-  begin(): void;
+export interface Method {
+  readonly requestStream: boolean;
+  readonly responseStream: boolean;
+  /** Called when the headers of a call have arrived. */
+  open(call: ServerCall): CallHandler;
+}
+
+/** Serves one call. A method that throws a status ends the call with it. */
+export interface CallHandler {
+  admit(): void;
   /** A message of this length begins. */
   checkLength(length: number): void;
-  /** Memory of a request that is not complete, or of a status that the client has not read. */
-  hold(bytes: number): void;
+  /** The only request has arrived. For a stream of requests, this is called at once. */
+  serve(): void;
   /** The call is over, however it ended. */
-  end(): void;
-}
-
-/** A method with its handler, as `grpc-js` defines them. */
-export interface Method {
-  readonly definition: MethodDefinition<unknown, unknown>;
-  readonly handler: (call: unknown, respond: sendUnaryData<unknown>) => void;
-  readonly observe: (call: ServerCall) => CallObserver;
+  close(code: number): void;
 }
 
 /** Longer messages are not copied to join their prefix, which gets a frame of its own. */
 const mostCopiedBytes = 4_000;
-
-/** Of a call that waits for its turn to begin. Under load most calls do, and their number is limited. */
-const mostUncountedBytes = 1024;
 
 /** Of an open call, without its headers and messages. */
 const bytesPerCall = 3 * 1024;
@@ -65,70 +49,61 @@ const bytesPerCall = 3 * 1024;
 const timerStepMs = 16;
 const longestTimerMs = 2 ** 31 - 1;
 
-/**
- * One call. For methods with a single request and response it has the interface of `ServerUnaryCall` of `grpc-js`.
- * It emits `cancelled` when it is over, however it ended.
- */
-export class ServerCall<Request = unknown> extends EventEmitter implements StreamListener {
+/** One gRPC call on a stream of HTTP/2. Its messages are bytes. */
+export class ServerCall implements StreamListener {
   readonly client: CallClient;
   readonly head: RequestHead;
-  /** When its headers were read. */
-  readonly arrivedMs: number;
+  /** On the wall clock. */
+  readonly deadlineMs: number | undefined;
+  readonly #timeoutMs: number | null;
   readonly #stream: Stream;
   readonly #method: Method;
-  readonly #observer: CallObserver;
+  readonly #handler: CallHandler;
   readonly #reader: MessageReader;
-  /** The call is over. */
-  cancelled = false;
-  request!: Request;
-  /** Length of the last message that was sent. */
-  responseBytes = 0;
-  /** Set by the observer for a call that begins without a place. */
-  overLimit: Error | undefined;
-  #metadata: Metadata | null = null;
-  #requestBytes = 0;
-  /** Estimated memory of the only message, while it waits for the end of the request. */
-  #decodedBytes = 0;
+  /** The only request, until the handler takes it. */
+  #request: Buffer | null = null;
+  #isRequestCopied = false;
+  /** All requests have arrived. */
   #isComplete = false;
-  #hasBegun = false;
+  /** The handler waits for the next message of a stream. */
+  #take: ((message: Buffer | null) => void) | null = null;
+  /** The handler waits until the client has read. */
+  #drained: (() => void) | null = null;
   /** Content that the client may not replace yet with more. */
   #unconsumedBytes = 0;
-  /** Since the memory of the call was counted. */
-  #hasTakenMessage = false;
+  #held: Held | null = null;
   #hasHead = false;
-  #isEnded = false;
-  #trailers: readonly Field[] = [];
-  #deadlineMs = Number.POSITIVE_INFINITY;
-  #timer: NodeJS.Timeout | null = null;
-  #streaming: StreamingCall<Request, unknown> | null = null;
+  /** Of the status that was sent. */
+  #code: number | null = null;
+  /** Of the only response, and of the status. */
+  #responseBytes = 0;
+  #isOver = false;
+  #timer: NodeJS.Timeout | undefined;
 
   constructor(client: CallClient, stream: Stream, head: RequestHead, method: Method) {
-    super();
     this.client = client;
     this.head = head;
-    this.arrivedMs = client.readMs;
     this.#stream = stream;
     this.#method = method;
-    this.#observer = method.observe(this);
-    this.#reader = new MessageReader((length) => this.#observer.checkLength(length), this.header('grpc-encoding'));
-    this.#startTimer();
+    this.#timeoutMs = timeoutOf(this.header('grpc-timeout'));
+    this.deadlineMs = Number.isFinite(this.#timeoutMs) ? Date.now() + Number(this.#timeoutMs) : undefined;
+    this.#handler = method.open(this);
+    this.#reader = new MessageReader((length) => this.#handler.checkLength(length), this.header('grpc-encoding'));
   }
 
-  get metadata(): Metadata {
-    this.#metadata ??= metadataOf(this.head.fields);
-    return this.#metadata;
-  }
-
-  /** Length of the only request message. It is kept as long as the call. */
-  get requestBytes(): number {
-    return this.#requestBytes;
-  }
-
-  /** The call no longer keeps it: a client that does not read keeps its rejected calls open. */
-  takeRequest(): Request {
-    const { request } = this;
-    this.request = undefined as Request;
-    return request;
+  begin(): void {
+    this.#orStatus(() => {
+      const timeoutMs = this.#timeoutMs;
+      if (timeoutMs === null) throw { code: grpcStatus.INTERNAL, details: 'grpc-timeout is invalid.' };
+      this.#handler.admit();
+      if (timeoutMs <= longestTimerMs - timerStepMs) {
+        const timerMs = Math.ceil(timeoutMs / timerStepMs) * timerStepMs;
+        // Thousands of calls can have the same deadline.
+        this.#timer = setTimeout(() => this.#inTurn(() => this.#deadlinePassed()), timerMs);
+      }
+      if (this.#method.requestStream) this.#handler.serve();
+    });
+    this.client.countLater(this);
   }
 
   /** A field of the request's header section. */
@@ -136,249 +111,177 @@ export class ServerCall<Request = unknown> extends EventEmitter implements Strea
     return fieldValue(this.head.fields, name);
   }
 
-  getPeer(): string {
-    return this.client.peer;
+  /** Whether it has its status, or was cancelled. */
+  get isEnded(): boolean {
+    return this.#isOver || this.#code !== null;
   }
 
-  getPath(): string {
-    return this.head.path;
+  /** Length of the only request. */
+  get requestBytes(): number {
+    return this.#request?.length ?? 0;
   }
 
-  getHost(): string {
-    return this.head.authority ?? '';
-  }
-
-  getDeadline(): number {
-    return this.#deadlineMs;
-  }
-
-  /** Whether a part of the response waits for the client. */
-  get isBlocked(): boolean {
-    return this.#stream.isBlocked;
-  }
-
-  #startTimer(): void {
-    const timeoutMs = timeoutOf(this.header('grpc-timeout'));
-    if (timeoutMs === null) {
-      this.sendStatus({ code: grpcStatus.INTERNAL, details: 'grpc-timeout is invalid.' });
-      return;
-    }
-    if (timeoutMs === Number.POSITIVE_INFINITY) return;
-    this.#deadlineMs = Date.now() + timeoutMs;
-    if (timeoutMs > longestTimerMs - timerStepMs) return;
-    const timerMs = Math.ceil(timeoutMs / timerStepMs) * timerStepMs;
-    // Thousands of calls can have the same deadline.
-    this.#timer = setTimeout(() => receiveTurns.run(this.client.name, () => this.#deadlinePassed()), timerMs);
-  }
-
-  /** Ends the call without a status, and discards what its client has not read. */
-  reset(): void {
-    this.#stream.reset(errorCode.cancel);
-  }
-
-  #deadlinePassed(): void {
-    // The status would wait until the client reads.
-    if (this.isBlocked) this.reset();
-    else this.sendStatus({ code: grpcStatus.DEADLINE_EXCEEDED, details: 'Deadline exceeded' });
+  /** The only request. The call no longer keeps it: a client that does not read keeps its rejected calls open. */
+  takeRequest(): Buffer {
+    const request = this.#request ?? Buffer.alloc(0);
+    this.#request = null;
+    return request;
   }
 
   /**
-   * Lets the call begin. Until then its client can send no more than the window of a stream.
-   * @returns false if it is over already
+   * Reads the next message of a stream. Up to `mostMore` that wait behind it come with it, as far as they have at most `mostBytes`
+   * together.
+   * @param decode is called at once, so that its time counts in this turn
+   * @returns none when there are no more, or the call is over
    */
-  begin(): boolean {
-    if (this.cancelled || this.#isEnded) return false;
-    this.#orStatus(() => {
-      this.#observer.begin();
-      this.#hasBegun = true;
-      if (this.#method.definition.requestStream) this.#handleStream();
-      this.takeMessages();
-      if (this.#isComplete) this.onEnd();
-    });
-    return true;
-  }
-
-  onData(bytes: Buffer): void {
-    if (this.#isEnded) return;
-    this.#reader.add(bytes);
-    this.#unconsumedBytes += bytes.length;
-    if (this.#hasBegun) this.takeMessages();
-    else if (this.#reader.waitingBytes > mostUncountedBytes) this.client.countLater(this as ServerCall);
-    this.#reader.keep();
-  }
-
-  /** Takes the messages that have arrived, as far as the handler wants them. */
-  takeMessages(): void {
-    this.#orStatus(() => {
-      while (!this.#streaming || this.#streaming.isReading) {
-        const message = this.#reader.next();
-        if (!message) {
-          this.#consume();
-          if (this.#isComplete) this.#endRequests();
-          return;
+  next<T>(decode: (message: Buffer) => T, mostMore = 0, mostBytes = 0): Promise<T[]> {
+    if (this.isEnded) return Promise.resolve([]);
+    return new Promise((resolve) => {
+      const take = (first: Buffer | null) => {
+        const requests = first ? [decode(first)] : [];
+        for (let left = mostBytes; first && requests.length <= mostMore && this.#reader.hasShortMessage(left); ) {
+          const message = this.#reader.next() as Buffer;
+          left -= message.length;
+          requests.push(decode(message));
         }
-        this.#hasTakenMessage = true;
-        const request = this.#deserialize(message);
-        if (this.#streaming) this.#streaming.receive(request);
-        else this.#receiveOnly(request, message.length);
-      }
-    });
-    this.client.countLater(this as ServerCall);
-  }
-
-  /** Takes the next messages of a stream that have arrived, as far as they have at most `mostBytes` together. */
-  takeShortMessages(most: number, mostBytes: number): Request[] {
-    const requests: Request[] = [];
-    this.#orStatus(() => {
-      for (let leftBytes = mostBytes; requests.length < most && this.#reader.hasShortMessage(leftBytes); ) {
-        const message = this.#reader.next() as Buffer;
-        leftBytes -= message.length;
-        requests.push(this.#deserialize(message));
-      }
-    });
-    return requests;
-  }
-
-  #endRequests(): void {
-    if (this.#reader.waitingBytes > 0)
-      throw { code: grpcStatus.INTERNAL, details: 'The last message is not complete.' };
-    this.#streaming?.receive(null);
-  }
-
-  /** Lets the client send more. */
-  #consume(): void {
-    const bytes = this.#unconsumedBytes;
-    this.#unconsumedBytes = 0;
-    if (bytes > 0) this.#stream.consume(bytes);
-  }
-
-  #receiveOnly(request: Request, bytes: number): void {
-    if (this.#requestBytes > 0) throw { code: grpcStatus.UNIMPLEMENTED, details: 'The method takes one message.' };
-    this.#requestBytes = bytes + 1;
-    this.request = request;
-  }
-
-  countHeld(): void {
-    if (this.cancelled) return;
-    // Each message has its own time to arrive.
-    if (this.#hasTakenMessage) this.#observer.hold(0);
-    const isArriving = !this.#streaming && !this.#isComplete;
-    const isNew = this.#hasTakenMessage;
-    this.#hasTakenMessage = false;
-    if (isNew && isArriving) this.#measureRequest();
-    if (this.cancelled) return;
-    const requestBytes = isArriving ? Math.max(this.#requestBytes, this.#decodedBytes) : 0;
-    // A rejected call has no place among the open calls, which allows for the headers of the others.
-    const isKept = isArriving || (this.isBlocked && (!this.#hasBegun || this.overLimit));
-    const fieldBytes = isKept ? headBytes(this.head) + (this.overLimit ? bytesPerCall : 0) : 0;
-    const statusBytes = this.isBlocked ? bytesOf(this.#trailers) : 0;
-    const waitingBytes = this.#reader.waitingBytes + (this.#streaming?.waitingBytes ?? 0);
-    this.#observer.hold(waitingBytes + requestBytes + fieldBytes + statusBytes);
-  }
-
-  /** A decoded message can take 30 times its length. */
-  #measureRequest(): void {
-    this.#orStatus(() => {
-      this.#decodedBytes = memoryOfBody(this.request);
+        resolve(requests);
+      };
+      // Each of hundreds of streams can have 13,000 empty messages waiting.
+      this.#inTurn(() => {
+        if (this.isEnded) return resolve([]);
+        this.#take = take;
+        this.#takeMessages();
+      });
     });
   }
 
-  onEnd(): void {
-    this.#isComplete = true;
-    if (!this.#hasBegun || this.#isEnded) return;
-    if (this.#streaming) {
-      this.takeMessages();
-      return;
-    }
-    this.client.countLater(this as ServerCall);
-    this.#orStatus(() => {
-      this.#endRequests();
-      if (this.#requestBytes === 0) throw { code: grpcStatus.UNIMPLEMENTED, details: 'The request has no message.' };
-      if (this.#method.definition.responseStream) this.#handleStream();
-      else this.#handle(this);
-    });
-  }
-
-  #handleStream(): void {
-    this.#streaming = new StreamingCall(this);
-    this.#handle(this.#streaming);
-  }
-
-  #handle(call: unknown): void {
-    this.#method.handler(call, (error, response, trailer) => {
-      if (error) this.sendStatus(statusOf(error, trailer));
-      else if (this.sendMessage(response)) {
-        this.sendStatus({ code: grpcStatus.OK, details: '', metadata: trailer ?? null });
-      }
-    });
-  }
-
-  onDrain(): void {
-    this.#streaming?.drained();
-  }
-
-  onClose(): void {
-    if (this.cancelled) return;
-    const hasStatus = this.#isEnded;
-    this.cancelled = true;
-    this.#isEnded = true;
-    if (this.#streaming) this.#streaming.cancelled = true;
-    if (this.#timer) clearTimeout(this.#timer);
-    // Thousands of watches end together when their connection is closed. Consensus must not wait for all of them.
-    if (hasStatus || !this.#hasBegun) this.#release();
-    else receiveTurns.run(this.client.name, () => this.#release());
-  }
-
-  #release(): void {
-    this.#observer.end();
-    this.emit('cancelled', 'cancelled');
-    this.#streaming?.over();
-  }
-
-  #deserialize(message: Buffer): Request {
-    try {
-      return this.#method.definition.requestDeserialize(message) as Request;
-    } catch {
-      throw { code: grpcStatus.INTERNAL, details: 'The request is not a message of its type.' };
-    }
-  }
-
-  sendMetadata(metadata?: Metadata): void {
-    if (this.#hasHead || this.#isEnded) return;
+  /** @returns resolves when the client has taken the message or the call is over; nothing if that is so already */
+  send(message: Uint8Array): Promise<void> | undefined {
+    if (this.isEnded) return undefined;
+    if (!this.#hasHead) this.#stream.respond(responseHead);
     this.#hasHead = true;
-    this.#stream.respond(metadata ? [...responseHead, ...fieldsOf(metadata)] : responseHead);
-  }
-
-  /** @returns whether it could be encoded */
-  sendMessage(message: unknown): boolean {
-    if (this.#isEnded) return false;
-    let bytes: Buffer;
-    try {
-      bytes = this.#method.definition.responseSerialize(message);
-    } catch {
-      this.sendStatus({ code: grpcStatus.INTERNAL, details: 'The response cannot be encoded.' });
-      return false;
-    }
-    this.responseBytes = bytes.length;
-    this.sendMetadata();
-    if (bytes.length <= mostCopiedBytes) this.#stream.write(withPrefix(bytes));
+    if (message.length <= mostCopiedBytes) this.#stream.write(withPrefix(message));
     else {
-      this.#stream.write(withPrefix(bytes.subarray(0, 0), bytes.length));
-      this.#stream.write(bytes);
+      this.#stream.write(withPrefix(message.subarray(0, 0), message.length));
+      this.#stream.write(Buffer.from(message.buffer, message.byteOffset, message.length));
     }
-    return true;
+    if (!this.#method.responseStream) this.#responseBytes = message.length;
+    if (!this.#method.responseStream || !this.#stream.isBlocked) return undefined;
+    return new Promise((resolve) => {
+      this.#drained = resolve;
+    });
   }
 
   /** Ends the call. */
   sendStatus(status: CallStatus): void {
-    if (this.#isEnded) return;
-    this.#isEnded = true;
+    if (this.isEnded) return;
+    this.#code = status.code;
     const trailers = trailersOf(status);
     if (this.#hasHead) this.#stream.end(trailers);
     else this.#stream.respond([...responseHead, ...trailers], true);
-    if (!this.isBlocked) return;
-    this.#trailers = trailers;
-    this.client.countLater(this as ServerCall);
+    if (!this.#stream.isBlocked) return;
+    this.#responseBytes += bytesOf(trailers);
+    this.client.countLater(this);
+    if (!this.#method.responseStream) return;
+    // The status waits behind what the client has not read. The other calls of its connection must not suffer for that.
+    clearTimeout(this.#timer);
+    this.#timer = setTimeout(() => this.#stream.reset(errorCode.cancel), stuckMs).unref();
+  }
+
+  #deadlinePassed(): void {
+    // The status would wait until the client reads.
+    if (this.#stream.isBlocked) this.#stream.reset(errorCode.cancel);
+    else this.sendStatus({ code: grpcStatus.DEADLINE_EXCEEDED, details: 'Deadline exceeded' });
+  }
+
+  onData(bytes: Buffer): void {
+    if (this.isEnded) return;
+    this.#reader.add(bytes);
+    this.#unconsumedBytes += bytes.length;
+    this.#takeMessages();
+    this.#reader.keep();
+  }
+
+  onEnd(): void {
+    this.#isComplete = true;
+    if (this.isEnded) return;
+    this.#takeMessages();
+    if (this.isEnded || this.#method.requestStream) return;
+    if (this.#request) this.#orStatus(() => this.#handler.serve());
+    else this.sendStatus({ code: grpcStatus.UNIMPLEMENTED, details: 'The request has no message.' });
+  }
+
+  /** Takes the messages that have arrived, as far as the handler wants them. */
+  #takeMessages(): void {
+    this.#orStatus(() => {
+      while (this.#take || !this.#method.requestStream) {
+        const message = this.#reader.next();
+        if (!message) return this.#awaitMore();
+        // Each message has its own time to arrive.
+        this.#held?.set(0);
+        if (this.#method.requestStream) this.#handOver(message);
+        else if (this.#request) throw { code: grpcStatus.UNIMPLEMENTED, details: 'The method takes one message.' };
+        else this.#request = message;
+      }
+    });
+    this.client.countLater(this);
+  }
+
+  #awaitMore(): void {
+    const bytes = this.#unconsumedBytes;
+    this.#unconsumedBytes = 0;
+    if (bytes > 0) this.#stream.consume(bytes);
+    if (!this.#isComplete) return;
+    if (this.#reader.waitingBytes > 0)
+      throw { code: grpcStatus.INTERNAL, details: 'The last message is not complete.' };
+    this.#handOver(null);
+  }
+
+  #handOver(message: Buffer | null): void {
+    const take = this.#take;
+    take?.(message);
+    this.#take = null;
+  }
+
+  /** Counts what waits for the client: an incomplete request, or the end of the response. */
+  countHeld(): void {
+    // A few bytes must not keep all that the socket received.
+    if (this.#request && !this.#isRequestCopied) this.#request = Buffer.from(new Uint8Array(this.#request).buffer);
+    this.#isRequestCopied ||= this.#request !== null;
+    if (this.#isOver) return;
+    const isArriving = !this.#method.requestStream && !this.#isComplete;
+    const isUnread = this.#code !== null && this.#stream.isBlocked;
+    // A call that was refused, and a heartbeat beyond the limits, have no place that allows for them.
+    const ownBytes = isArriving || isUnread ? bytesPerCall + headBytes(this.head) + this.requestBytes : 0;
+    const bytes = this.#reader.waitingBytes + ownBytes + (isUnread ? this.#responseBytes : 0);
+    if (bytes > 0) this.#held ??= this.client.newHeld();
+    this.#held?.set(bytes);
+  }
+
+  onDrain(): void {
+    this.#drained?.();
+    this.#drained = null;
+  }
+
+  onClose(): void {
+    if (this.#isOver) return;
+    this.#isOver = true;
+    clearTimeout(this.#timer);
+    // The timer of a deadline can fire up to a millisecond before the wall clock shows that time.
+    const isLate = this.#code === null && (this.deadlineMs ?? Number.POSITIVE_INFINITY) - 1 <= Date.now();
+    const release = () => {
+      this.#held?.set(0);
+      this.#handler.close(this.#code ?? (isLate ? grpcStatus.DEADLINE_EXCEEDED : grpcStatus.CANCELLED));
+      this.#handOver(null);
+      this.onDrain();
+    };
+    // Thousands of watches end together when their connection is closed.
+    if (this.#code === null) this.#inTurn(release);
+    else release();
+  }
+
+  #inTurn(work: () => void): void {
+    processScheduler.run('receive', this.client.name, work);
   }
 
   #orStatus(work: () => void): void {

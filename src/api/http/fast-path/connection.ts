@@ -1,15 +1,17 @@
 import type { Server } from 'node:http';
 import type { Socket } from 'node:net';
 import { Readable } from 'node:stream';
-import type { Logger } from 'pino';
+import { andThen, type Eventually } from '../../../base/eventually.ts';
+import { processScheduler } from '../../../base/runtime/scheduler.ts';
 import { clientOf } from '../../admission/client-address.ts';
-import { ChangingMemory, type HeldMemory } from '../../admission/held-memory.ts';
-import type { HostCheck } from '../../host-check.ts';
+import type { Held } from '../../admission/held-memory.ts';
+import type { Pipeline } from '../../pipeline.ts';
 import { requestIdFrom, requestIdHeader } from '../../request-id.ts';
-import { turnToBegin } from '../../request-turns.ts';
-import { arrivalOn, keepDataEvents } from '../arriving-requests.ts';
+import { noteArrival } from '../arriving-requests.ts';
+import type { Compression } from '../compression.ts';
 import { sendError } from '../error-responses.ts';
-import type { Exchanges } from '../exchange.ts';
+import { clientWentAway, HttpArrival, openCall } from '../exchange.ts';
+import { parseJsonBody } from '../json-body.ts';
 import type { RestRequest, RouteTable } from '../route.ts';
 import { type HotHead, recognize } from './recognize.ts';
 import { FastReply } from './reply.ts';
@@ -20,14 +22,15 @@ const bodyWaitMs = 200;
 /** Node reads once more from a socket that is paused. */
 const bytesPerRead = 64 * 1024;
 
+/** The limit for connections allows for this much. */
+const uncountedBytes = 2_048;
+
 const emptyLine = Buffer.from('\r\n');
 
 export interface FastPathOptions {
   readonly table: RouteTable;
-  readonly exchanges: Exchanges;
-  readonly hosts: HostCheck;
-  readonly memory: HeldMemory;
-  readonly logger: Logger;
+  readonly pipeline: Pipeline;
+  readonly compression: Compression;
 }
 
 interface FastPath extends FastPathOptions {
@@ -45,7 +48,6 @@ export function addFastPath(server: Server, options: FastPathOptions): void {
   const listeners = server.listeners('connection');
   const attach = (socket: Socket) => {
     for (const listener of listeners) listener.call(server, socket);
-    keepDataEvents(socket);
   };
   const path: FastPath = { ...options, server, connections: new Set(), attach };
   server.removeAllListeners('connection').on('connection', (socket) => new FastConnection(socket, path));
@@ -60,21 +62,34 @@ export function addFastPath(server: Server, options: FastPathOptions): void {
 
 /** A request whose body has not arrived. */
 interface Incomplete {
-  readonly head: HotHead;
   readonly packet: Buffer;
   readonly arrivedMs: number;
   readonly timer: NodeJS.Timeout;
 }
 
+/** The request that is being served. */
+interface Current {
+  readonly request: RestRequest;
+  readonly reply: FastReply;
+  readonly head: HotHead;
+  readonly packet: Buffer;
+}
+
 /** Serves one request at a time, and only if nothing follows it in its packet. */
 class FastConnection {
   readonly socket: Socket;
+  readonly client: string;
   readonly #path: FastPath;
-  /** Of bytes that wait for their body or for the response to an earlier request. */
-  readonly #waiting: ChangingMemory;
+  /** Of bytes that wait for their turn, for their body or for the response to an earlier request. */
+  readonly #waiting: Held;
   #isUsed = false;
+  /** A packet waits for its turn. */
+  #isQueued = false;
   #incomplete: Incomplete | null = null;
-  #current: { readonly request: RestRequest; readonly endpoint: string } | null = null;
+  #current: Current | null = null;
+  #last: HotHead | null = null;
+  /** The last headers that passed the check of the host. */
+  #checkedHeaders: HotHead['headers'] | null = null;
   readonly #listeners = Object.entries({
     data: (packet: Buffer) => this.#receive(packet),
     end: () => (this.#incomplete ? this.#reject('HPE_INVALID_EOF_STATE') : this.socket.end()),
@@ -86,84 +101,102 @@ class FastConnection {
   constructor(socket: Socket, path: FastPath) {
     this.socket = socket;
     this.#path = path;
-    this.#waiting = new ChangingMemory(path.memory, () => socket);
+    this.#waiting = path.pipeline.budget.held.of(socket);
+    this.client = clientOf(socket.remoteAddress);
     path.connections.add(this);
     for (const [event, listener] of this.#listeners) socket.on(event, listener);
     socket.setTimeout(path.server.headersTimeout);
   }
 
   get isIdle(): boolean {
-    return !this.#current && !this.#incomplete;
+    return !this.#current && !this.#isQueued && !this.#incomplete;
   }
 
   #receive(bytes: Buffer): void {
     if (!this.socket.writable) return;
-    if (this.#current) {
+    if (this.#current || this.#isQueued) {
       this.socket.pause().unshift(bytes);
       this.#waiting.set(bytes.length + bytesPerRead);
       return;
     }
     const earlier = this.#takeIncomplete();
-    // Some clients send it after a body (RFC 9112, 2.2). Node would take the connection for a new one whose request is late.
-    if (!earlier && this.#isUsed && bytes.equals(emptyLine)) return;
     const packet = earlier ? Buffer.concat([earlier.packet, bytes]) : bytes;
-    const head = earlier?.head ?? recognize(packet, this.#path.table);
-    const arrivedMs = earlier?.arrivedMs ?? arrivalOn(this.socket);
+    const arrivedMs = earlier?.arrivedMs ?? performance.now();
+    if (processScheduler.isFree('receive')) {
+      this.#read(packet, arrivedMs);
+      return;
+    }
+    // The socket is not paused: to pause and resume it takes as long as a lookup.
+    this.#isQueued = true;
+    if (packet.length > uncountedBytes) this.#waiting.set(packet.length);
+    const proceed = () => {
+      this.#isQueued = false;
+      if (this.socket.writable) this.#read(packet, arrivedMs);
+      else processScheduler.backlog.dropped();
+      if (!this.#current && this.#path.connections.has(this)) this.socket.resume();
+    };
+    processScheduler.later('receive', this.client, proceed, packet.length);
+  }
+
+  #read(packet: Buffer, arrivedMs: number): void {
+    // Some clients send it after a body (RFC 9112, 2.2). Node would take the connection for a new one whose request is late.
+    if (this.#isUsed && packet.length === emptyLine.length && packet.equals(emptyLine)) return;
+    const head = recognize(packet, this.#path.table, this.#last);
+    this.#last = head;
     if (head && packet.length === head.headBytes + head.bodyBytes) {
-      this.#serve(head, packet, arrivedMs).catch((error: unknown) => {
-        this.#path.logger.error({ err: error }, 'a response could not be sent');
-        this.socket.destroy();
-      });
+      this.#serve(head, packet, arrivedMs);
     } else if (head && packet.length === head.headBytes) {
-      this.#incomplete = { head, packet, arrivedMs, timer: setTimeout(() => this.#handOver(packet), bodyWaitMs) };
+      this.#incomplete = { packet, arrivedMs, timer: setTimeout(() => this.#handOver(packet, arrivedMs), bodyWaitMs) };
       this.#waiting.set(packet.length);
     } else {
-      this.#handOver(packet);
+      this.#handOver(packet, arrivedMs);
     }
   }
 
-  async #serve(head: HotHead, packet: Buffer, arrivedMs: number): Promise<void> {
-    const { socket } = this;
-    const { exchanges, hosts, logger } = this.#path;
+  #serve(head: HotHead, packet: Buffer, arrivedMs: number): void {
+    const { pipeline } = this.#path;
     const { target, method, url, headers, params, query, headBytes, bodyBytes } = head;
     const id = requestIdFrom(headers[requestIdHeader]);
-    const ip = socket.remoteAddress ?? '';
-    const reply = new FastReply(socket);
-    const exchange = exchanges.begin(socket, id, reply, arrivedMs);
-    const request = { method, url, headers, params, query, body: undefined as unknown, ip, id, exchange };
-    this.#current = { request, endpoint: target.path };
-    // Fastify closes the connection if a body cannot be parsed.
-    let isLast = false;
+    const reply = new FastReply();
+    const call = openCall(pipeline, new HttpArrival(this, headers, id, arrivedMs, headBytes), reply);
+    const request = { method, url, headers, params, query, body: undefined as unknown, call };
+    const current = { request, reply, head, packet };
+    this.#current = current;
+    const respond = () => this.#respond(current);
+    const fail = (thrown: unknown) => {
+      sendError(call.explain(thrown), id, reply);
+      void respond();
+    };
     try {
-      hosts.check(request);
-      exchanges.admit(target.route, request, headBytes);
-      if (bodyBytes > 0) {
-        isLast = true;
-        request.body = await exchange.parse(packet.subarray(headBytes));
-        isLast = false;
-      } else {
-        await turnToBegin(exchange.kind, clientOf(ip));
-      }
-      if (!socket.writable) return;
-      exchange.work = target.route.handle(request, reply);
-      await exchange.work;
-    } catch (error) {
-      sendError(error, request, reply, logger);
+      if (headers !== this.#checkedHeaders) pipeline.services.access.hosts.check(request);
+      this.#checkedHeaders = headers;
+      call.admit(target.route.endpoint.operation);
+    } catch (thrown) {
+      fail(thrown);
+      return;
     }
-    exchange.work = null;
-    const { body } = reply;
-    const { compression } = exchanges;
-    if (body instanceof Readable) this.#repeat(body, packet);
-    else if (!compression.isFor(request, reply, body)) this.#send(reply, body, isLast);
-    else this.#send(reply, await compression.compress(request, reply, body), isLast);
+    const work = () => {
+      if (bodyBytes > 0) request.body = parseJsonBody(packet.subarray(headBytes));
+      return andThen(target.route.handle(request, reply), respond);
+    };
+    call.begin(work, fail, bodyBytes);
   }
 
-  #send(reply: FastReply, body: string | Buffer, isLast: boolean): void {
+  #respond(current: Current): Eventually<void> {
+    const { request, reply } = current;
+    const { body } = reply;
+    const { compression } = this.#path;
+    if (body instanceof Readable) return this.#repeat(current, body);
+    if (!compression.isFor(request, reply, body)) return this.#send(current, body);
+    return compression.compress(request, reply, body).then((compressed) => this.#send(current, compressed));
+  }
+
+  #send({ request, reply }: Current, body: string | Buffer): void {
     const { socket } = this;
     const { server } = this.#path;
     if (!socket.writable) return;
-    const keepsAlive = !isLast && server.listening;
-    reply.write(body, keepsAlive ? server.keepAliveTimeout : null);
+    const keepsAlive = server.listening;
+    reply.write(socket, body, keepsAlive ? server.keepAliveTimeout : null);
     const sent = (error?: Error | null) => {
       if (error || socket.destroyed) return;
       this.#end(reply.statusCode);
@@ -173,7 +206,7 @@ class FastConnection {
     if (socket.writableLength === 0) {
       sent();
     } else {
-      this.#current?.request.exchange.holdResponse(body);
+      request.call.holdResponse(body.length);
       socket.write('', sent);
     }
   }
@@ -187,28 +220,29 @@ class FastConnection {
   }
 
   /** Fastify sends very long lists in parts. Only reads have them, so it can repeat the request. */
-  #repeat(unsent: Readable, packet: Buffer): void {
+  #repeat({ request: { call }, packet }: Current, unsent: Readable): void {
     unsent.destroy();
     if (!this.socket.writable) return;
-    this.#current?.request.exchange.release(true);
+    call.close();
     this.#current = null;
-    this.#handOver(packet);
+    this.#handOver(packet, performance.now());
   }
 
   /** @param unread from the first byte of a request */
-  #handOver(unread: Buffer): void {
+  #handOver(unread: Buffer, arrivedMs: number): void {
     const { socket } = this;
     if (socket.destroyed) return;
     this.#leave();
     for (const [event, listener] of this.#listeners) socket.off(event, listener);
     socket.setTimeout(0).pause().unshift(unread);
+    noteArrival(socket, arrivedMs);
     this.#path.attach(socket);
     socket.resume();
   }
 
   /** Responds as to this error of Node's server. */
   #reject(code: string): void {
-    if (this.#current) return;
+    if (this.#current || this.#isQueued) return;
     this.#takeIncomplete();
     this.#path.server.emit('clientError', Object.assign(new Error(code), { code }), this.socket);
   }
@@ -217,11 +251,13 @@ class FastConnection {
     this.#path.connections.delete(this);
     this.#takeIncomplete();
     this.#waiting.set(0);
-    this.#end(null);
+    this.#end(clientWentAway);
   }
 
-  #end(status: number | null): void {
-    if (this.#current) this.#path.exchanges.end(this.#current.request, this.#current.endpoint, status);
+  #end(status: number): void {
+    if (!this.#current) return;
+    const { request, head } = this.#current;
+    request.call.close({ endpoint: head.target.path, method: head.method, status });
     this.#current = null;
   }
 

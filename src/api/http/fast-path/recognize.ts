@@ -1,30 +1,6 @@
 import type { IncomingHttpHeaders } from 'node:http';
-import type { Operation } from '../../rest/contract/operation.ts';
-import { getCluster, getHealth } from '../../rest/contract/other-operations.ts';
-import { getInstance, getService, getServiceInstances, listInstances } from '../../rest/contract/read-operations.ts';
-import {
-  deregisterInstance,
-  heartbeat,
-  heartbeatInstance,
-  heartbeats,
-  registerInstance,
-} from '../../rest/contract/write-operations.ts';
+import type { Endpoint } from '../../rest/contract/endpoint.ts';
 import type { RoutePath, RouteTable } from '../route.ts';
-
-/** What a service sends all day. Clients ask for the members and their health on the same connection. */
-const hotOperations: ReadonlySet<Operation> = new Set([
-  registerInstance,
-  heartbeat,
-  heartbeatInstance,
-  heartbeats,
-  deregisterInstance,
-  getService,
-  getServiceInstances,
-  getInstance,
-  listInstances,
-  getCluster,
-  getHealth,
-]);
 
 const maxHeadBytes = 2_048;
 
@@ -91,6 +67,8 @@ export interface HotHead {
   readonly headers: IncomingHttpHeaders;
   readonly params: Readonly<Record<string, string>>;
   readonly query: Readonly<Record<string, string>>;
+  readonly queryText: string | undefined;
+  readonly headerText: string;
   readonly headBytes: number;
   readonly bodyBytes: number;
 }
@@ -99,8 +77,9 @@ export interface HotHead {
  * Accepts a small part of HTTP/1.1 that all parsers read in the same way. It rejects nothing: whatever it does not recognise,
  * Node's parser reads from the first byte.
  * @param packet begins with a request
+ * @param last of this connection: most clients repeat their headers and their query
  */
-export function recognize(packet: Buffer, routes: RouteTable): HotHead | null {
+export function recognize(packet: Buffer, routes: RouteTable, last?: HotHead | null): HotHead | null {
   const text = packet.toString('latin1', 0, maxHeadBytes);
   const line = requestLine.exec(text);
   const emptyLine = text.indexOf('\r\n\r\n') + 2;
@@ -108,15 +87,17 @@ export function recognize(packet: Buffer, routes: RouteTable): HotHead | null {
   const [{ length }, method = '', url = '', path = '', queryText] = line;
   const segments = path.split('/');
   const target = routes.find(method, segments);
-  if (!target || !hotOperations.has(target.route.operation)) return null;
-  const query = queryIn(queryText, target.route.operation);
-  const headers = headersIn(text, length, emptyLine);
+  if (!target?.route.endpoint.isFrequent) return null;
+  const isSameQuery = last?.target === target && last.queryText === queryText;
+  const query = isSameQuery ? last.query : queryIn(queryText, target.route.endpoint);
+  const headerText = text.slice(length, emptyLine);
+  const headers = last?.headerText === headerText ? last.headers : headersIn(text, length, emptyLine);
   if (!query || headers?.host === undefined) return null;
   const bodyBytes = Number(headers['content-length'] ?? 0);
   const mayHaveBody = headers['content-type'] !== undefined && bodyBytes <= (target.route.bodyBytes ?? 0);
   if (bodyBytes > 0 && !mayHaveBody) return null;
   const params = paramsIn(segments, target);
-  return { target, method, url, headers, params, query, headBytes: emptyLine + 2, bodyBytes };
+  return { target, method, url, headers, params, query, queryText, headerText, headBytes: emptyLine + 2, bodyBytes };
 }
 
 function headersIn(text: string, start: number, end: number): IncomingHttpHeaders | null {
@@ -130,11 +111,11 @@ function headersIn(text: string, start: number, end: number): IncomingHttpHeader
   return headers;
 }
 
-function queryIn(text: string | undefined, operation: Operation): Record<string, string> | null {
+function queryIn(text: string | undefined, endpoint: Endpoint): Record<string, string> | null {
   const query: Record<string, string> = {};
   for (const pair of text?.split('&') ?? []) {
     const [, sent, value = ''] = parameter.exec(pair) ?? [];
-    const name = operation.query?.find((known) => known === sent);
+    const name = endpoint.query?.find((known) => known === sent);
     // With an index, it is a long poll.
     if (name === undefined || name === 'index' || query[name] !== undefined) return null;
     query[name] = value.includes('%') ? decodeURIComponent(value) : value;
@@ -143,6 +124,7 @@ function queryIn(text: string | undefined, operation: Operation): Record<string,
 }
 
 function paramsIn(segments: readonly string[], { segments: pattern }: RoutePath): Record<string, string> {
-  const segmentFor = (name: string) => segments[pattern.indexOf(name)] ?? '';
+  // Reading an array at -1 makes V8 give up its optimized code.
+  const segmentFor = (name: string) => (pattern.includes(name) ? (segments[pattern.indexOf(name)] ?? '') : '');
   return { name: segmentFor(':name'), id: segmentFor(':id') };
 }

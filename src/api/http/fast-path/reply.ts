@@ -5,14 +5,9 @@ import type { RestReply } from '../route.ts';
 
 /** Collects a response, and writes it with the headers that Fastify and Node would add. */
 export class FastReply implements RestReply {
-  readonly raw: Socket;
   statusCode = 200;
   body: string | Buffer | Readable = '';
   readonly #headers = new Map<string, string | number>();
-
-  constructor(socket: Socket) {
-    this.raw = socket;
-  }
 
   status(status: number): this {
     this.statusCode = status;
@@ -45,8 +40,8 @@ export class FastReply implements RestReply {
   }
 
   /** @param keepAliveMs `null` if this is the last response of the connection */
-  write(body: string | Buffer, keepAliveMs: number | null): void {
-    const { raw: socket, statusCode } = this;
+  write(socket: Socket, body: string | Buffer, keepAliveMs: number | null): void {
+    const { statusCode } = this;
     let head = `HTTP/1.1 ${statusCode} ${STATUS_CODES[statusCode]}\r\n`;
     for (const [name, value] of this.#headers) head += `${name}: ${value}\r\n`;
     if (statusCode !== 204 && statusCode !== 304) head += `content-length: ${Buffer.byteLength(body)}\r\n`;

@@ -11,7 +11,7 @@ import type {
   RegistrationResult,
 } from '../../../model/records.ts';
 import type { ClusterStatus, HealthReport, ServiceSummary } from '../../../model/service.ts';
-import type { TargetGroup } from '../prometheus-targets.ts';
+import type { TargetGroup } from '../../prometheus-targets.ts';
 
 /** Example responses, by the name of their schema. They describe the same registry. */
 

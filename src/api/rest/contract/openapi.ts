@@ -1,6 +1,6 @@
 import { type ErrorCode, RegistryError } from '../../../model/errors.ts';
 import { errorTable, retryAfterSeconds } from '../../error-table.ts';
-import { type Content, groups, type Operation, type ParameterValue, type SuccessfulResponse } from './operation.ts';
+import { type Content, type Endpoint, groups, type ParameterValue, type SuccessfulResponse } from './endpoint.ts';
 import {
   headersOfAll,
   pathParameters,
@@ -86,13 +86,6 @@ export interface OpenApiResponse {
   readonly content?: Readonly<Record<string, OpenApiContent>>;
 }
 
-/** What the document needs from a route. */
-export interface DescribedRoute {
-  readonly operation: Operation;
-  /** `null`: served even if the member is overloaded. */
-  readonly admission: unknown;
-}
-
 /** Errors of requests that match no operation or cannot be parsed. */
 const refusedEarly: readonly (readonly [httpStatus: number, code: ErrorCode])[] = [
   [404, 'not_found'],
@@ -106,18 +99,18 @@ const description = `The REST API of the service registry. You can send every re
 GET endpoints also accept HEAD. Responses to reads are compressed if you send Accept-Encoding: gzip. An unknown path returns 404 not_found, and an unsupported method 405 method_not_allowed. Any request can fail with 408 if it does not arrive in time, and with 431 if its headers are too long.`;
 
 /** Generates the document from the table of routes. */
-export function describeApi(routes: readonly DescribedRoute[]): OpenApiDocument {
+export function describeApi(endpoints: readonly Endpoint[]): OpenApiDocument {
   const responses: Record<string, OpenApiResponse> = {};
   for (const [httpStatus, code] of refusedEarly) addError(responses, httpStatus, [code]);
   const parameters = describeParameters();
   const paths: Record<string, OpenApiPath> = {};
-  for (const route of routes) {
-    const { path, method, prefixes } = route.operation;
+  for (const endpoint of endpoints) {
+    const { path, method, prefixes } = endpoint;
     const isDefault = prefixes.length === 1 && prefixes[0] === '/v1';
     paths[path] = {
       ...(isDefault ? {} : { servers: prefixes.map(serverOf) }),
       ...paths[path],
-      [method.toLowerCase()]: describeOperation(route, parameters, responses),
+      [method.toLowerCase()]: describeOperation(endpoint, parameters, responses),
     };
   }
   return {
@@ -158,17 +151,17 @@ function serverOf(prefix: string): OpenApiServer {
 }
 
 function describeOperation(
-  route: DescribedRoute,
+  endpoint: Endpoint,
   parameters: Parameters,
   responses: Record<string, OpenApiResponse>,
 ): OpenApiOperation {
-  const { id, group, summary, description: text, body, writes, responses: successful } = route.operation;
+  const { id, group, summary, description: text, body, operation, responses: successful } = endpoint;
   return {
     operationId: id,
     tags: [group],
     summary,
     description: text,
-    parameters: parametersOf(route.operation, parameters),
+    parameters: parametersOf(endpoint, parameters),
     ...(body
       ? {
           requestBody: {
@@ -178,12 +171,12 @@ function describeOperation(
         }
       : {}),
     // Optional, because a registry can run without a token.
-    security: writes || route.operation.admin ? [{ token: [] }, {}] : [],
+    security: operation.right === 'write' || operation.right === 'admin' ? [{ token: [] }, {}] : [],
     responses: {
       ...Object.fromEntries(
         Object.entries(successful).map(([status, response]) => [status, describeResponse(response)]),
       ),
-      ...errorsOf(route, responses),
+      ...errorsOf(endpoint, responses),
     },
   };
 }
@@ -237,7 +230,7 @@ function queryParameter(name: QueryParameter): OpenApiParameter {
 }
 
 function parametersOf(
-  { path, query = [], headers = [], limit, example = {} }: Operation,
+  { path, query = [], headers = [], limit, example = {} }: Endpoint,
   parameters: Parameters,
 ): OpenApiOperation['parameters'] {
   const keys = [
@@ -285,16 +278,16 @@ function componentOf(name: SchemaName): Reference & JsonSchema {
 
 /** The errors that an operation lists, and those that follow from its parameters and body. */
 function errorsOf(
-  { operation, admission }: DescribedRoute,
+  { path, query = [], body, operation, errors = [] }: Endpoint,
   responses: Record<string, OpenApiResponse>,
 ): Readonly<Record<string, Reference>> {
-  const { path, query = [], body, writes, admin, errors = [] } = operation;
+  const writes = operation.right === 'write';
   const codes = new Set<ErrorCode>(['validation_error', 'forbidden', 'internal_error', ...errors]);
   if (path.includes('{') || query.length > 0 || writes) codes.add('invalid_parameter');
-  if (admission !== null) codes.add('service_unavailable');
+  if (operation.lane !== 'monitoring') codes.add('service_unavailable');
   if (body) codes.add('payload_too_large').add('unsupported_media_type');
   if (writes) codes.add('unauthorized').add('outcome_unknown');
-  if (admin) codes.add('unauthorized').add('forbidden');
+  if (operation.right === 'admin') codes.add('unauthorized').add('forbidden');
   const byStatus = new Map<number, ErrorCode[]>([
     [408, ['service_unavailable']],
     [431, ['payload_too_large']],

@@ -1,4 +1,5 @@
-import { json, type Operation } from './operation.ts';
+import { operations } from '../../operations.ts';
+import { type Endpoint, json } from './endpoint.ts';
 
 /** Operations for monitoring, and the description of the API. */
 
@@ -6,7 +7,7 @@ const looks = {
   group: 'Operations',
   method: 'GET',
   prefixes: ['/v1'],
-} as const satisfies Partial<Operation>;
+} as const satisfies Partial<Endpoint>;
 
 const adminOnly =
   'Requires the admin token, which is derived from the cluster secret. Without a cluster secret, the request must come from the machine of the member, with the token for writes if there is one.';
@@ -20,6 +21,8 @@ const textOrJson = (status: 'alive' | 'ready' | 'not ready') =>
 export const getHealth = {
   ...looks,
   id: 'getHealth',
+  operation: operations.health,
+  isFrequent: true,
   path: '/health',
   summary: 'Get the health of a member',
   description: 'Also responds when the member is overloaded.',
@@ -31,21 +34,23 @@ export const getHealth = {
       content: json('UnhealthyReport'),
     },
   },
-} as const satisfies Operation;
+} as const satisfies Endpoint;
 
 export const getLiveness = {
   ...looks,
   id: 'getLiveness',
+  operation: operations.describe,
   path: '/livez',
   prefixes: ['/v1', ''],
   summary: 'Check that the process runs',
   description: 'Returns text, or JSON if the request accepts it.',
   responses: { 200: { description: 'The process runs.', headers: ['Cache-Control'], content: textOrJson('alive') } },
-} as const satisfies Operation;
+} as const satisfies Endpoint;
 
 export const getReadiness = {
   ...looks,
   id: 'getReadiness',
+  operation: operations.readiness,
   path: '/readyz',
   prefixes: ['/v1', ''],
   summary: 'Check that a member is ready',
@@ -58,41 +63,46 @@ export const getReadiness = {
       content: textOrJson('not ready'),
     },
   },
-} as const satisfies Operation;
+} as const satisfies Endpoint;
 
 export const getCluster = {
   ...looks,
   id: 'getCluster',
+  operation: operations.status,
+  isFrequent: true,
   path: '/cluster',
   summary: 'Get the members of the cluster',
   description: 'Returns the leader, and how far each member has applied the log.',
   query: ['hash'],
   responses: { 200: { description: 'The cluster.', headers: ['Cache-Control'], content: json('ClusterStatus') } },
   errors: ['service_unavailable'],
-} as const satisfies Operation;
+} as const satisfies Endpoint;
 
 export const getWatchers = {
   ...looks,
   id: 'getWatchers',
+  operation: operations.watchers,
   path: '/services/{name}/watchers',
   summary: 'List the clients that watch a service',
   description:
     'Returns the open watches and long polls of the member that responds, oldest first. Ask each member for its own. A watch of all services is included, and one with filters such as tag, because every instance can get the tag.',
   responses: { 200: { description: 'The watchers.', headers: ['Cache-Control'], content: json('Watchers') } },
-} as const satisfies Operation;
+} as const satisfies Endpoint;
 
 export const getFigures = {
   ...looks,
   id: 'getFigures',
+  operation: operations.figures,
   path: '/cluster/figures',
   summary: 'Get the load of the members over time',
   description: 'Returns one value a second for the last two minutes, for charts.',
   responses: { 200: { description: 'The figures.', headers: ['Cache-Control'], content: json('FigureHistory') } },
-} as const satisfies Operation;
+} as const satisfies Endpoint;
 
 export const getMetrics = {
   ...looks,
   id: 'getMetrics',
+  operation: operations.metrics,
   path: '/metrics',
   summary: 'Get the metrics of a member',
   description: 'Uses the text format of Prometheus.',
@@ -104,17 +114,17 @@ export const getMetrics = {
     },
   },
   errors: ['not_found'],
-} as const satisfies Operation;
+} as const satisfies Endpoint;
 
 export const getSnapshot = {
   ...looks,
   id: 'getSnapshot',
+  operation: operations.backUp,
   path: '/snapshot',
   summary: 'Back up the registry',
   description:
     'Returns a backup of the whole state at one revision. Use `chora-manifest snapshot save`, which also checks the file. ' +
     adminOnly,
-  admin: true,
   responses: {
     200: {
       description: 'The backup.',
@@ -123,10 +133,11 @@ export const getSnapshot = {
     },
   },
   errors: ['not_found', 'service_unavailable'],
-} as const satisfies Operation;
+} as const satisfies Endpoint;
 
 export const removeMember = {
   id: 'removeMember',
+  operation: operations.removeMember,
   group: 'Operations',
   method: 'DELETE',
   path: '/cluster/members/{member}',
@@ -135,26 +146,26 @@ export const removeMember = {
   description:
     'Responds when the other members no longer need it, so that it can be stopped. Use `chora-manifest member remove`. ' +
     adminOnly,
-  admin: true,
   responses: { 204: { description: 'The member has left the cluster.', headers: ['Cache-Control'] } },
   errors: ['validation_error', 'not_found', 'outcome_unknown'],
-} as const satisfies Operation;
+} as const satisfies Endpoint;
 
 export const moveLeadership = {
   id: 'moveLeadership',
+  operation: operations.moveLeadership,
   group: 'Operations',
   method: 'PUT',
   path: '/cluster/leader/{member}',
   prefixes: ['/v1'],
   summary: 'Let another member lead',
   description: `Use \`chora-manifest member transfer-leader\`, for example before maintenance of the leader. ${adminOnly}`,
-  admin: true,
   responses: { 204: { description: 'The member leads.', headers: ['Cache-Control'] } },
   errors: ['not_found', 'outcome_unknown'],
-} as const satisfies Operation;
+} as const satisfies Endpoint;
 
 export const inviteMember = {
   id: 'inviteMember',
+  operation: operations.invite,
   group: 'Operations',
   method: 'POST',
   path: '/cluster/invitations',
@@ -163,14 +174,14 @@ export const inviteMember = {
   description:
     'Returns the arguments of `chora-manifest join`. The invitation works once. Use `chora-manifest member invite` or ' +
     `\`chora-manifest member replace\`. ${adminOnly}`,
-  admin: true,
   body: { schema: 'InvitationRequest', required: true, example: { valid_seconds: 600 } },
   responses: { 201: { description: 'The invitation.', headers: ['Cache-Control'], content: json('Invitation') } },
   errors: ['not_found', 'service_unavailable'],
-} as const satisfies Operation;
+} as const satisfies Endpoint;
 
 export const drainMember = {
   id: 'drainMember',
+  operation: operations.drainMember,
   group: 'Operations',
   method: 'PUT',
   path: '/cluster/drained/{member}',
@@ -180,10 +191,9 @@ export const drainMember = {
     'The member hands the leadership over, and reports that it is not ready until it restarts. It still votes and serves ' +
     'requests. It refuses if the cluster needs it because other members are drained. ' +
     `Send the request to this member itself, or use \`chora-manifest member drain\`. ${adminOnly}`,
-  admin: true,
   responses: { 204: { description: 'The member is drained.', headers: ['Cache-Control'] } },
   errors: ['validation_error', 'not_found', 'outcome_unknown', 'service_unavailable'],
-} as const satisfies Operation;
+} as const satisfies Endpoint;
 
 export const undrainMember = {
   ...drainMember,
@@ -193,13 +203,14 @@ export const undrainMember = {
   description: `Send the request to this member itself, or use \`chora-manifest member drain --undo\`. ${adminOnly}`,
   responses: { 204: { description: 'The member is not drained.', headers: ['Cache-Control'] } },
   errors: ['not_found'],
-} as const satisfies Operation;
+} as const satisfies Endpoint;
 
 const notModified = 'Not modified: the response that If-None-Match names is still current.';
 
 export const getDescription = {
   ...looks,
   id: 'getDescription',
+  operation: operations.describe,
   path: '/openapi.json',
   summary: 'Get the OpenAPI document',
   description: 'Use this OpenAPI 3.1 document to generate clients.',
@@ -208,7 +219,7 @@ export const getDescription = {
     200: { description: 'The document.', headers: ['ETag', 'Cache-Control'], content: json('Description') },
     304: { description: notModified, headers: ['ETag', 'Cache-Control'] },
   },
-} as const satisfies Operation;
+} as const satisfies Endpoint;
 
 const pageHeaders = [
   'ETag',
@@ -221,6 +232,7 @@ const pageHeaders = [
 export const getDocs = {
   ...getDescription,
   id: 'getDocs',
+  operation: operations.describe,
   path: '/docs',
   prefixes: [''],
   summary: 'Get the API reference',
@@ -233,4 +245,4 @@ export const getDocs = {
     },
     304: { description: notModified, headers: pageHeaders },
   },
-} as const satisfies Operation;
+} as const satisfies Endpoint;

@@ -3,7 +3,7 @@ import { defaultLimit } from '../../../model/queries/queries.ts';
 import { type FilterParameter, filterParameters } from '../../../model/queries/query-parameters.ts';
 import { querySchemas } from '../../../model/queries/query-schemas.ts';
 import { instanceId, leaseId, serviceName } from '../../../model/validation/registration-schemas.ts';
-import { fieldsSchema } from '../fields.ts';
+import { fieldsSchema } from './record-fields.ts';
 
 interface Described {
   readonly schema: z.ZodType;

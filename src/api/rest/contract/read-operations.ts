@@ -1,8 +1,9 @@
 import { defaultSearchLimit, holdParameters } from '../../../model/queries/queries.ts';
 import { catalogFilters, instanceFilters, maxLimit, serviceFilters } from '../../../model/queries/query-parameters.ts';
 import { catalogLimit, searchLimit } from '../../../model/queries/query-schemas.ts';
-import { scrapeKeys } from '../prometheus-targets.ts';
-import { type Operation, readResponses } from './operation.ts';
+import { operations } from '../../operations.ts';
+import { scrapeKeys } from '../../prometheus-targets.ts';
+import { type Endpoint, readResponses } from './endpoint.ts';
 
 /** Operations that find services. */
 
@@ -11,11 +12,12 @@ const reads = {
   method: 'GET',
   prefixes: ['/v1', ''],
   headers: ['If-None-Match'],
-} as const satisfies Partial<Operation>;
+} as const satisfies Partial<Endpoint>;
 
 export const getCatalog = {
   ...reads,
   id: 'getCatalog',
+  operation: operations.catalog,
   path: '/catalog',
   prefixes: ['/v1'],
   summary: 'List services',
@@ -25,11 +27,13 @@ export const getCatalog = {
   limit: catalogLimit.default(maxLimit),
   responses: readResponses('Services.', 'Catalog', ['X-Total-Count', 'X-Manifest-Cursor', 'Link']),
   errors: ['rate_limit_exceeded'],
-} as const satisfies Operation;
+} as const satisfies Endpoint;
 
 export const listInstances = {
   ...reads,
   id: 'listInstances',
+  operation: operations.list,
+  isFrequent: true,
   path: '/services',
   summary: 'List instances of all services',
   description: 'Returns the instances that match all filters, sorted by name and id.',
@@ -46,11 +50,13 @@ export const listInstances = {
   responses: readResponses('A page of instances.', 'ShownInstances', ['X-Total-Count', 'X-Manifest-Cursor', 'Link']),
   errors: ['rate_limit_exceeded'],
   example: { status: 'up', tag: ['core'], limit: 100 },
-} as const satisfies Operation;
+} as const satisfies Endpoint;
 
 export const getService = {
   ...reads,
   id: 'getService',
+  operation: operations.instances,
+  isFrequent: true,
   path: '/services/{name}',
   summary: 'Get a service',
   description:
@@ -59,11 +65,13 @@ export const getService = {
   responses: readResponses('One instance or several.', 'OneOrMoreInstances'),
   errors: ['service_not_found', 'rate_limit_exceeded'],
   example: { fields: ['interfaces', 'status'] },
-} as const satisfies Operation;
+} as const satisfies Endpoint;
 
 export const getServiceInstances = {
   ...reads,
   id: 'getServiceInstances',
+  operation: operations.instances,
+  isFrequent: true,
   path: '/services/{name}/instances',
   summary: 'List the instances of a service',
   description: 'Always returns an array. Healthy instances come first. The array is empty if there is no instance.',
@@ -71,21 +79,24 @@ export const getServiceInstances = {
   responses: readResponses('The instances.', 'ShownInstances'),
   errors: ['rate_limit_exceeded'],
   example: { version: '^2.1' },
-} as const satisfies Operation;
+} as const satisfies Endpoint;
 
 export const getInstance = {
   ...reads,
   id: 'getInstance',
+  operation: operations.instances,
+  isFrequent: true,
   path: '/services/{name}/{id}',
   summary: 'Get an instance',
   description: 'Returns one instance.',
   query: ['consistency', 'fields'],
   responses: readResponses('The instance.', 'ShownInstance'),
   errors: ['service_not_found'],
-} as const satisfies Operation;
+} as const satisfies Endpoint;
 
 export const watch = {
   id: 'watch',
+  operation: operations.watch,
   group: 'Discovery',
   method: 'GET',
   path: '/watch',
@@ -122,11 +133,12 @@ export const watch = {
   },
   errors: ['rate_limit_exceeded', 'service_unavailable'],
   example: { service: ['billing'], initial: true },
-} as const satisfies Operation;
+} as const satisfies Endpoint;
 
 export const getHistory = {
   ...reads,
   id: 'getHistory',
+  operation: operations.history,
   path: '/history',
   prefixes: ['/v1'],
   summary: 'List past changes',
@@ -147,11 +159,12 @@ export const getHistory = {
   responses: readResponses('A page of changes.', 'History'),
   errors: ['rate_limit_exceeded'],
   example: { service: ['billing'], grouped: true },
-} as const satisfies Operation;
+} as const satisfies Endpoint;
 
 export const search = {
   ...reads,
   id: 'search',
+  operation: operations.search,
   path: '/search',
   prefixes: ['/v1'],
   summary: 'Search',
@@ -161,11 +174,12 @@ export const search = {
   limit: searchLimit.default(defaultSearchLimit),
   responses: readResponses('What contains the text.', 'SearchHits'),
   example: { q: 'billing' },
-} as const satisfies Operation;
+} as const satisfies Endpoint;
 
 export const getDependencyGraph = {
   ...reads,
   id: 'getDependencyGraph',
+  operation: operations.dependencies,
   group: 'Dependencies',
   path: '/dependencies',
   prefixes: ['/v1'],
@@ -174,11 +188,12 @@ export const getDependencyGraph = {
     'Returns the dependencies of all services, missing services, cycles, and the order in which to start them.',
   query: ['consistency'],
   responses: readResponses('The graph.', 'DependencyGraph'),
-} as const satisfies Operation;
+} as const satisfies Endpoint;
 
 export const getDependencies = {
   ...reads,
   id: 'getDependencies',
+  operation: operations.dependencies,
   group: 'Dependencies',
   path: '/services/{name}/dependencies',
   summary: 'List the dependencies of a service',
@@ -187,20 +202,22 @@ export const getDependencies = {
   responses: readResponses('The dependencies.', 'Dependencies'),
   errors: ['service_not_found'],
   example: { transitive: true },
-} as const satisfies Operation;
+} as const satisfies Endpoint;
 
 export const getDependents = {
   ...getDependencies,
   id: 'getDependents',
+  operation: operations.dependencies,
   path: '/services/{name}/dependents',
   summary: 'List the services that depend on a service',
   description: 'Returns the status of each of them.',
   responses: readResponses('The services that depend on it.', 'Dependents'),
-} as const satisfies Operation;
+} as const satisfies Endpoint;
 
 export const getOverview = {
   ...reads,
   id: 'getOverview',
+  operation: operations.overview,
   path: '/overview',
   prefixes: ['/v1'],
   summary: 'Get what needs attention',
@@ -209,11 +226,12 @@ export const getOverview = {
   query: ['consistency', ...holdParameters],
   responses: readResponses('The overview.', 'Overview'),
   errors: ['rate_limit_exceeded'],
-} as const satisfies Operation;
+} as const satisfies Endpoint;
 
 export const getPrometheusTargets = {
   ...reads,
   id: 'getPrometheusTargets',
+  operation: operations.list,
   path: '/sd/prometheus',
   prefixes: ['/v1'],
   summary: 'List targets for Prometheus',
@@ -221,4 +239,4 @@ export const getPrometheusTargets = {
   query: [...instanceFilters, ...serviceFilters, 'consistency'],
   responses: readResponses('The targets.', 'PrometheusTargets'),
   example: { environment: 'production' },
-} as const satisfies Operation;
+} as const satisfies Endpoint;

@@ -28,7 +28,7 @@ import {
   updateBody,
 } from '../../../model/validation/registration-schemas.ts';
 import { type ErrorBody, errorTable } from '../../error-table.ts';
-import type { TargetGroup } from '../prometheus-targets.ts';
+import type { TargetGroup } from '../../prometheus-targets.ts';
 import { clusterSchemas } from './cluster-schemas.ts';
 import { count, type Fields, fieldsOf, timestamp } from './fields.ts';
 

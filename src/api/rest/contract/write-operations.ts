@@ -1,4 +1,5 @@
-import { json, type Operation, type SuccessfulResponse } from './operation.ts';
+import { operations } from '../../operations.ts';
+import { type Endpoint, json, type SuccessfulResponse } from './endpoint.ts';
 
 /** Operations that change the registry. */
 
@@ -14,6 +15,8 @@ const acknowledged = (description: string, schema: 'HeartbeatResult' | 'Deregist
 
 export const registerInstance = {
   id: 'registerInstance',
+  operation: operations.register,
+  isFrequent: true,
   group: 'Instances',
   method: 'POST',
   path: '/services',
@@ -33,7 +36,6 @@ export const registerInstance = {
       metadata: { tags: ['core'], environment: 'production' },
     },
   },
-  writes: true,
   responses: {
     200: {
       description: 'Re-registered. The previous lease is invalid.',
@@ -46,10 +48,11 @@ export const registerInstance = {
     },
   },
   errors: ['validation_error', 'invalid_version', 'lease_mismatch', 'dependency_not_found', 'rate_limit_exceeded'],
-} as const satisfies Operation;
+} as const satisfies Endpoint;
 
 export const updateInstance = {
   id: 'updateInstance',
+  operation: operations.update,
   group: 'Instances',
   method: 'PATCH',
   path: '/services/{name}/{id}',
@@ -64,7 +67,6 @@ export const updateInstance = {
     required: true,
     example: { version: '2.1.1', metadata: { tags: ['core', 'canary'] } },
   },
-  writes: true,
   responses: {
     200: { description: 'The updated instance.', content: json('UpdatedInstance') },
   },
@@ -76,10 +78,11 @@ export const updateInstance = {
     'dependency_not_found',
     'rate_limit_exceeded',
   ],
-} as const satisfies Operation;
+} as const satisfies Endpoint;
 
 export const setMaintenance = {
   id: 'setMaintenance',
+  operation: operations.setMaintenance,
   group: 'Instances',
   method: 'PATCH',
   path: '/services/{name}/{id}/maintenance',
@@ -89,7 +92,6 @@ export const setMaintenance = {
     'For operators. Clients that look for one instance of a service use no draining one while another one is up, and choose the others in proportion to their weights. The values stay when the instance registers again, and end when it is deregistered or removed. Fields that you omit do not change.',
   headers: ['Idempotency-Key'],
   body: { schema: 'Maintenance', required: true, example: { draining: true } },
-  writes: true,
   responses: {
     200: {
       description: 'The values of the instance.',
@@ -97,10 +99,12 @@ export const setMaintenance = {
     },
   },
   errors: ['service_not_found'],
-} as const satisfies Operation;
+} as const satisfies Endpoint;
 
 export const heartbeatInstance = {
   id: 'heartbeatInstance',
+  operation: operations.heartbeat,
+  isFrequent: true,
   group: 'Instances',
   method: 'PUT',
   path: '/services/{name}/{id}/heartbeat',
@@ -111,10 +115,9 @@ export const heartbeatInstance = {
   query: ['lease_id'],
   headers: ['Prefer'],
   body: { schema: 'Lease', required: false, example: { lease_id: 7 } },
-  writes: true,
   responses: acknowledged('The lease is renewed.', 'HeartbeatResult'),
   errors: ['service_not_found', 'lease_mismatch', 'service_gone'],
-} as const satisfies Operation;
+} as const satisfies Endpoint;
 
 export const heartbeat = {
   ...heartbeatInstance,
@@ -123,10 +126,12 @@ export const heartbeat = {
   summary: 'Send a heartbeat (instance in the body)',
   query: [],
   body: { schema: 'HeartbeatTarget', required: true, example: { name: 'billing', id: 'billing-1' } },
-} as const satisfies Operation;
+} as const satisfies Endpoint;
 
 export const heartbeats = {
   id: 'heartbeats',
+  operation: operations.heartbeats,
+  isFrequent: true,
   group: 'Instances',
   method: 'POST',
   path: '/heartbeats',
@@ -138,14 +143,15 @@ export const heartbeats = {
     required: true,
     example: { instances: [{ name: 'billing', id: 'billing-1' }] },
   },
-  writes: true,
   responses: {
     200: { description: 'The number of renewed leases, and the failures.', content: json('HeartbeatsResult') },
   },
-} as const satisfies Operation;
+} as const satisfies Endpoint;
 
 export const deregisterInstance = {
   id: 'deregisterInstance',
+  operation: operations.deregister,
+  isFrequent: true,
   group: 'Instances',
   method: 'DELETE',
   path: '/services/{name}/{id}',
@@ -155,7 +161,6 @@ export const deregisterInstance = {
   query: ['lease_id'],
   headers: ['Idempotency-Key', 'Prefer'],
   body: { schema: 'Lease', required: false, example: { lease_id: 7 } },
-  writes: true,
   responses: acknowledged('The instance is no longer registered.', 'DeregistrationResult'),
   errors: ['service_not_found', 'lease_mismatch'],
-} as const satisfies Operation;
+} as const satisfies Endpoint;

@@ -1,5 +1,6 @@
 import type { z } from 'zod';
 import type { ErrorCode } from '../../../model/errors.ts';
+import type { Operation } from '../../operations.ts';
 import { examples } from './examples.ts';
 import type { QueryParameter, RequestHeader, ResponseHeader } from './parameters.ts';
 import type { SchemaName } from './schemas.ts';
@@ -16,13 +17,16 @@ export const groups = {
 export type Prefix = '/v1' | '';
 
 /**
- * One operation of the API. Routes are registered from this table, and the OpenAPI document is generated from it. It omits
+ * One method and path of the API. Routes are registered from this table, and the OpenAPI document is generated from it. It omits
  * what follows from the rest: errors that every request can cause, those of a body, of parameters and of a token, and the
  * headers that every response has.
  */
-export interface Operation {
+export interface Endpoint {
   /** Generated clients use it as a name, so it must not change. */
   readonly id: string;
+  readonly operation: Operation;
+  /** Services send it all day, or on the same connection, so the fast path serves it. */
+  readonly isFrequent?: true;
   readonly group: keyof typeof groups;
   readonly method: 'GET' | 'POST' | 'PUT' | 'PATCH' | 'DELETE';
   /** Parameters in braces. */
@@ -37,10 +41,6 @@ export interface Operation {
   readonly limit?: z.ZodType;
   readonly headers?: readonly RequestHeader[];
   readonly body?: Body;
-  /** Requires the token if the registry has one. */
-  readonly writes?: true;
-  /** Requires the admin token instead. */
-  readonly admin?: true;
   /** By HTTP status. */
   readonly responses: Readonly<Record<number, SuccessfulResponse>>;
   readonly errors?: readonly ErrorCode[];
@@ -84,5 +84,5 @@ export function readResponses(
   return {
     200: { description, headers, content: json(schema) },
     304: { description: 'Not modified: the response that If-None-Match names is still current.', headers },
-  } as const satisfies Operation['responses'];
+  } as const satisfies Endpoint['responses'];
 }

@@ -1,5 +1,5 @@
-import type { InstanceRecord } from '../../model/records.ts';
-import { bytesPerSlice } from '../encoding.ts';
+import type { InstanceRecord } from '../model/records.ts';
+import { bytesPerSlice } from './encoding.ts';
 import { recordsJson } from './record-json.ts';
 
 /** One instance as Prometheus discovers it over HTTP. */

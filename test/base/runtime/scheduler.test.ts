@@ -1,11 +1,11 @@
 import { expect, test } from 'vitest';
-import { Turns } from '../../../src/base/runtime/turns.ts';
+import { Scheduler } from '../../../src/base/runtime/scheduler.ts';
 import type { Sliced } from '../../../src/base/slices.ts';
 
 /** A clock whose next turn is made by the test. */
 class HandTurns {
   readonly #callbacks: (() => void)[] = [];
-  readonly turns = new Turns({
+  readonly scheduler = new Scheduler({
     monotonicMs: () => 0,
     wallMs: () => 0,
     after: (_delayMs, callback) => {
@@ -36,7 +36,7 @@ function* work(name: string, slices: number, done: string[]): Sliced<string> {
 test('work begins at once, and goes on with one slice a turn, whoever waits', async () => {
   const hand = new HandTurns();
   const done: string[] = [];
-  const results = Promise.all(['a', 'b', 'c'].map((name) => hand.turns.inSlices(work(name, 3, done))));
+  const results = Promise.all(['a', 'b', 'c'].map((name) => hand.scheduler.inSlices(work(name, 3, done))));
   expect(done).toEqual(['a1', 'b1', 'c1']);
   const perTurn: number[] = [];
   for (let turn = 0; turn < 6; turn++) {
@@ -55,8 +55,8 @@ test('work begins at once, and goes on with one slice a turn, whoever waits', as
 test('clients take turns, however much work each of them has', async () => {
   const hand = new HandTurns();
   const done: string[] = [];
-  for (const name of ['a', 'b', 'c']) void hand.turns.inSlices(work(name, 3, done), { client: 'busy' });
-  const other = hand.turns.inSlices(work('x', 3, done), { client: 'other' });
+  for (const name of ['a', 'b', 'c']) void hand.scheduler.inSlices(work(name, 3, done), { client: 'busy' });
+  const other = hand.scheduler.inSlices(work('x', 3, done), { client: 'other' });
   done.length = 0;
   for (let turn = 0; turn < 4; turn++) await hand.turn();
   expect(done).toEqual(['a2', 'x2', 'b2', 'x3']);
@@ -70,9 +70,9 @@ test('work that nobody waits for any more ends, and takes no turn', async () => 
     throw new Error('gone');
   };
   const ended = ['a', 'b'].map((name) =>
-    hand.turns.inSlices(work(name, 3, done), { check }).catch(({ message }) => message),
+    hand.scheduler.inSlices(work(name, 3, done), { check }).catch(({ message }) => message),
   );
-  void hand.turns.inSlices(work('x', 3, done));
+  void hand.scheduler.inSlices(work('x', 3, done));
   done.length = 0;
   await hand.turn();
   expect(done).toEqual(['x2']);
@@ -81,7 +81,7 @@ test('work that nobody waits for any more ends, and takes no turn', async () => 
 
 test('work in one slice waits for nothing', async () => {
   const hand = new HandTurns();
-  expect(await hand.turns.inSlices(work('a', 1, []))).toBe('a');
+  expect(await hand.scheduler.inSlices(work('a', 1, []))).toBe('a');
   expect(hand.scheduled).toBe(0);
 });
 
@@ -91,8 +91,8 @@ test('work that fails says so to whoever waits for it, and nobody else', async (
     yield;
     throw new Error('no more');
   }
-  const failed = hand.turns.inSlices(failing()).catch((error: Error) => error.message);
-  const other = hand.turns.inSlices(work('b', 2, []));
+  const failed = hand.scheduler.inSlices(failing()).catch((error: Error) => error.message);
+  const other = hand.scheduler.inSlices(work('b', 2, []));
   await hand.turn();
   await hand.turn();
   expect(await failed).toBe('no more');
@@ -101,7 +101,7 @@ test('work that fails says so to whoever waits for it, and nobody else', async (
 test('the end of a turn is one moment for all who wait for it, and each turn has its own', async () => {
   const hand = new HandTurns();
   const over: string[] = [];
-  const wait = (who: string) => hand.turns.end().then(() => over.push(who));
+  const wait = (who: string) => hand.scheduler.end().then(() => over.push(who));
   for (const turn of ['first', 'second']) {
     void wait(`a in the ${turn}`);
     await Promise.resolve();

@@ -1,7 +1,7 @@
-import { madeOnce } from '../../base/made-once.ts';
-import type { InstanceRecord } from '../../model/records.ts';
-import type { ElementJson } from '../http/sliced-json.ts';
-import { RegistrationMemory } from '../registration-memory.ts';
+import { madeOnce } from '../base/made-once.ts';
+import type { InstanceRecord } from '../model/records.ts';
+import type { ElementJson } from './encoding.ts';
+import { RegistrationMemory } from './registration-memory.ts';
 
 /** No quota counts this copy. In the heap, long ones would add half to the memory of the state. */
 const mostCharactersInHeap = 1_000;

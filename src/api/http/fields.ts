@@ -2,33 +2,10 @@ import { z } from 'zod';
 import { optional, type Raw } from '../../model/queries/queries.ts';
 import type { InstanceRecord } from '../../model/records.ts';
 import { parseWith } from '../../model/validation/validation.ts';
-import { type ElementJson, elementJson } from '../http/sliced-json.ts';
-import { recordsJson } from './record-json.ts';
-
-type Field = keyof InstanceRecord;
-
-/** Fields of a record, in their order. `true`: always returned, because they identify the instance. */
-const fieldTable: Readonly<Record<Field, boolean>> = {
-  name: true,
-  id: true,
-  version: false,
-  interfaces: false,
-  metadata: false,
-  ttl: false,
-  status: false,
-  last_heartbeat: false,
-  registered_at: false,
-  revision: false,
-  lease_id: false,
-  draining: false,
-  weight: false,
-};
-
-const fieldNames = Object.keys(fieldTable) as readonly Field[];
-
-export const fieldsSchema = z
-  .array(z.enum(fieldNames, `must be a field of a record: ${fieldNames.join(', ')}`))
-  .transform((asked) => fieldNames.filter((name) => fieldTable[name] || asked.includes(name)));
+import type { ElementJson } from '../encoding.ts';
+import { recordsJson } from '../record-json.ts';
+import { type Field, fieldNames, fieldsSchema } from '../rest/contract/record-fields.ts';
+import { elementJson } from './sliced-json.ts';
 
 const list = z.string();
 

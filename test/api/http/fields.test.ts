@@ -1,5 +1,6 @@
 import { expect, test, vi } from 'vitest';
-import { fieldsSchema, parseFields } from '../../../src/api/rest/fields.ts';
+import { parseFields } from '../../../src/api/http/fields.ts';
+import { fieldsSchema } from '../../../src/api/rest/contract/record-fields.ts';
 
 test('thousands of unknown fields are rejected without a check of each', () => {
   const check = vi.spyOn(fieldsSchema, 'safeParse');

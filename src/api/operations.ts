@@ -1,0 +1,95 @@
+import type { Eventually } from '../base/eventually.ts';
+import { RegistryError } from '../model/errors.ts';
+import type { HistoryQuery } from '../model/history.ts';
+import type { SearchQuery } from '../model/overview.ts';
+import type { InstanceUpdate, RegistrationBody } from '../model/records.ts';
+import type { CatalogQuery, InstanceFilter, ListQuery, ServedOptions, WatchQuery } from '../model/service.ts';
+import type { Access, Right } from './access.ts';
+import type { CallLane } from './admission/budget.ts';
+import type { ApiLimits, ApiOptions, OperatorService } from './api-options.ts';
+import { memoryOfBatch, renewAll, renewOne } from './heartbeats.ts';
+import { parseInvitationRequest } from './operator-requests.ts';
+import { warningsFor, warningsForUpdate } from './registration-warnings.ts';
+
+/** What operations work with. */
+export interface Services extends ApiOptions {
+  readonly limits: ApiLimits;
+  readonly access: Access;
+}
+
+/** Something that a client can ask for, in any protocol. */
+export interface Operation<In = never, Out = unknown> {
+  readonly right: Right;
+  /** A read that waits for a change moves to the lane `watch`. */
+  readonly lane: CallLane;
+  /** Memory that a write takes besides its input. */
+  workBytes?(input: In): number;
+  run(services: Services, input: In, options: ServedOptions): Eventually<Out>;
+}
+
+const inLane =
+  (right: Right, lane: CallLane) =>
+  <In = void, Out = void>(run: Operation<In, Out>['run']): Operation<In, Out> => ({ right, lane, run });
+
+const write = inLane('write', 'request');
+const renewal = inLane('write', 'heartbeat');
+const read = inLane('read', 'request');
+const watch = inLane('read', 'watch');
+const monitoring = inLane('read', 'monitoring');
+const probe = inLane('none', 'monitoring');
+const admin = inLane('admin', 'request');
+
+/** The inputs of writes are validated by the registry, and those of reads by the protocol, which knows their names. */
+export const operations = {
+  register: write(async ({ registry }, input: unknown, options) => {
+    const result = await registry.register(input, options);
+    return { result, warnings: warningsFor(input as RegistrationBody, options.client ?? '') };
+  }),
+  update: write(async ({ registry }, input: unknown, options) => {
+    const instance = await registry.update(input, options);
+    return { instance, warnings: warningsForUpdate(input as InstanceUpdate, options.client ?? '') };
+  }),
+  setMaintenance: write(({ registry }, input: unknown, options) => registry.setMaintenance(input, options)),
+  deregister: write(({ registry }, input: unknown, options) => registry.deregister(input, options)),
+  heartbeat: renewal(renewOne),
+  heartbeats: { ...renewal(renewAll), workBytes: memoryOfBatch },
+
+  instances: read(({ registry }, { name, filter }: { name: string; filter: InstanceFilter }, options) =>
+    registry.getInstances(name, filter, options),
+  ),
+  list: read(({ registry }, query: ListQuery, options) => registry.list(query, options)),
+  catalog: read(({ registry }, query: CatalogQuery, options) => registry.catalog(query, options)),
+  history: read(({ registry }, query: HistoryQuery, options) => registry.history(query, options)),
+  search: read(({ registry }, query: SearchQuery, options) => registry.search(query, options)),
+  dependencies: read(({ registry }, _, options) => registry.dependencies(options)),
+  overview: read(({ registry }, _, options) => registry.overview(options)),
+  watchers: read(({ cluster }, service: string, options) => cluster.watchers(service, options)),
+  stateHash: read(({ cluster }, _, options) => cluster.status({ ...options, stateHash: true })),
+  watch: watch(({ registry }, query: WatchQuery, options) => registry.watch(query, options)[Symbol.asyncIterator]()),
+
+  status: monitoring(({ cluster }, _, options) => cluster.status(options)),
+  health: monitoring(({ cluster }, _, options) => cluster.health(options)),
+  figures: monitoring(({ cluster }, _, options) => cluster.figures(options)),
+  metrics: monitoring(async ({ metrics }) => {
+    if (!metrics) throw new RegistryError('not_found', 'This process has no metrics.');
+    return { contentType: metrics.contentType, text: await metrics.render() };
+  }),
+  readiness: probe(({ cluster }, _, options) => cluster.health(options)),
+  /** The protocol has the response: that this process lives, or a description of the API. */
+  describe: probe(() => {}),
+  /** The same in a stream, which stays open like a watch. */
+  describeInStream: inLane('none', 'watch')(() => {}),
+
+  backUp: admin((services) => operatorOf(services).backUp()),
+  invite: admin((services, request: unknown) => operatorOf(services).invite(parseInvitationRequest(request))),
+  removeMember: admin((services, id: string) => operatorOf(services).removeMember(id)),
+  moveLeadership: admin((services, to: string) => operatorOf(services).moveLeadership(to)),
+  drainMember: admin((services, { id, isDrained }: { id: string; isDrained: boolean }) =>
+    operatorOf(services).drainMember(id, isDrained),
+  ),
+} as const;
+
+function operatorOf({ operations: operator }: Services): OperatorService {
+  if (operator) return operator;
+  throw new RegistryError('not_found', 'A gateway cannot do this. Send the request to a member.');
+}

@@ -1,0 +1,315 @@
+import type { Socket } from 'node:net';
+import { andThen, type Eventually } from '../base/eventually.ts';
+import { processScheduler } from '../base/runtime/scheduler.ts';
+import { RegistryError } from '../model/errors.ts';
+import type { Consistency, Hold, ServedOptions } from '../model/service.ts';
+import { Access, type Caller, tokenOf } from './access.ts';
+import { memoryOfBody } from './admission/body-memory.ts';
+import { type Budget, type CallLane, clientBudget, longBytes, type Ticket } from './admission/budget.ts';
+import { Connections } from './admission/connections.ts';
+import type { Held } from './admission/held-memory.ts';
+import { type ApiLimits, type ApiOptions, completeLimits } from './api-options.ts';
+import { asRegistryError } from './error-table.ts';
+import type { Protocol } from './metrics/api-metrics.ts';
+import type { Operation, Services } from './operations.ts';
+import { idempotencyKeyHeader } from './request-id.ts';
+
+/** Longer bodies of heartbeats are batches, or nonsense. Parsing one of 1 MiB can take 50 ms. */
+const shortBytes = 4 * 1024;
+
+/** Members accept 16 KiB of headers. If one rejected more, a gateway would take that for a failure of the member. */
+const maxForwardedCharacters = 4 * 1024;
+
+/** What a protocol knows of a request before it reads the body. */
+export interface Arrival extends Caller {
+  readonly socket: Socket;
+  /** As `clientOf` returns it. */
+  readonly client: string;
+  readonly requestId: string;
+  /** When it was read from its socket. Absent for a stream of requests. */
+  readonly arrivedMs: number | undefined;
+  /** Estimated memory of its URL and headers. */
+  readonly headBytes: number;
+  /** On the wall clock. */
+  readonly deadlineMs?: number | undefined;
+}
+
+/** What a read asks for besides its query. */
+export interface Freshness {
+  readonly consistency?: Consistency | undefined;
+  readonly hold?: Hold | undefined;
+}
+
+/** What all calls to one port share. */
+export class Pipeline {
+  readonly protocol: Protocol;
+  readonly services: Services;
+  readonly budget: Budget;
+  readonly connections: Connections;
+  /** Of the calls that wait for a change. An `AbortSignal` is too slow for thousands of listeners. */
+  readonly ends = new Set<AbortController>();
+  #isClosing = false;
+
+  constructor(options: ApiOptions, protocol: Protocol) {
+    this.protocol = protocol;
+    this.services = { ...options, limits: completeLimits(options.limits), access: new Access(options) };
+    this.budget = options.budget ?? clientBudget;
+    this.connections = new Connections(this.services.limits.connections, protocol, options.logger, this.budget.guard);
+  }
+
+  get isClosing(): boolean {
+    return this.#isClosing;
+  }
+
+  /** Ends streams and long polls, which would keep the server from closing. */
+  close(): void {
+    this.#isClosing = true;
+    for (const end of this.ends) end.abort();
+  }
+}
+
+/**
+ * One request or stream, in any protocol. The protocol calls, in this order:
+ *
+ * 1. `admit`, before it reads the body: the caller's right, and a place in the budget.
+ * 2. `begin`, when the request is complete: its turn. There the protocol decodes the input, calls `run`, and encodes the result.
+ * 3. `close`, when the response is sent or the client is gone: the metrics. The place is free when the work has ended, too.
+ */
+export class Call {
+  readonly arrival: Arrival;
+  /** Of `arrival`. With `check`, it makes a call a `Requester`. */
+  readonly client: string;
+  readonly #pipeline: Pipeline;
+  readonly #leaveConnection: () => void;
+  #operation: Operation | null = null;
+  #ticket: Ticket | null = null;
+  #held: Held | null = null;
+  #end: AbortController | null = null;
+  /** Counted for the response, or for its current part. */
+  #responseBytes = 0;
+  #endResponse: (() => void) | null = null;
+  #bodyBytes = 0;
+  #isWorking = false;
+  #isClosed = false;
+
+  constructor(pipeline: Pipeline, arrival: Arrival) {
+    this.#pipeline = pipeline;
+    this.arrival = arrival;
+    this.client = arrival.client;
+    this.#leaveConnection = pipeline.connections.begin(arrival.socket);
+  }
+
+  /** @throws RegistryError if the caller lacks the right, or the budget has no room */
+  admit(operation: Operation, lane: CallLane = operation.lane): void {
+    const { services, budget, connections } = this.#pipeline;
+    try {
+      services.access.check(operation.right, this.arrival);
+    } catch (error) {
+      if (lane === 'heartbeat') services.heartbeatRejected?.(this.client);
+      throw error;
+    }
+    // A gateway learns only from the member's response whether the client may write.
+    if (lane === 'heartbeat' && !services.passTokenOn) connections.hasHeartbeats(this.arrival.socket);
+    this.#operation = operation;
+    if (this.#ticket?.lane === lane) return;
+    this.#ticket?.close();
+    this.#ticket = budget.enter(lane, this.client, this.arrival.headBytes);
+  }
+
+  get limits(): ApiLimits {
+    return this.#pipeline.services.limits;
+  }
+
+  /** Why a heartbeat has no room. */
+  get overLimit(): RegistryError | undefined {
+    return this.#ticket?.overLimit;
+  }
+
+  /**
+   * Does the work of this call in its turn.
+   * @param bodyBytes that the work has to decode
+   */
+  begin(work: () => unknown, fail: (thrown: unknown) => void, bodyBytes = 0): void {
+    const lane = this.#ticket?.lane ?? 'request';
+    this.#isWorking = true;
+    this.#bodyBytes = bodyBytes;
+    if ((lane === 'heartbeat' && bodyBytes <= shortBytes) || processScheduler.isFree(lane)) {
+      this.#work(work, fail);
+      return;
+    }
+    this.hold(bodyBytes);
+    const resume = () => {
+      this.hold(0);
+      // A process can send its deregistration and end.
+      const isWanted = !this.#isClosed || (this.#operation?.right === 'write' && bodyBytes <= shortBytes);
+      if (!isWanted && lane === 'heartbeat') processScheduler.backlog.dropped();
+      this.#work(isWanted ? work : () => {}, fail);
+    };
+    processScheduler.later(lane, this.client, resume, bodyBytes);
+  }
+
+  #work(work: () => unknown, fail: (thrown: unknown) => void): void {
+    let result: unknown;
+    try {
+      result = work();
+    } catch (thrown) {
+      result = Promise.reject(thrown);
+    }
+    if (!(result instanceof Promise)) {
+      this.#worked();
+      return;
+    }
+    result.then(
+      () => this.#worked(),
+      (thrown: unknown) => {
+        this.#worked();
+        fail(thrown);
+      },
+    );
+  }
+
+  #worked(): void {
+    this.#isWorking = false;
+    if (this.#isClosed) this.#release();
+  }
+
+  /** Runs an operation. The right for it is checked here, unless `admit` has done that. @throws RegistryError */
+  run<In, Out>(operation: Operation<In, Out>, input: In, freshness?: Freshness): Eventually<Out> {
+    const lane = freshness?.hold ? 'watch' : operation.lane;
+    if (operation !== this.#operation || lane !== this.#ticket?.lane) this.admit(operation, lane);
+    const { services } = this.#pipeline;
+    if (operation.right !== 'write') {
+      if (this.#bodyBytes > 0) this.#ticket?.keep(this.#bodyBytes);
+      return operation.run(services, input, this.#options(operation, freshness));
+    }
+    const refusal = services.access.refusalToChange(input);
+    if (refusal) throw refusal;
+    this.#ticket?.keep(memoryOfBody(input) + (operation.workBytes?.(input) ?? 0));
+    return operation.run(services, input, this.#options(operation));
+  }
+
+  /** Field by field: a copy of an object that gets more fields takes a tenth of the time of a lookup. */
+  #options({ right, lane }: Operation, freshness?: Freshness): ServedOptions {
+    const { requestId, arrivedMs, deadlineMs } = this.arrival;
+    const hold = freshness?.hold;
+    const isRead = right === 'read';
+    return {
+      requestId,
+      client: this.client,
+      arrivedMs,
+      // A deadline that has passed is left to the registry to fail by: it alone knows whether something happened.
+      timeoutMs: deadlineMs === undefined ? undefined : Math.max(1, deadlineMs - Date.now()),
+      idempotencyKey: right === 'write' ? this.#idempotencyKey() : undefined,
+      authToken: right === 'write' ? this.#tokenToPassOn() : undefined,
+      overLimit: this.#ticket?.overLimit,
+      consistency: freshness?.consistency,
+      hold: hold && { after: hold.after, waitMs: hold.waitMs, signal: this.signal },
+      signal: lane === 'watch' ? this.signal : undefined,
+      isGone: isRead ? () => this.#isClosed : undefined,
+      keep: isRead ? (bytes) => (this.#ticket as Ticket).keep(bytes) : undefined,
+      reserve: isRead ? (bytes) => this.#reserve(bytes) : undefined,
+    };
+  }
+
+  /** @throws RegistryError `validation_error` for characters that a gateway could not send to a member in gRPC metadata */
+  #idempotencyKey(): string | undefined {
+    const key = this.arrival.header(idempotencyKeyHeader) || undefined;
+    if (key === undefined || /^[ -~]*$/.test(key)) return key;
+    throw new RegistryError(
+      'validation_error',
+      'The header "Idempotency-Key" can contain only printable ASCII characters. Use a UUID, for example.',
+      { field: idempotencyKeyHeader },
+    );
+  }
+
+  /** @throws RegistryError `validation_error` for a header that is too long to send to a member */
+  #tokenToPassOn(): string | undefined {
+    if (!this.#pipeline.services.passTokenOn) return undefined;
+    for (const field of [idempotencyKeyHeader, 'authorization']) {
+      if ((this.arrival.header(field)?.length ?? 0) <= maxForwardedCharacters) continue;
+      const message = `The header "${field}" must have at most ${maxForwardedCharacters} characters.`;
+      throw new RegistryError('validation_error', message, { field });
+    }
+    return tokenOf(this.arrival) ?? undefined;
+  }
+
+  /** Waits until the response may take this much. A response in parts asks for each, and has one at a time. */
+  #reserve(estimatedBytes: number): Eventually<void> {
+    const { responses } = this.#pipeline.budget;
+    this.#endResponse?.();
+    this.#responseBytes = responses.countedOf(estimatedBytes);
+    if (estimatedBytes < longBytes) return;
+    return andThen(responses.begin(this.client, this.#responseBytes), (end) => {
+      this.#endResponse = end;
+      if (this.#isClosed && !this.#isWorking) end();
+    });
+  }
+
+  /** Aborted when the call is closed, or the server begins to stop. */
+  get signal(): AbortSignal {
+    if (!this.#end) {
+      this.#end = new AbortController();
+      if (this.#isClosed || this.#pipeline.isClosing) this.#end.abort();
+      else this.#pipeline.ends.add(this.#end);
+    }
+    return this.#end.signal;
+  }
+
+  /** Ends long work whose result nobody waits for. @throws RegistryError `service_unavailable` */
+  readonly check = (): void => {
+    if (this.#isClosed) throw new RegistryError('service_unavailable', 'The client is gone.');
+  };
+
+  /** Says how much memory waits for the client: of a request that is not complete, or of a response that is not read. */
+  hold(bytes: number): void {
+    if (bytes > 0 && !this.#isClosed) this.#held ??= this.#pipeline.budget.held.of(this.arrival.socket);
+    this.#held?.set(this.#isClosed ? 0 : bytes);
+  }
+
+  /**
+   * The response is built. From now on it depends on the client how long it takes memory, which must not delay other responses.
+   * @param bytes `null` for a response in parts, which may take as long as it keeps moving
+   */
+  holdResponse(bytes: number | null): void {
+    this.#endResponse?.();
+    this.hold(0);
+    this.hold(bytes ?? this.#responseBytes);
+    if (this.#held) this.#held.isStream = bytes === null;
+  }
+
+  /** What the client may know of an error. The details of an unexpected one go to the log. */
+  explain(thrown: unknown): RegistryError {
+    const error = asRegistryError(thrown);
+    if (error.code === 'internal_error') {
+      const facts = { requestId: this.arrival.requestId, err: thrown };
+      this.#pipeline.services.logger.error(facts, 'a request failed with an unexpected error');
+    }
+    return error;
+  }
+
+  /** @param outcome for the metrics and the log; absent if another call takes over the request */
+  close(outcome?: { readonly endpoint: string; readonly method: string; readonly status: number }): void {
+    if (this.#isClosed) return;
+    this.#isClosed = true;
+    const { services, connections, ends, protocol } = this.#pipeline;
+    this.#leaveConnection();
+    this.hold(0);
+    if (this.#end) ends.delete(this.#end);
+    this.#end?.abort();
+    // Work continues without its client. Without its place, any amount of it would.
+    if (!this.#isWorking) this.#release();
+    if (!outcome) return;
+    const { endpoint, method, status } = outcome;
+    const { socket, requestId, arrivedMs } = this.arrival;
+    if (services.passTokenOn && this.#ticket?.lane === 'heartbeat' && status < 400) connections.hasHeartbeats(socket);
+    const durationMs = arrivedMs === undefined ? 0 : performance.now() - arrivedMs;
+    services.metrics?.served(protocol, endpoint, method, status, durationMs / 1_000);
+    if (!services.logger.isLevelEnabled('debug')) return;
+    services.logger.debug({ requestId, method, endpoint, status, durationMs: Math.round(durationMs) }, 'answered');
+  }
+
+  #release(): void {
+    this.#endResponse?.();
+    this.#ticket?.close();
+  }
+}
