@@ -43,7 +43,7 @@ test('different pages are read one at a time, because each needs a list of all m
   class CountedTurns extends Scheduler {
     override async inSlices<T>(...parameters: Parameters<typeof Scheduler.prototype.inSlices<T>>): Promise<T> {
       most = Math.max(most, ++reading);
-      return super.inSlices<T>(...parameters).finally(() => reading--);
+      return Promise.resolve(super.inSlices<T>(...parameters)).finally(() => reading--);
     }
   }
   history = new History(machine.state.position, new CountedTurns(systemClock));

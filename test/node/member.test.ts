@@ -1,5 +1,5 @@
 import { afterEach, expect, test } from 'vitest';
-import type { RegistryService } from '../../src/model/service.ts';
+import type { ServedRegistry } from '../../src/model/service.ts';
 import { waitFor } from '../process/wait-for.ts';
 import { HandClock } from './hand-clock.ts';
 import { ids, MemoryCluster } from './memory-cluster.ts';
@@ -9,7 +9,7 @@ afterEach(() => cluster.stop());
 
 const record = (name: string, id: string) => ({ name, id, version: '1.0.0', interfaces: { CLI: name } });
 
-async function statusesAt(registry: RegistryService): Promise<string[]> {
+async function statusesAt(registry: ServedRegistry): Promise<string[]> {
   const { value } = await registry.list({});
   return value.instances.map(({ id, status }) => `${id} ${status}`);
 }
@@ -314,7 +314,7 @@ test('a member that loses contact with the leader ends its watches and held quer
   };
   void endOf('watch', watch('linearizable'));
   void endOf('stale watch', watch('stale'));
-  void endOf('held query', registry.getInstances('web', {}, { hold: { after: 0, waitMs: 60_000 } }));
+  void endOf('held query', Promise.resolve(registry.getInstances('web', {}, { hold: { after: 0, waitMs: 60_000 } })));
   await clock.pass(2_000);
   expect(ends).toEqual({});
 

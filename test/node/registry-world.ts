@@ -1,4 +1,3 @@
-import { Backlog } from '../../src/base/runtime/backlog.ts';
 import { Scheduler } from '../../src/base/runtime/scheduler.ts';
 import { systemClock } from '../../src/base/runtime/system-environment.ts';
 import { History } from '../../src/history/history.ts';
@@ -39,7 +38,7 @@ export class RegistryWorld implements ReplicatedLog {
   readonly #calls: PendingCalls;
   #turnScheduled = false;
 
-  readonly backlog = new Backlog();
+  readonly scheduler = new Scheduler(systemClock);
 
   constructor({ validateDependencies = false } = {}) {
     const nowMs = () => this.nowMs;
@@ -51,10 +50,10 @@ export class RegistryWorld implements ReplicatedLog {
       { ...timeouts, maxPendingWrites: 1_000, maxPendingBytes: 2 ** 20 },
       clock,
       random,
-      this.backlog,
+      this.scheduler.backlog,
     );
     const settings = { validateDependencies, maxInstances: 1_000, ...timeouts };
-    this.context = testContext({ settings, environment: { clock, random }, backlog: this.backlog });
+    this.context = testContext({ settings, environment: { clock, random }, scheduler: this.scheduler });
     Object.defineProperties(this.context, {
       state: { get: () => this.machine.state },
       standing: { get: () => ({ leaderId: this.leaderId }) },
@@ -64,10 +63,7 @@ export class RegistryWorld implements ReplicatedLog {
       founding: this.founding,
       pauses: { rejectOldWrite: () => this.rejectOldWrite() },
       levels: { check: () => this.checkLevel() },
-      watches: new WatchHub(
-        new History(this.machine.state.position, this.context.scheduler),
-        new Scheduler(systemClock),
-      ),
+      watches: new WatchHub(new History(this.machine.state.position, this.context.scheduler), this.scheduler),
       quotas: new Quotas(this.context, testReports()),
     });
   }

@@ -1,5 +1,4 @@
 import { pino } from 'pino';
-import { Backlog } from '../../src/base/runtime/backlog.ts';
 import { Scheduler } from '../../src/base/runtime/scheduler.ts';
 import { systemClock, systemRandom } from '../../src/base/runtime/system-environment.ts';
 import { defaultTtlPolicy } from '../../src/model/lease-times.ts';
@@ -72,7 +71,6 @@ export function testContext({ settings, environment, raft, ...rest }: ContextOve
       ...environment,
     },
     raft: (raft ?? emptyRaft) as RaftCore,
-    backlog: new Backlog(),
     scheduler: new Scheduler(environment?.clock ?? systemClock),
     state: new RegistryState(),
     standing: emptyRaft.standing(),

@@ -1,5 +1,5 @@
 import { RegistryError } from '../../src/model/errors.ts';
-import type { RegistryService } from '../../src/model/service.ts';
+import type { ServedRegistry } from '../../src/model/service.ts';
 import type { Machine, SimulatedCluster } from './cluster.ts';
 import type { SimulatedRandom } from './random.ts';
 import type { SimulatedWorld } from './world.ts';
@@ -59,7 +59,7 @@ export class ClientNetwork {
    */
   call<T>(
     machine: Machine,
-    operation: (registry: RegistryService) => Promise<T>,
+    operation: (registry: ServedRegistry) => Promise<T>,
     isService: (value: T) => boolean = () => true,
   ): Promise<CallOutcome<T>> {
     this.counts.calls++;

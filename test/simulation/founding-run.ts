@@ -149,7 +149,7 @@ export class FoundingRun {
     if (!host || this.#world.violation) return;
     this.#operated.call(
       host,
-      (member) => member.registry.getInstances(service, {}),
+      async (member) => member.registry.getInstances(service, {}),
       (_, { value }) => {
         listed = value.map(describe).sort().join(' ');
       },

@@ -1,5 +1,5 @@
 import type { InstanceRecord } from '../../src/model/records.ts';
-import type { Hold, ReadResponse, RegistryService } from '../../src/model/service.ts';
+import type { Hold, ReadResponse, ServedRegistry } from '../../src/model/service.ts';
 import type { ClientNetwork } from './calls.ts';
 import type { SimulatedCluster } from './cluster.ts';
 import type { Ledger } from './ledger.ts';
@@ -116,14 +116,14 @@ export class Holders {
   }
 
   /** At the member. */
-  async *#held(registry: RegistryService, service: string | null, hold: Hold): AsyncGenerator<HeldAnswer> {
+  async *#held(registry: ServedRegistry, service: string | null, hold: Hold): AsyncGenerator<HeldAnswer> {
     const beganMs = this.#world.nowMs;
     const answer = await this.#read(registry, service, hold);
     yield { answer, heldForMs: this.#world.nowMs - beganMs };
   }
 
   async #read(
-    registry: RegistryService,
+    registry: ServedRegistry,
     service: string | null,
     hold: Hold,
   ): Promise<ReadResponse<readonly InstanceRecord[]>> {

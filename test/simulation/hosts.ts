@@ -1,5 +1,6 @@
 import { pino } from 'pino';
 import { Backlog } from '../../src/base/runtime/backlog.ts';
+import { Scheduler } from '../../src/base/runtime/scheduler.ts';
 import { RegistryError } from '../../src/model/errors.ts';
 import type { MemberRole } from '../../src/model/member-role.ts';
 import type { Registration } from '../../src/model/records.ts';
@@ -135,7 +136,8 @@ export class Hosts {
     if (host.process?.isAlive) return;
     const { id } = host;
     const process = this.#begin(host);
-    host.backlog = new Backlog();
+    const scheduler = new Scheduler(process.clock);
+    host.backlog = scheduler.backlog;
     const initialVoters = configured.includes(id) ? configured : [...configured, id].sort();
     this.#world.trace(`${id} starts with --peers ${initialVoters.join()}`);
     process.run(() => {
@@ -154,7 +156,7 @@ export class Hosts {
           featureLevel: host.featureLevel,
         },
         {
-          backlog: host.backlog,
+          scheduler,
           clock: process.clock,
           // Two members that start at the same time must not draw the same identity for their data directories.
           random: this.#random.fork(`life ${this.#lives++} of ${id}`),

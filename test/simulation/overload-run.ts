@@ -165,7 +165,7 @@ export class OverloadRun {
     let isRead = false;
     this.#operated.call(
       this.#random.pick(this.#hosts),
-      ({ registry }) => registry.getInstances(name, {}),
+      async ({ registry }) => registry.getInstances(name, {}),
       (_, { value }) => {
         isRead = true;
         for (const { id, isAlive, revision } of this.#fleet) {

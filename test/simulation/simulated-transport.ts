@@ -26,7 +26,8 @@ export class SimulatedTransport implements Transport {
       heartbeat: (target, options) => call(options, ({ registry }) => registry.heartbeat(target)),
       heartbeats: (targets, options) => call(options, ({ registry }) => registry.heartbeats(targets)),
       deregister: (target, options) => call(options, ({ registry }) => registry.deregister(target)),
-      getInstances: (name, filter, options) => call(options, ({ registry }) => registry.getInstances(name, filter)),
+      getInstances: (name, filter, options) =>
+        call(options, async ({ registry }) => registry.getInstances(name, filter)),
       update: (update, options) => call(options, ({ registry }) => registry.update(update)),
       setMaintenance: (update, options) => call(options, ({ registry }) => registry.setMaintenance(update)),
       list: (query, options) => call(options, ({ registry }) => registry.list(query)),

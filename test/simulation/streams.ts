@@ -1,5 +1,5 @@
 import { RegistryError } from '../../src/model/errors.ts';
-import type { RegistryService } from '../../src/model/service.ts';
+import type { ServedRegistry } from '../../src/model/service.ts';
 import type { Machine } from './cluster.ts';
 import type { SimulatedProcess } from './process.ts';
 import type { SimulatedRandom } from './random.ts';
@@ -56,7 +56,7 @@ export class Stream<T> {
     { process, member, stopping }: Pick<Machine, 'process' | 'member' | 'stopping'>,
     settings: StreamSettings,
     served: (process: SimulatedProcess) => void,
-    open: (registry: RegistryService, signal: AbortSignal) => AsyncIterable<T>,
+    open: (registry: ServedRegistry, signal: AbortSignal) => AsyncIterable<T>,
     take: (item: T) => void,
   ) {
     this.#world = world;

@@ -1,114 +1,156 @@
-import { expect, test } from 'vitest';
-import { Scheduler } from '../../../src/base/runtime/scheduler.ts';
+import { beforeEach, describe, expect, test } from 'vitest';
+import { type Lane, Scheduler } from '../../../src/base/runtime/scheduler.ts';
 import type { Sliced } from '../../../src/base/slices.ts';
 
-/** A clock whose next turn is made by the test. */
-class HandTurns {
-  readonly #callbacks: (() => void)[] = [];
-  readonly scheduler = new Scheduler({
-    monotonicMs: () => 0,
+let nowMs = 0;
+let timers: (() => void)[] = [];
+let done: string[] = [];
+let scheduler: Scheduler;
+
+beforeEach(() => {
+  [nowMs, timers, done] = [0, [], []];
+  scheduler = new Scheduler({
+    monotonicMs: () => nowMs,
     wallMs: () => 0,
-    after: (_delayMs, callback) => {
-      this.#callbacks.push(callback);
+    after(_delayMs, callback) {
+      timers.push(callback);
       return () => {};
     },
   });
+});
 
-  get scheduled(): number {
-    return this.#callbacks.length;
-  }
-
-  async turn(): Promise<void> {
-    for (const callback of this.#callbacks.splice(0)) callback();
-    await new Promise((resolve) => setImmediate(resolve));
-  }
+/** @returns what was done in it */
+async function turn() {
+  done = [];
+  for (const callback of timers.splice(0)) callback();
+  await new Promise((resolve) => setImmediate(resolve));
+  return done;
 }
 
-function* work(name: string, slices: number, done: string[]): Sliced<string> {
-  for (let slice = 1; slice < slices; slice++) {
-    done.push(`${name}${slice}`);
-    yield;
+const piece = (name: string, ms: number) => () => {
+  done.push(name);
+  nowMs += ms;
+};
+
+const run = (lane: Lane, name: string, ms: number, client = '') => scheduler.run(lane, client, piece(name, ms));
+
+describe('the time of a turn', () => {
+  test('is one allowance for all lanes, and work that finds time is done at once', async () => {
+    run('request', 'a', 6);
+    run('watch', 'b', 6);
+    run('monitoring', 'c', 6);
+    expect(done).toEqual(['a', 'b']);
+    expect(await turn()).toEqual(['c']);
+    await turn();
+    expect(timers).toEqual([]);
+  });
+
+  test('goes to the lanes in turn, so that a crowd in one does not delay another', async () => {
+    run('watch', 'all of it', 10);
+    for (const number of [1, 2, 3, 4, 5]) run('watch', `w${number}`, 3);
+    for (const number of [1, 2]) run('request', `r${number}`, 1);
+    expect(await turn()).toEqual(['r1', 'w1', 'r2', 'w2', 'w3']);
+    expect(await turn()).toEqual(['w4', 'w5']);
+  });
+
+  test('goes to the clients of a lane in turn', async () => {
+    run('request', 'all of it', 10);
+    for (const name of ['a1', 'a2', 'a3']) run('request', name, 1, 'a');
+    run('request', 'b1', 1, 'b');
+    expect(await turn()).toEqual(['a1', 'b1', 'a2', 'a3']);
+  });
+
+  test('allows each lane one piece, however long the others take', async () => {
+    run('receive', 'all of it', 10);
+    for (const name of ['slow1', 'slow2']) run('receive', name, 50);
+    for (const name of ['own1', 'own2']) run('member', name, 1);
+    expect(await turn()).toEqual(['slow1', 'own1']);
+  });
+
+  test('is not taken by new work while older work of its lane waits', async () => {
+    scheduler.later('request', '', piece('old', 0));
+    run('request', 'new', 0);
+    expect(done).toEqual([]);
+    expect(await turn()).toEqual(['old', 'new']);
+  });
+
+  test('includes what follows a promise', async () => {
+    for (const name of ['a', 'b', 'c', 'd']) void scheduler.turn('request').then(piece(name, 10));
+    expect((await turn()).length).toBeLessThanOrEqual(2);
+  });
+});
+
+test.each([
+  ['receive', 0],
+  ['heartbeat', 0],
+  ['request', 100],
+] as const)('while work waits in the lane %s, the backlog earns %i ms', async (lane, earnedMs) => {
+  const { backlog } = scheduler;
+  scheduler.later(lane, 'a', () => {});
+  backlog.tick(0);
+  backlog.tick(100);
+  expect(backlog.servedMs).toBe(earnedMs);
+  await turn();
+  backlog.tick(0);
+  expect(backlog.servedMs).toBe(100);
+});
+
+describe('work in slices', () => {
+  function* work(name: string, slices: number, ms = 2): Sliced<string> {
+    for (let slice = 1; slice <= slices; slice++) {
+      if (slice > 1) yield;
+      piece(`${name}${slice}`, ms)();
+    }
+    return name;
   }
-  done.push(`${name}${slices}`);
-  return name;
-}
 
-test('work begins at once, and goes on with one slice a turn, whoever waits', async () => {
-  const hand = new HandTurns();
-  const done: string[] = [];
-  const results = Promise.all(['a', 'b', 'c'].map((name) => hand.scheduler.inSlices(work(name, 3, done))));
-  expect(done).toEqual(['a1', 'b1', 'c1']);
-  const perTurn: number[] = [];
-  for (let turn = 0; turn < 6; turn++) {
-    const before = done.length;
-    expect(hand.scheduled).toBe(1);
-    await hand.turn();
-    perTurn.push(done.length - before);
-  }
-  expect(perTurn).toEqual([1, 1, 1, 1, 1, 1]);
-  expect(done.slice(3)).toEqual(['a2', 'b2', 'c2', 'a3', 'b3', 'c3']);
-  expect(await results).toEqual(['a', 'b', 'c']);
-  await hand.turn();
-  expect(hand.scheduled).toBe(0);
+  test('needs no promise and no timer if it has one slice', () => {
+    expect(scheduler.inSlices(work('a', 1))).toBe('a');
+    expect(timers).toEqual([]);
+  });
+
+  test('begins at once, and goes on with one slice in a turn', async () => {
+    const results = Promise.all(['a', 'b'].map((name) => scheduler.inSlices(work(name, 3))));
+    expect(done).toEqual(['a1', 'b1']);
+    expect([await turn(), await turn()]).toEqual([
+      ['a2', 'b2'],
+      ['a3', 'b3'],
+    ]);
+    expect(await results).toEqual(['a', 'b']);
+  });
+
+  test('of the member does not wait for that of its clients', async () => {
+    for (const name of 'abcdef') void scheduler.inSlices(work(name, 3, 10), { client: name });
+    void scheduler.inSlices(work('snapshot', 3));
+    expect(await turn()).toContain('snapshot2');
+  });
+
+  test('ends when nobody waits for it, and one that fails ends no other', async () => {
+    const check = () => {
+      throw new Error('gone');
+    };
+    function* failing(): Sliced<string> {
+      yield;
+      throw new Error('no more');
+    }
+    const all = Promise.allSettled([
+      scheduler.inSlices(work('a', 3), { check }),
+      scheduler.inSlices(failing()),
+      scheduler.inSlices(work('b', 2)),
+    ]);
+    expect(await turn()).toEqual(['b2']);
+    expect(await all).toMatchObject([
+      { reason: { message: 'gone' } },
+      { reason: { message: 'no more' } },
+      { value: 'b' },
+    ]);
+  });
 });
 
-test('clients take turns, however much work each of them has', async () => {
-  const hand = new HandTurns();
-  const done: string[] = [];
-  for (const name of ['a', 'b', 'c']) void hand.scheduler.inSlices(work(name, 3, done), { client: 'busy' });
-  const other = hand.scheduler.inSlices(work('x', 3, done), { client: 'other' });
-  done.length = 0;
-  for (let turn = 0; turn < 4; turn++) await hand.turn();
-  expect(done).toEqual(['a2', 'x2', 'b2', 'x3']);
-  expect(await other).toBe('x');
-});
-
-test('work that nobody waits for any more ends, and takes no turn', async () => {
-  const hand = new HandTurns();
-  const done: string[] = [];
-  const check = () => {
-    throw new Error('gone');
-  };
-  const ended = ['a', 'b'].map((name) =>
-    hand.scheduler.inSlices(work(name, 3, done), { check }).catch(({ message }) => message),
-  );
-  void hand.scheduler.inSlices(work('x', 3, done));
-  done.length = 0;
-  await hand.turn();
-  expect(done).toEqual(['x2']);
-  expect(await Promise.all(ended)).toEqual(['gone', 'gone']);
-});
-
-test('work in one slice waits for nothing', async () => {
-  const hand = new HandTurns();
-  expect(await hand.scheduler.inSlices(work('a', 1, []))).toBe('a');
-  expect(hand.scheduled).toBe(0);
-});
-
-test('work that fails says so to whoever waits for it, and nobody else', async () => {
-  const hand = new HandTurns();
-  function* failing(): Sliced<void> {
-    yield;
-    throw new Error('no more');
-  }
-  const failed = hand.scheduler.inSlices(failing()).catch((error: Error) => error.message);
-  const other = hand.scheduler.inSlices(work('b', 2, []));
-  await hand.turn();
-  await hand.turn();
-  expect(await failed).toBe('no more');
-  expect(await other).toBe('b');
-});
 test('the end of a turn is one moment for all who wait for it, and each turn has its own', async () => {
-  const hand = new HandTurns();
-  const over: string[] = [];
-  const wait = (who: string) => hand.scheduler.end().then(() => over.push(who));
-  for (const turn of ['first', 'second']) {
-    void wait(`a in the ${turn}`);
-    await Promise.resolve();
-    void wait(`b in the ${turn}`);
-    expect(hand.scheduled).toBe(1);
-    expect(over).toEqual([]);
-    await hand.turn();
-    expect(over.splice(0)).toEqual([`a in the ${turn}`, `b in the ${turn}`]);
+  for (const name of ['first', 'second']) {
+    for (const who of ['a', 'b']) void scheduler.end().then(piece(`${who} in the ${name}`, 0));
+    expect(timers).toHaveLength(1);
+    expect(await turn()).toEqual([`a in the ${name}`, `b in the ${name}`]);
   }
 });

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pino } from 'pino';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { systemClock } from '../../../src/base/runtime/system-environment.ts';
+import { processScheduler } from '../../../src/base/runtime/scheduler.ts';
 import { RegistryError } from '../../../src/model/errors.ts';
 import { encodeBackup } from '../../../src/node/backup/backup.ts';
 import { BackupSchedule } from '../../../src/node/backup/backup-schedule.ts';
@@ -13,7 +13,7 @@ import { HandClock } from '../hand-clock.ts';
 
 const hourMs = 3_600_000;
 const origin = { clusterId: 'test', clusterIdentity: 'aaaaaaaa0000' };
-const backUp = () => encodeBackup(new RegistryState(), systemClock, membership, origin);
+const backUp = () => encodeBackup(new RegistryState(), processScheduler, membership, origin);
 
 let backupDir = '';
 let clock: HandClock;

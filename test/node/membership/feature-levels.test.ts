@@ -75,7 +75,7 @@ test('a member whose release is too old for the log stops, says what to do, and 
   await done(cluster.stop('c'));
   await start(newer, 'c');
   await haveLevel(newer);
-  const { value } = await done(cluster.member('c').registry.getInstances('svc', {}));
+  const { value } = await done(Promise.resolve(cluster.member('c').registry.getInstances('svc', {})));
   expect(value).toHaveLength(3);
 });
 

@@ -445,13 +445,13 @@ describe('a read', () => {
 
   test('begins in its turn, with the state of that moment', async () => {
     let begin = () => {};
-    const turn = vi.fn(
+    const turn = vi.spyOn(world.scheduler, 'turn').mockImplementationOnce(
       () =>
         new Promise<void>((resolve) => {
           begin = resolve;
         }),
     );
-    const read = world.registry.list({}, { turn });
+    const read = world.registry.list({});
     await vi.waitFor(() => expect(turn).toHaveBeenCalled());
     expect(world.levels).toBe(1);
     world.machine.register('svc', 'late');
@@ -459,11 +459,13 @@ describe('a read', () => {
     expect(await read).toMatchObject({ revision: 121, value: { total: 121 } });
   });
 
-  test('says whether it is in one service: such reads do not wait for searches', async () => {
-    const turn = vi.fn(async (_isInOneService?: boolean) => {});
-    await world.registry.getInstances('svc', {}, { turn });
-    await world.registry.list({}, { turn });
-    expect(turn.mock.calls).toEqual([[true], [false]]);
+  test('in one service does not wait for searches, and a stale one waits for nothing', async () => {
+    const turn = vi.spyOn(world.scheduler, 'turn');
+    world.machine.register('one', 'only');
+    await world.registry.getInstances('one', {});
+    await world.registry.list({ limit: 1 });
+    expect(world.registry.getInstances('one', {}, { consistency: 'stale' })).toMatchObject({ value: [{ id: 'only' }] });
+    expect(turn.mock.calls.map(([lane]) => lane)).toEqual(['request', 'long']);
   });
 
   test('repairs the indexes in the background, one repair at a time', async () => {
@@ -564,7 +566,7 @@ describe('an answer that takes several turns', () => {
   });
 
   test('shows the service of its revision, whatever is written meanwhile', async () => {
-    const { answer, shown } = await whileWriting(world.registry.getInstances('svc', {}), () =>
+    const { answer, shown } = await whileWriting(Promise.resolve(world.registry.getInstances('svc', {})), () =>
       instancesOf(world.machine.state.catalog, 'svc').map(toRecord),
     );
     expect(answer.value).toEqual(shown[answer.revision]);

@@ -3,8 +3,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Level } from 'level';
 import { pino } from 'pino';
-import { beforeEach, describe, expect, test } from 'vitest';
-import { Scheduler } from '../../../src/base/runtime/scheduler.ts';
+import { beforeEach, describe, expect, test, vi } from 'vitest';
+import type { Scheduler } from '../../../src/base/runtime/scheduler.ts';
 import { EventArchive } from '../../../src/history/archive/event-archive.ts';
 import { decodeEvents, encodeEvents } from '../../../src/history/event-page.ts';
 import { History, type HistoryLimits } from '../../../src/history/history.ts';
@@ -30,6 +30,7 @@ const turns = async (count = 5) => {
 
 let clock: HandClock;
 let state: RegistryState;
+let scheduler: Scheduler;
 let hub: WatchHub;
 let watching: Watching;
 
@@ -37,8 +38,9 @@ function begin(limits: Partial<HistoryLimits> = {}, archive?: EventArchive): voi
   clock = new HandClock();
   state = new RegistryState();
   const context = testContext({ state, environment: { clock, random: { integer: () => 0, hex: () => '' } } });
-  hub = new WatchHub(new History(state.position, context.scheduler, limits, archive), new Scheduler(clock));
-  watching = new Watching(context, { ready: async () => null }, hub);
+  scheduler = context.scheduler;
+  hub = new WatchHub(new History(state.position, scheduler, limits, archive), scheduler);
+  watching = new Watching(context, { ready: async () => {} }, hub);
 }
 beforeEach(() => begin());
 
@@ -240,11 +242,15 @@ describe('a watch', () => {
   test('from an unknown position waits for its turn before it searches the state', async () => {
     register('web');
     let giveTurn = () => {};
-    const turn = () =>
-      new Promise<void>((resolve) => {
-        giveTurn = resolve;
-      });
-    const { events } = watch({ from: 1_000 }, { turn });
+    const ownTurn = scheduler.turn.bind(scheduler);
+    vi.spyOn(scheduler, 'turn').mockImplementation((lane, client) =>
+      lane === 'watch'
+        ? new Promise((resolve) => {
+            giveTurn = resolve;
+          })
+        : ownTurn(lane, client),
+    );
+    const { events } = watch({ from: 1_000 });
     await turns();
     expect(events).toEqual([]);
     giveTurn();
