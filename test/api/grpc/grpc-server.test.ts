@@ -1,13 +1,11 @@
 import { once } from 'node:events';
 import http2, { type IncomingHttpHeaders } from 'node:http2';
-import { status as grpcStatus, loadPackageDefinition } from '@grpc/grpc-js';
-import { loadSync } from '@grpc/proto-loader';
-import { protoPath as healthProtoPath } from 'grpc-health-check';
+import { status as grpcStatus } from '@grpc/grpc-js';
 import { afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';
+import { Budget } from '../../../src/api/admission/budget.ts';
 import { errorTable } from '../../../src/api/error-table.ts';
 import { RegistryError } from '../../../src/model/errors.ts';
 import { serviceOf } from '../../../src/wire/protocol.ts';
-import { waitFor } from '../../process/wait-for.ts';
 import { badRegistrations, registrationWith, validRegistration } from '../bad-input-cases.ts';
 import { type FaceSettings, type GrpcFaceUnderTest, startGrpc } from '../faces.ts';
 import { Conversation } from '../http/conversation.ts';
@@ -374,9 +372,9 @@ describe('gRPC with a token', () => {
 });
 
 describe('under too many calls', () => {
-  eachWith({ limits: { requestsInFlight: 10 } });
+  eachWith({ budget: new Budget({ request: { places: 8, bytes: 2 ** 20 } }) });
 
-  test('the registry refuses what has no place, keeps some for heartbeats, and is still seen', async () => {
+  test('the registry refuses what has no place, takes heartbeats, and is still seen', async () => {
     await register();
     const letGo = face.fake.hold();
     const waiting = Array.from({ length: 4 }, () => raw.call(`${registry}/ListServices`, {}));
@@ -398,23 +396,6 @@ describe('under too many calls', () => {
 
 describe('beside its own services', () => {
   eachWith();
-
-  test('the server tells its health as grpc.health.v1, as it changes', async () => {
-    const health = healthClient(face.address);
-    try {
-      for (const service of ['', registry, 'manifest.v1.Cluster']) {
-        expect(await health.check(service)).toBe('SERVING');
-      }
-      face.fake.healthReason = 'no leader';
-      await waitFor(async () => ((await health.check('')) === 'NOT_SERVING' ? true : undefined), {
-        timeoutMs: 5_000,
-        what: 'the health to follow',
-      });
-      expect(await health.check('manifest.v1.Cluster')).toBe('SERVING');
-    } finally {
-      health.close();
-    }
-  });
 
   test('the server describes itself to those who ask by reflection', async () => {
     const reflection = raw.client.makeBidiStreamRequest(
@@ -485,23 +466,4 @@ function length(bytes: Buffer): Buffer {
     rest >>>= 7;
   } while (rest > 0);
   return Buffer.from(digits);
-}
-
-function healthClient(address: string): { check(service: string): Promise<string>; close(): void } {
-  const definition = loadSync(healthProtoPath, { enums: String, defaults: true });
-  const service = definition['grpc.health.v1.Health'] as unknown as {
-    Check: { path: string; requestSerialize(m: object): Buffer; responseDeserialize(b: Buffer): { status: string } };
-  };
-  expect(loadPackageDefinition(definition)).toHaveProperty('grpc');
-  const client = new RawClient(address).client;
-  const { path, requestSerialize, responseDeserialize } = service.Check;
-  return {
-    check: (name) =>
-      new Promise((resolve, reject) => {
-        client.makeUnaryRequest(path, requestSerialize, responseDeserialize, { service: name }, (error, response) =>
-          error ? reject(error) : resolve(response?.status ?? ''),
-        );
-      }),
-    close: () => client.close(),
-  };
 }

@@ -1,30 +1,59 @@
-import { setFlagsFromString } from 'node:v8';
-import { runInNewContext } from 'node:vm';
-import { expect, test } from 'vitest';
-import { HealthService } from '../../../src/api/grpc/health-service.ts';
-import type { GrpcServer, Implementation } from '../../../src/api/grpc/protocol/grpc-server.ts';
-import { createLogger } from '../../../src/config/logger.ts';
-import type { ClusterService } from '../../../src/model/service.ts';
+import { Client, credentials, status as grpcStatus } from '@grpc/grpc-js';
+import { service as health } from 'grpc-health-check';
+import { expect, onTestFinished, test } from 'vitest';
+import { startGrpc } from '../faces.ts';
 
-test('watches of unknown services leave nothing in memory, so that nobody can fill it with names', () => {
-  setFlagsFromString('--expose-gc');
-  const collect = runInNewContext('gc') as () => void;
-  let watch = (_call: object) => {};
-  const server = {
-    addService(_definition: unknown, implementation: Implementation) {
-      watch = implementation.watch as typeof watch;
-    },
+const { Check, List, Watch } = health as Record<'Check' | 'List' | 'Watch', (typeof health)[string]>;
+
+async function start() {
+  const face = await startGrpc();
+  const client = new Client(face.address, credentials.createInsecure());
+  onTestFinished(() => {
+    client.close();
+    return face.close();
+  });
+  const call = ({ path, requestSerialize, responseDeserialize }: typeof Check, request: object) =>
+    new Promise((resolve) => {
+      client.makeUnaryRequest(path, requestSerialize, responseDeserialize, request, (error, response) =>
+        resolve(error?.code ?? response),
+      );
+    });
+  /** @returns what it has received so far */
+  const watch = (service: string) => {
+    const received: unknown[] = [];
+    client
+      .makeServerStreamRequest(Watch.path, Watch.requestSerialize, Watch.responseDeserialize, { service })
+      .on('data', ({ status }) => received.push(status))
+      .on('error', (error) => received.push((error as Error & { code: number }).code));
+    return received;
   };
-  new HealthService({} as ClusterService, createLogger('silent')).addTo(server as GrpcServer);
-  const written: object[] = [];
-  collect();
-  const before = process.memoryUsage().heapUsed;
-  for (let i = 0; i < 1_000; i++) {
-    const service = Buffer.alloc(30_000, `${i}-`).toString('latin1');
-    watch({ request: { service }, write: (message: object) => written.push(message), on: () => {} });
-  }
-  collect();
-  expect(process.memoryUsage().heapUsed - before).toBeLessThan(10_000_000);
-  expect(written).toHaveLength(1_000);
-  expect(written[0]).toEqual({ status: 'SERVICE_UNKNOWN' });
+  return { face, call, watch };
+}
+
+test('grpc.health.v1 knows the server and two services, whatever was watched', async () => {
+  const { call, watch } = await start();
+  const unknown = watch('other');
+  await expect.poll(() => unknown, { timeout: 10_000 }).toEqual(['SERVICE_UNKNOWN']);
+  expect(await call(Check, { service: 'other' })).toBe(grpcStatus.NOT_FOUND);
+  const serving = { status: 'SERVING' };
+  expect(await call(Check, { service: '' })).toEqual(serving);
+  expect(await call(List, {})).toEqual({
+    statuses: { '': serving, 'manifest.v1.Registry': serving, 'manifest.v1.Cluster': serving },
+  });
 });
+
+test('grpc.health.v1 tells those who watch of each change, and that the server stops', async () => {
+  const { face, call, watch } = await start();
+  const [server, cluster] = [watch(''), watch('manifest.v1.Cluster')];
+  const received = (count: number) => expect.poll(() => server, { timeout: 10_000 }).toHaveLength(count);
+  await received(1);
+  face.fake.healthReason = 'no leader';
+  await received(2);
+  expect(await call(Check, { service: 'manifest.v1.Registry' })).toEqual({ status: 'NOT_SERVING' });
+  face.fake.healthReason = null;
+  await received(3);
+  await face.close(10_000);
+  await received(5);
+  expect(server).toEqual(['SERVING', 'NOT_SERVING', 'SERVING', 'NOT_SERVING', grpcStatus.UNAVAILABLE]);
+  await expect.poll(() => cluster, { timeout: 10_000 }).toEqual(['SERVING', grpcStatus.UNAVAILABLE]);
+}, 30_000);

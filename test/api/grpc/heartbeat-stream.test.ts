@@ -5,6 +5,7 @@ import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { type ClientDuplexStream, status as grpcStatus } from '@grpc/grpc-js';
 import { beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
+import { Budget } from '../../../src/api/admission/budget.ts';
 import { MessageReader, withPrefix } from '../../../src/api/grpc/protocol/message-reader.ts';
 import { waitFor } from '../../process/wait-for.ts';
 import { PausableProxy } from '../../transport/tcp.ts';
@@ -27,6 +28,9 @@ async function stop(): Promise<void> {
   raw.close();
   await face.close();
 }
+
+/** One client gets half of the places: one for its stream, and one for a batch. */
+const forOneBatch = () => new Budget({ heartbeat: { places: 4, bytes: 2 ** 22 } });
 
 const register = () => raw.call(`${registry}/Register`, registrationWith({}));
 
@@ -53,7 +57,7 @@ describe('a stream of heartbeats', () => {
 
   test('serves short messages that wait together, in one place, and responds in their order', async () => {
     await stop();
-    await start({ limits: { requestsInFlight: 1 } });
+    await start({ budget: forOneBatch() });
     const { path, requestSerialize, responseDeserialize } = definitionOf(`${registry}/HeartbeatStream`);
     const ids = Array.from({ length: 21 }, (_, position) => `nobody-${position}`);
     const messages = ids.map((id) => withPrefix(requestSerialize({ instances: [{ name: 'billing', id }] })));
@@ -134,16 +138,15 @@ describe('a stream of heartbeats', () => {
     busy.write({ instances: [target] });
     await face.fake.held(1);
     await proxy.close();
-    expect(await untilEnded(1)).toEqual({ CANCELLED: 1 });
-    letGo();
     expect(await untilEnded(2)).toEqual({ CANCELLED: 2 });
+    letGo();
     client.close();
     expect(await raw.call(`${registry}/Heartbeat`, target)).toHaveProperty('response');
   });
 
   test('is let go when its client cancels it, and gives back the place of its batch', async () => {
     await stop();
-    await start({ limits: { requestsInFlight: 1 } });
+    await start({ budget: forOneBatch() });
     await register();
     const stream = openStream({});
     const letGo = face.fake.hold();

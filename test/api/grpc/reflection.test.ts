@@ -2,11 +2,9 @@ import { once } from 'node:events';
 import http2 from 'node:http2';
 import descriptor, { type IFileDescriptorProto } from 'protobufjs/ext/descriptor/index.js';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import type { CallContext } from '../../../src/api/grpc/calls.ts';
 import { describeFiles } from '../../../src/api/grpc/file-descriptors.ts';
-import type { GrpcServer } from '../../../src/api/grpc/protocol/grpc-server.ts';
 import { ServerCall } from '../../../src/api/grpc/protocol/server-call.ts';
-import { addReflection } from '../../../src/api/grpc/reflection.ts';
+import { reflectionServices } from '../../../src/api/grpc/reflection.ts';
 import { schema } from '../../../src/wire/schema.ts';
 import { startGrpc } from '../faces.ts';
 import { slowTurns } from '../slow-turns.ts';
@@ -14,9 +12,7 @@ import { requestBeside } from './grpc-calls.ts';
 
 test('reflection decodes each file once for each of its versions: the first call must not block a leader', () => {
   const decode = vi.spyOn(descriptor.FileDescriptorProto, 'decode');
-  const addService = vi.fn();
-  addReflection({ addService } as unknown as GrpcServer, {} as CallContext);
-  expect(addService).toHaveBeenCalledTimes(2);
+  expect(reflectionServices()).toHaveLength(2);
   const files = ['manifest.v1', 'google.protobuf', 'grpc.health.v1'];
   expect(decode).toHaveBeenCalledTimes(2 * files.length);
 });
@@ -37,7 +33,7 @@ test.each([
 ])('messages that arrive together are processed in many turns of the event loop: %s', async (path, count, most) => {
   const face = await startGrpc();
   const session = http2.connect(`http://${face.address}`);
-  const sent = vi.spyOn(ServerCall.prototype, 'sendMessage');
+  const sent = vi.spyOn(ServerCall.prototype, 'send');
   onTestFinished(() => {
     sent.mockRestore();
     session.destroy();

@@ -1,11 +1,12 @@
 import type { Socket } from 'node:net';
 import { Duplex } from 'node:stream';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { ChangingMemory, HeldMemory } from '../../../../src/api/admission/held-memory.ts';
+import { HeldMemory } from '../../../../src/api/admission/held-memory.ts';
 import { ClientConnection, type RequestHandler } from '../../../../src/api/grpc/protocol/client-connection.ts';
 import { GrpcServer } from '../../../../src/api/grpc/protocol/grpc-server.ts';
 import { frameFlag, frameType } from '../../../../src/http2/frames.ts';
 import { block, frame, opening } from '../../../http2/frames.ts';
+import { served } from './grpc-reference.ts';
 
 const { endHeaders, endStream } = frameFlag;
 
@@ -42,6 +43,8 @@ let memory: HeldMemory;
 /** Lengths of the messages that the handler got. */
 let messages: number[];
 let onDecode: () => void;
+let openCalls: number;
+let onClose: () => void;
 
 beforeEach(() => {
   vi.useFakeTimers({ toFake: ['performance', 'setInterval', 'clearInterval'] });
@@ -49,25 +52,24 @@ beforeEach(() => {
   socket = new TestSocket();
   messages = [];
   onDecode = () => {};
-  server = new GrpcServer(
-    (_path) => (call) => {
-      const ofCall = new ChangingMemory(memory, () => call.client.socket);
-      return { begin() {}, checkLength() {}, hold: (bytes) => ofCall.set(bytes), end: () => ofCall.set(0) };
-    },
-    memory,
-  );
-  const requestDeserialize = (bytes: Buffer) => {
+  openCalls = 0;
+  onClose = () => {};
+  const decode = (message: Buffer) => {
     onDecode();
-    return bytes.length;
+    return messages.push(message.length);
   };
-  const codec = { requestSerialize: Buffer.from, requestDeserialize };
-  const definition = { path: '/a/B', requestStream: true, responseStream: false, ...codec };
-  server.addService(
-    { b: { ...definition, responseSerialize: Buffer.from, responseDeserialize: String } },
-    {
-      b: (call: Duplex) => call.on('data', (length: number) => messages.push(length)),
+  const method = served(
+    { path: '/a/B', requestStream: true, responseStream: false },
+    async (call) => {
+      openCalls++;
+      while ((await call.next(decode)).length > 0);
+    },
+    () => {
+      openCalls--;
+      onClose();
     },
   );
+  server = new GrpcServer(memory, [method]);
   server.accept(socket as unknown as Socket);
 });
 afterEach(() => {
@@ -239,40 +241,14 @@ test('thousands of quiet connections get a PING in many turns of the event loop'
   for (const other of others) other.destroy();
 });
 
-const manyCalls = Buffer.concat(
-  Array.from({ length: 300 }, (_, i) => frame(frameType.headers, endHeaders, 2 * i + 1, call)),
-);
-
-test('messages of calls that wait for their turn to begin are counted', async () => {
-  socket.readAtOnce();
-  await socket.receive(opening);
-  const content = Buffer.alloc(16_000);
-  content.writeUInt32BE(content.length, 1);
-  socket.emit('data', Buffer.concat([manyCalls, frame(frameType.data, 0, 599, content)]));
-  expect(memory.bytes).toBeGreaterThanOrEqual(content.length);
-});
-
 test('the calls of a connection that is closed end in many turns of the event loop', async () => {
-  let open = 0;
-  const end = () => {
-    open--;
-    vi.advanceTimersByTime(1);
-  };
-  const codec = { requestSerialize: Buffer.from, requestDeserialize: String };
-  const definition = { path: '/a/B', requestStream: true, responseStream: true, ...codec };
-  const handle = (stream: Duplex) => {
-    open++;
-    stream.on('cancelled', end);
-  };
-  server.addService(
-    { b: { ...definition, responseSerialize: Buffer.from, responseDeserialize: String } },
-    { b: handle },
-  );
-  await socket.receive(Buffer.concat([opening, manyCalls]));
-  while (open < 300) await new Promise(setImmediate);
+  onClose = () => vi.advanceTimersByTime(1);
+  const calls = Array.from({ length: 300 }, (_, i) => frame(frameType.headers, endHeaders, 2 * i + 1, call));
+  await socket.receive(Buffer.concat([opening, ...calls]));
+  while (openCalls < calls.length) await new Promise(setImmediate);
   socket.destroy();
-  for (let before = open; open > 0; before = open) {
+  for (let before = openCalls; openCalls > 0; before = openCalls) {
     await new Promise(setImmediate);
-    expect(before - open).toBeLessThan(20);
+    expect(before - openCalls).toBeLessThan(20);
   }
 });

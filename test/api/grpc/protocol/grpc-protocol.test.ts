@@ -28,37 +28,31 @@ describe.each(servers)('the server %s', (_whose, start) => {
 
   const { unary, join, split, echo } = service;
   const call = (text: string, metadata = new Metadata(), deadline = Date.now() + 20_000) =>
-    new Promise<{ text?: string | undefined; error?: ServiceError | null; head: Metadata; trailer: Metadata }>(
-      (resolve) => {
-        let head = new Metadata();
-        let result: { text?: string | undefined; error?: ServiceError | null } = {};
-        const { path, requestSerialize, responseDeserialize } = unary;
-        client
-          .makeUnaryRequest(
-            path,
-            requestSerialize,
-            responseDeserialize,
-            { text },
-            metadata,
-            { deadline },
-            (error, response) => {
-              result = { error, text: response?.text };
-            },
-          )
-          .on('metadata', (metadata) => {
-            head = metadata;
-          })
-          .on('status', ({ metadata }) => setImmediate(() => resolve({ ...result, head, trailer: metadata })));
-      },
-    );
+    new Promise<{ text?: string | undefined; error?: ServiceError | null; trailer: Metadata }>((resolve) => {
+      let result: { text?: string | undefined; error?: ServiceError | null } = {};
+      const { path, requestSerialize, responseDeserialize } = unary;
+      client
+        .makeUnaryRequest(
+          path,
+          requestSerialize,
+          responseDeserialize,
+          { text },
+          metadata,
+          { deadline },
+          (error, response) => {
+            result = { error, text: response?.text };
+          },
+        )
+        .on('status', ({ metadata }) => setImmediate(() => resolve({ ...result, trailer: metadata })));
+    });
 
   test('responds to a call with one message, with metadata in both directions', async () => {
     const metadata = metadataOf({ given: 'a, b' });
     metadata.add('given-bin', binary);
     metadata.add('given-bin', Buffer.from('second'));
-    const { text, head, trailer } = await call('hello', metadata);
+    const { text, trailer } = await call('hello', metadata);
     expect(text).toBe('hello');
-    expect(head.getMap()).toMatchObject({ path: '/test.Service/Unary', seen: 'a, b' });
+    expect(trailer.getMap()).toMatchObject({ path: '/test.Service/Unary', seen: 'a, b' });
     expect(trailer.get('returned-bin')).toEqual([binary, Buffer.from('second')]);
   });
 
@@ -89,7 +83,7 @@ describe.each(servers)('the server %s', (_whose, start) => {
 
   test('tells the handler when the deadline has passed', async () => {
     const cancelled = once(waitingCall, 'cancelled');
-    const { error } = await call('wait', new Metadata(), Date.now() + 300);
+    const { error } = await call('wait', new Metadata(), Date.now() + 2_000);
     expect(error).toMatchObject({ code: grpcStatus.DEADLINE_EXCEEDED });
     await cancelled;
   });
@@ -119,7 +113,7 @@ describe.each(servers)('the server %s', (_whose, start) => {
     expect((await status)[0].metadata.get('count')).toEqual(['1']);
   });
 
-  test('ends a stream with the status of its error event', async () => {
+  test('ends a stream with the status of its error', async () => {
     const stream = client.makeServerStreamRequest(split.path, split.requestSerialize, split.responseDeserialize, {
       text: '',
     });

@@ -2,7 +2,6 @@ import { EventEmitter, once } from 'node:events';
 import { type AddressInfo, createServer } from 'node:net';
 import {
   status as grpcStatus,
-  Metadata,
   type MethodDefinition,
   Server,
   ServerCredentials,
@@ -14,7 +13,9 @@ import {
   type UntypedServiceImplementation,
 } from '@grpc/grpc-js';
 import { HeldMemory } from '../../../../src/api/admission/held-memory.ts';
-import { GrpcServer, type Implementation } from '../../../../src/api/grpc/protocol/grpc-server.ts';
+import { GrpcServer } from '../../../../src/api/grpc/protocol/grpc-server.ts';
+import type { Method, ServerCall } from '../../../../src/api/grpc/protocol/server-call.ts';
+import { fieldsOf } from '../../../../src/api/grpc/protocol/status.ts';
 import { metadataOf } from '../grpc-calls.ts';
 
 export type Message = { readonly text: string };
@@ -46,7 +47,7 @@ export const failure = {
   details: '100 % "naïve" 😀\n',
   metadata: metadataOf({ why: 'because' }),
 };
-/** Emits `begun` and `cancelled` for a call with the text `wait`, which gets no response. */
+/** Emits `cancelled` for a call with the text `wait`, which gets no response. */
 export const waitingCall = new EventEmitter();
 
 const implementation = {
@@ -54,12 +55,9 @@ const implementation = {
     const { text } = call.request;
     if (text === 'fail') respond(failure);
     else if (text === 'throw') throw new Error('secret');
-    else if (text === 'wait') {
-      call.once('cancelled', () => waitingCall.emit('cancelled'));
-      waitingCall.emit('begun');
-    } else {
-      call.sendMetadata(metadataOf({ path: call.getPath(), seen: String(call.metadata.get('given')) }));
-      const trailer = new Metadata();
+    else if (text === 'wait') call.once('cancelled', () => waitingCall.emit('cancelled'));
+    else {
+      const trailer = metadataOf({ path: call.getPath(), seen: String(call.metadata.get('given')) });
       for (const value of call.metadata.get('given-bin')) trailer.add('returned-bin', value);
       respond(null, { text }, trailer);
     }
@@ -98,10 +96,73 @@ async function startReference() {
   return { port, close: async () => server.forceShutdown() };
 }
 
+/** A method of Manifest's server that admits every call. */
+export function served(
+  {
+    path,
+    requestStream,
+    responseStream,
+  }: Pick<MethodDefinition<never, never>, 'path' | 'requestStream' | 'responseStream'>,
+  serve: (call: ServerCall) => unknown,
+  close = (_call: ServerCall) => {},
+): [string, Method] {
+  const open = (call: ServerCall) => ({
+    admit() {},
+    checkLength() {},
+    serve: () => serve(call),
+    close: () => close(call),
+  });
+  return [path, { requestStream, responseStream, open }];
+}
+
+export async function eachMessage(call: ServerCall, take: (text: string) => unknown): Promise<void> {
+  for (let [text] = await call.next(String); text !== undefined; [text] = await call.next(String)) await take(text);
+}
+
+const ok = (fields: ServerCall['head']['fields'] = []) => ({ code: grpcStatus.OK, fields });
+const failed = { ...failure, fields: fieldsOf(failure.metadata) };
+const waiting = new WeakSet<ServerCall>();
+
+const ownMethods = [
+  served(
+    service.unary,
+    (call) => {
+      const request = call.takeRequest();
+      const text = String(request);
+      if (text === 'fail') throw failed;
+      if (text === 'throw') throw new Error('secret');
+      if (text === 'wait') return waiting.add(call);
+      call.send(request);
+      const returned = call.head.fields.filter(({ name }) => name === 'given-bin');
+      return call.sendStatus(
+        ok([
+          { name: 'path', value: call.head.path },
+          { name: 'seen', value: call.header('given') ?? '' },
+          ...returned.map(({ value }) => ({ name: 'returned-bin', value })),
+        ]),
+      );
+    },
+    (call) => void (waiting.has(call) && waitingCall.emit('cancelled')),
+  ),
+  served(service.join, async (call) => {
+    const texts: string[] = [];
+    await eachMessage(call, (text) => texts.push(text));
+    call.send(Buffer.from(texts.join('')));
+    call.sendStatus(ok());
+  }),
+  served(service.split, async (call) => {
+    const text = String(call.takeRequest());
+    for (const each of text) await call.send(Buffer.from(each));
+    call.sendStatus(text === '' ? failed : ok([{ name: 'count', value: '1' }]));
+  }),
+  served(service.echo, async (call) => {
+    await eachMessage(call, (text) => call.send(Buffer.from(text)));
+    call.sendStatus(ok());
+  }),
+];
+
 async function startOwn() {
-  const accept = { begin() {}, checkLength() {}, hold() {}, end() {} };
-  const grpc = new GrpcServer(() => () => accept, new HeldMemory(Number.POSITIVE_INFINITY));
-  grpc.addService(service, implementation as Implementation);
+  const grpc = new GrpcServer(new HeldMemory(Number.POSITIVE_INFINITY), ownMethods);
   const server = createServer((socket) => grpc.accept(socket));
   await once(server.listen(0, '127.0.0.1'), 'listening');
   return {

@@ -3,8 +3,8 @@ import http2 from 'node:http2';
 import net from 'node:net';
 import { Duplex } from 'node:stream';
 import { status } from '@grpc/grpc-js';
-import { service as healthService } from 'grpc-health-check';
 import { afterEach, expect, test } from 'vitest';
+import { Budget } from '../../../../src/api/admission/budget.ts';
 import { HeldMemory } from '../../../../src/api/admission/held-memory.ts';
 import { GrpcServer } from '../../../../src/api/grpc/protocol/grpc-server.ts';
 import { frameFlag, frameType } from '../../../../src/http2/frames.ts';
@@ -27,8 +27,8 @@ afterEach(async () => {
 test.runIf(process.platform === 'linux').each(attacks)(
   'a client that %s does not affect others',
   async (...known) => {
-    const heldMemory = new HeldMemory(2 ** 24, 1_000);
-    const face = await startGrpc({ heldMemory });
+    const budget = new Budget({ heldBytes: 2 ** 24 }, 1_000);
+    const face = await startGrpc({ budget });
     closers.push(() => face.close());
     await face.fake.register(validRegistration);
     const { socket, ended } = attack(face.address, known);
@@ -43,7 +43,7 @@ test.runIf(process.platform === 'linux').each(attacks)(
     }
     // Its connection ends: for the flood, or as it uses memory for too long.
     await ended;
-    await expect.poll(() => heldMemory.bytes, { timeout: 10_000 }).toBe(0);
+    await expect.poll(() => budget.held.bytes, { timeout: 10_000 }).toBe(0);
   },
   60_000,
 );
@@ -77,8 +77,8 @@ function checkOf(characters: number): Buffer {
 }
 
 test('errors that a client does not read are counted, and cannot be long', async () => {
-  const heldMemory = new HeldMemory(Number.POSITIVE_INFINITY);
-  const face = await startGrpc({ heldMemory });
+  const budget = new Budget();
+  const face = await startGrpc({ budget });
   const session = http2.connect(`http://${face.address}`);
   const [host, port] = face.address.split(':');
   const socket = net.connect(Number(port), host).on('error', () => {});
@@ -96,9 +96,9 @@ test('errors that a client does not read are counted, and cannot be long', async
     );
     if (!isWritten) await once(socket, 'drain');
   }
-  await waitFor(() => heldMemory.bytes > 1_000_000 || undefined, { timeoutMs: 20_000, what: 'unread errors' });
+  await waitFor(() => budget.held.bytes > 1_000_000 || undefined, { timeoutMs: 20_000, what: 'unread errors' });
   socket.destroy();
-  await waitFor(() => heldMemory.bytes === 0 || undefined, { timeoutMs: 20_000, what: 'their end' });
+  await waitFor(() => budget.held.bytes === 0 || undefined, { timeoutMs: 20_000, what: 'their end' });
 });
 
 test.each(['Heartbeats', 'HeartbeatStream'])(
@@ -156,7 +156,7 @@ test('a request is rejected if a part of another message follows its message', a
 
 test('all output that waits for a client is counted, and is sent when the client reads', async () => {
   const heldMemory = new HeldMemory(Number.POSITIVE_INFINITY);
-  const server = new GrpcServer(() => () => expect.unreachable(), heldMemory);
+  const server = new GrpcServer(heldMemory, []);
   let sentBytes = 0;
   let read = () => {};
   const socket = new Duplex({
@@ -184,28 +184,27 @@ test('all output that waits for a client is counted, and is sent when the client
 });
 
 test('the headers of a rejected call are counted until its client reads the status', async () => {
-  let heldBytes = 0;
-  const observer = {
-    begin() {
-      throw { code: status.UNAUTHENTICATED, details: 'No token.' };
-    },
-    checkLength() {},
-    hold(bytes: number) {
-      heldBytes = bytes;
-    },
-    end() {},
+  const heldMemory = new HeldMemory(Number.POSITIVE_INFINITY);
+  let isRejected = false;
+  const admit = () => {
+    isRejected = true;
+    throw { code: status.UNAUTHENTICATED, details: 'No token.' };
   };
-  const server = new GrpcServer(() => () => observer, new HeldMemory(Number.POSITIVE_INFINITY));
+  const open = () => ({ admit, checkLength() {}, serve() {}, close() {} });
+  const server = new GrpcServer(heldMemory, [
+    ['/grpc.health.v1.Health/Check', { requestStream: false, responseStream: false, open }],
+  ]);
   closers.push(() => server.close(0));
-  server.addService(healthService, { Check: () => expect.unreachable() });
   const socket = new Duplex({ read() {}, write() {} });
   server.accept(Object.assign(socket, { setNoDelay() {} }) as unknown as net.Socket);
   socket.push(opening);
   await expect.poll(() => socket.writableLength).toBeGreaterThan(0);
   // The status waits behind the responses to these.
   socket.push(Buffer.concat(Array(5_000).fill(frame(frameType.ping, 0, 0, Buffer.alloc(8)))));
+  await expect.poll(() => socket.readableLength === 0 && !socket.isPaused(), { timeout: 10_000 }).toBe(true);
+  const bytesBefore = heldMemory.bytes;
   const long = block({ name: 'a', value: 'x'.repeat(15_000) });
   socket.push(frame(headers, endHeaders | endStream, 1, Buffer.concat([healthCheck, long])));
-  await expect.poll(() => heldBytes, { timeout: 10_000 }).toBeGreaterThan(0);
-  expect(heldBytes).toBeGreaterThan(15_000);
+  await expect.poll(() => isRejected, { timeout: 10_000 }).toBe(true);
+  expect(heldMemory.bytes - bytesBefore).toBeGreaterThan(15_000);
 });
