@@ -1,14 +1,316 @@
-import { expect, test } from 'vitest';
-import { writeGuard } from '../../src/api/access.ts';
-import { startGrpc, startInside } from './faces.ts';
-import { RawClient } from './grpc/grpc-calls.ts';
-import { send } from './http.ts';
+import { once } from 'node:events';
+import { Agent, type IncomingMessage, request } from 'node:http';
+import http2 from 'node:http2';
+import { status as grpcStatus, type ServiceDefinition } from '@grpc/grpc-js';
+import { service as healthService } from 'grpc-health-check';
+import { pino } from 'pino';
+import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { Access, adminTokenOf, type Caller, type Right } from '../../src/api/access.ts';
+import { adminMethods } from '../../src/api/grpc/admin-service.ts';
+import type { Translations } from '../../src/api/grpc/calls.ts';
+import { HealthService } from '../../src/api/grpc/health-service.ts';
+import { withPrefix } from '../../src/api/grpc/protocol/message-reader.ts';
+import { reflectionServices } from '../../src/api/grpc/reflection.ts';
+import { clusterMethods, registryMethods } from '../../src/api/grpc/services.ts';
+import { type Operation, operations } from '../../src/api/operations.ts';
+import { Pipeline } from '../../src/api/pipeline.ts';
+import type { Endpoint } from '../../src/api/rest/contract/endpoint.ts';
+import * as otherEndpoints from '../../src/api/rest/contract/other-operations.ts';
+import * as readEndpoints from '../../src/api/rest/contract/read-operations.ts';
+import * as writeEndpoints from '../../src/api/rest/contract/write-operations.ts';
+import { serviceOf } from '../../src/wire/protocol.ts';
+import { validRegistration } from './bad-input-cases.ts';
+import { type FaceSettings, operationsFor, type RestFace, startGrpc, startInFront, startInside } from './faces.ts';
+import { FakeRegistry } from './fake-registry.ts';
+import { definitionOf, RawClient, requestBeside } from './grpc/grpc-calls.ts';
+import { errorOf, send } from './http.ts';
+import { Documented } from './rest/documented.ts';
 
-test('accepts the old and the new token while the token is being replaced', () => {
-  const guard = writeGuard(['old', 'new']);
-  for (const token of ['old', 'new']) expect(() => guard(`Bearer ${token}`)).not.toThrow();
-  for (const token of ['other', 'old,new', 'oldnew']) expect(() => guard(`Bearer ${token}`)).toThrow('wrong');
+const target = { name: 'billing', id: 'billing-1' };
+
+const tokens = { none: null, wrong: 'wrong', write: 'of-clients', admin: adminTokenOf('secret') } as const;
+
+const holders: Readonly<Record<Right, readonly string[]>> = {
+  none: ['none', 'wrong', 'write', 'admin'],
+  read: ['none', 'wrong', 'write', 'admin'],
+  write: ['write'],
+  admin: ['admin'],
+};
+
+const asked: string[] = [];
+const guarded = { authToken: tokens.write, operations: operationsFor(['secret'], asked) };
+
+const restFaces = {
+  Fastify: (settings: FaceSettings) => startInside({ ...settings, hasFastPath: false }),
+  'the fast path': startInside,
+  'a gateway': (settings: FaceSettings) => startInFront({ ...settings, operations: undefined }),
+};
+
+const endpoints: readonly Endpoint[] = Object.values({ ...writeEndpoints, ...readEndpoints, ...otherEndpoints });
+
+const unused = { registry: new FakeRegistry(), cluster: new FakeRegistry(), logger: pino({ level: 'silent' }) };
+const grpcServices: readonly (readonly [ServiceDefinition, Translations])[] = [
+  [
+    serviceOf('manifest.v1.Registry'),
+    registryMethods(new Pipeline({ ...unused, ...guarded, passTokenOn: false }, 'gRPC')),
+  ],
+  [serviceOf('manifest.v1.Cluster'), clusterMethods],
+  [serviceOf('manifest.v1.Admin'), adminMethods],
+  [healthService, new HealthService(unused.cluster, unused.logger).methods],
+  ...reflectionServices(),
+];
+const methods = grpcServices.flatMap(([service, translations]) =>
+  Object.entries(service).map(([id, definition]) => ({
+    ...definition,
+    id,
+    operation: translations[id]?.operation as Operation,
+  })),
+);
+
+function needing(right: Right, all: readonly { readonly id: string; readonly operation: Operation }[]): string {
+  const ids = all.filter(({ operation }) => operation.right === right).map(({ id }) => id);
+  return ids.sort().join(' ');
+}
+
+test.each<{ right: Right; names: string; rest: string; grpc: string }>([
+  {
+    right: 'admin',
+    names: 'backUp drainMember invite moveLeadership removeMember',
+    rest: 'drainMember getSnapshot inviteMember moveLeadership removeMember undrainMember',
+    grpc: 'DrainMember InviteMember RemoveMember TransferLeader',
+  },
+  {
+    right: 'write',
+    names: 'deregister heartbeat heartbeats register setMaintenance update',
+    rest: 'deregisterInstance heartbeat heartbeatInstance heartbeats registerInstance setMaintenance updateInstance',
+    grpc: 'Deregister Heartbeat HeartbeatStream Heartbeats Register SetMaintenance Update',
+  },
+  {
+    right: 'read',
+    names:
+      'catalog dependencies figures health history instances list metrics overview search stateHash status watch watchers',
+    rest:
+      'getCatalog getCluster getDependencies getDependencyGraph getDependents getFigures getHealth getHistory getInstance ' +
+      'getMetrics getOverview getPrometheusTargets getService getServiceInstances getWatchers listInstances search watch',
+    grpc: 'Figures GetCatalog GetDependencies GetHistory GetOverview GetService Health ListServices Search Status Watch Watchers',
+  },
+  {
+    right: 'none',
+    names: 'describe describeInStream readiness',
+    rest: 'getDescription getDocs getLiveness getReadiness',
+    grpc: 'Check List ServerReflectionInfo ServerReflectionInfo Watch',
+  },
+])('exactly these need the right $right', ({ right, ...expected }) => {
+  const all = Object.entries(operations).map(([id, operation]) => ({ id, operation }));
+  expect({ names: needing(right, all), rest: needing(right, endpoints), grpc: needing(right, methods) }).toEqual(
+    expected,
+  );
 });
+
+/** Calls with each token. A call that is refused must not reach the registry. */
+async function expectRight(
+  { right }: Operation,
+  fake: FakeRegistry,
+  call: (headers: Readonly<Record<string, string>>) => Promise<string>,
+): Promise<void> {
+  const reached = () => asked.length + fake.seen.filter(({ requestId }) => requestId).length;
+  for (const [holder, token] of Object.entries(tokens)) {
+    await fake.register(validRegistration);
+    const before = reached();
+    const outcome = await call(token === null ? {} : { authorization: `Bearer ${token}` });
+    if (holders[right].includes(holder)) expect(outcome, holder).toBe('served');
+    else expect([outcome, reached()], holder).toEqual(['unauthorized', before]);
+  }
+}
+
+describe.each(Object.entries(restFaces))('the tokens that are accepted by %s', (name, start) => {
+  let face: RestFace;
+  let parsedByNode = 0;
+  beforeAll(async () => {
+    face = await start(guarded);
+    face.server.on('request', () => parsedByNode++);
+    return () => face.close();
+  });
+
+  /** On a connection of its own: one that Fastify has served never returns to the fast path. */
+  async function outcomeOf({ method, body }: Endpoint, path: string, headers: Readonly<Record<string, string>>) {
+    const text = body?.required ? JSON.stringify(body.example) : undefined;
+    const agent = new Agent({ keepAlive: true });
+    const type = text ? { 'content-type': 'application/json' } : {};
+    const sent = request(face.url + path, { method, agent, headers: { ...type, ...headers } }).end(text);
+    const [response] = (await once(sent, 'response')) as [IncomingMessage];
+    agent.destroy();
+    const { statusCode = 0 } = response;
+    if (statusCode === 401 && response.headers['www-authenticate']?.startsWith('Bearer')) return 'unauthorized';
+    return statusCode < 300 ? 'served' : String(statusCode);
+  }
+
+  test('are tried with all endpoints of the OpenAPI document', async () => {
+    const { paths } = (await Documented.at(face.url)).document;
+    const described = Object.values(paths).flatMap((path) =>
+      Object.values(path).flatMap((each) => ('operationId' in each ? [each.operationId] : [])),
+    );
+    expect(described.sort()).toEqual(endpoints.map(({ id }) => id).sort());
+  });
+
+  const served = endpoints.filter(({ isFrequent }) => isFrequent || name !== 'the fast path');
+  test.each(served)('$method $path', async (endpoint) => {
+    const { id, operation, prefixes } = endpoint;
+    const path =
+      endpoint.path.replace('{name}', target.name).replace(/\{\w+\}/, target.id) + (id === 'search' ? '?q=b' : '');
+    parsedByNode = 0;
+    for (const prefix of prefixes) {
+      const call = (headers: Readonly<Record<string, string>>) => outcomeOf(endpoint, prefix + path, headers);
+      if (name !== 'a gateway' || operation.right !== 'admin') await expectRight(operation, face.fake, call);
+      else expect(await call({ authorization: `Bearer ${tokens.admin}` })).toBe('404');
+    }
+    if (name === 'the fast path') expect(parsedByNode).toBe(0);
+  });
+
+  test.each([
+    ['bearer of-clients', 'served'],
+    ['Basic of-clients', 'unauthorized'],
+    ['of-clients', 'unauthorized'],
+    ['Bearer', 'unauthorized'],
+    ['Bearer of-clientsx', 'unauthorized'],
+  ])('a write with "Authorization: %s" is %s', async (authorization, outcome) => {
+    expect(await outcomeOf(writeEndpoints.heartbeats, '/v1/heartbeats', { authorization })).toBe(outcome);
+  });
+});
+
+test.each(methods)('the tokens that are accepted by $path', async ({ id, path, operation, requestSerialize }) => {
+  const face = await startGrpc(guarded);
+  const session = http2.connect(`http://${face.address}`);
+  onTestFinished(() => {
+    session.destroy();
+    return face.close();
+  });
+  const messages: Readonly<Record<string, object>> = {
+    Register: validRegistration,
+    SetMaintenance: { ...target, draining: true },
+    Update: { ...target, version: '2.0.0' },
+    Search: { text: 'b' },
+    Watchers: { service: target.name },
+    ServerReflectionInfo: { listServices: '*' },
+  };
+  await expectRight(operation, face.fake, async (headers) => {
+    const stream = requestBeside(session, path.slice(1), headers);
+    stream.end(withPrefix(requestSerialize(messages[id] ?? target)));
+    // Only a call that fails without a message has its status in the headers.
+    const [{ 'grpc-status': status = 'served' }] = await once(stream, 'response');
+    stream.close();
+    return status === String(grpcStatus.UNAUTHENTICATED) ? 'unauthorized' : status;
+  });
+});
+
+describe('the service of the members', () => {
+  const own = { name: 'manifest', id: 'manifest-node-1' };
+  const forged = { ...validRegistration, ...own, interfaces: { REST: 'http://attacker.example:8500' } };
+  const batch = { instances: [own, target] };
+  const othersRenewed = { renewed: 1, failed: [{ ...own, error: 'forbidden' }] };
+
+  /** The registry itself would take each of the writes. */
+  async function expectUnchanged(fake: FakeRegistry, write: () => Promise<void>): Promise<void> {
+    await fake.register(validRegistration);
+    await fake.register({ ...validRegistration, ...own });
+    const { value: before } = await fake.getInstances(own.name, {});
+    await write();
+    expect((await fake.getInstances(own.name, {})).value).toEqual(before);
+  }
+
+  test.each(Object.entries(restFaces))('cannot be changed through %s', async (_, start) => {
+    const face = await start({});
+    onTestFinished(() => face.close());
+    const path = `/v1/services/${own.name}/${own.id}`;
+    await expectUnchanged(face.fake, async () => {
+      expect((await send(face.url, { method: 'POST', path: '/v1/heartbeats', json: batch })).body).toMatchObject(
+        othersRenewed,
+      );
+      for (const write of [
+        { method: 'POST', path: '/v1/services', json: forged },
+        { method: 'POST', path: '/v1/services', json: { ...forged, id: 'other' } },
+        { method: 'PUT', path: `${path}/heartbeat` },
+        { method: 'PUT', path: '/v1/heartbeat', json: own },
+        { method: 'DELETE', path },
+        { method: 'DELETE', path: path.replace('manifest', '%6Danifest') },
+        { method: 'PATCH', path, json: { version: '2.0.0' } },
+        { method: writeEndpoints.setMaintenance.method, path: `${path}/maintenance`, json: { draining: true } },
+      ]) {
+        const answer = await send(face.url, write);
+        expect([answer.status, errorOf(answer)], write.path).toEqual([403, { error: 'forbidden', field: 'name' }]);
+      }
+    });
+  });
+
+  test('cannot be changed over gRPC', async () => {
+    const face = await startGrpc();
+    const client = new RawClient(face.address);
+    const session = http2.connect(`http://${face.address}`);
+    onTestFinished(() => {
+      client.close();
+      session.destroy();
+      return face.close();
+    });
+    await expectUnchanged(face.fake, async () => {
+      for (const method of ['Register', 'Heartbeat', 'Update', 'SetMaintenance', 'Deregister']) {
+        const answer = await client.call(`manifest.v1.Registry/${method}`, { ...forged, draining: true });
+        expect(answer, method).toMatchObject({ code: grpcStatus.PERMISSION_DENIED, error: { code: 'forbidden' } });
+      }
+      expect(await client.call('manifest.v1.Registry/Heartbeats', batch)).toMatchObject({ response: othersRenewed });
+      // In one packet, so that they are served together.
+      const { path, requestSerialize, responseDeserialize } = definitionOf('manifest.v1.Registry/HeartbeatStream');
+      const stream = requestBeside(session, path.slice(1), {});
+      stream.end(Buffer.concat(Array(3).fill(withPrefix(requestSerialize(batch)))));
+      const responses: unknown[] = [];
+      for (let rest = Buffer.concat(await stream.toArray()); rest.length > 0; ) {
+        const end = 5 + rest.readUInt32BE(1);
+        responses.push(responseDeserialize(rest.subarray(5, end)));
+        rest = rest.subarray(end);
+      }
+      expect(responses).toMatchObject(Array(3).fill(othersRenewed));
+    });
+  });
+});
+
+function caller(token: string | null, socket: Caller['socket'] = { remoteAddress: '10.0.0.2' }): Caller {
+  return { socket, header: (name) => (name === 'authorization' && token ? `Bearer ${token}` : undefined) };
+}
+
+test('the old and the new token are accepted while they are being replaced, and a cluster secret never is', () => {
+  const access = new Access({ authToken: ['old', 'new'], operations: operationsFor(['old', 'new']) });
+  for (const token of ['old', 'new']) {
+    expect(() => access.check('write', caller(token))).not.toThrow();
+    expect(() => access.check('admin', caller(adminTokenOf(token)))).not.toThrow();
+    expect(() => access.check('admin', caller(token))).toThrow(/^The admin token is wrong/);
+  }
+  for (const token of ['old,new', 'oldnew']) expect(() => access.check('write', caller(token))).toThrow('wrong');
+  expect(() => access.check('admin', caller(null))).toThrow(/requires the admin token.* Name the file/);
+});
+
+test.each([
+  ['127.0.0.1', false, true],
+  ['::1', false, true],
+  ['::ffff:127.0.0.1', false, true],
+  ['10.0.0.1', true, true],
+  ['10.0.0.1', false, false],
+  ['10.0.0.2', true, false],
+  ['::ffff:10.0.0.2', false, false],
+  ['fe80::1', false, false],
+  // The connection was closed.
+  [undefined, true, false],
+])(
+  'without a cluster secret, at 10.0.0.1: caller %s, only address %s, operator %s',
+  (remoteAddress, listensOnOneAddress, isOperator) => {
+    const access = new Access({ authToken: null, operations: { ...operationsFor(null), listensOnOneAddress } });
+    const check = () =>
+      access.check(
+        'admin',
+        caller(null, { remoteAddress, localAddress: remoteAddress && '10.0.0.1' } as Caller['socket']),
+      );
+    if (isOperator) expect(check).not.toThrow();
+    else expect(check).toThrow(/only allowed from the machine of the member/);
+  },
+);
 
 test('reports the client of each heartbeat without a valid token, over REST and gRPC', async () => {
   const clients: string[] = [];

@@ -53,9 +53,9 @@ describe('the metrics', () => {
     const metrics = new PrometheusMetrics();
     metrics.watchServices(new FakeRegistry());
     metrics.watchMember(() => ({ raft_term: 4, raft_commit_index: 12, raft_applied_index: 11 }));
-    metrics.httpServed('/v1/services/:name', 'GET', 200, 0.003);
-    metrics.httpServed('odd "path"\\\n', 'GET', 404, 0.003);
-    metrics.grpcServed('Register', 3);
+    metrics.served('REST', '/v1/services/:name', 'GET', 200, 0.003);
+    metrics.served('REST', 'odd "path"\\\n', 'GET', 404, 0.003);
+    metrics.served('gRPC', 'Register', 'gRPC', 3, 0.003);
     metrics.heartbeatsServed(3, 1);
     metrics.writeCompleted(2, 5, 700);
     metrics.eventLoopDelay(1);
@@ -142,7 +142,7 @@ describe('the share of heartbeats that succeed', () => {
 test('each gRPC call is counted once, however often the metrics are read', async () => {
   const metrics = new PrometheusMetrics();
   for (const scrapes of [1, 2]) {
-    for (const code of [0, 5, 0]) metrics.grpcServed('GetService', code);
+    for (const code of [0, 5, 0]) metrics.served('gRPC', 'GetService', 'gRPC', code, 0.003);
     const { samples } = parse(await metrics.render());
     expect(samples.filter(({ name }) => name === 'manifest_grpc_requests_total')).toMatchObject([
       { labels: { method: 'GetService', code: '0' }, value: 2 * scrapes },

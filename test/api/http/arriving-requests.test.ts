@@ -3,7 +3,6 @@ import type { AddressInfo } from 'node:net';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { HeldMemory } from '../../../src/api/admission/held-memory.ts';
 import { arrivalOf, beginInTurns, parseInTurns } from '../../../src/api/http/arriving-requests.ts';
-import { ReceiveTurns } from '../../../src/api/receive-turns.ts';
 import { waitFor } from '../../process/wait-for.ts';
 import { slowTurns } from '../slow-turns.ts';
 import { Conversation } from './conversation.ts';
@@ -91,18 +90,4 @@ test('a request whose packet waited for its turn arrived when the packet was rea
   // Each look at the clock takes 10 ms.
   expect(Math.max(...agesMs)).toBeGreaterThan(10);
   parsing.close();
-});
-
-test('more than a thousand waiting requests are an overload, until they have begun', async () => {
-  const turns = new ReceiveTurns();
-  const overloaded = [];
-  for (let i = 0; i < 1_001; i++) {
-    turns.wait('client', () => {});
-    overloaded.push(turns.isOverloaded);
-  }
-  expect(overloaded.indexOf(true)).toBe(1_000);
-  vi.restoreAllMocks();
-  turns.hasTime();
-  await new Promise((resolve) => setImmediate(resolve));
-  expect(turns.isOverloaded).toBe(false);
 });

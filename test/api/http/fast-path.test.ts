@@ -5,7 +5,7 @@ import { PassThrough } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import { setImmediate } from 'node:timers/promises';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
-import { HeldMemory } from '../../../src/api/admission/held-memory.ts';
+import { Budget } from '../../../src/api/admission/budget.ts';
 import { completeLimits } from '../../../src/api/api-options.ts';
 import { recognize } from '../../../src/api/http/fast-path/recognize.ts';
 import { RouteTable } from '../../../src/api/http/route.ts';
@@ -156,8 +156,8 @@ describe('a connection of the fast path', () => {
   });
 
   test('is closed if its client does not read, and its memory is free again', async () => {
-    const heldMemory = new HeldMemory(10_000_000, 100);
-    const { open, fake } = await start({ heldMemory });
+    const budget = new Budget({}, 100);
+    const { open, fake } = await start({ budget });
     for (let i = 0; i < 900; i++) await fake.register(registrationWith({ id: `more-${i}` }));
     const { socket, accepted, write } = await open();
     socket.pause();
@@ -166,7 +166,7 @@ describe('a connection of the fast path', () => {
       await write(request('GET /v1/services/billing'));
       while (accepted.bytesWritten === before) await setImmediate();
     }
-    await expect.poll(() => [accepted.destroyed, heldMemory.bytes]).toEqual([true, 0]);
+    await expect.poll(() => [accepted.destroyed, budget.held.bytes]).toEqual([true, 0]);
   });
 
   test('is closed if an unexpected error occurs outside of a route', async () => {
@@ -190,7 +190,7 @@ describe('a connection of the fast path', () => {
 });
 
 test('whatever the fast path recognises among mutated requests, Node reads in the same way', async () => {
-  const table = new RouteTable(writeRoutes({} as never, completeLimits()));
+  const table = new RouteTable(writeRoutes({ limits: completeLimits() } as never));
   const server = createServer();
   const originals = [...Object.values(hotRequests), ...Object.values(oddRequests)].filter((text) => /^P/.test(text));
   const pieces = ['\r', '\n', '\r\n', ' ', '\t', ':', '0', '1', '\0', '\xa0', ',', '/', '?', '%', 'a', ''];

@@ -1,4 +1,5 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
+import { Budget } from '../../../src/api/admission/budget.ts';
 import { Connections } from '../../../src/api/admission/connections.ts';
 import { type FaceSettings, startInFront } from '../faces.ts';
 
@@ -12,7 +13,8 @@ async function gateway(settings: FaceSettings = {}) {
 const bearer = (token: string) => ({ authorization: `Bearer ${token}` });
 
 test('watches with long tokens do not take the places of a gateway at its member', async () => {
-  const { url } = await gateway({ limits: { grpcCalls: 30 } });
+  // Room for the six at the gateway, and for six without a token at the member, which has the same budget and client here.
+  const { url } = await gateway({ budget: new Budget({ watch: { places: 30, bytes: 30 * 16 * 1024 } }) });
   const end = new AbortController();
   onTestFinished(() => end.abort());
   for (let i = 0; i < 6; i++) {

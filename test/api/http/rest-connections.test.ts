@@ -1,9 +1,8 @@
 import { once } from 'node:events';
 import { connect } from 'node:net';
 import { pino } from 'pino';
-import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
-import { HeldMemory } from '../../../src/api/admission/held-memory.ts';
-import { receiveTurns } from '../../../src/api/receive-turns.ts';
+import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { Budget } from '../../../src/api/admission/budget.ts';
 import { waitFor } from '../../process/wait-for.ts';
 import { registrationWith, validRegistration } from '../bad-input-cases.ts';
 import { type FaceSettings, type RestFace, startInside } from '../faces.ts';
@@ -15,6 +14,9 @@ let face: RestFace;
 async function start(settings: FaceSettings = {}): Promise<void> {
   face = await startInside(settings);
 }
+
+/** One client can take half of them. */
+const withPlaces = (places: number) => ({ budget: new Budget({ request: { places, bytes: places * 1024 * 1024 } }) });
 
 afterEach(() => face.close());
 
@@ -128,26 +130,17 @@ describe('a connection', () => {
     expect((await ask({ method: 'GET', path: '/livez' })).status).toBe(200);
   });
 
-  test('that pipelines requests while many others wait gets two responses and is closed', async () => {
-    vi.spyOn(receiveTurns, 'isOverloaded', 'get').mockReturnValue(true);
-    const conversation = await Conversation.with(face.url);
-    conversation.say(get.repeat(10));
-    await conversation.untilOver();
-    vi.restoreAllMocks();
-    expect(conversation.statuses).toEqual([200, 200]);
-  });
-
   test('that pipelines requests behind a watch is closed when their headers take too much memory for too long', async () => {
     await face.close();
-    const heldMemory = new HeldMemory(Number.POSITIVE_INFINITY, 500);
-    await start({ heldMemory });
+    const budget = new Budget({}, 500);
+    await start({ budget });
     const conversation = await Conversation.with(face.url);
     const headers = Array.from({ length: 90 }, (_, i) => `h${i}: x\r\n`).join('');
     const request = `GET /v1/services HTTP/1.1\r\nHost: localhost\r\n${headers}\r\n`;
     conversation.say(`GET /v1/watch HTTP/1.1\r\nHost: localhost\r\n\r\n${request.repeat(9)}`);
-    await waitFor(() => heldMemory.bytes > 9 * 10_000 || undefined, { timeoutMs: 10_000, what: 'requests that wait' });
+    await waitFor(() => budget.held.bytes > 9 * 10_000 || undefined, { timeoutMs: 10_000, what: 'requests that wait' });
     await conversation.untilOver();
-    await waitFor(() => heldMemory.bytes === 0 || undefined, { timeoutMs: 10_000, what: 'their end' });
+    await waitFor(() => budget.held.bytes === 0 || undefined, { timeoutMs: 10_000, what: 'their end' });
   });
 
   test('that breaks in the middle of a body harms nobody', async () => {
@@ -177,7 +170,7 @@ test('a request that does not arrive in time is answered with 408, and its conne
 });
 
 describe('under too many requests', () => {
-  beforeEach(() => start({ limits: { requestsInFlight: 10 } }));
+  beforeEach(() => start(withPlaces(8)));
 
   test('what has no place is refused with 503 and a time to wait, heartbeats have places of their own, and the member is seen', async () => {
     await ask({ method: 'POST', path: '/v1/services', json: validRegistration });
@@ -235,8 +228,7 @@ describe('under too many requests', () => {
 });
 
 test('compressed responses behind a watch free their places when the client disconnects', async () => {
-  // One client can take two places.
-  await start({ limits: { requestsInFlight: 5 } });
+  await start(withPlaces(4));
   const metadata = { text: 'Long enough to be compressed. '.repeat(100) };
   await ask({ method: 'POST', path: '/v1/services', json: registrationWith({ metadata }) });
   const letGo = face.fake.hold();

@@ -1,14 +1,13 @@
 import { Readable } from 'node:stream';
 import { expect, test, vi } from 'vitest';
-import type { UnaryCall } from '../../../src/api/grpc/calls.ts';
-import { Encoded, takingEncoded } from '../../../src/api/grpc/encoded.ts';
 import { encodedPage, recordBytes } from '../../../src/api/grpc/record-bytes.ts';
 import { jsonInSlices, ListInPieces } from '../../../src/api/http/sliced-json.ts';
+import type { Call } from '../../../src/api/pipeline.ts';
 import { recordsJson } from '../../../src/api/record-json.ts';
 import { RegistrationMemory } from '../../../src/api/registration-memory.ts';
 import type { InstanceRecord, Registration } from '../../../src/model/records.ts';
 import { toRecord } from '../../../src/registry/catalog/views.ts';
-import { messageOf, methodOf } from '../../../src/wire/protocol.ts';
+import { messageOf } from '../../../src/wire/protocol.ts';
 import { MachineDriver } from '../../registry/machine-driver.ts';
 
 const driver = new MachineDriver();
@@ -16,7 +15,7 @@ for (let i = 0; i < 1_234; i++) driver.register(`svc-${i % 7}`, `i-${i}`, { desc
 const records = driver.state.catalog.select({}, 10_000, 0).instances.map(toRecord);
 
 /** Turns of the loop that others get while `work` is done. */
-async function turnsDuring<T>(work: Promise<T>): Promise<{ readonly result: T; readonly turns: number }> {
+async function turnsDuring<T>(work: T | Promise<T>): Promise<{ readonly result: T; readonly turns: number }> {
   let turns = 0;
   let isOver = false;
   const count = () => {
@@ -66,7 +65,7 @@ test.each<[string, object]>([
   ['long records', longRecords],
   ['long records in an object', { changes: longRecords }],
 ])('%s leave turns to others while they are encoded as JSON', async (_what, body) => {
-  const { result, turns } = await turnsDuring(jsonInSlices(body, 'client').then(textOf));
+  const { result, turns } = await turnsDuring(Promise.resolve(jsonInSlices(body, 'client')).then(textOf));
   expect(turns).toBeGreaterThanOrEqual(Math.floor(result.length / 200_000));
 });
 
@@ -77,17 +76,11 @@ interface Response {
 
 const response = messageOf<Response>('manifest.v1.ListServicesResponse');
 
-const call: UnaryCall = {
-  turnToSearch: async () => {},
-  turnToSend: () => undefined,
-  client: () => 'client',
-  isGone: () => false,
-  reserve: async () => {},
-  endSignal: () => new AbortController().signal,
-};
+const call = { client: 'client' } as Call;
 
 test('a gRPC response is not encoded to its end for a client that is gone', async () => {
-  const work = encodedPage({}, records, { ...call, isGone: () => true });
+  const check = () => expect.unreachable('The client is gone.');
+  const work = encodedPage({}, longRecords, { ...call, check } as unknown as Call);
   await expect(work).rejects.toThrow('The client is gone.');
 });
 
@@ -96,15 +89,15 @@ test.each([0, 1, 100, 101, 1_234])('a gRPC response of %d instances in slices is
   const facts = { total: 9_999, revision: 77, leader: 'a', next_cursor: 'c' };
   const { result, turns } = await turnsDuring(encodedPage(facts, instances, call));
   const inOneGo = response.serialize({ ...facts, instances });
-  expect(response.deserialize(result.bytes)).toEqual(response.deserialize(inOneGo));
-  expect(response.deserialize(result.bytes)).toMatchObject({ total: 9_999, revision: 77 });
-  expect(response.deserialize(result.bytes).instances).toHaveLength(count);
-  expect(turns).toBeGreaterThanOrEqual(Math.floor(result.bytes.length / 50_000));
+  expect(response.deserialize(result)).toEqual(response.deserialize(inOneGo));
+  expect(response.deserialize(result)).toMatchObject({ total: 9_999, revision: 77 });
+  expect(response.deserialize(result).instances).toHaveLength(count);
+  expect(turns).toBeGreaterThanOrEqual(Math.floor(result.length / 50_000));
 });
 
 test('long records leave turns to others while they are encoded for gRPC', async () => {
   const { result, turns } = await turnsDuring(encodedPage({}, longRecords, call));
-  expect(turns).toBeGreaterThanOrEqual(Math.floor(result.bytes.length / 50_000));
+  expect(turns).toBeGreaterThanOrEqual(Math.floor(result.length / 50_000));
 });
 
 /** Whatever a record may hold that an encoder could do in another way than the whole. */
@@ -169,11 +162,4 @@ test('a registration is encoded once, however often it is told', () => {
     'metadata',
     'ttl',
   ]);
-});
-
-test('what is encoded already is sent as it is, and other responses are encoded', () => {
-  const method = takingEncoded(methodOf<object, object>('manifest.v1.Registry', 'ListServices'));
-  const bytes = Buffer.from('as it is');
-  expect(method.responseSerialize(new Encoded(bytes))).toBe(bytes);
-  expect(response.deserialize(method.responseSerialize({ total: 3 })).total).toBe(3);
 });

@@ -149,7 +149,7 @@ describe('the whole list', () => {
 
   const idsOf = async (registry: ReturnType<typeof registryOf>) => {
     const ids: string[] = [];
-    for await (const { value } of listPages(registry, { interface: 'REST' }, {})) {
+    for await (const { value } of listPages(registry.list, { interface: 'REST' })) {
       ids.push(...value.instances.map(({ id }) => id));
     }
     return ids;

@@ -918,53 +918,5 @@ export function restConformance(where: string, start: Start, skipped: readonly s
 
       afterAll(() => expect((Object.prototype as Record<string, unknown>).polluted).toBeUndefined());
     });
-
-    describe('with a token', () => {
-      const token = 'a-long-secret';
-      beforeEach(async () => {
-        face = await start({ authToken: token });
-        return () => face.close();
-      });
-
-      const writes: HttpRequest[] = [
-        { method: 'POST', path: '/v1/services', json: validRegistration },
-        { method: 'PUT', path: `${instance}/heartbeat` },
-        { method: 'PUT', path: '/heartbeat', json: { name: 'billing', id: 'billing-1' } },
-        { method: 'POST', path: '/v1/heartbeats', json: { instances: [] } },
-        { method: 'DELETE', path: instance },
-      ];
-
-      test.each(writes)('$method $path needs it', async (request) => {
-        for (const authorization of [
-          undefined,
-          'Bearer wrong',
-          `Basic ${token}`,
-          token,
-          'Bearer',
-          `Bearer ${token}x`,
-        ]) {
-          const answer = await ask({ ...request, headers: authorization === undefined ? {} : { authorization } });
-          expect([authorization, answer.status, errorOf(answer)]).toEqual([
-            authorization,
-            401,
-            { error: 'unauthorized' },
-          ]);
-          expect(answer.headers['www-authenticate']).toMatch(/^Bearer/);
-        }
-      });
-
-      test('writes that bring it are taken', async () => {
-        for (const request of writes) {
-          const answer = await ask({ ...request, headers: { authorization: `bearer ${token}` } });
-          expect(answer.status).toBeLessThan(300);
-        }
-      });
-
-      test('reads need none', async () => {
-        for (const path of ['/v1/services', '/v1/health', '/v1/cluster', '/v1/metrics', '/livez']) {
-          expect((await ask({ path })).status).toBe(200);
-        }
-      });
-    });
   });
 }
