@@ -1,4 +1,5 @@
-import { onTestFinished, vi } from 'vitest';
+import { expect, onTestFinished, vi } from 'vitest';
+import { type Lane, processScheduler } from '../../src/base/runtime/scheduler.ts';
 
 /**
  * Makes each look at the clock take 10 ms, so that a turn of the event loop has time for one request.
@@ -21,4 +22,26 @@ export function slowTurns(turn: () => void): () => void {
   // Also if the test fails before it calls it.
   onTestFinished(end);
   return end;
+}
+
+/** Work in this lane of the process gets no turn until `end`. */
+export function holdTurns(lane: Lane) {
+  const held: (() => void)[] = [];
+  const [isFree, later] = [
+    processScheduler.isFree.bind(processScheduler),
+    processScheduler.later.bind(processScheduler),
+  ];
+  const spies = [
+    vi.spyOn(processScheduler, 'isFree').mockImplementation((each) => each !== lane && isFree(each)),
+    vi.spyOn(processScheduler, 'later').mockImplementation((...work) => {
+      if (work[0] === lane) held.push(() => later(...work));
+      else later(...work);
+    }),
+  ];
+  const end = () => {
+    for (const spy of spies) spy.mockRestore();
+    for (const queue of held.splice(0)) queue();
+  };
+  onTestFinished(end);
+  return { end, waiting: (count: number) => expect.poll(() => held.length, { timeout: 10_000 }).toBe(count) };
 }

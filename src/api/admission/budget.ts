@@ -119,10 +119,12 @@ export class Ticket {
   /** @param bytes negative to give them back @returns false if there is no room */
   grow(bytes: number): boolean {
     if (this.#isClosed) return true;
-    const { memory, placeBytes } = this.#lane;
+    const { name, memory, placeBytes } = this.#lane;
     const counted = Math.max(placeBytes, Math.floor(Math.min(this.#bytes + bytes, memory.total * mostOfLane)));
     const more = counted - this.#countedBytes;
-    if (more > 0 && !memory.hasRoom(this.#client, more)) return false;
+    // A probe that fails because of other clients would get this member restarted.
+    const isFirstProbe = name === 'monitoring' && memory.heldBy(this.#client) === 0;
+    if (more > 0 && !isFirstProbe && !memory.hasRoom(this.#client, more)) return false;
     if (more !== 0) memory.add(this.#client, more);
     this.#bytes += bytes;
     this.#countedBytes = counted;

@@ -2,9 +2,7 @@ import { once } from 'node:events';
 import http2 from 'node:http2';
 import { setImmediate } from 'node:timers/promises';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { memoryOfBody } from '../../../src/api/admission/body-memory.ts';
-import { AdmissionGate, type RequestKind } from '../../../src/api/admission/budget.ts';
-import { HeldMemory } from '../../../src/api/admission/held-memory.ts';
+import { Budget } from '../../../src/api/admission/budget.ts';
 import { withPrefix } from '../../../src/api/grpc/protocol/message-reader.ts';
 import type { ServedOptions } from '../../../src/model/service.ts';
 import { messageOf } from '../../../src/wire/protocol.ts';
@@ -35,10 +33,12 @@ const renewWhen = (fake: FakeRegistry, ready: Promise<void>) =>
     return { renewed: 0, failed: [] };
   });
 
+const newBudget = () => new Budget({ heldBytes: 1e9, heartbeat: { places: 1_000, bytes: 50_000_000 } });
+
 /** Its client lets no response through. */
 async function deafSession() {
-  const heldMemory = new HeldMemory(1e9);
-  const face = await startGrpc({ heldMemory });
+  const budget = newBudget();
+  const face = await startGrpc({ budget });
   renewWhen(face.fake, Promise.resolve());
   const session = http2.connect(`http://${face.address}`, { settings: { initialWindowSize: 0 } }).on('error', () => {});
   onTestFinished(() => {
@@ -46,25 +46,8 @@ async function deafSession() {
     return face.close();
   });
   await once(session, 'localSettings');
-  return { session, heldMemory };
+  return { session, budget };
 }
-
-test('a client gets half of the memory for long bodies, and other writes do not take that of heartbeats', () => {
-  const gate = new AdmissionGate(100, 1_000_000);
-  const long = emptyObjects(3_000);
-  const keep = (kind: RequestKind, client: string, body: unknown) => {
-    const account = gate.enter(kind, client);
-    account.keep(memoryOfBody(body));
-    return account;
-  };
-  const account = keep('other', 'a', long);
-  expect(() => keep('other', 'a', long)).toThrow('too much memory');
-  keep('other', 'a', { name: 'billing', id: 'one' });
-  keep('heartbeat', 'a', long);
-  keep('other', 'b', long).close();
-  account.close();
-  keep('other', 'a', long);
-});
 
 test('REST rejects a body with more values than any valid request', async () => {
   const face = await startInside();
@@ -73,7 +56,7 @@ test('REST rejects a body with more values than any valid request', async () => 
 });
 
 test('REST rejects long bodies while too many are in progress, and accepts them afterwards', async () => {
-  const face = await startInside();
+  const face = await startInside({ budget: newBudget() });
   onTestFinished(() => face.close());
   let finish = () => {};
   const finished = new Promise<void>((resolve) => {
@@ -99,20 +82,21 @@ test('gRPC counts the message of a write until its response is read', async () =
 });
 
 test('a stream of heartbeats counts the batch whose response is not read, and the next one', async () => {
-  const { session, heldMemory } = await deafSession();
+  const { session, budget } = await deafSession();
   const stream = requestBeside(session, 'manifest.v1.Registry/HeartbeatStream', {});
   stream.write(batch);
   await once(stream, 'response');
   await setImmediate();
-  expect(heldMemory.bytes).toBeGreaterThan(1_500_000);
-  const heldBytes = heldMemory.bytes;
+  expect(budget.held.bytes).toBeGreaterThan(1_500_000);
+  const heldBytes = budget.held.bytes;
   stream.write(batch);
   // It waits as it arrived. Decoded, it would take as much as the first one.
-  await expect.poll(() => heldMemory.bytes).toBe(heldBytes + batch.length);
+  await expect.poll(() => budget.held.bytes).toBe(heldBytes + batch.length);
 });
 
-test('gRPC counts the decoded message of a request that its client does not end', async () => {
-  const { session, heldMemory } = await deafSession();
+test('gRPC counts the message of a request that its client does not end, and does not decode it', async () => {
+  const { session, budget } = await deafSession();
   requestBeside(session, 'manifest.v1.Registry/Heartbeats', {}).write(batch);
-  await expect.poll(() => heldMemory.bytes).toBeGreaterThan(1_500_000);
+  await expect.poll(() => budget.held.bytes).toBeGreaterThan(batch.length);
+  expect(budget.held.bytes).toBeLessThan(2 * batch.length);
 });

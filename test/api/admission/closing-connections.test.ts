@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, Socket } from 'node:net';
 import { pino } from 'pino';
 import { expect, test } from 'vitest';
+import { Budget } from '../../../src/api/admission/budget.ts';
 import { Connections } from '../../../src/api/admission/connections.ts';
 import { HeldMemory } from '../../../src/api/admission/held-memory.ts';
 import { waitFor } from '../../process/wait-for.ts';
@@ -28,7 +29,7 @@ test.each([
       .on('error', countEnd)
       .on('close', () => closed++);
   });
-  new Connections(100, 'REST', pino({ enabled: false })).watch(server);
+  new Connections(100, 'REST', pino({ enabled: false }), new Budget().guard).watch(server);
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   const { port } = server.address() as AddressInfo;
   const clients = Array.from({ length: count }, () => connect(port, '127.0.0.1'));
@@ -53,7 +54,7 @@ test.each([
 
 test('nothing is read from a connection that was reset before it was accepted: its client has no address', async () => {
   const server = createServer();
-  new Connections(100, 'REST', pino({ enabled: false })).watch(server);
+  new Connections(100, 'REST', pino({ enabled: false }), new Budget().guard).watch(server);
   const received = new Promise<string>((resolve) => {
     server.on('connection', (socket) => {
       let text = '';
@@ -110,7 +111,7 @@ test('requests that are invalid or reach their timeout at the same time are reje
 test('connections whose memory is overdue at the same time are closed in different turns', async () => {
   const memory = new HeldMemory(Number.POSITIVE_INFINITY, 10);
   const most = await mostDestroyed((sockets) => {
-    for (const socket of sockets) memory.hold(1, () => socket);
+    for (const socket of sockets) memory.of(socket).set(1);
   });
   expect(most).toBe(1);
 });

@@ -10,13 +10,14 @@ const project = join(import.meta.dirname, '../../..');
 const server = `
   const { createServer } = await import('node:http');
   const { pino } = await import('pino');
+  const { clientBudget } = await import(${JSON.stringify(join(project, 'src/api/admission/budget.ts'))});
   const { Connections } = await import(${JSON.stringify(join(project, 'src/api/admission/connections.ts'))});
   const server = createServer((request, response) => {
     if (request.url === '/fill') request.socket.memory = Array.from({ length: 5_000 }, (_, i) => [i, 'x'.repeat(i % 90)].join());
     if (request.url === '/fill') response.write('filled');
     else response.end('ok');
   });
-  new Connections(1_000, 'REST', pino({ enabled: false })).watch(server);
+  new Connections(1_000, 'REST', pino({ enabled: false }), clientBudget.guard).watch(server);
   server.listen(0, '127.0.0.1', () => console.log(server.address().port));
 `;
 

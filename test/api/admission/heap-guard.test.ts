@@ -1,20 +1,18 @@
 import { Socket } from 'node:net';
 import { pino } from 'pino';
 import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
-import { AdmissionGate } from '../../../src/api/admission/budget.ts';
-import { HeapGuard, heapGuard, type OpenConnection } from '../../../src/api/admission/heap-guard.ts';
-import { HeldMemory } from '../../../src/api/admission/held-memory.ts';
+import { Budget } from '../../../src/api/admission/budget.ts';
+import type { OpenConnection } from '../../../src/api/admission/heap-guard.ts';
 
 const logger = pino({ enabled: false });
 
 afterEach(() => {
   vi.useRealTimers();
-  vi.restoreAllMocks();
 });
 
 function guarded() {
-  const held = new HeldMemory(1e9);
-  const guard = new HeapGuard(held, 50_000);
+  const budget = new Budget({ heldBytes: 64 * 50_000 });
+  const { held, guard } = budget;
   /** Opens connections on a port of their own. */
   const open = (client: string, count: number, more: Partial<OpenConnection> = {}) => {
     const sockets = Array.from({ length: count }, () => new Socket());
@@ -24,7 +22,7 @@ function guarded() {
     onTestFinished(guard.watch(port, logger));
     return { sockets, isOpen: () => sockets.some((socket) => !socket.destroyed), forget: () => port.clear() };
   };
-  return { held, guard, open };
+  return { budget, held, guard, open };
 }
 
 test('only the client with the most connections loses them when the heap is nearly full, unless it is urgent', () => {
@@ -42,7 +40,7 @@ test('only the client with the most connections loses them when the heap is near
 test('one connection with many calls, or with an unread response, goes before many idle ones', () => {
   const { held, guard, open } = guarded();
   const [idle, calls, unread] = [open('a', 20), open('b', 1, { requests: 100 }), open('c', 1)];
-  held.hold(2_000_000, () => unread.sockets[0]);
+  held.of(unread.sockets[0] as Socket).set(2_000_000);
   guard.relieve(false, logger);
   expect([idle.isOpen(), calls.isOpen(), unread.isOpen()]).toEqual([true, true, false]);
   unread.forget();
@@ -63,16 +61,15 @@ test('connections with heartbeats stay open also when it is urgent, unless they 
 
 test('the client that held the most is refused for a while, except for heartbeats and monitoring', () => {
   vi.useFakeTimers();
-  const { guard, open } = guarded();
-  vi.spyOn(heapGuard, 'refuses').mockImplementation((client) => guard.refuses(client));
-  const gate = new AdmissionGate(10);
+  const { budget, guard, open } = guarded();
   open('few', 2);
   open('many', 10);
   guard.relieve(true, logger);
-  for (const kind of ['other', 'watch'] as const) expect(() => gate.enter(kind, 'many')).toThrow('too much memory');
-  gate.enter('heartbeat', 'many');
-  gate.enter(null, 'many');
-  gate.enter('other', 'few');
+  for (const lane of ['request', 'watch'] as const)
+    expect(() => budget.enter(lane, 'many', 0)).toThrow('too much memory');
+  expect(budget.enter('heartbeat', 'many', 0).overLimit).toBeUndefined();
+  budget.enter('monitoring', 'many', 0);
+  budget.enter('request', 'few', 0);
   vi.advanceTimersByTime(5_000);
-  gate.enter('other', 'many');
+  budget.enter('request', 'many', 0);
 });

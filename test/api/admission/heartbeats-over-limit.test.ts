@@ -8,6 +8,7 @@ import { RegistryWorld } from '../../node/registry-world.ts';
 import { call, registration } from '../../process/rest.ts';
 import { FakeRegistry } from '../fake-registry.ts';
 import { RawClient } from '../grpc/grpc-calls.ts';
+import { fillLane, smallBudget } from './places.ts';
 
 const targets = ['a', 'b', 'c'].map((id) => ({ name: 'billing', id }));
 const unknown = { name: 'billing', id: 'nobody' };
@@ -25,18 +26,20 @@ const renewedIds = () =>
     each.leaseRenewedAtMs === 7_000 ? each.registration.id : [],
   );
 
-/** With a limit of 0, each request is one too many. */
-const optionsWith = (limits: object) => ({
+const budget = smallBudget();
+fillLane(budget, 'heartbeat');
+
+const options = () => ({
   registry: world.registry,
   cluster: new FakeRegistry(),
   authToken: null,
   passTokenOn: false,
   logger: pino({ level: 'silent' }),
-  limits,
+  budget,
 });
 
 test('REST renews known leases although no place is left', async () => {
-  const rest = createRestGateway(optionsWith({ requestsInFlight: 0 }));
+  const rest = createRestGateway(options());
   await rest.listen({ host: '127.0.0.1', port: 0 });
   onTestFinished(() => rest.close());
   const url = `http://127.0.0.1:${(rest.server.address() as AddressInfo).port}`;
@@ -51,8 +54,8 @@ test('REST renews known leases although no place is left', async () => {
   await expect.poll(renewedIds).toEqual(['a', 'b', 'c']);
 });
 
-test.each(['requestsInFlight', 'grpcCalls'])('gRPC renews known leases beyond the limit %s', async (limit) => {
-  const grpc = createGrpcServer(optionsWith({ [limit]: 0 }));
+test('gRPC renews known leases although no place is left', async () => {
+  const grpc = createGrpcServer(options());
   const raw = new RawClient(`127.0.0.1:${await grpc.listen({ host: '127.0.0.1', port: 0 })}`);
   onTestFinished(() => {
     raw.close();

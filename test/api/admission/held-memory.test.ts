@@ -4,6 +4,7 @@ import net from 'node:net';
 import { setImmediate } from 'node:timers';
 import { status } from '@grpc/grpc-js';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
+import { Budget } from '../../../src/api/admission/budget.ts';
 import { connectionLimit } from '../../../src/api/admission/connection-limit.ts';
 import { HeldMemory } from '../../../src/api/admission/held-memory.ts';
 import { withPrefix } from '../../../src/api/grpc/protocol/message-reader.ts';
@@ -12,6 +13,7 @@ import { validRegistration } from '../bad-input-cases.ts';
 import { type FaceSettings, startGrpc, startInside } from '../faces.ts';
 import { RawClient, requestBeside } from '../grpc/grpc-calls.ts';
 import { send } from '../http.ts';
+import { inUse, mostOfOneClient, smallBudget } from './places.ts';
 
 const closers: (() => unknown)[] = [];
 afterEach(async () => {
@@ -73,8 +75,8 @@ describe('memory that clients hold', () => {
   test('is freed after the timeout, which is longer for a long response', async () => {
     const memory = new HeldMemory(Number.POSITIVE_INFINITY, 1_000);
     const [short, long] = [new net.Socket(), new net.Socket()];
-    memory.hold(1_000, () => short);
-    memory.hold(4 * 2 ** 20, () => long);
+    memory.of(short).set(1_000);
+    memory.of(long).set(4 * 2 ** 20);
     vi.advanceTimersByTime(2_500);
     await nextTurn();
     expect([short.destroyed, long.destroyed]).toEqual([true, false]);
@@ -84,15 +86,12 @@ describe('memory that clients hold', () => {
     expect(memory.bytes).toBe(0);
   });
 
-  test('is taken from the connection that holds the most for the longest time', () => {
+  test('is taken from the connection that has waited longest', () => {
     const memory = new HeldMemory(1_000_000);
-    const [first, greedy, newcomer] = [new net.Socket(), new net.Socket(), new net.Socket()];
-    memory.hold(1_000, () => first);
-    for (let i = 0; i < 9; i++) memory.hold(100_000, () => greedy);
-    vi.advanceTimersByTime(100);
-    memory.hold(500_000, () => newcomer);
-    expect([first, greedy, newcomer].map(({ destroyed }) => destroyed)).toEqual([false, true, false]);
-    expect(memory.bytes).toBe(501_000);
+    const sockets = Array.from({ length: 3 }, () => new net.Socket());
+    for (const socket of sockets) memory.of(socket).set(400_000);
+    expect(sockets.map(({ destroyed }) => destroyed)).toEqual([true, false, false]);
+    expect(memory.bytes).toBe(800_000);
   });
 
   test('is taken from the client that holds the most, and from many of its connections at once', () => {
@@ -100,10 +99,10 @@ describe('memory that clients hold', () => {
     const socketOf = (remoteAddress: string) =>
       Object.defineProperty(new net.Socket(), 'remoteAddress', { value: remoteAddress });
     const reader = socketOf('10.0.0.1');
-    memory.hold(300_000, () => reader);
+    memory.of(reader).set(300_000);
     vi.advanceTimersByTime(1_000);
     const greedy = Array.from({ length: 701 }, () => socketOf('10.0.0.2'));
-    for (const socket of greedy) memory.hold(1_000, () => socket);
+    for (const socket of greedy) memory.of(socket).set(1_000);
     expect(reader.destroyed).toBe(false);
     expect(greedy.filter(({ destroyed }) => destroyed)).toHaveLength(64);
     expect(memory.bytes).toBe(937_000);
@@ -112,52 +111,54 @@ describe('memory that clients hold', () => {
 
 describe('a gRPC client that does not read', () => {
   test('keeps its places for requests until its connection is closed after the timeout', async () => {
-    const heldMemory = new HeldMemory(Number.POSITIVE_INFINITY, 1_000);
-    const { face, client } = await grpcWithLongList({ heldMemory, limits: { requestsInFlight: 10 } });
+    vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval', 'performance'] });
+    closers.push(() => vi.useRealTimers());
+    const budget = smallBudget();
+    const { face, client } = await grpcWithLongList({ budget });
     const session = await deafSession(face.address);
-    for (let i = 0; i < 4; i++) ask(session);
-    await until(() => heldMemory.bytes > 4 * 500_000, 'four responses');
-    expect(await client.call('manifest.v1.Registry/ListServices', {})).toHaveProperty('code');
-    await once(session, 'close');
-    await until(() => heldMemory.bytes === 0, 'the end of the responses');
+    await Promise.all(Array.from({ length: mostOfOneClient }, () => once(ask(session), 'response')));
+    expect(await client.call('manifest.v1.Registry/ListServices', {})).toHaveProperty('code', status.UNAVAILABLE);
+    vi.advanceTimersByTime(60_000);
+    await closeOf(session);
+    await until(() => inUse(budget).length === 0, 'the end of the responses');
     expect(await client.call('manifest.v1.Registry/ListServices', {})).toHaveProperty('response');
   });
 
   test.runIf(process.platform === 'linux')('leaves places for requests of other clients', async () => {
-    const { face, client } = await grpcWithLongList({ limits: { requestsInFlight: 10 } });
+    const { face, client } = await grpcWithLongList({ budget: smallBudget() });
     const session = await deafSession(face.address, '127.0.0.2');
     const responses = await Promise.all(Array.from({ length: 8 }, () => once(ask(session), 'response')));
     const refused = responses.filter(([headers]) => headers['grpc-status'] === String(status.UNAVAILABLE));
-    expect(refused).toHaveLength(4);
+    expect(refused).toHaveLength(8 - mostOfOneClient);
     expect(await client.call('manifest.v1.Registry/ListServices', {})).toHaveProperty('response');
   });
 
   test('holds memory for the results of its searches', async () => {
-    const heldMemory = new HeldMemory(Number.POSITIVE_INFINITY);
-    const face = await startGrpc({ heldMemory });
+    const budget = new Budget({ heldBytes: Number.POSITIVE_INFINITY });
+    const face = await startGrpc({ budget });
     closers.push(() => face.close());
     await face.fake.register({ ...validRegistration, metadata: { owner: `team ${'x'.repeat(9_000)}` } });
     const session = await deafSession(face.address);
     const text = Buffer.from('\0\0\0\0\x06\n\x04team', 'latin1');
     for (let i = 0; i < 10; i++) requestBeside(session, 'manifest.v1.Registry/Search', {}).end(text);
-    await until(() => heldMemory.bytes > 90_000, 'ten responses');
+    await until(() => budget.held.bytes > 90_000, 'ten responses');
   });
 
   test.each(['Heartbeats', 'HeartbeatStream'])('holds memory for the failures of %s', async (method) => {
-    const heldMemory = new HeldMemory(Number.POSITIVE_INFINITY);
-    const face = await startGrpc({ heldMemory });
+    const budget = new Budget({ heldBytes: Number.POSITIVE_INFINITY });
+    const face = await startGrpc({ budget });
     closers.push(() => face.close());
     const session = await deafSession(face.address);
     const emptyHeartbeats = withPrefix(Buffer.from('0a00'.repeat(1_000), 'hex'));
     requestBeside(session, `manifest.v1.Registry/${method}`, {}).end(emptyHeartbeats);
-    await expect.poll(() => heldMemory.bytes).toBeGreaterThan(50_000);
+    await expect.poll(() => budget.held.bytes).toBeGreaterThan(50_000);
     session.destroy();
-    await until(() => heldMemory.bytes === 0, 'the end of the response');
+    await until(() => budget.held.bytes === 0, 'the end of the response');
   });
 
   test('is cut off before its responses take too much memory, and others are not', async () => {
-    const heldMemory = new HeldMemory(5_000_000);
-    const { face, client } = await grpcWithLongList({ heldMemory });
+    const budget = new Budget({ heldBytes: 5_000_000 });
+    const { face, client } = await grpcWithLongList({ budget });
     const session = await deafSession(face.address);
     const closed = once(session, 'close');
     for (let i = 0; i < 20; i++) ask(session);
@@ -165,13 +166,13 @@ describe('a gRPC client that does not read', () => {
       expect(await client.call('manifest.v1.Registry/ListServices', {})).toHaveProperty('response');
     }
     await closed;
-    await until(() => heldMemory.bytes === 0, 'the end of the responses');
+    await until(() => budget.held.bytes === 0, 'the end of the responses');
   });
 });
 
 test('a REST client that does not read its responses is cut off', async () => {
-  const heldMemory = new HeldMemory(Number.POSITIVE_INFINITY, 500);
-  const face = await startInside({ heldMemory });
+  const budget = new Budget({ heldBytes: Number.POSITIVE_INFINITY }, 500);
+  const face = await startInside({ budget });
   closers.push(() => face.close());
   await fill(face.fake);
   const { hostname, port } = new URL(face.url);
@@ -179,8 +180,8 @@ test('a REST client that does not read its responses is cut off', async () => {
   closers.push(() => socket.destroy());
   socket.pause();
   socket.write('GET /v1/services?limit=900 HTTP/1.1\r\nHost: localhost\r\n\r\n');
-  await until(() => heldMemory.bytes > 0, 'the response');
-  await until(() => heldMemory.bytes === 0, 'the end of the connection');
+  await until(() => budget.held.bytes > 0, 'the response');
+  await until(() => budget.held.bytes === 0, 'the end of the connection');
   expect((await send(face.url, { path: '/v1/services?limit=900' })).status).toBe(200);
 });
 
@@ -196,8 +197,8 @@ describe('a gRPC message that is not complete', () => {
   const statusOf = async (stream: http2.ClientHttp2Stream) => (await once(stream, 'response'))[0]['grpc-status'];
 
   test('does not take too much memory: the connection is closed, and others are not', async () => {
-    const heldMemory = new HeldMemory(1_000_000);
-    const face = await startGrpc({ heldMemory });
+    const budget = new Budget({ heldBytes: 1_000_000 });
+    const face = await startGrpc({ budget });
     const client = new RawClient(face.address);
     closers.push(
       () => face.close(),
@@ -208,7 +209,7 @@ describe('a gRPC message that is not complete', () => {
     const closed = closeOf(session);
     for (let i = 0; i < 30; i++) requestBeside(session, heartbeats, {}).write(partOfMessage(50_000, 40_000));
     await closed;
-    await until(() => heldMemory.bytes === 0, 'the end of the messages');
+    await until(() => budget.held.bytes === 0, 'the end of the messages');
     expect(await client.call(heartbeats, { instances: [] })).toHaveProperty('response');
   });
 
@@ -227,7 +228,7 @@ describe('a gRPC message that is not complete', () => {
   });
 
   test.runIf(process.platform === 'linux')('leaves room for calls of other clients', async () => {
-    const face = await startGrpc({ limits: { grpcCalls: 10 } });
+    const face = await startGrpc({ budget: smallBudget() });
     const client = new RawClient(face.address);
     closers.push(
       () => face.close(),
@@ -242,34 +243,20 @@ describe('a gRPC message that is not complete', () => {
 });
 
 test.each([{ ':authority': 'a'.repeat(15_000) }, { 'x-long': 'a'.repeat(15_000) }])(
-  'a gRPC call with long headers takes several places for calls',
+  'a gRPC call with long headers takes several places',
   async (headers) => {
-    const face = await startGrpc({ limits: { grpcCalls: 10 } });
+    const face = await startGrpc({ budget: smallBudget() });
     closers.push(() => face.close());
     const session = await deafSession(face.address);
-    const calls = [headers, headers].map((each) => requestBeside(session, 'grpc.health.v1.Health/Watch', each));
+    const calls = [headers, headers, headers, headers].map((each) =>
+      requestBeside(session, 'grpc.health.v1.Health/Watch', each),
+    );
     for (const call of calls) call.end(Buffer.alloc(5));
     const statuses = await Promise.all(calls.map(async (call) => (await once(call, 'response'))[0]['grpc-status']));
-    expect(statuses).toEqual([undefined, String(status.UNAVAILABLE)]);
+    expect(statuses).toEqual([undefined, undefined, ...Array(2).fill(String(status.RESOURCE_EXHAUSTED))]);
     for (const call of calls) call.close();
   },
 );
-
-test('heartbeats have places for calls when their address has taken all others', async () => {
-  const face = await startGrpc({ limits: { grpcCalls: 20 } });
-  const client = new RawClient(face.address);
-  closers.push(
-    () => face.close(),
-    () => client.close(),
-  );
-  const session = await deafSession(face.address);
-  const calls = Array.from({ length: 20 }, () => requestBeside(session, 'grpc.health.v1.Health/Watch', {}));
-  for (const call of calls) call.end(Buffer.alloc(5));
-  const statuses = await Promise.all(calls.map(async (call) => (await once(call, 'response'))[0]['grpc-status']));
-  expect(statuses).toContain(String(status.UNAVAILABLE));
-  expect(await client.call('manifest.v1.Registry/Heartbeats', { instances: [] })).toHaveProperty('response');
-  for (const call of calls) call.close();
-});
 
 describe('a REST body that is not complete', () => {
   const begin = (url: string) => {
@@ -288,18 +275,18 @@ describe('a REST body that is not complete', () => {
   const limits = { receiveTimeoutMs: hourMs };
 
   test('does not take too much memory: the connection is closed', async () => {
-    const heldMemory = new HeldMemory(1_000_000, hourMs);
-    const face = await startInside({ heldMemory, limits });
+    const budget = new Budget({ heldBytes: 1_000_000 }, hourMs);
+    const face = await startInside({ budget, limits });
     closers.push(() => face.close());
     const sockets = Array.from({ length: 30 }, () => begin(face.url));
     await Promise.race(sockets.map(closeOf));
     for (const socket of sockets) socket.destroy();
-    await until(() => heldMemory.bytes === 0, 'the end of the bodies');
-    expect(heldMemory.bytes).toBe(0);
+    await until(() => budget.held.bytes === 0, 'the end of the bodies');
+    expect(budget.held.bytes).toBe(0);
   });
 
   test('does not take too much memory in thousands of parts', async () => {
-    const face = await startInside({ heldMemory: new HeldMemory(1_000_000, hourMs), limits });
+    const face = await startInside({ budget: new Budget({ heldBytes: 1_000_000 }, hourMs), limits });
     closers.push(() => face.close());
     const { hostname, port } = new URL(face.url);
     const socket = net.connect(Number(port), hostname).on('error', () => {});

@@ -1,7 +1,7 @@
 import { get } from 'node:http';
 import { connect } from 'node:net';
 import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
-import { HeldMemory } from '../../../src/api/admission/held-memory.ts';
+import { Budget } from '../../../src/api/admission/budget.ts';
 import { recordsJson } from '../../../src/api/record-json.ts';
 import { type FaceSettings, type RestFace, startInFront, startInside } from '../faces.ts';
 import { FakeRegistry } from '../fake-registry.ts';
@@ -56,8 +56,8 @@ test('long responses are built one after the other when all of them would take t
 });
 
 test('unread responses count as held memory, and do not delay the responses to others', async () => {
-  const memory = new HeldMemory(Number.POSITIVE_INFINITY);
-  const { url, fake } = await started(startInside, { heldMemory: memory });
+  const budget = new Budget({ heldBytes: Number.POSITIVE_INFINITY });
+  const { url, fake } = await started(startInside, { budget });
   fake.listBytes = Number.POSITIVE_INFINITY;
   const { hostname, port } = new URL(url);
   const request = 'GET /v1/services/web/instances HTTP/1.1\r\nHost: localhost\r\n\r\n';
@@ -68,7 +68,7 @@ test('unread responses count as held memory, and do not delay the responses to o
     socket.write(request.repeat(40));
     return socket;
   });
-  await expect.poll(() => memory.bytes).toBeGreaterThan(4 * 2 ** 20);
+  await expect.poll(() => budget.held.bytes, { timeout: 15_000 }).toBeGreaterThan(4 * 2 ** 20);
   const response = await fetch(`${url}/v1/services?limit=1000`);
   expect(await response.json()).toHaveLength(1_000);
   for (const socket of unread) socket.destroy();

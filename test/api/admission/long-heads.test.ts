@@ -3,26 +3,17 @@ import http, { type IncomingMessage } from 'node:http';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { expect, test, vi } from 'vitest';
-import { AdmissionGate } from '../../../src/api/admission/budget.ts';
+import { Budget } from '../../../src/api/admission/budget.ts';
 import { startInside } from '../faces.ts';
 import { send } from '../http.ts';
 
-test.each(['watch', 'other'] as const)('long URLs and headers share a limited memory: %s', (kind) => {
-  const gate = new AdmissionGate(10, 20_000);
-  const account = gate.enter(kind, 'one', 12_000);
-  expect(() => gate.enter(kind, 'one', 12_000)).toThrow('too much memory');
-  expect(() => gate.enter(kind, 'one', 1_000)).not.toThrow();
-  gate.enter(kind, 'other', 12_000).close();
-  account.close();
-  expect(() => gate.enter(kind, 'one', 12_000)).not.toThrow();
-});
-
 test('the headers of reads that are in progress take memory', async () => {
-  const face = await startInside();
-  const enter = vi.spyOn(AdmissionGate.prototype, 'enter');
+  const budget = new Budget();
+  const face = await startInside({ budget });
+  const enter = vi.spyOn(budget, 'enter');
   const headers = Object.fromEntries(Array.from({ length: 90 }, (_, i) => [`h${i}`, 'x']));
   await send(face.url, { path: '/v1/services', headers });
-  expect(enter.mock.calls[0]).toEqual(['other', '127.0.0.1', expect.closeTo(12_000, -4)]);
+  expect(enter.mock.calls[0]).toEqual(['request', '127.0.0.1', expect.closeTo(12_000, -4)]);
   await face.close();
 });
 

@@ -5,14 +5,17 @@ import net from 'node:net';
 import { Duplex } from 'node:stream';
 import { setImmediate } from 'node:timers/promises';
 import { afterEach, expect, test, vi } from 'vitest';
-import { HeldMemory } from '../../../src/api/admission/held-memory.ts';
+import { Budget } from '../../../src/api/admission/budget.ts';
 import { RegistryError } from '../../../src/model/errors.ts';
 import { validRegistration } from '../bad-input-cases.ts';
 import { startGrpc, startInside } from '../faces.ts';
 import { FakeRegistry } from '../fake-registry.ts';
 import { requestBeside } from '../grpc/grpc-calls.ts';
 
-vi.mock('../../../src/api/stopping.ts', async (original) => ({ ...(await original<object>()), stuckMs: 200 }));
+vi.mock('../../../src/api/admission/held-memory.ts', async (original) => ({
+  ...(await original<object>()),
+  stuckMs: 200,
+}));
 
 const reflectionPath = 'grpc.reflection.v1.ServerReflection/ServerReflectionInfo';
 /** Field 7, list_services, after the prefix of a message. */
@@ -64,7 +67,7 @@ function neverReading(): Duplex {
 
 test('a watch over REST ends when its client leaves a little unread', async () => {
   const { fake, ended } = await registryWithLongWatch(10);
-  const face = await startInside({ heldMemory: new HeldMemory(2 ** 24, 200) }, fake);
+  const face = await startInside({ budget: new Budget({ heldBytes: 2 ** 24 }, 200) }, fake);
   closers.push(() => face.close());
   const connection = neverReading();
   closers.push(() => connection.destroy());
@@ -78,7 +81,7 @@ test('a watch that has ended writes nothing more, although its client has not re
   closers.push(() => vi.useRealTimers());
   const { fake, ended } = await registryWithLongWatch(10);
   fake.watchFailure = new RegistryError('service_unavailable', 'The leader is gone.');
-  const face = await startInside({ heldMemory: new HeldMemory(2 ** 24) }, fake);
+  const face = await startInside({ budget: new Budget({ heldBytes: 2 ** 24 }) }, fake);
   closers.push(() => face.close());
   const errors: Error[] = [];
   face.server.on('request', (_request, response) => response.on('error', (error: Error) => errors.push(error)));
@@ -135,7 +138,7 @@ test('a watch over gRPC ends when its client does not read', async () => {
 
 test('a watch over gRPC that is never read is reset, and the other calls of its connection continue', async () => {
   const { fake } = await registryWithLongWatch();
-  const face = await startGrpc({ heldMemory: new HeldMemory(2 ** 24, 200) }, fake);
+  const face = await startGrpc({ budget: new Budget({ heldBytes: 2 ** 24 }, 200) }, fake);
   closers.push(() => face.close());
   const session = http2.connect(`http://${face.address}`, { settings: { initialWindowSize: 0 } });
   session.on('error', () => {});
@@ -147,7 +150,7 @@ test('a watch over gRPC that is never read is reset, and the other calls of its 
 });
 
 test('a client that sends reflection requests and reads no response is cut off', async () => {
-  const face = await startGrpc({ heldMemory: new HeldMemory(2 ** 24, 200) });
+  const face = await startGrpc({ budget: new Budget({ heldBytes: 2 ** 24 }, 200) });
   closers.push(() => face.close());
   const session = http2.connect(`http://${face.address}`, { settings: { initialWindowSize: 0 } });
   session.on('error', () => {});
@@ -158,8 +161,8 @@ test('a client that sends reflection requests and reads no response is cut off',
 });
 
 test('a client may leave its reflection call open after a response, as grpcurl does during a watch', async () => {
-  const heldMemory = new HeldMemory(2 ** 24);
-  const face = await startGrpc({ heldMemory });
+  const budget = new Budget({ heldBytes: 2 ** 24 });
+  const face = await startGrpc({ budget });
   closers.push(() => face.close());
   const session = http2.connect(`http://${face.address}`);
   closers.push(() => session.destroy());
@@ -170,7 +173,7 @@ test('a client may leave its reflection call open after a response, as grpcurl d
     await once(stream, 'data');
   }
   // Memory that stays counted closes the connection after 30 s.
-  await expect.poll(() => heldMemory.bytes, { timeout: 10_000 }).toBe(0);
+  await expect.poll(() => budget.held.bytes, { timeout: 10_000 }).toBe(0);
 });
 
 test('a client gets all responses to the reflection requests that it sends at once', async () => {

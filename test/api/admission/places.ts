@@ -1,0 +1,46 @@
+import { Budget, type BudgetSizes, type CallLane, type Ticket } from '../../../src/api/admission/budget.ts';
+
+const lanes = ['heartbeat', 'monitoring', 'request', 'watch'] as const;
+
+/** One client gets 5 of 9 places if all are free, and otherwise fewer. */
+export const mostOfOneClient = 5;
+const size = { places: 9, bytes: 9 * 16 * 1024 };
+const responseBytes = 1_000_000;
+
+export function smallBudget(sizes: Partial<BudgetSizes> = {}, heldTimeoutMs?: number): Budget {
+  const small = { heartbeat: size, monitoring: size, request: size, watch: size, responseBytes };
+  return new Budget({ ...small, ...sizes }, heldTimeoutMs);
+}
+
+/** @returns as many places as this client gets */
+export function takePlaces(budget: Budget, lane: CallLane, client: string): Ticket[] {
+  const tickets: Ticket[] = [];
+  try {
+    for (let next = budget.enter(lane, client, 0); !next.overLimit; next = budget.enter(lane, client, 0)) {
+      tickets.push(next);
+    }
+  } catch {
+    // It has its share.
+  }
+  return tickets;
+}
+
+/** Other clients take all places. */
+export function fillLane(budget: Budget, lane: CallLane): Ticket[] {
+  return Array.from({ length: size.places }, (_, i) => takePlaces(budget, lane, `other-${i}`)).flat();
+}
+
+/** The parts of a `smallBudget` of which something is taken. */
+export function inUse(budget: Budget): string[] {
+  const busy: string[] = lanes.filter((lane) => {
+    const tickets = takePlaces(budget, lane, 'probe');
+    for (const ticket of tickets) ticket.close();
+    return tickets.length !== mostOfOneClient;
+  });
+  const all = budget.responses.begin('probe', responseBytes);
+  if (all instanceof Promise) {
+    busy.push('responses');
+    void all.then((end) => end());
+  } else all();
+  return budget.held.bytes === 0 ? busy : [...busy, 'held'];
+}
