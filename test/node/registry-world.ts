@@ -38,7 +38,7 @@ export class RegistryWorld implements ReplicatedLog {
   readonly #calls: PendingCalls;
   #turnScheduled = false;
 
-  readonly scheduler = new Scheduler(systemClock);
+  readonly scheduler = new Scheduler({ ...systemClock, monotonicMs: () => this.nowMs });
 
   constructor({ validateDependencies = false } = {}) {
     const nowMs = () => this.nowMs;
