@@ -13,7 +13,6 @@ import { PauseDetector } from './leases/pause-detector.ts';
 import { ServedTime } from './leases/served-time.ts';
 import { Proposals } from './log/proposals.ts';
 import { Quotas } from './log/quotas.ts';
-import { ticksOf } from './log/raft-config.ts';
 import { Replica } from './log/replica.ts';
 import type { AppliedWrite, StateMachine } from './log/replicated-log.ts';
 import { SnapshotKeeper } from './log/snapshot-keeper.ts';
@@ -69,16 +68,7 @@ export class Parts implements StateMachine {
     this.membership = new MembershipKeeper(context, { reports, founding, levels });
 
     this.served = new ServedTime(nowMs, settings);
-    this.leases = new LeaseKeeper(
-      (command) => {
-        context.propose(command);
-        context.wake();
-      },
-      // Three heartbeats: one may be lost, and one be under way, while the quorum is well.
-      3 * ticksOf(settings.raftHeartbeatMs, settings),
-      this.served,
-      () => clock.wallMs(),
-    );
+    this.leases = new LeaseKeeper(context, this.served);
 
     this.proposals = new Proposals(context, { quotas, levels, leases: this.leases });
     this.snapshots = new SnapshotKeeper(context);

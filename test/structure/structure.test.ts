@@ -9,10 +9,7 @@ const layers = [...read('src/README.md').matchAll(/^\| `(.+?)` \|.+\|(.*)\|$/gm)
 );
 
 /** Imports that still point down. */
-const exceptions = [
-  'model/dependency-graph.ts → registry/registry-state.ts',
-  'node/context/settings.ts → node/backup/backup.ts',
-];
+const exceptions = ['model/dependency-graph.ts → registry/registry-state.ts'];
 
 /** Folders that still have too many files. */
 const fullFolders = ['api', 'api/rest'];

@@ -6,6 +6,7 @@ import type { RegistryState } from '../../registry/registry-state.ts';
 import { encodeCapture } from '../../registry/snapshot.ts';
 import { encodeSnapshotFile, type Origin } from '../../storage/snapshot-file.ts';
 import { memberInstance } from '../context/members-service.ts';
+import type { RestoreOptions } from '../context/settings.ts';
 
 /** The addresses of a member, as far as they are known. */
 export interface MemberPlace {
@@ -16,15 +17,9 @@ export interface MemberPlace {
 }
 
 /** What a restore needs to start a member like an old one. It has no secrets. Backups of earlier releases lack these fields. */
-export interface BackupOrigin extends Origin {
+export interface BackupOrigin extends Origin, RestoreOptions {
   readonly savedBy?: NodeId;
-  /** Where that member listens for clients. */
-  readonly host?: string | undefined;
   readonly members?: readonly MemberPlace[];
-  /** Those that an invitation passes on, by name. */
-  readonly options?: Readonly<Record<string, string | number | boolean>> | undefined;
-  /** Whether writes need a token. */
-  readonly hasToken?: boolean | undefined;
 }
 
 /** The bytes of a backup: the state at one revision, whatever is applied while the bytes are read. */

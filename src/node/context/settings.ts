@@ -2,11 +2,20 @@ import type { HistoryLimits } from '../../history/history.ts';
 import type { TtlPolicy } from '../../model/lease-times.ts';
 import type { MemberRole } from '../../model/member-role.ts';
 import type { NodeId } from '../../raft/types.ts';
-import type { BackupOrigin } from '../backup/backup.ts';
 
 export interface WatchLimits extends HistoryLimits {
   /** See `WatchHub.queuedEvents`. */
   readonly queuedEvents: number;
+}
+
+/** What a backup says about the options of its member. It has no secrets. */
+export interface RestoreOptions {
+  /** Where that member listens for clients. */
+  readonly host?: string | undefined;
+  /** Those that an invitation passes on, by name. */
+  readonly options?: Readonly<Record<string, string | number | boolean>> | undefined;
+  /** Whether writes need a token. */
+  readonly hasToken?: boolean | undefined;
 }
 
 /** All that one member needs to know before it starts. Validated by whoever makes it (`src/config/`). */
@@ -73,10 +82,14 @@ export interface MemberSettings {
   /** Made by `digestsOf`; none if absent. */
   readonly optionDigests?: readonly number[] | undefined;
   /** Written into each backup. */
-  readonly forRestore?: Pick<BackupOrigin, 'host' | 'options' | 'hasToken'> | undefined;
+  readonly forRestore?: RestoreOptions | undefined;
   /** Shown to other members and to clients; empty when not served. */
   readonly restAddress: string;
   readonly grpcAddress: string;
+}
+
+export function ticksOf(durationMs: number, { tickMs }: MemberSettings): number {
+  return Math.max(1, Math.round(durationMs / tickMs));
 }
 
 /** How long a member vouches for what it witnessed: shorter than any restart of a whole cluster should matter. */

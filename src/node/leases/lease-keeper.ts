@@ -4,7 +4,8 @@ import { maxCommandBytes } from '../../registry/commands.ts';
 import { type Deadline, deadline } from '../../registry/leases.ts';
 import type { RegistryState } from '../../registry/registry-state.ts';
 import type { LeaseClockReport } from '../../transport/transport.ts';
-import { clockEntryMs, maxTickCreditMs } from '../context/settings.ts';
+import type { MemberContext } from '../context/member-context.ts';
+import { clockEntryMs, maxTickCreditMs, ticksOf } from '../context/settings.ts';
 import { DeadlineWheel } from './deadline-wheel.ts';
 import { LeasePace } from './lease-pace.ts';
 import type { ServedTime } from './served-time.ts';
@@ -49,10 +50,10 @@ interface Leadership {
  * only by the time that all members have earned (`Backlog`).
  */
 export class LeaseKeeper {
-  readonly #propose: (command: Command) => void;
+  readonly #context: MemberContext;
+  /** A tick counts as served if a quorum has answered, and a waiting entry was applied, within this many ticks. */
   readonly #maxContactAgeTicks: number;
   readonly #served: ServedTime;
-  readonly #wallMs: () => number;
   #leadership: Leadership | null = null;
   #overdue: number[] = [];
   #appliedIndex = 0;
@@ -60,21 +61,16 @@ export class LeaseKeeper {
   #stalledTicks = 0;
   #isStopped = false;
 
-  /**
-   * @param propose puts a command into this leader's own log; may refuse silently, the keeper asks again
-   * @param maxContactAgeTicks a quorum must have answered, and an entry that waits must have been applied, within this
-   *   many ticks for a tick to count as served
-   */
-  constructor(
-    propose: (command: Command) => void,
-    maxContactAgeTicks: number,
-    served: ServedTime,
-    wallMs: () => number,
-  ) {
+  constructor(context: MemberContext, served: ServedTime) {
+    this.#context = context;
     this.#served = served;
-    this.#wallMs = wallMs;
-    this.#propose = propose;
-    this.#maxContactAgeTicks = maxContactAgeTicks;
+    // Three heartbeats: one may be lost, and one be under way, while the quorum is well.
+    this.#maxContactAgeTicks = 3 * ticksOf(context.settings.raftHeartbeatMs, context.settings);
+  }
+
+  #propose(command: Command): void {
+    this.#context.propose(command);
+    this.#context.wake();
   }
 
   /** Lease clock for a new command's stamp, in milliseconds. */
@@ -121,7 +117,7 @@ export class LeaseKeeper {
     // Without room for the largest heartbeat command, heartbeats may be refused.
     const cannotServe = contactAgeTicks > this.#maxContactAgeTicks || !moves || raft.roomBytes < maxCommandBytes;
     const servedMs = this.#served.take(cannotServe ? 0 : Math.min(Math.max(0, elapsedMs), maxTickCreditMs));
-    leadership.pace.ticked(elapsedMs, servedMs, this.#served.slowest, this.#wallMs());
+    leadership.pace.ticked(elapsedMs, servedMs, this.#served.slowest, this.#context.environment.clock.wallMs());
     if (cannotServe) return;
     leadership.nowMs += servedMs;
     for (const leaseId of leadership.wheel.takeDue(leadership.nowMs)) this.#overdue.push(leaseId);
@@ -167,7 +163,7 @@ export class LeaseKeeper {
       if (atLeaseMs <= leadership.nowMs) {
         // A lost heartbeat may have been one of this instance, so it gets a whole period without a loss.
         if (cleanMs >= next.leastMs) items.push({ leaseId, heartbeatIndex, to });
-        else leadership.pace.held(secondLookMs, this.#wallMs());
+        else leadership.pace.held(secondLookMs, this.#context.environment.clock.wallMs());
         leadership.wheel.add(leaseId, leadership.nowMs + secondLookMs);
       } else schedule(leadership, leaseId, next);
     }

@@ -3,13 +3,9 @@ import { memoryBudget } from '../../base/runtime/memory-budget.ts';
 import { sealBlock } from '../../codec/block.ts';
 import type { RaftConfig } from '../../raft/types.ts';
 import { flowControlWindowBytes } from '../../transport/limits.ts';
-import { type MemberSettings, vouchMs } from '../context/settings.ts';
+import { type MemberSettings, ticksOf, vouchMs } from '../context/settings.ts';
 
 const mebibyte = 1024 * 1024;
-
-export function ticksOf(durationMs: number, { tickMs }: MemberSettings): number {
-  return Math.max(1, Math.round(durationMs / tickMs));
-}
 
 /** The core's configuration, in ticks, from the member's, in milliseconds. */
 export function raftConfig(

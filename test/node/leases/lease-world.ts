@@ -1,3 +1,4 @@
+import { systemClock } from '../../../src/base/runtime/system-environment.ts';
 import type { Command, Stamp } from '../../../src/model/machine.ts';
 import type { Metadata, Ttl } from '../../../src/model/records.ts';
 import { LeaseKeeper } from '../../../src/node/leases/lease-keeper.ts';
@@ -6,6 +7,7 @@ import type { RaftStatus } from '../../../src/raft/types.ts';
 import { encodeCommand } from '../../../src/registry/commands.ts';
 import { RegistryState } from '../../../src/registry/registry-state.ts';
 import { registration } from '../../registry/machine-driver.ts';
+import { testContext } from '../test-context.ts';
 
 export const tickMs = 100;
 export const maxContactAgeTicks = 3;
@@ -62,7 +64,9 @@ export class LeaseWorld {
       this.proposed.push(command);
       this.append(command);
     };
-    return new LeaseKeeper(propose, maxContactAgeTicks, this.served, () => this.wallMs);
+    const clock = { ...systemClock, wallMs: () => this.wallMs };
+    const settings = { tickMs, raftHeartbeatMs: tickMs };
+    return new LeaseKeeper(testContext({ settings, environment: { clock }, propose }), this.served);
   }
 
   /** Another member is elected: it has the log and nothing else of its predecessor. Its first tick begins its term. */
