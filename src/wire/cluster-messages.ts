@@ -58,14 +58,9 @@ export function toHealthResponse({ uptime_seconds: uptime, ...report }: HealthRe
   return { ...report, uptime };
 }
 
-export function fromHealthResponse({
-  uptime: uptime_seconds,
-  reason,
-  findings,
-  leader,
-  ...report
-}: HealthResponse): HealthReport {
-  return { ...report, uptime_seconds, ...(reason ? { reason, findings } : {}), leader: leader || null };
+export function fromHealthResponse({ uptime, reason, findings, leader, ...report }: HealthResponse): HealthReport {
+  const advice = { ...(reason ? { reason } : {}), ...(findings?.length ? { findings } : {}) };
+  return { ...report, uptime_seconds: uptime, ...advice, leader: leader || null };
 }
 
 export interface WatchersRequest {

@@ -3,7 +3,7 @@ import { bearerToken } from '../../client/calls/token.ts';
 import { restTransport } from '../../client/rest/rest-member.ts';
 import { findingsOf, has, problemTextOf } from '../../model/advice/findings.ts';
 import type { RegistryError } from '../../model/errors.ts';
-import type { ClusterStatus, StatusOptions } from '../../model/service.ts';
+import type { ClusterStatus, MemberStatus, StatusOptions } from '../../model/service.ts';
 import { type AddressFlags, membersIn, tokenOf } from '../options/connection-options.ts';
 import { CommandError, exitCodes, orStart } from '../terminal/exit-codes.ts';
 
@@ -25,53 +25,36 @@ export async function viewsOf(flags: AddressFlags, givenMs: number): Promise<rea
   return Promise.all(members.map(([address, member]) => viewOf(address, member, options)));
 }
 
-/** Asks the members that --url does not name. By member. These addresses get no token: in containers, they can be those of other programs. */
-async function otherViews(
-  members: ClusterStatus['members'],
-  given: readonly View[],
-  givenMs: number,
-): Promise<ReadonlyMap<string, View>> {
-  const timeoutMs = Math.min(givenMs, longestWaitMs);
-  const others = members.filter(({ id, rest_address: url }) => url && !given.some(({ status }) => status?.node === id));
-  const asking = others.map(async ({ id, rest_address: url }) => {
-    return [id, await viewOf(url, restTransport.connect(url), { timeoutMs })] as const;
-  });
-  return new Map(await Promise.all(asking));
-}
-
 export interface Survey {
   /** The best response from the cluster of the given members, which can be the ones that are cut off. */
   readonly cluster: ClusterStatus;
   readonly given: readonly View[];
-  /** The response at the address that each other member announces. */
+  /** By member, for those that --url does not name. In containers, their addresses can be those of other programs. */
   readonly discovered: ReadonlyMap<string, View>;
+  /** Where the expected member of this cluster responds. No other address may get the admin token. */
+  readonly verified: readonly View[];
 }
 
-/** Asks all members: in two rounds, because one that was removed or is cut off does not know those that joined later. */
-export async function survey(given: readonly View[], url: string, timeoutMs: number): Promise<Survey> {
-  const known = bestOf(given, url);
-  const bestWith = (others: ReadonlyMap<string, View>) => bestOf([...given, ...verified(others, known)], url);
-  const first = await otherViews(known.members, given, timeoutMs);
-  const later = bestWith(first).members.filter(({ id }) => !first.has(id));
-  const discovered = new Map([...first, ...(await otherViews(later, given, timeoutMs))]);
-  return { cluster: bestWith(discovered), given, discovered };
-}
-
-/** Where members of this cluster respond. Other addresses can be those of other programs, and must not get the admin token. */
-export async function findMembers(
-  cluster: ClusterStatus,
-  given: readonly View[],
-  timeoutMs: number,
-): Promise<readonly View[]> {
-  const named = given.map((view) => [view.status?.node ?? '', view] as const);
-  return verified([...named, ...(await otherViews(cluster.members, given, timeoutMs))], cluster);
-}
-
-/** The views in which the expected member responds, as a member of this cluster. */
-function verified(views: Iterable<readonly [string, View]>, { cluster_identity }: ClusterStatus): readonly View[] {
-  return [...views].flatMap(([id, view]) =>
-    view.status?.node === id && view.status.cluster_identity === cluster_identity ? view : [],
-  );
+/** Also asks the members that --url does not name. They get no token. */
+export async function survey(given: readonly View[], url: string, givenMs: number): Promise<Survey> {
+  const options = { timeoutMs: Math.min(givenMs, longestWaitMs) };
+  let cluster = bestOf(given, url);
+  const identity = cluster.cluster_identity;
+  const discovered = new Map<string, View>();
+  const verified = given.filter(({ status }) => status?.cluster_identity === identity);
+  const ask = async ({ id, rest_address: address }: MemberStatus) => {
+    if (!address || discovered.has(id) || given.some(({ status }) => status?.node === id)) return [];
+    return [[id, await viewOf(address, restTransport.connect(address), options)] as const];
+  };
+  // A member that was removed or is cut off does not know those that joined later.
+  for (let round = 1; round <= 2; round++) {
+    for (const [id, view] of (await Promise.all(cluster.members.map(ask))).flat()) {
+      discovered.set(id, view);
+      if (view.status?.node === id && view.status.cluster_identity === identity) verified.push(view);
+    }
+    cluster = bestOf([...given, ...verified], url);
+  }
+  return { cluster, given, discovered, verified };
 }
 
 export async function viewOf(address: string, member: Member, options: StatusOptions): Promise<View> {

@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
 import { nextStep } from '../../../src/model/advice/next-step.ts';
+import { finding } from '../../../src/model/advice/sentences.ts';
 import { roleOf } from '../../../src/model/member-role.ts';
 import type { MemberStatus } from '../../../src/model/service.ts';
 
@@ -11,6 +12,9 @@ function statusOf(count: number, failures_tolerated: number) {
   );
   return { node: 'node-1', advice: null, leader: 'node-1', members, failures_tolerated };
 }
+
+const three = statusOf(3, 0);
+const oneSilent = { ...three, members: three.members.map((each) => ({ ...each, reachable: each.id !== 'node-2' })) };
 
 it('recommends to add members to a small cluster, and not to create another one, which would have no data', () => {
   for (const count of [1, 2])
@@ -31,49 +35,35 @@ it('does not wait for a standby or a replica to vote', () => {
 });
 
 it('recommends to wait while a new or restarted member of three catches up', () => {
-  expect(nextStep(statusOf(3, 0))).toMatch(/^Wait until all members are up to date/);
+  expect(nextStep(statusOf(3, 0))).toMatch(/^Wait until all members are up to date.*"chora-manifest doctor"/);
   expect(nextStep(statusOf(3, 1))).toMatch(/^Nothing to do/);
 });
 
-it('names doctor for a member that never catches up: only the others may know that the leader cannot reach it', () => {
-  expect(nextStep(statusOf(3, 0))).toContain('If this lasts, run "chora-manifest doctor".');
-});
-
 it('recommends to restart a silent member, whose process can still exist', () => {
-  const { members, ...status } = statusOf(3, 0);
-  const one = members.map((member) => ({ ...member, reachable: member.id !== 'node-2' }));
-  expect(nextStep({ ...status, members: one })).toMatch(/^Restart node-2, or restore the connection\./);
+  expect(nextStep(oneSilent)).toMatch(/^Restart node-2, or restore the connection\./);
 });
 
 it('names silent members also if there is other advice, except without a leader: then the advice names them', () => {
-  const { members, ...status } = statusOf(3, 0);
-  const one = members.map((member) => ({ ...member, reachable: member.id !== 'node-2' }));
-  const advised = { ...status, members: one, advice: 'almost no disk space is left on node-3' };
+  const advised = { ...oneSilent, advice: 'almost no disk space is left on node-3' };
   expect(nextStep(advised)).toMatch(/^Restart node-2, or .* Almost no disk space is left on node-3\.$/);
   expect(nextStep({ ...advised, leader: null, advice: 'no leader: start node-2' })).toBe('No leader: start node-2.');
 });
 
 it('does not promise that a restart is enough for a silent member that the advice is about', () => {
-  const { members, ...status } = statusOf(3, 0);
-  const one = members.map((member) => ({ ...member, reachable: member.id !== 'node-2' }));
-  expect(nextStep({ ...status, members: one, advice: 'Do not restart node-2.' })).toBe(
+  expect(nextStep({ ...oneSilent, advice: 'Do not restart node-2.' })).toBe(
     'Do not restart node-2. node-2 does not respond: follow this advice first.',
   );
-  expect(nextStep({ ...status, members: one, advice: 'Do not restart node-20.' })).toContain('Restart node-2, or');
+  expect(nextStep({ ...oneSilent, advice: 'Do not restart node-20.' })).toContain('Restart node-2, or');
 });
 
 it('says to restart a silent member after the advice about it: free disk space does not start it', () => {
-  const { members, ...status } = statusOf(3, 0);
-  const one = members.map((member) => ({ ...member, reachable: member.id !== 'node-2' }));
-  const advice = 'Almost no disk space is left on node-2.';
-  expect(nextStep({ ...status, members: one, advice })).toMatch(/first\. If that does not help, restart node-2\.$/);
+  const findings = [finding('disk-almost-full', ['node-2'])];
+  expect(nextStep({ ...oneSilent, findings })).toMatch(/first\. If that does not help, restart node-2\.$/);
 });
 
-it('does not refer to advice that only lists a silent member among all addresses', () => {
-  const { members, ...status } = statusOf(3, 0);
-  const one = members.map((member) => ({ ...member, reachable: member.id !== 'node-2' }));
+it('does not refer to advice of an earlier release that only lists a silent member among all addresses', () => {
   const list = 'with the addresses of node-1, node-2 and node-3.';
-  const step = (advice: string) => nextStep({ ...status, members: one, advice });
+  const step = (advice: string) => nextStep({ ...oneSilent, advice });
   expect(step(`--peers names only node-1. Start it ${list}`)).toContain('Restart node-2, or');
   expect(step(`--peers lacks node-2. Start this member ${list}`)).toContain('follow this advice first');
   expect(step(`Start it ${list} Do not restart node-2.`)).not.toContain('Restart node-2');
@@ -86,7 +76,7 @@ it('says that a new member does not vote yet', () => {
   expect(joining.map(roleOf).slice(2)).toEqual(['follower', 'follower (learner)']);
 });
 
-it('names the member that the advice is about: the page can read from another one than that in its address', () => {
+it('names the member in the advice of an earlier release: the page can read from another one than that in its address', () => {
   const advice = 'Check the --peers of this member. This member waits. node-3: This member rejected writes.';
   expect(nextStep({ ...statusOf(3, 1), advice })).toBe(
     'Check the --peers of node-1. node-1 waits. node-3 rejected writes.',

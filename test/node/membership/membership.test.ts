@@ -1,5 +1,6 @@
 import { afterEach, expect, test } from 'vitest';
 import type { Membership } from '../../../src/raft/types.ts';
+import { codesOf } from '../../model/advice/codes.ts';
 import { waitFor } from '../../process/wait-for.ts';
 import { ids, MemoryCluster, MemoryDisk } from '../memory-cluster.ts';
 
@@ -40,6 +41,11 @@ async function votersAre(holds: (voters: Membership['voters']) => boolean, id: s
 }
 
 const voters = (id: string) => cluster.member(id).status().membership.voters;
+
+const finds = (id: string, code: string) =>
+  expect
+    .poll(async () => codesOf((await cluster.member(id).cluster.status()).findings), { timeout: 10_000 })
+    .toContain(code);
 
 test('replaces every founder, one after another, and keeps all data', async () => {
   await founded({ snapshotEveryEntries: 30, keepEntries: 5 });
@@ -86,10 +92,7 @@ test('a member that was started alone and lost its disk after others had joined 
   await cluster.stop('a');
   cluster.disks.get('a')?.empty();
   await cluster.startWith(['a'], 'a');
-  const advice = async (id: string) => (await cluster.member(id).cluster.status()).advice ?? '';
-  for (const id of ['a', 'b']) {
-    await expect.poll(() => advice(id), { timeout: 10_000 }).toContain('"chora-manifest member replace a ');
-  }
+  for (const id of ['a', 'b']) await finds(id, 'needs-replacement a');
   await expect(cluster.member('a').registry.list({})).rejects.toThrow('a had another data directory in the cluster of');
   await cluster.member('b').registry.register(registration('web'));
 });
@@ -203,8 +206,7 @@ test('a new member that fails does not stop a cluster in which another one is lo
   cluster.disks.set('d', new MemoryDisk());
   cluster.settingsOf.set('d', { joins: true });
   await cluster.startWith([...ids, 'd'], 'd');
-  const advice = async () => (await cluster.member('d').cluster.status()).advice ?? '';
-  await expect.poll(advice, { timeout: 10_000 }).toContain('d does not vote yet, because c does not run');
+  await finds('d', 'votes-delayed c');
   expect(voters('a')).toEqual(ids);
   await cluster.stop('d');
   await cluster.member('a').registry.register(registration('web'));
@@ -222,10 +224,7 @@ test('a member that joined learns that it was removed, also when it comes back l
   await cluster.member('a').removeMember('d');
   await cluster.member('a').removeMember('e');
   await cluster.startWith(['a', 'b', 'c', 'e'], 'e');
-  for (const id of ['d', 'e']) {
-    const advice = async () => (await cluster.member(id).cluster.status()).advice ?? '';
-    await expect.poll(advice, { timeout: 10_000 }).toContain(`${id} was removed from the cluster`);
-  }
+  for (const id of ['d', 'e']) await finds(id, `removed ${id}`);
 });
 
 test('a founder that comes back learns that it was removed from members that are configured without it', async () => {
@@ -239,8 +238,7 @@ test('a founder that comes back learns that it was removed from members that are
     await cluster.leader();
   }
   await cluster.start('b');
-  const advice = async () => (await cluster.member('b').cluster.status()).advice ?? '';
-  await expect.poll(advice, { timeout: 10_000 }).toContain('b was removed from the cluster');
+  await finds('b', 'removed b');
 });
 
 test('removes the instance of a removed member, which would be listed as expired for an hour', async () => {
@@ -259,8 +257,7 @@ test('a removed member says so, and disturbs nobody', async () => {
   const other = 'c';
   await expect(cluster.member(removed).removeMember(removed)).rejects.toThrow('Ask another member.');
   await cluster.member(other).removeMember(removed);
-  const advice = async () => (await cluster.member(removed).cluster.status()).advice ?? '';
-  await expect.poll(advice, { timeout: 10_000 }).toContain(`${removed} was removed from the cluster`);
+  await finds(removed, `removed ${removed}`);
   const { registry } = cluster.member(removed);
   const refusal = { code: 'service_unavailable', message: expect.stringContaining('was removed from the cluster') };
   await expect.poll(() => cluster.member(removed).status().leaderId, { timeout: 10_000 }).toBeNull();
@@ -330,10 +327,7 @@ test('refuses a new member with a name that was used before', async () => {
   cluster.disks.set('c', new MemoryDisk());
   cluster.settingsOf.set('c', { joins: true });
   await cluster.start('c');
-  const advice = async () => (await cluster.member('c').cluster.status()).advice ?? '';
-  await expect
-    .poll(advice, { timeout: 10_000 })
-    .toMatch(/not mounted.* Otherwise, start it with an empty data directory and another --node-id/);
+  await finds('c', 'name-used c');
   expect(cluster.logged.join()).toContain('its name was used before');
 });
 
@@ -363,9 +357,8 @@ test('a member joins no cluster that another one has left over from an earlier t
   // The others are slower to connect.
   for (const id of ids) cluster.network.cut('e', id);
   await cluster.startWith([...ids, 'd', 'e'], 'd', 'e');
-  const advice = async (id: string) => (await cluster.member(id).cluster.status()).advice ?? '';
-  await expect.poll(() => advice('e')).toContain('d runs and belongs to no cluster yet');
-  expect(await advice('d')).toMatch(/^This data directory belongs to a cluster of d alone/);
+  await finds('e', 'join-without-cluster d');
+  await finds('d', 'join-with-data d');
   cluster.network.heal();
   await votersAre((voters) => voters.includes('e'), 'a');
   expect(voters('d')).toEqual(['d']);
@@ -379,8 +372,6 @@ async function replace(old: string, ...added: readonly string[]): Promise<void> 
   }
   await cluster.startWith([...ids, ...added], ...added);
 }
-
-const adviceOf = (id: string) => async () => (await cluster.member(id).cluster.status()).advice ?? '';
 
 test('the status shows whom a learner replaces, until it votes', async () => {
   await founded();
@@ -397,9 +388,7 @@ test('the second replacement of a member gets no vote, and the status says why',
   await founded();
   await cluster.stop('c');
   await replace('c', 'd', 'e');
-  await expect
-    .poll(adviceOf('a'), { timeout: 10_000 })
-    .toMatch(/[de] gets no vote, because [de] has already replaced c/);
+  await finds('a', 'replaces-replaced');
   await expect.poll(() => cluster.logged.join(), { timeout: 10_000 }).toContain('has already replaced c');
   expect(voters('a')).toHaveLength(3);
 });
@@ -407,7 +396,7 @@ test('the second replacement of a member gets no vote, and the status says why',
 test('the replacement of a misspelled member gets no vote, and the status says why', async () => {
   await founded();
   await replace('x', 'd');
-  await expect.poll(adviceOf('d'), { timeout: 10_000 }).toContain('d gets no vote, because its --replaces names "x"');
+  await finds('d', 'replaces-unknown d');
   await expect.poll(() => cluster.logged.join(), { timeout: 10_000 }).toContain('which was never a member');
   expect(voters('a')).toEqual(ids);
 });
@@ -417,8 +406,8 @@ test('a member that stores its data in memory is not advised to put its director
   await cluster.stop('c');
   cluster.disks.set('c', Object.assign(new MemoryDisk(), { kind: 'memory' }));
   await cluster.start('c');
-  await expect.poll(adviceOf('c'), { timeout: 10_000 }).toMatch(/--storage memory.* To continue, replace c/);
-  expect(await adviceOf('c')()).not.toContain('put the directory back');
+  await finds('c', 'needs-replacement c');
+  expect((await cluster.member('c').cluster.status()).advice).toMatch(/--storage memory.* To continue, replace c/);
 });
 
 test('a removed member that is asked for another removal does not say that the majority is lost', async () => {

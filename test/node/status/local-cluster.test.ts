@@ -513,7 +513,7 @@ describe('the status of the cluster', () => {
     raft = raftOf({ leaderId: null, appliedIndex: 90 });
     const { advice, findings } = await cluster.status();
     expect(codesOf(findings)).toBe('no-majority c a');
-    expect(await cluster.health()).toMatchObject({ reason: advice, findings });
+    expect(await cluster.health()).toMatchObject({ status: 'unhealthy', reason: advice, findings });
   });
 
   test('says that a cluster cannot begin without the member that has the backup', () => {
@@ -616,14 +616,6 @@ describe('health', () => {
     });
     nowMs += 4_000;
     expect(await reason()).toBe('unhealthy no-data-yet b');
-  });
-
-  test('fails without a leader', async () => {
-    raft = raftOf({ leaderId: null, appliedIndex: 90 });
-    nowMs += 4_000;
-    expect(await reason()).toBe('unhealthy no-majority c a');
-    cluster.heard('a', reportOf({ role: 'candidate', leaderId: null }));
-    expect(await reason()).toBe('unhealthy electing');
   });
 
   test('reads before catch-up: fails until this member has caught up with a leader', async () => {

@@ -9,9 +9,9 @@ import { lacksMajority, lastResort } from '../../cluster/checks.ts';
 import {
   bestOf,
   differenceOf,
-  findMembers,
   isFromRemovedMember,
   renderTolerance,
+  survey,
   type View,
   viewsOf,
 } from '../../cluster/member-views.ts';
@@ -178,7 +178,7 @@ async function showStatus(flags: ConnectionFlags, io: CommandIo): Promise<void> 
     const warning = difference ?? (view.status && view !== shown ? reminderOf(view.status) : null);
     if (warning !== null) io.writeError(`warning: ${printable(warning)}\n`);
   }
-  if (status.leader === null) throw noLeader(status, await findMembers(status, views, timeoutMs));
+  if (status.leader === null) throw noLeader(status, (await survey(views, flags.url, timeoutMs)).verified);
 }
 
 /** A member that is cut off blames the others, and somebody could restart or restore a cluster that works. */
