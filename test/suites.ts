@@ -16,7 +16,6 @@ export const firstProcesses: readonly string[] = [
   'process/readme',
   'process/quick-reference',
   'process/python-client',
-  'process/faults',
   'process/cold-start',
 ];
 
