@@ -61,20 +61,24 @@ const changes: Readonly<Record<string, readonly Change[]>> = {
   'src/node/status/local-cluster.ts': [['feature_level: state.position.featureLevel,', '$& notes: state.notes,']],
 };
 
+export const changedFiles = Object.keys(changes);
+
+/** @throws Error if a quoted text is not in the file exactly once */
+export function nextTextOf(file: string): string {
+  let text = readFileSync(join(projectDirectory, file), 'utf8');
+  for (const [quoted, replacement] of changes[file] ?? []) {
+    if (text.split(quoted).length !== 2) throw new Error(`Update next-release.ts: ${file} must have "${quoted}" once.`);
+    text = text.replace(quoted, replacement);
+  }
+  return text;
+}
+
 /** Builds a changed copy of the sources in an empty directory, and returns the path of its program. */
 export async function buildNextRelease(directory: string): Promise<string> {
   for (const name of ['src', 'proto', 'package.json']) {
     cpSync(join(projectDirectory, name), join(directory, name), { recursive: true });
   }
   symlinkSync(join(projectDirectory, 'node_modules'), join(directory, 'node_modules'));
-  for (const [file, list] of Object.entries(changes)) {
-    let text = readFileSync(join(directory, file), 'utf8');
-    for (const [quoted, replacement] of list) {
-      if (text.split(quoted).length !== 2)
-        throw new Error(`Update next-release.ts: ${file} must have "${quoted}" once.`);
-      text = text.replace(quoted, replacement);
-    }
-    writeFileSync(join(directory, file), text);
-  }
+  for (const file of changedFiles) writeFileSync(join(directory, file), nextTextOf(file));
   return bundle(directory, 'src/cli/main.ts');
 }
