@@ -151,7 +151,8 @@ describe('with thousands of watchers', () => {
         if (taken === 'compacted') throw new Error('A watcher lost its place.');
         if (taken.length > 0) woken++;
         seen.push(...taken);
-        if (watch.position < (seen.at(-1) ?? 0)) throw new Error('A position is behind what was taken.');
+        const passed = [1, 3, 4].filter((each) => each <= watch.position);
+        if (passed.length !== seen.length) throw new Error('A position does not match what was taken.');
       }
       return woken;
     };

@@ -147,9 +147,10 @@ describe('a watch', () => {
       events.push(said(event));
       // In the middle of the state, and again right before its end.
       if (events.length === 3 || events.length === 1_199) register('web', `late-${events.length}`);
-      if (events.length === 1_203) break;
+      if (event.type === 'synced') void turn().then(() => register('web', 'last'));
+      if (events.at(-1) === 'registered last 1203') break;
     }
-    expect(events.slice(-3)).toEqual(['synced 1200', 'registered late-3 1201', 'registered late-1199 1202']);
+    expect(events.slice(-4, -1)).toEqual(['synced 1200', 'registered late-3 1201', 'registered late-1199 1202']);
     expect(new Set(events).size).toBe(events.length);
   });
 
