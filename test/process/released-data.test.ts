@@ -3,6 +3,7 @@ import { readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { version } from '../../src/base/runtime/version.ts';
+import type { HistoryPage } from '../../src/model/history.ts';
 import { restoreBackup } from '../../src/node/backup/backup-files.ts';
 import { latestLevel } from '../../src/registry/levels.ts';
 import { Cluster, patientRequests } from './cluster.ts';
@@ -42,6 +43,10 @@ test.each(archives)('members continue with the data directories and the backup i
   for (const i of cluster.members.keys()) cluster.startMember(i);
   await cluster.ready();
   await continues();
+  // These changes are older than the snapshot, so only the history on disk has them.
+  const { body: history } = await call(cluster.url(0), 'GET', '/v1/history?service=in-snapshot&type=registered');
+  const registered = (history as HistoryPage).changes.map(({ record }) => record.id);
+  expect(registered).toEqual(['expired', 'deregistered', 'drained', 'updated', 'plain']);
   await cluster.sameState();
   expect((await cluster.status(0)).members.map(({ member_role }) => member_role)).toEqual(roles);
 
