@@ -11,7 +11,7 @@ export interface Route {
   readonly repeated: readonly string[];
 }
 
-export function parseRoute(hash: string): Route {
+function parseRoute(hash: string): Route {
   const [path = '', ...rest] = hash.replace(/^#?\/?/, '').split('?');
   const [page = '', subject] = path.split('/', 2);
   // A link from a template, such as that of a dashboard, has empty values for filters that are not set.

@@ -8,12 +8,6 @@ const layers = [...read('src/README.md').matchAll(/^\| `(.+?)` \|.+\|(.*)\|$/gm)
   ([, folder = '', only = ''], position) => ({ folder, position, only: only.match(/\w+/g) }),
 );
 
-/** Imports that still point down. */
-const exceptions = ['model/dependency-graph.ts → registry/registry-state.ts'];
-
-/** Folders that still have too many files. */
-const fullFolders = ['api', 'api/rest'];
-
 const files = filesBelow('src');
 const modules = files.filter((file) => /\.tsx?$/.test(file));
 const imports = modules.flatMap((file) => typeScriptImports(file, read(`src/${file}`)));
@@ -38,12 +32,12 @@ describe('the folders of src', () => {
   test('have at most 20 files', () => {
     const folders = files.map((file) => posix.dirname(file));
     const isFull = (folder: string) => folders.filter((other) => other === folder).length > 20;
-    expect([...new Set(folders)].filter(isFull).filter((folder) => !fullFolders.includes(folder))).toEqual([]);
+    expect([...new Set(folders)].filter(isFull)).toEqual([]);
   });
 
   test('import only what the table allows', () => {
     const forbidden = imports.filter((one) => !one.isPackage && !isAllowed(one)).map(shown);
-    expect(forbidden.filter((one) => !exceptions.includes(one))).toEqual([]);
+    expect(forbidden).toEqual([]);
   });
 
   test('raft and http2 import no package', () => {

@@ -17,7 +17,7 @@ const codeOfStatus: Readonly<Partial<Record<grpcStatus, ErrorCode>>> = {
 };
 
 /** The error that a member sent; `null` if the transport failed. */
-export function sentError({ metadata }: ServiceError): RegistryError | null {
+function sentError({ metadata }: ServiceError): RegistryError | null {
   return metadata ? fromTrailer(metadata) : null;
 }
 

@@ -56,7 +56,7 @@ const maxProblems = 10;
 const maxDependents = 3;
 
 /** The state of the cluster in one sentence, its members, and the services that need attention. */
-export function renderStatus(status: ClusterStatus, overview: Overview | null, colour: boolean): string {
+function renderStatus(status: ClusterStatus, overview: Overview | null, colour: boolean): string {
   const outside = whyOutside(status);
   if (outside !== null) return `${paint(printable(outside), 'red', colour)}\n\n${printable(status.advice ?? '')}\n`;
   const running = status.members.filter(({ reachable, role }) => reachable && role !== 'waiting').length;
