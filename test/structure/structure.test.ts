@@ -8,9 +8,6 @@ const layers = [...read('src/README.md').matchAll(/^\| `(.+?)` \|.+\|(.*)\|$/gm)
   ([, folder = '', only = ''], position) => ({ folder, position, only: only.match(/\w+/g) }),
 );
 
-/** Imports that still point down. */
-const exceptions = ['model/dependency-graph.ts → registry/registry-state.ts'];
-
 const files = filesBelow('src');
 const modules = files.filter((file) => /\.tsx?$/.test(file));
 const imports = modules.flatMap((file) => typeScriptImports(file, read(`src/${file}`)));
@@ -40,7 +37,7 @@ describe('the folders of src', () => {
 
   test('import only what the table allows', () => {
     const forbidden = imports.filter((one) => !one.isPackage && !isAllowed(one)).map(shown);
-    expect(forbidden.filter((one) => !exceptions.includes(one))).toEqual([]);
+    expect(forbidden).toEqual([]);
   });
 
   test('raft and http2 import no package', () => {
