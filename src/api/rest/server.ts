@@ -21,7 +21,7 @@ import { clientWentAway, HttpArrival, openCall } from '../http/exchange.ts';
 import { addFastPath } from '../http/fast-path/connection.ts';
 import { parseJsonBody } from '../http/json-body.ts';
 import { OpenResponses } from '../http/open-responses.ts';
-import { maxHeaders, memoryOfHead, refuseEncodings, refuseOddHeaders } from '../http/requests.ts';
+import { maxHeaders, memoryOfHead, queryOf, refuseEncodings, refuseOddHeaders } from '../http/requests.ts';
 import { pathsOf, type Route, RouteTable } from '../http/route.ts';
 import { type Call, Pipeline } from '../pipeline.ts';
 import { requestIdFrom, requestIdHeader } from '../request-id.ts';
@@ -252,8 +252,10 @@ function serve(app: FastifyInstance, route: Route): void {
       method: endpoint.method,
       url,
       ...(bodyBytes === undefined ? {} : { bodyLimit: bodyBytes }),
-      onRequest: ({ call }, _reply, done) => {
-        call.admit(endpoint.operation);
+      onRequest: (request, _reply, done) => {
+        // Thousands of long polls return together, and must not take the places and the turns of registrations.
+        const isLongPoll = endpoint.query?.includes('index') && queryOf(request).index !== undefined;
+        request.call.admit(endpoint.operation, isLongPoll ? 'watch' : undefined);
         done();
       },
       handler: (request, reply) => {

@@ -24,7 +24,7 @@ const calls = {
   watch: ['GET /v1/watch', 'Registry/Watch', {}],
   registration: ['POST /v1/services', 'Registry/Register', registration],
   heartbeat: ['PUT /v1/services/web/a/heartbeat', 'Registry/Heartbeat', target],
-  figures: ['GET /v1/cluster/figures', 'Cluster/Figures', {}],
+  'request for figures': ['GET /v1/cluster/figures', 'Cluster/Figures', {}],
   readiness: ['GET /readyz', 'Cluster/Health', {}],
 } as const;
 
@@ -94,7 +94,7 @@ async function start(protocol: string, settings: FaceSettings = {}) {
   const expectInUse = (...parts: string[]) => expect.poll(() => inUse(budget), { timeout: 10_000 }).toEqual(parts);
   /** Until the metrics have a call whose client left. */
   const untilGone = () =>
-    expect.poll(() => face.metrics.render(), { timeout: 10_000 }).toMatch(/status="(499|1|CANCELLED)"/);
+    expect.poll(() => face.metrics.render(), { timeout: 10_000 }).toMatch(/status="499"|code="1"/);
   return { budget, fake, session, send, expectInUse, untilGone };
 }
 
@@ -121,7 +121,7 @@ describe.each(['REST', 'the fast path', 'gRPC'])('over %s', (protocol) => {
     ['watch', ['watch']],
     ['registration', ['request']],
     ['heartbeat', ['heartbeat']],
-    ['figures', ['monitoring']],
+    ['request for figures', ['monitoring']],
   ] as const)('a %s whose client is gone keeps its place until its work ends', async (name, parts) => {
     const { fake, send, expectInUse, untilGone } = await start(protocol);
     const letGo = fake.hold();
@@ -161,7 +161,6 @@ describe.each(['REST', 'the fast path', 'gRPC'])('over %s', (protocol) => {
     ['registration', 1],
   ] as const)('a %s whose client left before its turn is carried out %i times', async (name, count) => {
     const { fake, send, expectInUse, untilGone } = await start(protocol);
-    fake.seen.length = 0;
     const turns = holdTurns('request');
     const { leave } = send(name);
     await turns.waiting(1);
@@ -170,7 +169,7 @@ describe.each(['REST', 'the fast path', 'gRPC'])('over %s', (protocol) => {
     await expectInUse('request');
     turns.end();
     await expectInUse();
-    expect(fake.seen).toHaveLength(count);
+    expect(fake.seen.filter((options: ServedOptions) => options.client)).toHaveLength(count);
   });
 
   test('a response whose client went away while it waited takes no memory', async () => {
@@ -187,10 +186,10 @@ describe.each(['REST', 'the fast path', 'gRPC'])('over %s', (protocol) => {
 
   test.each([
     ['watch', { watch: 429, 'long poll': 429, lookup: 200, heartbeat: 200 }],
-    ['request', { lookup: 503, registration: 503, watch: 200, heartbeat: 200, figures: 200 }],
+    ['request', { lookup: 503, registration: 503, watch: 200, heartbeat: 200, 'request for figures': 200 }],
     ['heartbeat', { heartbeat: 503, lookup: 200 }],
     // Each client has one call for monitoring under any load.
-    ['monitoring', { readiness: 200, figures: 200, lookup: 200 }],
+    ['monitoring', { readiness: 200, 'request for figures': 200, lookup: 200 }],
   ] as const)('a full lane %s refuses only its own calls', async (lane, expected) => {
     const { budget, send, expectInUse } = await start(protocol);
     const tickets = fillLane(budget, lane);
@@ -221,21 +220,35 @@ describe.each(['REST', 'the fast path', 'gRPC'])('over %s', (protocol) => {
   });
 
   test('a watch gets 503 when there is no room for what the registry keeps for it', async () => {
-    const { fake, send, expectInUse } = await start(protocol);
+    const { budget, fake, send, expectInUse } = await start(protocol);
     const watch = fake.watch.bind(fake);
     vi.spyOn(fake, 'watch').mockImplementation(async function* (query, options: ServedOptions = {}) {
       options.keep?.(1_000_000);
       yield* watch(query, options);
     });
-    const accepted = [send('watch'), send('watch')];
-    for (const each of accepted) expect(await each.status).toBe(200);
-    // It would have a place.
-    const small = vi.mocked(fake.watch).mock.calls.length;
+    const accepted = send('watch');
+    expect(await accepted.status).toBe(200);
+    // What is left for this client is enough for a place, but not for more.
+    const ticket = budget.enter('watch', '127.0.0.1', 0);
     expect(await send('watch').status).toBe(503);
-    expect(fake.watch).toHaveBeenCalledTimes(small + 1);
-    for (const each of accepted) each.leave();
+    ticket.close();
+    accepted.leave();
     await expectInUse();
   });
+});
+
+test('a part of a response that waited longer than its call takes no memory', async () => {
+  const { budget, fake, send, expectInUse } = await start('REST');
+  const end = await budget.responses.begin('other', 1_000_000);
+  const page = await fake.list({});
+  vi.spyOn(fake, 'list').mockImplementation(async (_query, options) => {
+    void options?.reserve?.(100_000);
+    return page;
+  });
+  expect(await send('list').status).toBe(200);
+  await expectInUse('responses');
+  end();
+  await expectInUse();
 });
 
 test('a gRPC call whose deadline has passed keeps its place until its work ends', async () => {

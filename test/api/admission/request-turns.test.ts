@@ -56,7 +56,7 @@ test.each([
   ['a request for monitoring', 'monitoring', () => call('Cluster/Health')],
   ['a REST query', 'request', () => get('/v1/services')],
   ['a REST lookup', 'request', () => get('/v1/services/web/instances')],
-  ['a REST long poll', 'request', () => get('/v1/services?index=0')],
+  ['a REST long poll', 'watch', () => get('/v1/services?index=0')],
   ['a REST registration', 'request', () => post('/v1/services', registration)],
   ['a REST watch', 'watch', () => get('/v1/watch')],
   ['a large REST batch of heartbeats', 'heartbeat', () => post('/v1/heartbeats', batch)],
@@ -65,11 +65,12 @@ test.each([
   const turns = holdTurns(lane);
   const response = send();
   await turns.waiting(1);
-  expect(rest.fake.seen).toEqual([]);
+  const served = () => rest.fake.seen.filter((options: ServedOptions) => options.client) as ServedOptions[];
+  expect(served()).toEqual([]);
   const turnMs = performance.now();
   turns.end();
   await response;
-  expect((rest.fake.seen[0] as ServedOptions).arrivedMs).toBeLessThan(turnMs);
+  expect(served()[0]?.arrivedMs).toBeLessThan(turnMs);
 });
 
 test('single heartbeats do not wait', async () => {
