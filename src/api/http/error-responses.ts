@@ -35,6 +35,7 @@ function isEventSource({ method, headers, routeOptions }: FastifyRequest): boole
   return headers['last-event-id'] !== undefined || headers['user-agent']?.startsWith('Mozilla/') === true;
 }
 
+/** Replaces the type of a stream that has failed before its first bytes. */
 export function sendError(error: RegistryError, requestId: string, reply: RestReply): RestReply {
   const waitSeconds = retryAfterSeconds(error);
   if (waitSeconds !== null) reply.header('retry-after', waitSeconds);
@@ -45,6 +46,7 @@ export function sendError(error: RegistryError, requestId: string, reply: RestRe
     .status(statusOf(error).http)
     .header('cache-control', 'no-store')
     .header('x-request-id', requestId)
+    .type('application/json; charset=utf-8')
     .send(errorBody(error, requestId));
 }
 

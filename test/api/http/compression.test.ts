@@ -2,16 +2,16 @@ import { connect } from 'node:net';
 import { Readable } from 'node:stream';
 import { setImmediate } from 'node:timers/promises';
 import { gunzipSync } from 'node:zlib';
-import fastify, { type FastifyBaseLogger } from 'fastify';
+import fastify from 'fastify';
 import { pino } from 'pino';
 import { request } from 'undici';
 import { afterEach, describe, expect, test } from 'vitest';
 import { Compression } from '../../../src/api/http/compression.ts';
-import { sendFastifyError } from '../../../src/api/http/error-responses.ts';
+import type { Call } from '../../../src/api/pipeline.ts';
 import { SharedLimit } from '../../../src/base/runtime/shared-limit.ts';
 import { openEvents } from '../../event-source.ts';
 import { registrationWith } from '../bad-input-cases.ts';
-import { startInside } from '../faces.ts';
+import { operationsFor, startInside } from '../faces.ts';
 import { FakeRegistry } from '../fake-registry.ts';
 
 const closers: (() => unknown)[] = [];
@@ -25,6 +25,15 @@ async function startWith(instances: number) {
   const face = await startInside({}, fake);
   closers.push(() => face.close());
   return face;
+}
+
+/** @returns a URL that responds with `parts`, and the errors that are logged */
+async function serving(parts: Readable) {
+  const lines: string[] = [];
+  const logger = pino({ level: 'error' }, { write: (line) => lines.push(line) });
+  const face = await startInside({ logger, operations: { ...operationsFor(null), backUp: async () => parts } });
+  closers.push(() => face.close());
+  return { url: `${face.url}/v1/snapshot`, lines, metrics: face.metrics };
 }
 
 /** The body as it arrived: `fetch` would decompress it. */
@@ -69,50 +78,26 @@ describe('responses to reads', () => {
     expect(headers['content-encoding']).toBeUndefined();
   });
 
-  test('are valid errors if a list fails before its first bytes are sent', async () => {
-    const app = fastify();
-    new Compression().addTo(app);
-    app.get('/', () =>
-      Readable.from(
-        (async function* () {
-          yield 'x'.repeat(5_000);
-          throw new Error('no leader');
-        })(),
-      ),
-    );
-    const response = await app.inject({ url: '/', headers: { 'accept-encoding': 'gzip' } });
-    expect([response.statusCode, response.headers['content-encoding']]).toEqual([500, undefined]);
-    expect(response.json()).toMatchObject({ message: 'no leader' });
+  test('are valid errors if a stream fails before its first bytes are sent', async () => {
+    const { url } = await serving(new Readable({ read: () => expect.unreachable('no leader') }));
+    const { bytes, headers } = await get(url, 'gzip');
+    expect(headers['content-encoding']).toBeUndefined();
+    expect(JSON.parse(String(bytes))).toMatchObject({ error: 'internal_error' });
   });
 
   test('log no error if the client disconnects before the first bytes', async () => {
-    const lines: string[] = [];
-    const logger = pino({ level: 'error' }, { write: (line) => lines.push(line) });
-    const app = fastify({ loggerInstance: logger as FastifyBaseLogger });
-    new Compression().addTo(app);
-    app.setErrorHandler(sendFastifyError);
-    const silent = new Readable({ read() {} });
-    const closed = new Promise((resolve) => silent.once('close', resolve));
-    app.get('/', ({ raw }) => {
-      // As the gateway does. Otherwise, Node.js reports the request as aborted.
-      raw.resume();
-      return silent;
-    });
-    const { port, hostname } = new URL(await app.listen({ host: '127.0.0.1', port: 0 }));
-    closers.push(() => app.close());
-    const socket = connect(Number(port), hostname);
-    const head = ['GET / HTTP/1.1', 'Host: localhost', 'Accept-Encoding: gzip', 'Content-Type: application/json'];
-    socket.write([...head, 'Content-Length: 2', '', '{}'].join('\r\n'));
-    await expect.poll(() => silent.listenerCount('close')).toBeGreaterThan(1);
-    socket.destroy();
-    await closed;
+    const silent = new Readable({ read: () => socket.destroy() });
+    const { url, lines, metrics } = await serving(silent);
+    const socket = connect(Number(new URL(url).port), '127.0.0.1');
+    socket.write('GET /v1/snapshot HTTP/1.1\r\nHost: localhost\r\nAccept-Encoding: gzip\r\n\r\n');
+    await expect.poll(() => metrics.render()).toContain('status="499"');
     await setImmediate();
     expect(lines).toEqual([]);
   });
 
   test('are sent uncompressed while too many others are being compressed', async () => {
     const places = new SharedLimit(2);
-    const app = fastify();
+    const app = fastify().decorateRequest('call', { getter: () => ({ client: 'client' }) as Call });
     new Compression(places).addTo(app);
     app.get('/', () => 'x'.repeat(10_000));
     const encoding = async () => {

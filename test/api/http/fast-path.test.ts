@@ -10,6 +10,7 @@ import { completeLimits } from '../../../src/api/api-options.ts';
 import { recognize } from '../../../src/api/http/fast-path/recognize.ts';
 import { RouteTable } from '../../../src/api/http/route.ts';
 import { writeRoutes } from '../../../src/api/rest/writes.ts';
+import { processScheduler } from '../../../src/base/runtime/scheduler.ts';
 import { ManifestClient } from '../../../src/client/index.ts';
 import { registrationWith, validRegistration } from '../bad-input-cases.ts';
 import { type FaceSettings, startInside } from '../faces.ts';
@@ -177,6 +178,18 @@ describe('a connection of the fast path', () => {
     const connection = await open();
     await connection.write(heartbeat);
     expect(await connection.closed).toBe('');
+  });
+
+  test('serves a deregistration that waits for its turn, although its client has ended', async () => {
+    const { open, fake } = await start();
+    const { socket, accepted, closed } = await open();
+    const later = processScheduler.later.bind(processScheduler);
+    onTestFinished(() => void vi.restoreAllMocks());
+    vi.spyOn(processScheduler, 'isFree').mockReturnValueOnce(false);
+    vi.spyOn(processScheduler, 'later').mockImplementationOnce((...turn) => accepted.once('end', () => later(...turn)));
+    socket.end(request('DELETE /v1/services/billing/billing-1'));
+    await closed;
+    await expect.poll(async () => (await fake.getInstances('billing', {})).value).toEqual([]);
   });
 
   test('is closed when the server closes', async () => {

@@ -1,10 +1,11 @@
 import { Readable } from 'node:stream';
-import { expect, test, vi } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { encodedPage, recordBytes } from '../../../src/api/grpc/record-bytes.ts';
 import { jsonInSlices, ListInPieces } from '../../../src/api/http/sliced-json.ts';
 import type { Call } from '../../../src/api/pipeline.ts';
 import { recordsJson } from '../../../src/api/record-json.ts';
 import { RegistrationMemory } from '../../../src/api/registration-memory.ts';
+import { systemClock } from '../../../src/base/runtime/system-environment.ts';
 import type { InstanceRecord, Registration } from '../../../src/model/records.ts';
 import { toRecord } from '../../../src/registry/catalog/views.ts';
 import { messageOf } from '../../../src/wire/protocol.ts';
@@ -14,8 +15,11 @@ const driver = new MachineDriver();
 for (let i = 0; i < 1_234; i++) driver.register(`svc-${i % 7}`, `i-${i}`, { description: `ü "${i}"`, shard: i });
 const records = driver.state.catalog.select({}, 10_000, 0).instances.map(toRecord);
 
-/** Turns of the loop that others get while `work` is done. */
-async function turnsDuring<T>(work: T | Promise<T>): Promise<{ readonly result: T; readonly turns: number }> {
+/** Turns of the loop that others get while `work` is done, if a millisecond passes between two looks at the clock. */
+async function turnsDuring<T>(work: () => T | Promise<T>): Promise<{ readonly result: T; readonly turns: number }> {
+  let nowMs = 0;
+  const clock = vi.spyOn(systemClock, 'monotonicMs').mockImplementation(() => ++nowMs);
+  onTestFinished(() => clock.mockRestore());
   let turns = 0;
   let isOver = false;
   const count = () => {
@@ -23,7 +27,7 @@ async function turnsDuring<T>(work: T | Promise<T>): Promise<{ readonly result: 
     if (!isOver) setImmediate(count);
   };
   setImmediate(count);
-  const result = await work;
+  const result = await work();
   isOver = true;
   return { result, turns };
 }
@@ -65,7 +69,7 @@ test.each<[string, object]>([
   ['long records', longRecords],
   ['long records in an object', { changes: longRecords }],
 ])('%s leave turns to others while they are encoded as JSON', async (_what, body) => {
-  const { result, turns } = await turnsDuring(Promise.resolve(jsonInSlices(body, 'client')).then(textOf));
+  const { result, turns } = await turnsDuring(async () => textOf(await jsonInSlices(body, 'client')));
   expect(turns).toBeGreaterThanOrEqual(Math.floor(result.length / 200_000));
 });
 
@@ -80,14 +84,14 @@ const call = { client: 'client' } as Call;
 
 test('a gRPC response is not encoded to its end for a client that is gone', async () => {
   const check = () => expect.unreachable('The client is gone.');
-  const work = encodedPage({}, longRecords, { ...call, check } as unknown as Call);
+  const work = turnsDuring(() => encodedPage({}, records, { ...call, check } as unknown as Call));
   await expect(work).rejects.toThrow('The client is gone.');
 });
 
 test.each([0, 1, 100, 101, 1_234])('a gRPC response of %d instances in slices is one message', async (count) => {
   const instances = records.slice(0, count);
   const facts = { total: 9_999, revision: 77, leader: 'a', next_cursor: 'c' };
-  const { result, turns } = await turnsDuring(encodedPage(facts, instances, call));
+  const { result, turns } = await turnsDuring(() => encodedPage(facts, instances, call));
   const inOneGo = response.serialize({ ...facts, instances });
   expect(response.deserialize(result)).toEqual(response.deserialize(inOneGo));
   expect(response.deserialize(result)).toMatchObject({ total: 9_999, revision: 77 });
@@ -96,7 +100,7 @@ test.each([0, 1, 100, 101, 1_234])('a gRPC response of %d instances in slices is
 });
 
 test('long records leave turns to others while they are encoded for gRPC', async () => {
-  const { result, turns } = await turnsDuring(encodedPage({}, longRecords, call));
+  const { result, turns } = await turnsDuring(() => encodedPage({}, longRecords, call));
   expect(turns).toBeGreaterThanOrEqual(Math.floor(result.length / 50_000));
 });
 

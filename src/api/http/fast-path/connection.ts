@@ -92,7 +92,7 @@ class FastConnection {
   #checkedHeaders: HotHead['headers'] | null = null;
   readonly #listeners = Object.entries({
     data: (packet: Buffer) => this.#receive(packet),
-    end: () => (this.#incomplete ? this.#reject('HPE_INVALID_EOF_STATE') : this.socket.end()),
+    end: () => this.#receiveEnd(),
     timeout: () => (this.#isUsed ? this.socket.destroy() : this.#reject('ERR_HTTP_REQUEST_TIMEOUT')),
     error: () => this.socket.destroy(),
     close: () => this.#leave(),
@@ -138,13 +138,24 @@ class FastConnection {
     processScheduler.later('receive', this.client, proceed, packet.length);
   }
 
+  /** The end must not overtake a packet that waits for its turn: a process can send its deregistration and end. */
+  #receiveEnd(): void {
+    if (this.#isQueued) processScheduler.later('receive', this.client, () => this.#receiveEnd());
+    else if (this.#incomplete) this.#reject('HPE_INVALID_EOF_STATE');
+    else this.socket.end();
+  }
+
   #read(packet: Buffer, arrivedMs: number): void {
     // Some clients send it after a body (RFC 9112, 2.2). Node would take the connection for a new one whose request is late.
     if (this.#isUsed && packet.length === emptyLine.length && packet.equals(emptyLine)) return;
     const head = recognize(packet, this.#path.table, this.#last);
     this.#last = head;
     if (head && packet.length === head.headBytes + head.bodyBytes) {
-      this.#serve(head, packet, arrivedMs);
+      try {
+        this.#serve(head, packet, arrivedMs);
+      } catch (error) {
+        this.#giveUp(error);
+      }
     } else if (head && packet.length === head.headBytes) {
       this.#incomplete = { packet, arrivedMs, timer: setTimeout(() => this.#handOver(packet, arrivedMs), bodyWaitMs) };
       this.#waiting.set(packet.length);
@@ -163,10 +174,7 @@ class FastConnection {
     const current = { request, reply, head, packet };
     this.#current = current;
     const respond = () => this.#respond(current);
-    const fail = (thrown: unknown) => {
-      sendError(call.explain(thrown), id, reply);
-      void respond();
-    };
+    const fail = (thrown: unknown) => void this.#respondWithError(current, thrown);
     try {
       if (headers !== this.#checkedHeaders) pipeline.services.access.hosts.check(request);
       this.#checkedHeaders = headers;
@@ -189,6 +197,22 @@ class FastConnection {
     if (body instanceof Readable) return this.#repeat(current, body);
     if (!compression.isFor(request, reply, body)) return this.#send(current, body);
     return compression.compress(request, reply, body).then((compressed) => this.#send(current, compressed));
+  }
+
+  async #respondWithError(current: Current, thrown: unknown): Promise<void> {
+    const { call } = current.request;
+    try {
+      sendError(call.explain(thrown), call.arrival.requestId, current.reply);
+      await this.#respond(current);
+    } catch (error) {
+      this.#giveUp(error);
+    }
+  }
+
+  /** An error outside of a route must not end the process. */
+  #giveUp(error: unknown): void {
+    this.#path.pipeline.services.logger.error({ err: error }, 'a response could not be sent');
+    this.socket.destroy();
   }
 
   #send({ request, reply }: Current, body: string | Buffer): void {
