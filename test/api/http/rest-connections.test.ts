@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { connect } from 'node:net';
 import { pino } from 'pino';
-import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { Budget } from '../../../src/api/admission/budget.ts';
 import { waitFor } from '../../process/wait-for.ts';
 import { registrationWith, validRegistration } from '../bad-input-cases.ts';
@@ -133,13 +133,14 @@ describe('a connection', () => {
   test('that pipelines requests behind a watch is closed when their headers take too much memory for too long', async () => {
     await face.close();
     const budget = new Budget({}, 500);
+    const change = vi.spyOn(budget.held, 'change');
     await start({ budget });
     const conversation = await Conversation.with(face.url);
     const headers = Array.from({ length: 90 }, (_, i) => `h${i}: x\r\n`).join('');
     const request = `GET /v1/services HTTP/1.1\r\nHost: localhost\r\n${headers}\r\n`;
     conversation.say(`GET /v1/watch HTTP/1.1\r\nHost: localhost\r\n\r\n${request.repeat(9)}`);
-    await waitFor(() => budget.held.bytes > 9 * 10_000 || undefined, { timeoutMs: 10_000, what: 'requests that wait' });
     await conversation.untilOver();
+    expect(change.mock.calls.filter(([, bytes]) => bytes > 10_000)).toHaveLength(9);
     await waitFor(() => budget.held.bytes === 0 || undefined, { timeoutMs: 10_000, what: 'their end' });
   });
 
