@@ -119,7 +119,7 @@ test('members with emptied data directories wait, and the cluster can be rebuilt
   cluster = await startCluster();
   expect(await register(0, 'first')).toBe(201);
   const replace = /another data directory.*replace node-\d, which loses no data/;
-  const rebuild = /another data directory.*to rebuild the cluster, see "A majority lost its data"/;
+  const rebuild = /another data directory.*to rebuild the cluster, see .*A majority lost its data/;
 
   const leader = await cluster.leader();
   const [one, other] = [(leader + 1) % 3, (leader + 2) % 3];
