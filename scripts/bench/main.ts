@@ -42,7 +42,7 @@ function commandLine(): Command {
     .option('--quick', 'about three minutes: fewer cases, one short round each')
     .option('--brief', 'about ten minutes: the cases of docs/performance.md, 3 rounds of 2 s')
     .option('--node <BINARY>', 'also measure throughput with this other version of Node.js')
-    .option('--previous <PROGRAM>', 'bin/chora-manifest.js of another built version, for the scenario "versions"')
+    .option('--previous <PROGRAM>', 'bin/chora-manifest.js of another built version, to measure beside this one')
     .option('--only <NAMES>', 'only these scenarios, with commas between them', (text: string) => text.split(','))
     .option('--rounds <COUNT>', `repeat each measurement so often (default: ${fullSettings.rounds})`, count)
     .option('--seconds <SECONDS>', `length of one measurement (default: ${fullSettings.durationMs / 1_000})`, count)

@@ -1,5 +1,6 @@
 import { isLoopback } from '../base/loopback.ts';
 import { processBudget } from '../base/runtime/memory-budget.ts';
+import { heapLimitBytes } from '../base/runtime/process-heap.ts';
 import { addressProblems } from '../model/validation/address-problems.ts';
 import { isEveryInterface } from './addresses.ts';
 import type { MemberOptions } from './member-options.ts';
@@ -26,8 +27,15 @@ const shortestSafeToken = 16;
 /** Node.js 20 reached its end of life in April 2026. It works, but fixes of HTTP/2 and TLS are missing. */
 const oldestSupportedNode = 22;
 
+/** The limits of docs/limits.md protect no smaller heap. */
+const leastHeapMiB = 256;
+
 /** Settings that are valid but often a mistake. */
-export function warningsOf(options: MemberOptions, nodeVersion = process.versions.node): string[] {
+export function warningsOf(
+  options: MemberOptions,
+  nodeVersion = process.versions.node,
+  heapBytes = heapLimitBytes,
+): string[] {
   const { peers, joins, host, nodeId, peerHost, peerPort, authTokens, clusterSecrets, storage } = options;
   const warnings = [...(options.inputWarnings ?? [])];
   for (const [name, address] of Object.entries({
@@ -78,6 +86,11 @@ export function warningsOf(options: MemberOptions, nodeVersion = process.version
   if ((options.maxStateBytes ?? 0) > 2 * processBudget.state) {
     warnings.push(
       `max-state-bytes: this member can run out of memory before the quota is reached; set it to ${processBudget.state} or less, or raise --max-old-space-size`,
+    );
+  }
+  if (heapBytes < leastHeapMiB * 2 ** 20) {
+    warnings.push(
+      `the heap is smaller than ${leastHeapMiB} MiB, so this member can run out of memory under load; set NODE_OPTIONS=--max-old-space-size=${leastHeapMiB} or more`,
     );
   }
   if (storage === 'memory')

@@ -41,6 +41,12 @@ describe('what is allowed and deserves a warning', () => {
     expect(warningsOf(read({}), '22.0.0')).toEqual([]);
   });
 
+  it('is a heap below the minimum', () => {
+    const isWarned = (heapMiB: number) =>
+      warningsOf(read({}), '24.0.0', heapMiB * 2 ** 20).some((each) => each.includes('256 MiB'));
+    expect([176, 256].map(isWarned)).toEqual([true, false]);
+  });
+
   it('is an end-of-life release line of Node.js', () => {
     expect(warningsOf(read({}), '20.20.2').at(-1)).toContain('Node.js 20.20.2 is end-of-life');
   });

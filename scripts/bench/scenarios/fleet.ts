@@ -19,8 +19,9 @@ export interface Fleets {
 /** All systems with the same records in them. */
 export async function startFleets(stage: Stage, instances: number, nodes = stage.nodes): Promise<Fleets> {
   const manifests: ManifestSystem[] = [];
-  for (const node of nodes) {
-    const manifest = await stage.startManifest({ env: longLeases, node });
+  const { previous: program } = stage.settings;
+  for (const variant of [...nodes.map((node) => ({ node })), ...(program === undefined ? [] : [{ program }])]) {
+    const manifest = await stage.startManifest({ env: longLeases, ...variant });
     if (instances > 0) await seed(stage, manifest, instances);
     manifests.push(manifest);
   }

@@ -9,7 +9,7 @@ const pauseMs = 2_000;
 
 /**
  * Turns of the event loop in which everything is read that waited in the sockets. Node accepts one connection in each turn,
- * and up to 512 wait for each port. gRPC calls may begin some turns later. A busy process needs more time for these turns.
+ * and up to 512 wait for each port. Their bytes may be read some turns later. A busy process needs more time for these turns.
  */
 const backlogTurns = 1_000;
 
