@@ -8,12 +8,11 @@ import { Budget } from '../../../src/api/admission/budget.ts';
 import { connectionLimit } from '../../../src/api/admission/connection-limit.ts';
 import { HeldMemory } from '../../../src/api/admission/held-memory.ts';
 import { withPrefix } from '../../../src/api/grpc/protocol/message-reader.ts';
-import { waitFor } from '../../process/wait-for.ts';
 import { validRegistration } from '../bad-input-cases.ts';
 import { type FaceSettings, startGrpc, startInside } from '../faces.ts';
 import { RawClient, requestBeside } from '../grpc/grpc-calls.ts';
 import { send } from '../http.ts';
-import { inUse, mostOfOneClient, smallBudget } from './places.ts';
+import { inUse, mostOfOneClient, smallBudget, stopClockOfHeldMemory } from './places.ts';
 
 const closers: (() => unknown)[] = [];
 afterEach(async () => {
@@ -61,8 +60,7 @@ const ask = (session: http2.ClientHttp2Session) =>
 
 const nextTurn = () => new Promise((resolve) => setImmediate(resolve));
 
-const until = (look: () => boolean, what: string) =>
-  waitFor(() => (look() ? true : undefined), { timeoutMs: 20_000, what });
+const until = (look: () => boolean, message: string) => expect.poll(look, { timeout: 20_000, message }).toBe(true);
 
 describe('memory that clients hold', () => {
   beforeEach(() => {
@@ -111,15 +109,13 @@ describe('memory that clients hold', () => {
 
 describe('a gRPC client that does not read', () => {
   test('keeps its places for requests until its connection is closed after the timeout', async () => {
-    vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval', 'performance'] });
-    closers.push(() => vi.useRealTimers());
     const budget = smallBudget();
     const { face, client } = await grpcWithLongList({ budget });
+    const passTimeout = stopClockOfHeldMemory();
     const session = await deafSession(face.address);
     await Promise.all(Array.from({ length: mostOfOneClient }, () => once(ask(session), 'response')));
     expect(await client.call('manifest.v1.Registry/ListServices', {})).toHaveProperty('code', status.UNAVAILABLE);
-    vi.advanceTimersByTime(60_000);
-    await closeOf(session);
+    passTimeout();
     await until(() => inUse(budget).length === 0, 'the end of the responses');
     expect(await client.call('manifest.v1.Registry/ListServices', {})).toHaveProperty('response');
   });
@@ -151,7 +147,7 @@ describe('a gRPC client that does not read', () => {
     const session = await deafSession(face.address);
     const emptyHeartbeats = withPrefix(Buffer.from('0a00'.repeat(1_000), 'hex'));
     requestBeside(session, `manifest.v1.Registry/${method}`, {}).end(emptyHeartbeats);
-    await expect.poll(() => budget.held.bytes).toBeGreaterThan(50_000);
+    await until(() => budget.held.bytes > 50_000, 'the response');
     session.destroy();
     await until(() => budget.held.bytes === 0, 'the end of the response');
   });
@@ -171,16 +167,18 @@ describe('a gRPC client that does not read', () => {
 });
 
 test('a REST client that does not read its responses is cut off', async () => {
-  const budget = new Budget({ heldBytes: Number.POSITIVE_INFINITY }, 500);
+  const budget = new Budget({ heldBytes: Number.POSITIVE_INFINITY });
   const face = await startInside({ budget });
   closers.push(() => face.close());
   await fill(face.fake);
+  const passTimeout = stopClockOfHeldMemory();
   const { hostname, port } = new URL(face.url);
   const socket = net.connect(Number(port), hostname).on('error', () => {});
   closers.push(() => socket.destroy());
   socket.pause();
   socket.write('GET /v1/services?limit=900 HTTP/1.1\r\nHost: localhost\r\n\r\n');
-  await until(() => budget.held.bytes > 0, 'the response');
+  await until(() => budget.held.bytes > 1_000_000, 'the response');
+  passTimeout();
   await until(() => budget.held.bytes === 0, 'the end of the connection');
   expect((await send(face.url, { path: '/v1/services?limit=900' })).status).toBe(200);
 });

@@ -72,7 +72,7 @@ test('unread responses count as held memory, and do not delay the responses to o
   const response = await fetch(`${url}/v1/services?limit=1000`);
   expect(await response.json()).toHaveLength(1_000);
   for (const socket of unread) socket.destroy();
-}, 20_000);
+});
 
 test('a page says how long it is', async () => {
   const { url } = await started(startInside);

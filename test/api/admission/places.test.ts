@@ -11,8 +11,6 @@ import { definitionOf, requestBeside } from '../grpc/grpc-calls.ts';
 import { holdTurns } from '../slow-turns.ts';
 import { fillLane, inUse, mostOfOneClient, smallBudget, takePlaces } from './places.ts';
 
-vi.setConfig({ testTimeout: 30_000 });
-
 const target = { name: 'web', id: 'a' };
 const registration = { ...target, version: '1.0.0', interfaces: { CLI: 'web' } };
 

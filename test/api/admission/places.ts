@@ -1,4 +1,5 @@
-import { Budget, type BudgetSizes, type CallLane, type Ticket } from '../../../src/api/admission/budget.ts';
+import { onTestFinished, vi } from 'vitest';
+import { Budget, type CallLane, type Ticket } from '../../../src/api/admission/budget.ts';
 
 const lanes = ['heartbeat', 'monitoring', 'request', 'watch'] as const;
 
@@ -7,9 +8,15 @@ export const mostOfOneClient = 5;
 const size = { places: 9, bytes: 9 * 16 * 1024 };
 const responseBytes = 1_000_000;
 
-export function smallBudget(sizes: Partial<BudgetSizes> = {}, heldTimeoutMs?: number): Budget {
-  const small = { heartbeat: size, monitoring: size, request: size, watch: size, responseBytes };
-  return new Budget({ ...small, ...sizes }, heldTimeoutMs);
+export function smallBudget(): Budget {
+  return new Budget({ heartbeat: size, monitoring: size, request: size, watch: size, responseBytes });
+}
+
+/** To be called after the server has started, so that its own timers stay real. @returns lets all held memory be overdue */
+export function stopClockOfHeldMemory(): () => void {
+  vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval', 'performance'] });
+  onTestFinished(() => void vi.useRealTimers());
+  return () => vi.advanceTimersByTime(600_000);
 }
 
 /** @returns as many places as this client gets */

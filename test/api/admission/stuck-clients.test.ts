@@ -11,6 +11,7 @@ import { validRegistration } from '../bad-input-cases.ts';
 import { startGrpc, startInside } from '../faces.ts';
 import { FakeRegistry } from '../fake-registry.ts';
 import { requestBeside } from '../grpc/grpc-calls.ts';
+import { stopClockOfHeldMemory } from './places.ts';
 
 vi.mock('../../../src/api/admission/held-memory.ts', async (original) => ({
   ...(await original<object>()),
@@ -138,13 +139,17 @@ test('a watch over gRPC ends when its client does not read', async () => {
 
 test('a watch over gRPC that is never read is reset, and the other calls of its connection continue', async () => {
   const { fake } = await registryWithLongWatch();
-  const face = await startGrpc({ budget: new Budget({ heldBytes: 2 ** 24 }, 200) }, fake);
+  const face = await startGrpc({ budget: new Budget() }, fake);
   closers.push(() => face.close());
+  const passTimeout = stopClockOfHeldMemory();
+  // Between its status and its reset.
+  fake.onWatchEnd = () => void setImmediate().then(passTimeout);
   const session = http2.connect(`http://${face.address}`, { settings: { initialWindowSize: 0 } });
   session.on('error', () => {});
   closers.push(() => session.destroy());
   const watch = requestBeside(session, 'manifest.v1.Registry/Watch', {}).end(Buffer.alloc(5));
   await expect.poll(() => watch.closed, { timeout: 10_000 }).toBe(true);
+  expect(session.closed || session.destroyed).toBe(false);
   const [head] = await once(requestBeside(session, 'manifest.v1.Cluster/Health', {}).end(Buffer.alloc(5)), 'response');
   expect(head).toHaveProperty(':status', 200);
 });

@@ -255,7 +255,10 @@ export class ServerCall implements StreamListener {
     const ownBytes = isArriving || isUnread ? bytesPerCall + headBytes(this.head) + this.requestBytes : 0;
     const bytes = this.#reader.waitingBytes + ownBytes + (isUnread ? this.#responseBytes : 0);
     if (bytes > 0) this.#held ??= this.client.newHeld();
-    this.#held?.set(bytes);
+    if (!this.#held) return;
+    // `sendStatus` resets such a stream after the same time, which spares its connection.
+    this.#held.isStream = isUnread && this.#method.responseStream;
+    this.#held.set(bytes);
   }
 
   onDrain(): void {
