@@ -255,7 +255,8 @@ class FastConnection {
   /** @param unread from the first byte of a request */
   #handOver(unread: Buffer, arrivedMs: number): void {
     const { socket } = this;
-    if (socket.destroyed) return;
+    // After its end, a stream takes nothing back.
+    if (socket.destroyed || socket.readableEnded) return void socket.destroy();
     this.#leave();
     for (const [event, listener] of this.#listeners) socket.off(event, listener);
     socket.setTimeout(0).pause().unshift(unread);
