@@ -1,4 +1,4 @@
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { firstProcesses, isolated, onEachNode, onRequest, pathOf, searches } from './suites.ts';
@@ -7,6 +7,11 @@ const project = join(import.meta.dirname, '..');
 const read = (path: string) => readFileSync(join(project, path), 'utf8');
 const exists = (name: string) => existsSync(join(project, pathOf(name)));
 const isInGate = (name: string) => exists(name) && !onRequest.some(({ file, titles }) => file === name && !titles);
+
+const sources = readdirSync(join(project, 'test'), { recursive: true, encoding: 'utf8' })
+  .filter((path) => path.endsWith('.test.ts'))
+  .map((path) => ({ path: `test/${path.replaceAll('\\', '/')}`, text: read(`test/${path}`) }));
+const filesWith = (title: string) => sources.filter(({ text }) => text.includes(title)).map(({ path }) => path);
 
 const guarantees = [...read('docs/consistency.md').matchAll(/^\| \*\*(.+?)\*\*.*\|(.*)\|$/gm)].map(
   ([, guarantee, tests = '']) => ({ guarantee, tests: tests.match(/[\w/-]+/g) ?? [] }),
@@ -29,7 +34,8 @@ test('the lists name files that exist', () => {
 });
 
 test.each(onRequest)('what the gate leaves out of $file exists, and is covered', ({ file, titles = [], coveredBy }) => {
-  expect(titles.filter((title) => !read(pathOf(file)).includes(title))).toEqual([]);
+  // The gate skips a title in every file.
+  for (const title of titles) expect(filesWith(title), title).toEqual([pathOf(file)]);
   expect(coveredBy).not.toEqual([]);
   expect(coveredBy.filter((name) => !isInGate(name))).toEqual([]);
 });
