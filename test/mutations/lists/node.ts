@@ -136,8 +136,8 @@ export const memberMutations: readonly Mutation[] = [
     problem: 30,
     title: 'A stale read is served by a member that never caught up with a leader',
     file: 'src/node/service/readiness.ts',
-    search: 'if (caughtUpAtMs === null) {',
-    replacement: 'if (caughtUpAtMs === undefined) {',
+    search: 'if (this.#log.caughtUpAtMs !== null) return;',
+    replacement: 'if (this.#log.caughtUpAtMs !== undefined) return;',
     caughtBy: [{ test: 'test/node/service/local-registry.test.ts', named: 'reads before catch-up:' }],
   },
   {
@@ -282,8 +282,8 @@ export const memberMutations: readonly Mutation[] = [
     problem: 36,
     title: 'Without a leader, a read is answered with whatever is there',
     file: 'src/node/service/readiness.ts',
-    search: '      await this.catchUp(options);\n      return null;',
-    replacement: '      return null;',
+    search: "!== 'stale') return this.catchUp(options);",
+    replacement: "!== 'stale') return Promise.resolve();",
     caughtBy: [{ test: 'test/node/service/local-registry.test.ts', named: 'empty list after restart:' }],
   },
   {
