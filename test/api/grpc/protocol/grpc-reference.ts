@@ -47,7 +47,7 @@ export const failure = {
   details: '100 % "naïve" 😀\n',
   metadata: metadataOf({ why: 'because' }),
 };
-/** Emits `cancelled` for a call with the text `wait`, which gets no response. */
+/** Emits `begun` and `cancelled` for a call with the text `wait`, which gets no response. */
 export const waitingCall = new EventEmitter();
 
 const implementation = {
@@ -55,8 +55,10 @@ const implementation = {
     const { text } = call.request;
     if (text === 'fail') respond(failure);
     else if (text === 'throw') throw new Error('secret');
-    else if (text === 'wait') call.once('cancelled', () => waitingCall.emit('cancelled'));
-    else {
+    else if (text === 'wait') {
+      call.once('cancelled', () => waitingCall.emit('cancelled'));
+      waitingCall.emit('begun');
+    } else {
       const trailer = metadataOf({ path: call.getPath(), seen: String(call.metadata.get('given')) });
       for (const value of call.metadata.get('given-bin')) trailer.add('returned-bin', value);
       respond(null, { text }, trailer);
@@ -131,7 +133,10 @@ const ownMethods = [
       const text = String(request);
       if (text === 'fail') throw failed;
       if (text === 'throw') throw new Error('secret');
-      if (text === 'wait') return waiting.add(call);
+      if (text === 'wait') {
+        waiting.add(call);
+        return waitingCall.emit('begun');
+      }
       call.send(request);
       const returned = call.head.fields.filter(({ name }) => name === 'given-bin');
       return call.sendStatus(
