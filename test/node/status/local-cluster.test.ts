@@ -696,40 +696,10 @@ describe("the clock of this machine is compared with the other members' clocks:"
 test('what a member tells the others is where it stands and where it is reached', () => {
   nowMs = 3_900;
   unconnected = 'c';
-  expect(cluster.ownReport()).toEqual({
-    type: 'member-report',
-    leaseClock: null,
-    role: 'follower',
-    leaderId: 'a',
-    term: 3,
-    commitIndex: 90,
-    appliedIndex: 88,
-    version: '2.0.0',
-    uptimeSeconds: 2,
-    restAddress: 'http://b',
-    grpcAddress: 'b:1',
-    heapLimitBytes: 2e9,
-    wallMs: 1_700_000_000_000,
-    fingerprint: 0,
-    leadsSinceMs: 0,
-    load: [],
-    snapshotIndex: 0,
-    snapshotBytes: 0,
-    snapshotWallMs: 0,
-    cutOff: false,
-    unconnected: ['c'],
-    diskAlmostFull: false,
-    featureLevel: latestLevel,
-    optionDigests: [1],
-    failovers: 0,
-    restarting: [],
-    dataFindings: [],
-    clientFindings: [],
-    dataAdvice: '',
-    clientAdvice: '',
-    replaces: '',
-    drained: false,
-  });
+  const position = { role: 'follower', commitIndex: 90, appliedIndex: 88, leaseClock: null } as const;
+  const settings = { version: '2.0.0', restAddress: 'http://b', grpcAddress: 'b:1', heapLimitBytes: 2e9 };
+  const own = { ...position, ...settings, optionDigests: [1], uptimeSeconds: 2, unconnected: ['c'] };
+  expect(cluster.ownReport()).toEqual(reportOf(own));
 });
 
 test('the smallest heap is that of this member until one with less reports', () => {
@@ -841,19 +811,15 @@ test('warns against stopping more drained members than the cluster can do withou
   expect(await codes()).toBe('drained-needed c d; drained c; drained d');
 });
 
-test('drained members and a full disk do not hide that heartbeats are rejected', async () => {
+test('independent problems do not hide each other, and the most urgent is the first', async () => {
   cluster.drained = true;
   rejectedHeartbeats.add('10.0.0.7');
   cluster.heard('a', reportOf({ diskAlmostFull: true }));
-  cluster.heard('c', reportOf({ drained: true }));
-  expect(await codes()).toBe('drained-needed b c; disk-almost-full a; heartbeats-rejected b; drained b; drained c');
-});
-
-test('a full disk does not hide that another member has too little memory', () => {
   machine.register('svc', 'one');
-  cluster.heard('a', reportOf({ diskAlmostFull: true }));
-  cluster.heard('c', reportOf({ heapLimitBytes: 1_000 }));
-  expect(alerts()).toBe('disk-almost-full a; memory-low c');
+  cluster.heard('c', reportOf({ drained: true, heapLimitBytes: 1_000 }));
+  expect(await codes()).toBe(
+    'drained-needed b c; disk-almost-full a; memory-low c; heartbeats-rejected b; drained b; drained c',
+  );
 });
 
 test('members with different options are named, and the option', () => {
