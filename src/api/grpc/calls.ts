@@ -104,6 +104,7 @@ export class Exchange implements CallHandler {
   }
 
   fail(thrown: unknown): void {
+    this.call.holdResponse(0);
     if (!this.stream.isEnded) this.stream.sendStatus(this.#statusOf(thrown));
   }
 

@@ -390,18 +390,20 @@ export const limitMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'All calls of a packet begin in one turn of the event loop',
-    file: 'src/api/grpc/call-turns.ts',
-    search: 'if (this.#begun < callsPerTurn || this.#waitingCount >= mostWaiting) {',
-    replacement: 'if (this.#begun >= 0) {',
-    caughtBy: [{ test: 'test/api/grpc/protocol/call-turns.test.ts' }],
+    file: 'src/api/grpc/protocol/client-connection.ts',
+    search: 'while (rest.length > 0 && processScheduler.hasTime())',
+    replacement: 'while (rest.length > 0)',
+    caughtBy: [
+      { test: 'test/api/grpc/protocol/client-connection.test.ts', named: 'thousands of requests in one packet' },
+    ],
   },
   {
     problem: null,
-    title: 'Calls that waited begin in one turn of the event loop, however long that takes',
-    file: 'src/api/grpc/call-turns.ts',
-    search: ' && performance.now() < untilMs',
+    title: 'An unread gRPC error keeps the room of a long response',
+    file: 'src/api/grpc/calls.ts',
+    search: '    this.call.holdResponse(0);\n',
     replacement: '',
-    caughtBy: [{ test: 'test/api/grpc/protocol/call-turns.test.ts', named: 'calls that take long to begin' }],
+    caughtBy: [{ test: 'test/api/grpc/protocol/http2-attacks.test.ts', named: 'errors that a client does not read' }],
   },
   {
     problem: null,

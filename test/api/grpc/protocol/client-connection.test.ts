@@ -4,6 +4,8 @@ import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { HeldMemory } from '../../../../src/api/admission/held-memory.ts';
 import { ClientConnection, type RequestHandler } from '../../../../src/api/grpc/protocol/client-connection.ts';
 import { GrpcServer } from '../../../../src/api/grpc/protocol/grpc-server.ts';
+import { processScheduler } from '../../../../src/base/runtime/scheduler.ts';
+import { systemClock } from '../../../../src/base/runtime/system-environment.ts';
 import { frameFlag, frameType } from '../../../../src/http2/frames.ts';
 import { block, frame, opening } from '../../../http2/frames.ts';
 import { served } from './grpc-reference.ts';
@@ -46,8 +48,11 @@ let onDecode: () => void;
 let openCalls: number;
 let onClose: () => void;
 
-beforeEach(() => {
+beforeEach(async () => {
   vi.useFakeTimers({ toFake: ['performance', 'setInterval', 'clearInterval'] });
+  // A turn ends only when the test lets time pass. That of the last test had another clock.
+  vi.spyOn(systemClock, 'monotonicMs').mockImplementation(() => performance.now());
+  await processScheduler.turn('member');
   memory = new HeldMemory(Number.POSITIVE_INFINITY, timeoutMs);
   socket = new TestSocket();
   messages = [];
@@ -74,6 +79,7 @@ beforeEach(() => {
 });
 afterEach(() => {
   socket.destroy();
+  vi.restoreAllMocks();
   vi.useRealTimers();
 });
 
@@ -146,8 +152,6 @@ test('output that a client does not read is counted, and its connection closed a
 });
 
 test('thousands of requests in one packet are processed in many turns of the event loop', async () => {
-  // The turn of the last test had another clock.
-  await new Promise(setImmediate);
   const requests = 3_000;
   const other = new TestSocket();
   const turns: number[] = [];
@@ -173,7 +177,7 @@ test('thousands of requests in one packet are processed in many turns of the eve
     turns.push(begun - before);
     if (begun < requests) expect(memory.bytes).toBeGreaterThan(call.length * requests);
   }
-  expect(Math.max(...turns)).toBeLessThan(500);
+  expect(Math.max(...turns)).toBeLessThan(50);
   for (const each of [socket, other]) each.destroy();
   await expect.poll(() => memory.bytes).toBe(0);
 });

@@ -3,11 +3,13 @@ import http2 from 'node:http2';
 import net from 'node:net';
 import { Duplex } from 'node:stream';
 import { status } from '@grpc/grpc-js';
-import { afterEach, expect, test } from 'vitest';
+import { afterEach, expect, test, vi } from 'vitest';
 import { Budget } from '../../../../src/api/admission/budget.ts';
 import { HeldMemory } from '../../../../src/api/admission/held-memory.ts';
 import { GrpcServer } from '../../../../src/api/grpc/protocol/grpc-server.ts';
 import { frameFlag, frameType } from '../../../../src/http2/frames.ts';
+import { RegistryError } from '../../../../src/model/errors.ts';
+import type { ServedOptions } from '../../../../src/model/service.ts';
 import { block, frame, opening } from '../../../http2/frames.ts';
 import { waitFor } from '../../../process/wait-for.ts';
 import { validRegistration } from '../../bad-input-cases.ts';
@@ -61,12 +63,14 @@ test('a long path is not sent back, because a few bytes can refer to it again an
   expect(details).toMatch(/^The server does not implement the method \/x{99}$/);
 });
 
-const healthCheck = block(
-  { name: ':method', value: 'POST' },
-  { name: ':scheme', value: 'http' },
-  { name: ':path', value: '/grpc.health.v1.Health/Check' },
-  { name: 'content-type', value: 'application/grpc' },
-);
+const headOf = (path: string) =>
+  block(
+    { name: ':method', value: 'POST' },
+    { name: ':scheme', value: 'http' },
+    { name: ':path', value: path },
+    { name: 'content-type', value: 'application/grpc' },
+  );
+const healthCheck = headOf('/grpc.health.v1.Health/Check');
 
 /** HealthCheckRequest, for a service whose name takes three times its length in the header `grpc-message`. */
 function checkOf(characters: number): Buffer {
@@ -76,7 +80,7 @@ function checkOf(characters: number): Buffer {
   return message;
 }
 
-test('errors that a client does not read are counted, and cannot be long', async () => {
+test('errors that a client does not read are counted, cannot be long, and delay no long response', async () => {
   const budget = new Budget();
   const face = await startGrpc({ budget });
   const session = http2.connect(`http://${face.address}`);
@@ -97,6 +101,15 @@ test('errors that a client does not read are counted, and cannot be long', async
     if (!isWritten) await once(socket, 'drain');
   }
   await waitFor(() => budget.held.bytes > 1_000_000 || undefined, { timeoutMs: 20_000, what: 'unread errors' });
+  const giveBack = vi.fn();
+  vi.spyOn(budget.responses, 'begin').mockReturnValue(giveBack);
+  vi.spyOn(face.fake, 'list').mockImplementation(async (_query, options) => {
+    await (options as ServedOptions).reserve?.(1_000_000);
+    throw new RegistryError('payload_too_large', 'Ask for less.');
+  });
+  socket.write(frame(headers, endHeaders, 8_001, headOf('/manifest.v1.Registry/ListServices')));
+  socket.write(frame(data, endStream, 8_001, Buffer.alloc(5)));
+  await expect.poll(() => giveBack, { timeout: 10_000 }).toHaveBeenCalled();
   socket.destroy();
   await waitFor(() => budget.held.bytes === 0 || undefined, { timeoutMs: 20_000, what: 'their end' });
 });
