@@ -506,8 +506,8 @@ export const memberMutations: readonly Mutation[] = [
     problem: null,
     title: 'A stream of heartbeats holds the batch that it answered last',
     file: 'src/api/grpc/heartbeat-stream.ts',
-    search: '      isIdle = false;\n',
-    replacement: '      isIdle = false;\n      Object.assign(stream, { last: requests });\n',
+    search: '    isIdle = false;\n',
+    replacement: '    isIdle = false;\n    Object.assign(stream, { last: requests });\n',
     caughtBy: [{ test: 'test/api/grpc/heartbeat-stream.test.ts', named: 'holds no batch' }],
   },
   {
