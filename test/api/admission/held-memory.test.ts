@@ -205,7 +205,10 @@ describe('a gRPC message that is not complete', () => {
     expect(await client.call(heartbeats, { instances: [] })).toHaveProperty('response');
     const session = await deafSession(face.address);
     const closed = closeOf(session);
-    for (let i = 0; i < 30; i++) requestBeside(session, heartbeats, {}).write(partOfMessage(50_000, 40_000));
+    const sendPart = () => requestBeside(session, heartbeats, {}).write(partOfMessage(50_000, 40_000));
+    sendPart();
+    await until(() => budget.held.bytes > 40_000, 'the first part');
+    for (let i = 0; i < 30; i++) sendPart();
     await closed;
     await until(() => budget.held.bytes === 0, 'the end of the messages');
     expect(await client.call(heartbeats, { instances: [] })).toHaveProperty('response');

@@ -97,9 +97,7 @@ export const limitMutations: readonly Mutation[] = [
     file: 'src/api/grpc/calls.ts',
     search: '      call.holdResponse(0);\n',
     replacement: '      call.close();\n',
-    caughtBy: [
-      { test: 'test/api/admission/held-memory.test.ts', named: 'leaves places for requests of other clients' },
-    ],
+    caughtBy: [{ test: 'test/api/admission/held-memory.test.ts', named: 'keeps its places for requests until' }],
   },
   {
     problem: null,
