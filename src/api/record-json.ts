@@ -27,5 +27,8 @@ const elementBytes = madeOnce(new WeakMap<InstanceRecord, Buffer>(), (record: In
   Buffer.from(`,${recordJson(record)}`),
 );
 
+/** Made once for each record, too. A member keeps only the records that were read last. */
+const textOf = madeOnce(new WeakMap<InstanceRecord, string>(), recordJson);
+
 /** Whole records, as `JSON.stringify` writes them. */
-export const recordsJson: ElementJson<InstanceRecord> = { one: recordJson, next: elementBytes };
+export const recordsJson: ElementJson<InstanceRecord> = { one: textOf, next: elementBytes };

@@ -12,7 +12,7 @@ import { checksum } from '../../codec/checksum.ts';
  * Every member makes the same tag, so that a client may ask any of them next.
  */
 export function entityTag(revision: number, question: readonly unknown[]): string {
-  return `W/"${revision}-${checksum(Buffer.from(JSON.stringify(question)))}"`;
+  return `W/"${revision}-${checksum(JSON.stringify(question))}"`;
 }
 
 /** The tag of a file or text. Weak, because it is sent with and without compression. */

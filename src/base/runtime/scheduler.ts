@@ -50,7 +50,6 @@ export class Scheduler {
   /** Has a ticket for all work that waits here and may be a heartbeat. */
   readonly backlog = new Backlog();
   readonly #clock: Clock;
-  readonly #afterWork: (next: () => void) => void;
   readonly #queues = Object.fromEntries(
     lanes.map((lane) => [lane, { waiting: new FairQueue(), size: 0, due: 0 }]),
   ) as Record<Lane, Queue>;
@@ -60,10 +59,8 @@ export class Scheduler {
   #untilMs: number | null = null;
   #end: Promise<void> | null = null;
 
-  /** @param afterWork calls `next` when a piece has done all that it can without waiting, so that this time counts */
-  constructor(clock: Clock, afterWork: (next: () => void) => void = queueMicrotask) {
+  constructor(clock: Clock) {
     this.#clock = clock;
-    this.#afterWork = afterWork;
   }
 
   /** Whether this turn has time left. */
@@ -148,9 +145,12 @@ export class Scheduler {
     queue.size--;
     queue.waiting.shift()?.();
     if (--queue.due > 0 && this.hasTime()) this.#round.push(queue);
-    this.#afterWork(this.#proceed);
+    // So that the time counts in which the piece goes on: after a promise, or for sockets in the next tick.
+    void resolved.then(queue === this.#queues.receive ? this.#proceedAfterTick : this.#proceed);
   };
+
+  readonly #proceedAfterTick = (): void => process.nextTick(this.#proceed);
 }
 
-/** Shared by the member and the APIs of this process. Streams do their work after promises, in the next tick. */
-export const processScheduler = new Scheduler(systemClock, (next) => void resolved.then(() => process.nextTick(next)));
+/** Shared by the member and the APIs of this process. */
+export const processScheduler = new Scheduler(systemClock);

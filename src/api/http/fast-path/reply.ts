@@ -3,6 +3,8 @@ import type { Socket } from 'node:net';
 import { Readable } from 'node:stream';
 import type { RestReply } from '../route.ts';
 
+const invalidCharacter = /[^ -~]/;
+
 /** Collects a response, and writes it with the headers that Fastify and Node would add. */
 export class FastReply implements RestReply {
   statusCode = 200;
@@ -15,7 +17,7 @@ export class FastReply implements RestReply {
   }
 
   header(name: string, value: string | number): this {
-    if (typeof value === 'string' && /[^ -~]/.test(value)) throw new Error(`Invalid character in the header ${name}.`);
+    if (typeof value === 'string' && invalidCharacter.test(value)) throw new Error(`Invalid character in the header ${name}.`);
     this.#headers.set(name, value);
     return this;
   }
