@@ -80,7 +80,7 @@ interface WriteRow {
   sentAtIndex: number;
 }
 
-/** The reads of one turn, which share a read index (dissertation, section 6.4). Its id is the context of the request. */
+/** Reads that share a read index (dissertation, section 6.4). Its id is the context of the request. */
 interface ReadRow {
   readonly kind: 'read';
   readonly id: number;
@@ -113,7 +113,9 @@ export class PendingCalls {
   /** Callers that get their row in this turn. Thousands of large requests of one client must not let the leases of others expire. */
   readonly #renewers = new FairQueue<Renewer>();
   #readers: Reader[] = [];
-  /** Of this turn. Further reads with the same timeouts share it. */
+  /** Further reads gather until it is answered, or until the next tick: a round costs as much as 20 lookups. */
+  #unanswered: number | null = null;
+  /** Of those that gather. Further reads with the same timeouts share it. */
   #lastRead: { readonly timeoutMs: number; readonly leaderWaitMs: number; readonly done: Promise<void> } | null = null;
   /** Of the write rows. */
   readonly #used = { rows: 0, heartbeatRows: 0, bytes: 0 };
@@ -146,7 +148,7 @@ export class PendingCalls {
 
   /** Whether the next turn has something to do. */
   get hasCallers(): boolean {
-    return this.#readers.length > 0 || this.#mayAddHeartbeats;
+    return this.#mayAsk || this.#mayAddHeartbeats;
   }
 
   // Calls arrive. `ReplicatedLog` describes them.
@@ -270,13 +272,18 @@ export class PendingCalls {
     }
   }
 
-  /** @returns the context under which to ask for a read index; `null` if no read has arrived */
+  /** @returns the context under which to ask for a read index; `null` if none is needed yet */
   takeRead(): number | null {
-    if (this.#readers.length === 0) return null;
+    if (!this.#mayAsk) return null;
     const id = this.#nextContext++;
+    this.#unanswered = id;
     const askedMs = this.#clock.monotonicMs();
     this.#rows.set(id, { kind: 'read', id, callers: this.#takeReaders(), askedMs, isSent: true, index: null });
     return id;
+  }
+
+  get #mayAsk(): boolean {
+    return this.#readers.length > 0 && this.#unanswered === null;
   }
 
   /** Later reads must not share a read index that was requested before they began. */
@@ -321,6 +328,7 @@ export class PendingCalls {
   }
 
   confirmed({ context, index }: ReadState): void {
+    if (context === this.#unanswered) this.#unanswered = null;
     const row = this.#rows.get(context);
     if (row?.kind !== 'read' || !row.isSent || row.index !== null) return;
     row.index = index;
@@ -357,6 +365,7 @@ export class PendingCalls {
   /** Ends what waited too long; sends again what may have been lost. */
   tick(): void {
     const nowMs = this.#clock.monotonicMs();
+    this.#unanswered = null;
     this.#readers = this.#inTime(this.#takeReaders(), nowMs);
     for (const row of this.#rows.values()) {
       if (row.kind === 'write') {
