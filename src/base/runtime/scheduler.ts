@@ -71,6 +71,10 @@ export class Scheduler {
     return true;
   }
 
+  hasWaiting(lane: Lane): boolean {
+    return this.#queues[lane].size > 0;
+  }
+
   /** Whether new work in this lane need not wait. */
   isFree(lane: Lane): boolean {
     return this.#queues[lane].size === 0 && this.hasTime();

@@ -113,8 +113,10 @@ export class PendingCalls {
   /** Callers that get their row in this turn. Thousands of large requests of one client must not let the leases of others expire. */
   readonly #renewers = new FairQueue<Renewer>();
   #readers: Reader[] = [];
-  /** Further reads gather until it is answered, or until the next tick: a round costs as much as 20 lookups. */
+  /** The context of the last request for a read index. */
   #unanswered: number | null = null;
+  /** Since the leader was last asked for a read index. */
+  #hasTicked = false;
   /** Of those that gather. Further reads with the same timeouts share it. */
   #lastRead: { readonly timeoutMs: number; readonly leaderWaitMs: number; readonly done: Promise<void> } | null = null;
   /** Of the write rows. */
@@ -272,9 +274,14 @@ export class PendingCalls {
     }
   }
 
-  /** @returns the context under which to ask for a read index; `null` if none is needed yet */
-  takeRead(): number | null {
-    if (!this.#mayAsk) return null;
+  /**
+   * A round to the leader costs as much as 20 lookups. So reads gather while the last round is under way, but only until a tick.
+   * @param isBusy this member still responds to earlier reads. They gather then, too
+   * @returns the context under which to ask for a read index; `null` if none is needed yet
+   */
+  takeRead(isBusy = false): number | null {
+    if (!this.#mayAsk || (isBusy && !this.#hasTicked)) return null;
+    this.#hasTicked = false;
     const id = this.#nextContext++;
     this.#unanswered = id;
     const askedMs = this.#clock.monotonicMs();
@@ -283,7 +290,7 @@ export class PendingCalls {
   }
 
   get #mayAsk(): boolean {
-    return this.#readers.length > 0 && this.#unanswered === null;
+    return this.#readers.length > 0 && (this.#unanswered === null || this.#hasTicked);
   }
 
   /** Later reads must not share a read index that was requested before they began. */
@@ -365,7 +372,7 @@ export class PendingCalls {
   /** Ends what waited too long; sends again what may have been lost. */
   tick(): void {
     const nowMs = this.#clock.monotonicMs();
-    this.#unanswered = null;
+    this.#hasTicked = true;
     this.#readers = this.#inTime(this.#takeReaders(), nowMs);
     for (const row of this.#rows.values()) {
       if (row.kind === 'write') {

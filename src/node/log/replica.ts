@@ -110,7 +110,7 @@ export class Replica implements ReplicatedLog, Position {
       else if (leaderId !== null) this.#context.send(leaderId, message);
     }
     const hasCommandsLeft = proposals.flush(this.#context.nowMs() + maxReceiveMs);
-    const readId = this.calls.takeRead();
+    const readId = this.calls.takeRead(this.#context.scheduler.hasWaiting('request'));
     if (readId !== null) this.#raft.readIndex(readId);
     return hasCommandsLeft;
   }

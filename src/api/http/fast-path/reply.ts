@@ -17,7 +17,8 @@ export class FastReply implements RestReply {
   }
 
   header(name: string, value: string | number): this {
-    if (typeof value === 'string' && invalidCharacter.test(value)) throw new Error(`Invalid character in the header ${name}.`);
+    if (typeof value === 'string' && invalidCharacter.test(value))
+      throw new Error(`Invalid character in the header ${name}.`);
     this.#headers.set(name, value);
     return this;
   }
