@@ -23,11 +23,26 @@ test('reads of one turn share one round, and later ones never join a round under
   world.turn();
   const late = read();
   world.turn();
-  expect(world.asked).toEqual([firstContext, firstContext + 1]);
   confirm(0, 10);
+  world.turn();
   await settled();
+  expect(world.asked).toEqual([firstContext, firstContext + 1]);
   expect(early.map(({ ended }) => ended)).toEqual(['done', 'done']);
   expect(late.ended).toBeNull();
+});
+
+test('reads gather while a round is under way or the member is busy, but only until the next tick', () => {
+  read();
+  world.turn();
+  read();
+  expect([world.calls.hasCallers, world.calls.takeRead()]).toEqual([false, null]);
+  world.calls.tick();
+  expect(world.calls.takeRead()).toBe(firstContext + 1);
+  confirm(1, 10);
+  read();
+  expect(world.calls.takeRead(true)).toBeNull();
+  world.calls.tick();
+  expect(world.calls.takeRead(true)).toBe(firstContext + 2);
 });
 
 test('a read waits until this member has applied the confirmed index', async () => {
@@ -64,6 +79,7 @@ test('a read that nobody confirms in time fails as unavailable, wherever it wait
   const arriving = read(100);
   world.turn();
   const waitingToApply = read(100);
+  world.calls.tick();
   world.turn();
   confirm(1, 99);
   world.nowMs = 100;

@@ -468,6 +468,14 @@ describe('a read', () => {
     expect(turn.mock.calls.map(([lane]) => lane)).toEqual(['request', 'long']);
   });
 
+  test('that thousands can share is returned in a turn of its own', async () => {
+    const turn = vi.spyOn(world.scheduler, 'turn');
+    await world.registry.dependencies({ client: 'a' });
+    await world.registry.overview({ client: 'b' });
+    await world.registry.history({}, { client: 'c' });
+    expect(turn.mock.calls.filter(([lane]) => lane === 'request').map(([, client]) => client)).toEqual(['a', 'b', 'c']);
+  });
+
   test('repairs the indexes in the background, one repair at a time', async () => {
     const { state } = world.machine;
     let slices = 0;
