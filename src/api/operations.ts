@@ -77,8 +77,6 @@ export const operations = {
   readiness: probe(({ cluster }, _, options) => cluster.health(options)),
   /** The protocol has the response: that this process lives, or a description of the API. */
   describe: probe(() => {}),
-  /** The same in a stream, which stays open like a watch. */
-  describeInStream: inLane('none', 'watch')(() => {}),
 
   backUp: admin((services) => operatorOf(services).backUp()),
   invite: admin((services, request: unknown) => operatorOf(services).invite(parseInvitationRequest(request))),

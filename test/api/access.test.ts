@@ -96,7 +96,7 @@ test.each<{ right: Right; names: string; rest: string; grpc: string }>([
   },
   {
     right: 'none',
-    names: 'describe describeInStream readiness',
+    names: 'describe readiness',
     rest: 'getDescription getDocs getLiveness getReadiness',
     grpc: 'Check List ServerReflectionInfo ServerReflectionInfo Watch',
   },

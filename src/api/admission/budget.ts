@@ -26,9 +26,9 @@ const mebibyte = 1024 * 1024;
 export function budgetSizes(heapBytes: number): BudgetSizes {
   return {
     heartbeat: { places: 32_768, bytes: heapBytes / 8 },
-    monitoring: { places: 10_000, bytes: heapBytes / 64 },
+    monitoring: { places: 10_000, bytes: heapBytes / 32 },
     request: { places: 10_000, bytes: heapBytes / 8 },
-    watch: { places: 10_000, bytes: heapBytes / 6 },
+    watch: { places: 10_000, bytes: heapBytes / 3 },
     responseBytes: Math.min(32 * mebibyte, heapBytes / 16),
     heldBytes: Math.min(64 * mebibyte, heapBytes / 8),
   };

@@ -33,7 +33,7 @@ export class HealthService {
     List: unary(operations.describe, () => ({
       statuses: Object.fromEntries([...this.#statuses()].map(([service, status]) => [service, { status }])),
     })),
-    Watch: { operation: operations.describeInStream, serve: (exchange) => this.#watch(exchange) },
+    Watch: { operation: operations.describe, serve: (exchange) => this.#watch(exchange) },
   };
 
   constructor(cluster: ClusterService, logger: Logger) {

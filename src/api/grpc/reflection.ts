@@ -25,7 +25,7 @@ export function reflectionServices(): [ServiceDefinition, Translations][] {
   new ReflectionService({ files }).addToServer({
     addService(definition, { ServerReflectionInfo: respond }) {
       const serve = (exchange: Exchange) => respondOneByOne(exchange, respond as unknown as Respond);
-      services.push([definition, { ServerReflectionInfo: { operation: operations.describeInStream, serve } }]);
+      services.push([definition, { ServerReflectionInfo: { operation: operations.describe, serve } }]);
     },
   } as Server);
   return services;

@@ -179,8 +179,11 @@ function followCalls(app: FastifyInstance, pipeline: Pipeline, compression: Comp
     });
     done();
   });
-  app.addHook('preParsing', ({ raw: { headers }, call }, _reply, payload, done) => {
-    if (headers['content-length'] !== undefined || headers['transfer-encoding'] !== undefined) {
+  app.addHook('preParsing', ({ raw: { headers }, method, call }, _reply, payload, done) => {
+    const hasBody = headers['content-length'] !== undefined || headers['transfer-encoding'] !== undefined;
+    // The body of a read is discarded while it arrives.
+    if (hasBody && (method === 'GET' || method === 'HEAD')) payload.resume();
+    else if (hasBody) {
       let bytes = 0;
       payload.on('data', ({ length }: Buffer) => {
         bytes += length + bytesPerPart;
@@ -253,7 +256,7 @@ function serve(app: FastifyInstance, route: Route): void {
       url,
       ...(bodyBytes === undefined ? {} : { bodyLimit: bodyBytes }),
       onRequest: (request, _reply, done) => {
-        // Thousands of long polls return together, and must not take the places and the turns of registrations.
+        // Thousands of long polls return together, and must not take the places of registrations.
         const isLongPoll = endpoint.query?.includes('index') && queryOf(request).index !== undefined;
         request.call.admit(endpoint.operation, isLongPoll ? 'watch' : undefined);
         done();

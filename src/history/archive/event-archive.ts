@@ -164,14 +164,16 @@ export class EventArchive {
   }
 
   /**
-   * To be called with a state from which the next events follow. The archive begins anew there if it is from another cluster,
-   * misses events before the state, or has only later ones. The log repeats those if they are of this cluster.
+   * To be called with a state from which the next events follow. The archive begins anew there if it is from another cluster, or
+   * misses events before the state.
    */
   continueFrom(start: HistoryStart): void {
     const cluster = String(start.foundingRevision ?? 0);
-    const isForeign = (this.#cluster ?? cluster) !== cluster;
+    // Earlier releases stored no identity, and founded clusters without one.
+    const isOwn = this.#cluster === cluster && cluster !== '0';
+    const isForeign = (this.#cluster ?? cluster) !== cluster || (!isOwn && start.revision < this.#startRevision);
     this.#cluster = cluster;
-    if (isForeign || start.revision > this.lastRevision || start.revision < this.#startRevision) this.#beginAnew(start);
+    if (isForeign || start.revision > this.lastRevision) this.#beginAnew(start);
   }
 
   #beginAnew({ revision, wallMs }: HistoryStart): void {

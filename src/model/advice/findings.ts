@@ -16,9 +16,14 @@ export function has(findings: readonly Finding[], code: FindingCode, member?: st
   return findings.some((each) => each.code === code && (member === undefined || each.members.includes(member)));
 }
 
-/** All messages as one text; `null` without any. */
+/** All messages as one text; `null` without any. Several of one kind say what to do only once. */
 export function adviceOf(findings: readonly Finding[]): string | null {
-  const texts = findings.flatMap(({ message }) => message || []);
+  const texts = findings.flatMap(({ code, message }, at) => {
+    const next = findings[at + 1];
+    const lastAt = message.lastIndexOf('. ') + 1;
+    const isRepeated = lastAt > 0 && next?.code === code && next.message.endsWith(message.slice(lastAt));
+    return (isRepeated ? message.slice(0, lastAt) : message) || [];
+  });
   return texts.length === 0 ? null : texts.reduce((all, next) => `${all.replace(/\.$/, '')}. ${next}`);
 }
 

@@ -32,7 +32,6 @@ export class WatchHub {
   readonly #deliveries = new Set<{ readonly replacedBytes: number; readonly outdated: () => void }>();
   #closed: RegistryError | null = null;
 
-  /** @param turns nobody else's: watchers must not wait for the long queries of others */
   constructor(history: History, scheduler: Scheduler, queuedEvents = 1_000) {
     this.history = history;
     this.queuedEvents = queuedEvents;

@@ -122,8 +122,15 @@ test.each([1, 2, 3, 4, 5])('calls and long responses get room as in a model, wit
   expect(seen.size).toBe(2 * (lanes.length + 2));
 });
 
-test.each([64, 128, 512, 4_096, 65_536])('clients get less than two thirds of a heap of %i MiB', (mebibytes) => {
+test.each([64, 128, 512, 4_096, 65_536])('the shares of clients add up to less than a heap of %i MiB', (mebibytes) => {
   const heapBytes = mebibytes * 2 ** 20;
   const all = Object.values(budgetSizes(heapBytes)).map((size) => (typeof size === 'number' ? size : size.bytes));
-  expect(all.reduce((sum, bytes) => sum + bytes)).toBeLessThan((heapBytes * 2) / 3);
+  expect(all.reduce((sum, bytes) => sum + bytes)).toBeLessThan(heapBytes);
+});
+
+test('a heap of 512 MiB has room for all 10,000 watches', () => {
+  const budget = new Budget(budgetSizes(512 * 2 ** 20));
+  for (let client = 1; client < 10_000; client++) budget.enter('watch', String(client), 1_024);
+  expect(budget.enter('watch', 'last', 1_024).lane).toBe('watch');
+  expect(() => budget.enter('watch', 'one more', 1_024)).toThrow('no place');
 });

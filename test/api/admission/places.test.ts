@@ -266,7 +266,7 @@ test.each(['manifest.v1.Registry/HeartbeatStream', 'grpc.health.v1.Health/Watch'
     const stream = requestBeside(session as http2.ClientHttp2Session, method, {}).resume();
     stream[method.endsWith('Watch') ? 'end' : 'write'](Buffer.alloc(5));
     await once(stream, 'response');
-    await expectInUse(method.endsWith('Watch') ? 'watch' : 'heartbeat');
+    await expectInUse(method.endsWith('Watch') ? 'monitoring' : 'heartbeat');
     session?.destroy();
     await expectInUse();
   },

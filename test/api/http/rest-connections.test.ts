@@ -144,6 +144,19 @@ describe('a connection', () => {
     await waitFor(() => budget.held.bytes === 0 || undefined, { timeoutMs: 10_000, what: 'their end' });
   });
 
+  test('does not hold the body of a read, which would end a long poll after the timeout', async () => {
+    await face.close();
+    const budget = new Budget();
+    await start({ budget });
+    const change = vi.spyOn(budget.held, 'change');
+    const conversation = await Conversation.with(face.url);
+    const body = 'x'.repeat(5_000);
+    const headers = `Host: localhost\r\nConnection: close\r\nContent-Length: ${body.length}`;
+    conversation.say(`GET /v1/services?index=0&wait=100ms HTTP/1.1\r\n${headers}\r\n\r\n${body}`);
+    expect(await conversation.untilOver()).toContain('200 OK');
+    expect(change.mock.calls.filter(([, bytes]) => bytes >= body.length + 512)).toEqual([]);
+  });
+
   test('that breaks in the middle of a body harms nobody', async () => {
     const conversation = await Conversation.with(face.url);
     conversation.say(

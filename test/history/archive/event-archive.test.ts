@@ -137,6 +137,16 @@ test('an archive without an identity opens whole, and gets that of its cluster',
   expect(await archive.around(1)).toBeNull();
 });
 
+test('an archive of this cluster is kept although it begins after the snapshot', async () => {
+  archive.continueFrom({ revision: 1_000, wallMs: 0, foundingRevision: 7 });
+  add(1_001, 1_010);
+  await archive.close();
+  await restart();
+  archive.continueFrom({ revision: 100, wallMs: 0, foundingRevision: 7 });
+  expect(await readAll(1_001)).toEqual(events(1_001, 1_010));
+  expect(logged.join()).not.toContain('begins anew');
+});
+
 // The member took each new event for one that it had, and stored nothing.
 test('an archive without an identity begins anew if it has only events after the state', async () => {
   await database.batch(putsOf(events(1_001, 1_010)));

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { findingsOf } from '../../../src/model/advice/findings.ts';
+import { adviceOf, findingsOf } from '../../../src/model/advice/findings.ts';
 import { type FindingCode, finding, findingCodes } from '../../../src/model/advice/sentences.ts';
 
 /** A list of one word can stand for every kind of fact, and selects the longest form of a message. */
@@ -14,6 +14,12 @@ test('the messages are those in sentences.txt', async () => {
     (code) => `${code}: ${findingWith(code, ofPairs.includes(code) ? ['a', 'b'] : ['a']).message}\n`,
   );
   await expect(lines.join('')).toMatchFileSnapshot('sentences.txt');
+});
+
+test('several findings of one kind say what to do once', () => {
+  expect(adviceOf(['a', 'b'].flatMap((id) => finding('connection-refused', [id], 'wrong secret')))).toBe(
+    'No connection to a: wrong secret. No connection to b: wrong secret. Start all members with the same cluster-secret, cluster-id and --peers.',
+  );
 });
 
 test('a message has at most three sentences, and names only sections that exist', () => {

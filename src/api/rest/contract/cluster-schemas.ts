@@ -1,5 +1,6 @@
 import { z } from 'zod';
 import type { Finding } from '../../../model/advice/findings.ts';
+import { findingCodes } from '../../../model/advice/sentences.ts';
 import { byFigure, type FigureHistory, type MemberFigures } from '../../../model/figures.ts';
 import type { WatcherRecord } from '../../../model/overview.ts';
 import type { ClusterStatus, HealthReport, MemberStatus } from '../../../model/service.ts';
@@ -10,7 +11,11 @@ import { count, fieldsOf, timestamp } from './fields.ts';
 const findings = z
   .array(
     fieldsOf<Finding>()({
-      code: z.string().describe('Such as no-majority. Stays the same across releases. Later releases add codes.'),
+      code: z
+        .string()
+        .describe(
+          `Stays the same across releases, and later releases add codes: ${findingCodes.toSorted().join(', ')}.`,
+        ),
       members: z.array(z.string()).describe('The members that it is about.'),
       message: z.string().describe('What is wrong, and what the operator should do about it.'),
     }),
