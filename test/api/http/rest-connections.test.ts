@@ -153,7 +153,8 @@ describe('a connection', () => {
     const body = 'x'.repeat(5_000);
     const headers = `Host: localhost\r\nConnection: close\r\nContent-Length: ${body.length}`;
     conversation.say(`GET /v1/services?index=0&wait=100ms HTTP/1.1\r\n${headers}\r\n\r\n${body}`);
-    expect(await conversation.untilOver()).toContain('200 OK');
+    await conversation.untilOver();
+    expect(conversation.statuses).toEqual([200]);
     expect(change.mock.calls.filter(([, bytes]) => bytes >= body.length + 512)).toEqual([]);
   });
 

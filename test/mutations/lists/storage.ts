@@ -288,8 +288,8 @@ export const storageMutations: readonly Mutation[] = [
     problem: 37,
     title: 'The history on disk continues although it misses changes',
     file: 'src/history/archive/event-archive.ts',
-    search: 'start.revision > this.lastRevision ||',
-    replacement: 'this.lastRevision === 0 ||',
+    search: 'start.revision > this.lastRevision)',
+    replacement: 'this.lastRevision === 0)',
     caughtBy: [{ test: 'test/history/archive/event-archive.test.ts', named: 'lost watch event' }],
   },
   {
