@@ -27,8 +27,16 @@ const elementBytes = madeOnce(new WeakMap<InstanceRecord, Buffer>(), (record: In
   Buffer.from(`,${recordJson(record)}`),
 );
 
-/** Made once for each record, too. A member keeps only the records that were read last. */
-const textOf = madeOnce(new WeakMap<InstanceRecord, string>(), recordJson);
+const shortTexts = new WeakMap<InstanceRecord, string>();
+
+/** A short text is made once, too. A member keeps only the records that were read last. */
+function textOf(record: InstanceRecord): string {
+  const known = shortTexts.get(record);
+  if (known !== undefined) return known;
+  const text = recordJson(record);
+  if (text.length <= mostCharactersInHeap) shortTexts.set(record, text);
+  return text;
+}
 
 /** Whole records, as `JSON.stringify` writes them. */
 export const recordsJson: ElementJson<InstanceRecord> = { one: textOf, next: elementBytes };

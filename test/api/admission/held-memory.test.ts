@@ -250,7 +250,7 @@ test.each([{ ':authority': 'a'.repeat(15_000) }, { 'x-long': 'a'.repeat(15_000) 
     closers.push(() => face.close());
     const session = await deafSession(face.address);
     const calls = [headers, headers, headers, headers].map((each) =>
-      requestBeside(session, 'grpc.health.v1.Health/Watch', each),
+      requestBeside(session, 'manifest.v1.Registry/Watch', each),
     );
     for (const call of calls) call.end(Buffer.alloc(5));
     const statuses = await Promise.all(calls.map(async (call) => (await once(call, 'response'))[0]['grpc-status']));
