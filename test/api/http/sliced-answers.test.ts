@@ -27,9 +27,13 @@ async function turnsDuring<T>(work: () => T | Promise<T>): Promise<{ readonly re
     if (!isOver) setImmediate(count);
   };
   setImmediate(count);
-  const result = await work();
-  isOver = true;
-  return { result, turns };
+  try {
+    const result = await work();
+    return { result, turns };
+  } finally {
+    // The files of a worker share its event loop, which would never be idle again.
+    isOver = true;
+  }
 }
 
 async function textOf(json: string | Buffer | Readable): Promise<string> {
