@@ -1,7 +1,10 @@
 import type { Logger } from 'pino';
 import type { MemberRole } from '../model/member-role.ts';
 import type { ClusterService, ServedRegistry } from '../model/service.ts';
+import type { AnonymousRight, TokenService } from '../model/tokens.ts';
+import type { WorkloadIssuers } from './access/identity.ts';
 import type { Budget } from './admission/budget.ts';
+import type { ClientTls } from './admission/tls-entrance.ts';
 import type { ApiMetrics } from './metrics/api-metrics.ts';
 
 /** Options of REST and gRPC. */
@@ -10,6 +13,14 @@ export interface ApiOptions {
   readonly cluster: ClusterService;
   /** Bearer token that writes require; `null` for none. Several while it is being replaced. */
   readonly authToken: string | readonly string[] | null;
+  /** What callers without a token may do. By default `write`, or `read` if there is an `authToken`. */
+  readonly anonymous?: AnonymousRight | undefined;
+  /** Absent in a gateway. */
+  readonly tokens?: TokenService | undefined;
+  readonly issuers?: WorkloadIssuers | undefined;
+  readonly tls?: ClientTls | undefined;
+  /** What a caller without a token may know of this member. */
+  readonly whoServes?: (() => { readonly node: string; readonly cluster_identity: string | null }) | undefined;
   /** Called for each heartbeat without a valid token. */
   readonly heartbeatRejected?: ((client: string) => void) | undefined;
   /** Pass the caller's token to `registry`: for a gateway in front of members, which check it. */

@@ -3,7 +3,7 @@ import type { HeartbeatFailure, HeartbeatResult, HeartbeatsResult } from '../mod
 import type { ServedOptions } from '../model/service.ts';
 import { parseHeartbeatTargets } from '../model/validation/validation.ts';
 import { statusOf } from './error-table.ts';
-import type { Services } from './operations.ts';
+import type { Permissions, Services } from './operations.ts';
 
 /** What a heartbeat for an unknown instance takes until it has failed. */
 const bytesPerHeartbeat = 1_200;
@@ -38,10 +38,11 @@ export async function renewAll(
   services: Services,
   { instances, isAttempt }: HeartbeatBatch,
   options: ServedOptions,
+  caller: Permissions,
 ): Promise<HeartbeatsResult> {
   const { metrics } = services;
   try {
-    const result = await renewAllowed(services, instances, options);
+    const result = await renewAllowed(services, instances, options, caller);
     const failed = result.failed.filter(({ error }) => error !== 'validation_error');
     if (!isAttempt || result.renewed === instances.length) metrics?.heartbeatsServed(result.renewed, failed.length);
     return result;
@@ -53,15 +54,16 @@ export async function renewAll(
 
 /** Entries that the client must not change fail, and the others are renewed. */
 async function renewAllowed(
-  { registry, access }: Services,
+  { registry }: Services,
   instances: readonly unknown[],
   options: ServedOptions,
+  caller: Permissions,
 ): Promise<HeartbeatsResult> {
-  if (!instances.some((each) => access.refusalToChange(each))) return registry.heartbeats(instances, options);
+  if (!instances.some((each) => caller.refusalToChange(each))) return registry.heartbeats(instances, options);
   const { targets, malformed } = parseHeartbeatTargets(instances);
   const refused: HeartbeatFailure[] = [];
   const allowed = targets.filter((target) => {
-    const refusal = access.refusalToChange(target);
+    const refusal = caller.refusalToChange(target);
     if (refusal) refused.push({ name: target.name, id: target.id, error: refusal.code, message: refusal.message });
     return !refusal;
   });

@@ -4,7 +4,11 @@ import type { HistoryQuery } from '../model/history.ts';
 import type { SearchQuery } from '../model/overview.ts';
 import type { InstanceUpdate, RegistrationBody } from '../model/records.ts';
 import type { CatalogQuery, InstanceFilter, ListQuery, ServedOptions, WatchQuery } from '../model/service.ts';
-import type { Access, Right } from './access.ts';
+import type { TokenService } from '../model/tokens.ts';
+import { parseRequest, parseTokenRequest, tokenName } from '../model/validation/token-request.ts';
+import type { Access, Right } from './access/access.ts';
+import { actorOf, type Identity, toIdentityRecord } from './access/identity.ts';
+import { hashOf, newToken } from './access/secrets.ts';
 import type { CallLane } from './admission/budget.ts';
 import type { ApiLimits, ApiOptions, OperatorService } from './api-options.ts';
 import { memoryOfBatch, renewAll, renewOne } from './heartbeats.ts';
@@ -17,6 +21,13 @@ export interface Services extends ApiOptions {
   readonly access: Access;
 }
 
+/** Who runs an operation. */
+export interface Permissions {
+  readonly identity: Identity;
+  /** @param target not validated yet @returns why the caller must not change this instance */
+  refusalToChange(target: unknown): RegistryError | null;
+}
+
 /** Something that a client can ask for, in any protocol. */
 export interface Operation<In = never, Out = unknown> {
   readonly right: Right;
@@ -24,7 +35,7 @@ export interface Operation<In = never, Out = unknown> {
   readonly lane: CallLane;
   /** Memory that a write takes besides its input. */
   workBytes?(input: In): number;
-  run(services: Services, input: In, options: ServedOptions): Eventually<Out>;
+  run(services: Services, input: In, options: ServedOptions, caller: Permissions): Eventually<Out>;
 }
 
 const inLane =
@@ -70,7 +81,13 @@ export const operations = {
   status: monitoring(({ cluster }, _, options) => cluster.status(options)),
   health: monitoring(({ cluster }, _, options) => cluster.health(options)),
   figures: monitoring(({ cluster }, _, options) => cluster.figures(options)),
-  metrics: monitoring(async ({ metrics }) => {
+  whoAmI: monitoring((services, _input, _options, { identity }) => {
+    tokensOf(services);
+    return toIdentityRecord(identity);
+  }),
+  metrics: monitoring(async ({ metrics, passTokenOn, cluster }, _, options) => {
+    // Only a member knows whether the caller may read. While none responds, the metrics of a gateway are needed most.
+    if (passTokenOn) await cluster.health({ ...options, timeoutMs: 1_000 }).catch(throwIfDenied);
     if (!metrics) throw new RegistryError('not_found', 'This process has no metrics.');
     return { contentType: metrics.contentType, text: await metrics.render() };
   }),
@@ -85,9 +102,35 @@ export const operations = {
   drainMember: admin((services, { id, isDrained }: { id: string; isDrained: boolean }) =>
     operatorOf(services).drainMember(id, isDrained),
   ),
+
+  createToken: admin(async (services, request: unknown, { client = '' }, { identity }) => {
+    const token = newToken();
+    const record = await tokensOf(services).create(
+      parseTokenRequest(request),
+      hashOf(token),
+      actorOf(identity, client),
+    );
+    return { ...record, token };
+  }),
+  deleteToken: admin((services, name: string, { client = '' }, { identity }) =>
+    tokensOf(services).delete(parseRequest(tokenName, name, 'The name'), actorOf(identity, client)),
+  ),
+  tokens: admin(async (services) => ({ tokens: await tokensOf(services).list() })),
+  tokenChanges: admin(async (services) => ({ changes: await tokensOf(services).changes() })),
 } as const;
+
+function throwIfDenied(error: RegistryError): void {
+  if (error.code === 'unauthorized' || error.code === 'forbidden') throw error;
+}
+
+const onlyMembers = () => new RegistryError('not_found', 'A gateway cannot do this. Send the request to a member.');
+
+function tokensOf({ tokens }: Services): TokenService {
+  if (tokens) return tokens;
+  throw onlyMembers();
+}
 
 function operatorOf({ operations: operator }: Services): OperatorService {
   if (operator) return operator;
-  throw new RegistryError('not_found', 'A gateway cannot do this. Send the request to a member.');
+  throw onlyMembers();
 }

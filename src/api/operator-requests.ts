@@ -1,6 +1,6 @@
 import { z } from 'zod';
-import { RegistryError } from '../model/errors.ts';
 import { memberRoles } from '../model/member-role.ts';
+import { parseRequest } from '../model/validation/token-request.ts';
 import type { InvitationRequest } from './api-options.ts';
 
 export const invitationRequest = z.strictObject({
@@ -15,9 +15,5 @@ export const invitationRequest = z.strictObject({
 
 /** @throws RegistryError `validation_error` */
 export function parseInvitationRequest(body: unknown): InvitationRequest {
-  const { data, error } = invitationRequest.safeParse(body);
-  if (data) return data;
-  const [{ path = [], message = '' } = {}] = error.issues;
-  const field = path.join('.') || undefined;
-  throw new RegistryError('validation_error', `${field ?? 'The request body'} is not valid. ${message}.`, { field });
+  return parseRequest(invitationRequest, body);
 }

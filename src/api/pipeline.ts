@@ -1,18 +1,24 @@
-import type { Socket } from 'node:net';
+import type { Server, Socket } from 'node:net';
 import { andThen, type Eventually } from '../base/eventually.ts';
 import { processScheduler } from '../base/runtime/scheduler.ts';
 import { RegistryError } from '../model/errors.ts';
 import type { Consistency, Hold, ServedOptions } from '../model/service.ts';
-import { Access, type Caller, tokenOf } from './access.ts';
+import { Access } from './access/access.ts';
+import { type Caller, tokenOf } from './access/credentials.ts';
+import { actorOf, type Identity } from './access/identity.ts';
+import { Rejections } from './access/rejections.ts';
+import { WaitingCalls } from './access/waiting-calls.ts';
 import { memoryOfBody } from './admission/body-memory.ts';
 import { type Budget, type CallLane, clientBudget, longBytes, type Ticket } from './admission/budget.ts';
 import { Connections } from './admission/connections.ts';
 import type { Held } from './admission/held-memory.ts';
+import { TlsEntrance } from './admission/tls-entrance.ts';
 import { type ApiLimits, type ApiOptions, completeLimits } from './api-options.ts';
 import { asRegistryError } from './error-table.ts';
 import type { Protocol } from './metrics/api-metrics.ts';
-import type { Operation, Services } from './operations.ts';
+import { type Operation, operations, type Permissions, type Services } from './operations.ts';
 import { idempotencyKeyHeader } from './request-id.ts';
+import { stopping } from './stopping.ts';
 
 /** Longer bodies of heartbeats are batches, or nonsense. Parsing one of 1 MiB can take 50 ms. */
 const shortBytes = 4 * 1024;
@@ -46,8 +52,9 @@ export class Pipeline {
   readonly services: Services;
   readonly budget: Budget;
   readonly connections: Connections;
-  /** Of the calls that wait for a change. An `AbortSignal` is too slow for thousands of listeners. */
-  readonly ends = new Set<AbortController>();
+  readonly waiting = new WaitingCalls();
+  readonly rejections: Rejections;
+  readonly #entrance: TlsEntrance | undefined;
   #isClosing = false;
 
   constructor(options: ApiOptions, protocol: Protocol) {
@@ -55,6 +62,16 @@ export class Pipeline {
     this.services = { ...options, limits: completeLimits(options.limits), access: new Access(options) };
     this.budget = options.budget ?? clientBudget;
     this.connections = new Connections(this.services.limits.connections, protocol, options.logger, this.budget.guard);
+    this.rejections = new Rejections(options);
+    const { tls, limits } = this.services;
+    const alpn = protocol === 'REST' ? 'http/1.1' : 'h2';
+    this.#entrance = tls && new TlsEntrance(tls, alpn, this.connections, limits.receiveTimeoutMs);
+  }
+
+  /** Limits the connections of a server, and adds TLS. To be called when the protocol listens for them. */
+  watch(server: Server): void {
+    this.#entrance?.watch(server);
+    this.connections.watch(server);
   }
 
   get isClosing(): boolean {
@@ -64,7 +81,8 @@ export class Pipeline {
   /** Ends streams and long polls, which would keep the server from closing. */
   close(): void {
     this.#isClosing = true;
-    for (const end of this.ends) end.abort();
+    this.#entrance?.close();
+    this.waiting.endAll();
   }
 }
 
@@ -75,13 +93,17 @@ export class Pipeline {
  * 2. `begin`, when the request is complete: its turn. There the protocol decodes the input, calls `run`, and encodes the result.
  * 3. `close`, when the response is sent or the client is gone: the metrics. The place is free when the work has ended, too.
  */
-export class Call {
+export class Call implements Permissions {
   readonly arrival: Arrival;
   /** Of `arrival`. With `check`, it makes a call a `Requester`. */
   readonly client: string;
   readonly #pipeline: Pipeline;
   readonly #leaveConnection: () => void;
   #operation: Operation | null = null;
+  #identity: Identity;
+  /** While this member finds out who calls. It stays if the caller lacks the right. */
+  #identifying: Promise<void> | null = null;
+  #isRejected = false;
   #ticket: Ticket | null = null;
   #held: Held | null = null;
   #end: AbortController | null = null;
@@ -96,24 +118,46 @@ export class Call {
     this.#pipeline = pipeline;
     this.arrival = arrival;
     this.client = arrival.client;
+    this.#identity = pipeline.services.access.anonymous;
     this.#leaveConnection = pipeline.connections.begin(arrival.socket);
   }
 
   /** @throws RegistryError if the caller lacks the right, or the budget has no room */
   admit(operation: Operation, lane: CallLane = operation.lane): void {
-    const { services, budget, connections } = this.#pipeline;
-    try {
-      services.access.check(operation.right, this.arrival);
-    } catch (error) {
-      if (lane === 'heartbeat') services.heartbeatRejected?.(this.client);
-      throw error;
-    }
-    // A gateway learns only from the member's response whether the client may write.
-    if (lane === 'heartbeat' && !services.passTokenOn) connections.hasHeartbeats(this.arrival.socket);
+    const { services, budget } = this.#pipeline;
     this.#operation = operation;
+    try {
+      const identity = services.access.check(operation.right, this.arrival, lane === 'heartbeat');
+      if (identity instanceof Promise) this.#awaitIdentity(identity);
+      else this.#identified(identity);
+    } catch (error) {
+      // `run` must not take it for admitted.
+      const rejection = this.#rejected(error as RegistryError);
+      this.#operation = null;
+      throw rejection;
+    }
     if (this.#ticket?.lane === lane) return;
     this.#ticket?.close();
     this.#ticket = budget.enter(lane, this.client, this.arrival.headBytes);
+    // Nothing would limit the calls that wait without a place.
+    if (this.#identifying && this.#ticket.overLimit) throw this.#ticket.overLimit;
+  }
+
+  #awaitIdentity(identity: Promise<Identity>): void {
+    this.#identifying = identity.then(
+      (found) => this.#identified(found),
+      (error: RegistryError) => Promise.reject(this.#rejected(error)),
+    );
+    // The client can go away before anybody waits for it.
+    this.#identifying.catch(() => {});
+  }
+
+  #identified(identity: Identity): void {
+    const { services, connections } = this.#pipeline;
+    this.#identity = identity;
+    this.#identifying = null;
+    // A gateway learns only from the member's response whether the client may write.
+    if (this.#operation?.lane === 'heartbeat' && !services.passTokenOn) connections.hasHeartbeats(this.arrival.socket);
   }
 
   get limits(): ApiLimits {
@@ -133,6 +177,16 @@ export class Call {
     const lane = this.#ticket?.lane ?? 'request';
     this.#isWorking = true;
     this.#bodyBytes = bodyBytes;
+    if (this.#identifying) {
+      this.hold(bodyBytes);
+      void this.#identifying
+        .finally(() => this.hold(0))
+        .then(
+          () => this.begin(work, fail, bodyBytes),
+          (thrown) => this.#work(() => Promise.reject(thrown), fail),
+        );
+      return;
+    }
     if ((lane === 'heartbeat' && bodyBytes <= shortBytes) || processScheduler.isFree(lane)) {
       this.#work(work, fail);
       return;
@@ -177,15 +231,56 @@ export class Call {
   run<In, Out>(operation: Operation<In, Out>, input: In, freshness?: Freshness): Eventually<Out> {
     const lane = freshness?.hold ? 'watch' : operation.lane;
     if (operation !== this.#operation || lane !== this.#ticket?.lane) this.admit(operation, lane);
+    if (this.#identifying) return this.#identifying.then(() => this.run(operation, input, freshness));
+    const { tokens } = this.#pipeline.services;
+    // A member that was away may not know that a token was deleted. Where no leader is needed, it goes by what it knows.
+    const needsLeader = (lane === 'request' || lane === 'watch') && freshness?.consistency !== 'stale';
+    if (this.#identity.hash === undefined || !needsLeader || !tokens || tokens.isUpToDate) {
+      return this.#run(operation, input, freshness);
+    }
+    return tokens.catchUp().then(() => this.#run(operation, input, freshness));
+  }
+
+  #run<In, Out>(operation: Operation<In, Out>, input: In, freshness?: Freshness): Eventually<Out> {
     const { services } = this.#pipeline;
+    // The body or the turn can have come long after the headers.
+    const end = this.#endOfToken();
+    if (end) throw end;
     if (operation.right !== 'write') {
       if (this.#bodyBytes > 0) this.#ticket?.keep(this.#bodyBytes);
-      return operation.run(services, input, this.#options(operation, freshness));
+      return operation.run(services, input, this.#options(operation, freshness), this);
     }
-    const refusal = services.access.refusalToChange(input);
+    const refusal = this.refusalToChange(input);
     if (refusal) throw refusal;
     this.#ticket?.keep(memoryOfBody(input) + (operation.workBytes?.(input) ?? 0));
-    return operation.run(services, input, this.#options(operation));
+    return operation.run(services, input, this.#options(operation), this);
+  }
+
+  get identity(): Identity {
+    return this.#identity;
+  }
+
+  refusalToChange(target: unknown): RegistryError | null {
+    const refusal = this.#pipeline.services.access.refusalToChange(this.#identity, target);
+    return refusal && this.#rejected(refusal);
+  }
+
+  #endOfToken(): RegistryError | null {
+    const end = this.#pipeline.services.access.endOf(this.#identity, this.#operation?.lane === 'heartbeat');
+    return end && this.#rejected(end);
+  }
+
+  /** Counts and logs this call once, however many instances of its batch are refused. */
+  #rejected(error: RegistryError): RegistryError {
+    const { services, rejections } = this.#pipeline;
+    // Clients ask a member that they have found who it is, before they send it their token.
+    const isIntroduction = this.#operation === operations.status && error.details?.node !== undefined;
+    if (this.#isRejected || isIntroduction) return error;
+    this.#isRejected = true;
+    rejections.add(error, this.arrival);
+    if (this.#operation?.lane === 'heartbeat' && error.code === 'unauthorized')
+      services.heartbeatRejected?.(this.client);
+    return error;
   }
 
   /** Field by field: a copy of an object that gets more fields takes a tenth of the time of a lookup. */
@@ -200,7 +295,8 @@ export class Call {
       // A deadline that has passed is left to the registry to fail by: it alone knows whether something happened.
       timeoutMs: deadlineMs === undefined ? undefined : Math.max(1, deadlineMs - Date.now()),
       idempotencyKey: right === 'write' ? this.#idempotencyKey() : undefined,
-      authToken: right === 'write' ? this.#tokenToPassOn() : undefined,
+      actor: right === 'write' ? actorOf(this.#identity, this.client) : undefined,
+      authToken: this.#tokenToPassOn(),
       overLimit: this.#ticket?.overLimit,
       consistency: freshness?.consistency,
       hold: hold && { after: hold.after, waitMs: hold.waitMs, signal: this.signal },
@@ -245,14 +341,20 @@ export class Call {
     });
   }
 
-  /** Aborted when the call is closed, or the server begins to stop. */
+  /** Aborted when the call is closed, its token ends, or the server begins to stop. */
   get signal(): AbortSignal {
     if (!this.#end) {
       this.#end = new AbortController();
+      const canEnd = this.#identity.hash !== undefined || this.#identity.expiresAtMs !== null;
       if (this.#isClosed || this.#pipeline.isClosing) this.#end.abort();
-      else this.#pipeline.ends.add(this.#end);
+      else this.#pipeline.waiting.add(this.#end, canEnd ? () => this.#endOfToken() : null);
     }
     return this.#end.signal;
+  }
+
+  /** What a stream tells its client when `signal` has ended it. */
+  get endReason(): RegistryError {
+    return this.signal.reason instanceof RegistryError ? this.signal.reason : stopping();
   }
 
   /** Ends long work whose result nobody waits for. @throws RegistryError `service_unavailable` */
@@ -291,10 +393,10 @@ export class Call {
   close(outcome?: { readonly endpoint: string; readonly method: string; readonly status: number }): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
-    const { services, connections, ends, protocol } = this.#pipeline;
+    const { services, connections, waiting, protocol } = this.#pipeline;
     this.#leaveConnection();
     this.hold(0);
-    if (this.#end) ends.delete(this.#end);
+    if (this.#end) waiting.delete(this.#end);
     this.#end?.abort();
     // Work continues without its client. Without its place, any amount of it would.
     if (!this.#isWorking) this.#release();

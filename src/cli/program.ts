@@ -32,6 +32,9 @@ const commands: ReadonlyMap<string, () => Promise<AddCommand>> = new Map([
   ['snapshot', async () => (await import('./commands/cluster/snapshot.ts')).addSnapshotCommand],
   ['recover', async () => (await import('./commands/cluster/snapshot.ts')).addRecoverCommand],
   ['secret', async () => (await import('./commands/cluster/secret.ts')).addSecretCommand],
+  ['token', async () => (await import('./commands/cluster/token.ts')).addTokenCommand],
+  ['whoami', async () => (await import('./commands/cluster/whoami.ts')).addWhoAmICommand],
+  ['ca', async () => (await import('./commands/cluster/ca.ts')).addCaCommand],
   [
     'completion',
     async () => {

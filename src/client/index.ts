@@ -2,7 +2,7 @@
 
 import { checkOptionNames } from './calls/arguments.ts';
 import type { CallSettings } from './calls/attempts.ts';
-import { tokenFromEnvironment } from './environment-token.ts';
+import { caFromEnvironment, tokenFromEnvironment } from './environment-settings.ts';
 import { ManifestClient as Client, type MemberAddresses } from './manifest-client.ts';
 import { restTransport } from './rest/rest-member.ts';
 
@@ -15,8 +15,8 @@ export class ManifestClient extends Client {
    */
   constructor(members: MemberAddresses = fromEnvironment('MANIFEST_URL') ?? defaultUrl(), settings: CallSettings = {}) {
     checkOptionNames(settings);
-    const { authToken = tokenFromEnvironment() } = settings;
-    super(restTransport, members, { ...settings, authToken });
+    const { authToken = tokenFromEnvironment(), ca = caFromEnvironment() } = settings;
+    super(restTransport, members, { ...settings, authToken, ca });
   }
 }
 

@@ -6,6 +6,7 @@ import { isEveryInterface } from './addresses.ts';
 import type { MemberOptions } from './member-options.ts';
 import { type OptionSpec, optionTable } from './option-table.ts';
 import { renderPeers } from './peers.ts';
+import { anonymousOf, schemeOf } from './security.ts';
 
 const specs: readonly OptionSpec[] = optionTable;
 
@@ -68,8 +69,15 @@ export function warningsOf(
       `node-id: this member is ${nodeId}, but it listens on ${listensOn}, which peers gives to ${owner}; correct node-id or peers`,
     );
   }
-  if (authTokens === null && !isLoopback(host)) {
-    warnings.push('auth-token: not set, so anybody who can reach this member can write; set MANIFEST_AUTH_TOKEN');
+  const gaps = [
+    anonymousOf(options) !== 'none' && `anybody who can reach this member can ${anonymousOf(options)}`,
+    schemeOf(options) === 'http' && 'clients can use it without TLS',
+  ].filter((gap) => gap);
+  // Whoever has chosen `anonymous` needs no reminder of it.
+  const isChosen = options.anonymous !== '' && schemeOf(options) === 'https';
+  if (gaps.length > 0 && !isChosen && !isLoopback(host)) {
+    const advice = options.secure || options.allowsPlaintext ? 'see' : 'set --secure true, as in';
+    warnings.push(`secure: ${gaps.join(', and ')}; ${advice} docs/access.md`);
   }
   if (authTokens?.some((token) => token.length < shortestSafeToken)) {
     warnings.push('auth-token: too short, it could be guessed; create a random one with: openssl rand -hex 32');

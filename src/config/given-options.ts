@@ -84,6 +84,8 @@ function* readConfigFile(
   for (const [name, value] of Object.entries(content)) {
     if (!specByName.has(name)) {
       problems.push(`"${name}" in ${file}: unknown option${suggestion(name)}`);
+    } else if (specByName.get(name)?.placeholder === 'JSON' && typeof value === 'object' && value !== null) {
+      yield [name, { form: 'file', text: JSON.stringify(value), file }];
     } else if (typeof value !== 'string' && typeof value !== 'number' && typeof value !== 'boolean') {
       problems.push(`"${name}" in ${file}: must be a string, a number, true or false${adviceFor(value)}`);
     } else if (typeof value === 'number' && Math.abs(value) > Number.MAX_SAFE_INTEGER) {

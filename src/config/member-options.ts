@@ -1,4 +1,5 @@
 import type { MemberRole } from '../model/member-role.ts';
+import type { AnonymousRight } from '../model/tokens.ts';
 
 /** The validated options of one member. Durations and sizes carry their unit in the name. */
 export interface MemberOptions {
@@ -30,7 +31,16 @@ export interface MemberOptions {
   /** Told to clients. */
   readonly restAddress: string;
   readonly grpcAddress: string;
-  /** `null`: writes need none. */
+  /** `security.ts` tells what this and the next three mean together. Empty: not given. */
+  readonly secure: boolean;
+  readonly anonymous: AnonymousRight | '';
+  readonly tls: 'auto' | 'off' | '';
+  readonly tlsCert: string;
+  readonly tlsKey: string;
+  readonly allowsPlaintext: boolean;
+  /** A list of `JwtIssuer` in JSON; empty for none. */
+  readonly jwtIssuers: string;
+  /** They may write every service. */
   readonly authTokens: readonly string[] | null;
   /** This member's certificate is issued from the first, and all are trusted. `null`: peers use plaintext. */
   readonly clusterSecrets: readonly string[] | null;

@@ -65,6 +65,16 @@ export const optionRules: readonly OptionRule[] = [
     holds: (values) => values['cluster-secret'] === null || values['cluster-secret-file'] === '',
     reason: 'give the secret itself or a file with it, not both',
   },
+  {
+    involves: ['tls-cert', 'tls-key'],
+    holds: (values) => (values['tls-cert'] === '') === (values['tls-key'] === ''),
+    reason: 'give both the certificate and its key',
+  },
+  {
+    involves: ['tls', 'tls-cert'],
+    holds: (values) => values.tls !== 'off' || values['tls-cert'] === '',
+    reason: 'a certificate turns TLS on; omit one of them',
+  },
   ...(['auth-token', 'cluster-secret'] as const).map(
     (name): OptionRule => ({
       involves: [name],

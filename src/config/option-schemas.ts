@@ -61,6 +61,10 @@ export const nonEmpty = (example: string) => z.string().min(1, `must not be empt
 export const oneOf = <const T extends readonly [string, ...string[]]>(choices: T) =>
   z.enum(choices, { error: `must be one of ${choices.join(', ')}` });
 
+/** Empty: another option decides. */
+export const optionalOneOf = <const T extends readonly [string, ...string[]]>(choices: T) =>
+  z.enum([...choices, ''], { error: `must be one of ${choices.join(', ')}` });
+
 const truth: ReadonlyMap<string, boolean> = new Map([
   ['true', true],
   ['1', true],

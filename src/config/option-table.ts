@@ -1,5 +1,7 @@
 import { z } from 'zod';
 import { memberRoles } from '../model/member-role.ts';
+import { anonymousRights } from '../model/tokens.ts';
+import { jwtIssuers } from './jwt-issuers.ts';
 import type { MemberOptions } from './member-options.ts';
 import * as schema from './option-schemas.ts';
 import { peerList } from './peers.ts';
@@ -204,6 +206,70 @@ export const optionTable = [
     description: 'gRPC address that clients use to reach this member. Default: host and grpc-port',
   },
   {
+    name: 'secure',
+    key: 'secure',
+    section: 'Security',
+    schema: schema.trueOrFalse,
+    fallback: 'false',
+    placeholder: 'true|false',
+    description: 'TLS for clients, and no access without a token: short for tls `auto` and anonymous `none`',
+  },
+  {
+    name: 'anonymous',
+    key: 'anonymous',
+    section: 'Security',
+    schema: schema.optionalOneOf(anonymousRights),
+    fallback: '',
+    placeholder: 'none|read|write',
+    description: 'what clients without a token may do. Default: `write`; `read` with auth-token; `none` with secure',
+  },
+  {
+    name: 'tls',
+    key: 'tls',
+    section: 'Security',
+    schema: schema.optionalOneOf(['auto', 'off']),
+    fallback: '',
+    placeholder: 'auto|off',
+    description:
+      '`auto`: TLS for clients, with a certificate from the CA that `chora-manifest ca` prints. Default: `auto` with secure',
+  },
+  {
+    name: 'tls-cert',
+    key: 'tlsCert',
+    section: 'Security',
+    schema: schema.path,
+    fallback: '',
+    placeholder: 'FILE',
+    description: 'your own certificate for the client ports, with its chain, in PEM. It is read again when it changes',
+  },
+  {
+    name: 'tls-key',
+    key: 'tlsKey',
+    section: 'Security',
+    schema: schema.path,
+    fallback: '',
+    placeholder: 'FILE',
+    description: 'private key of tls-cert, in PEM',
+  },
+  {
+    name: 'allow-plaintext',
+    key: 'allowsPlaintext',
+    section: 'Security',
+    schema: schema.trueOrFalse,
+    fallback: 'false',
+    placeholder: 'true|false',
+    description: 'with TLS: also serve clients without it, while they switch',
+  },
+  {
+    name: 'jwt-issuers',
+    key: 'jwtIssuers',
+    section: 'Security',
+    schema: jwtIssuers,
+    fallback: '',
+    placeholder: 'JSON',
+    description: 'platforms whose tokens (JWT) workloads can use, and their rights; see docs/access.md',
+  },
+  {
     name: 'auth-token',
     key: 'authTokens',
     section: 'Security',
@@ -211,7 +277,7 @@ export const optionTable = [
     fallback: '',
     placeholder: 'TOKEN',
     description:
-      'token that clients need for writes. Default: anybody can write. Other users of this machine can see a token on the command line, so prefer auth-token-file',
+      'shared token that may write every service. Without it, secure or anonymous, anybody can write. Other users of this machine can see a token on the command line, so prefer auth-token-file',
     secret: true,
   },
   {
@@ -469,4 +535,4 @@ export const variableOf = (optionName: string) => `MANIFEST_${optionName.toUpper
 export const configVariable = 'MANIFEST_CONFIG';
 
 /** Variables of clients and of the gateway, which members ignore. */
-export const variablesOfOthers: readonly string[] = ['MANIFEST_URL', 'MANIFEST_ENDPOINTS'];
+export const variablesOfOthers: readonly string[] = ['MANIFEST_URL', 'MANIFEST_ENDPOINTS', 'MANIFEST_CA_FILE'];

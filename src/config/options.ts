@@ -9,6 +9,7 @@ import type { MemberOptions } from './member-options.ts';
 import { optionRules } from './option-rules.ts';
 import { type OptionName, type OptionSpec, type OptionValues, optionTable } from './option-table.ts';
 import { readClusterSecretFile, readTokenFile, secretFileIn } from './secret-files.ts';
+import { needsClusterSecret, schemeOf } from './security.ts';
 
 export type { OptionSources } from './given-options.ts';
 export type { MemberOptions } from './member-options.ts';
@@ -122,7 +123,15 @@ function readSecretFile<T>(
 }
 
 /** @throws OptionsError when other machines could reach a port that lets anybody act as a member */
-function requireClusterSecret({ peers, peerHost, clusterSecrets, joins }: MemberOptions): void {
+function requireClusterSecret(options: MemberOptions): void {
+  const { peers, peerHost, clusterSecrets, joins, storage } = options;
+  // A single member creates one in its data directory.
+  if (clusterSecrets === null && needsClusterSecret(options) && (peers.size > 1 || storage !== 'disk')) {
+    throw new OptionsError([
+      'cluster-secret: secure, tls and anonymous need one, for the CA and the admin token. Create it once, and give it to every member with --cluster-secret-file:\n' +
+        '    chora-manifest secret --file cluster-secret',
+    ]);
+  }
   if (clusterSecrets !== null || (!joins && (peers.size === 1 || isLoopback(peerHost)))) return;
   const problem = joins
     ? 'join: needs the cluster-secret of the cluster, in --cluster-secret-file. If the cluster has none, create one, and restart all its members with this option, too:'
@@ -149,7 +158,18 @@ function assemble(
   const [nodeId, peerPort] = [values['node-id'], values['peer-port']];
   const [restPort, grpcPort] = [values['rest-port'], values['grpc-port']];
   const reachableHost = isEveryInterface(host) ? 'localhost' : host;
+  const tls = {
+    secure: values.secure,
+    tls: values.tls,
+    tlsCert: values['tls-cert'],
+    allowsPlaintext: values['allow-plaintext'],
+  };
+  const restAddress = values['rest-address'] || `http://${addressOf(reachableHost, restPort)}`;
   return {
+    ...tls,
+    tlsKey: values['tls-key'],
+    anonymous: values.anonymous,
+    jwtIssuers: values['jwt-issuers'],
     nodeId,
     clusterId: values['cluster-id'],
     peers: peers.size > 0 ? peers : new Map([[nodeId, addressOf(reachableHost, peerPort)]]),
@@ -166,7 +186,8 @@ function assemble(
     grpcPort,
     peerPort,
     peerHost: values['peer-host'] || host,
-    restAddress: values['rest-address'] || `http://${addressOf(reachableHost, restPort)}`,
+    // An address from before the switch to TLS needs no change.
+    restAddress: restAddress.replace(/^http:/i, `${schemeOf(tls)}:`),
     grpcAddress: values['grpc-address'] || addressOf(reachableHost, grpcPort),
     authTokens: tokensInFile ?? values['auth-token'],
     clusterSecrets: secretsInFile ?? values['cluster-secret'],

@@ -25,8 +25,8 @@ export interface PastChange {
   /** When the leader received it. */
   readonly at: string;
   /**
-   * Who asked for it: the address of the client, or `member NAME`. `null` for changes of the status, for expiry, and if the
-   * changes of a group have different ones.
+   * Who asked for it: the address of the client, `TOKEN (ADDRESS)`, or `member NAME`. `null` for changes of the status, for
+   * expiry, and if the changes of a group have different ones.
    */
   readonly actor: string | null;
   /** The instance after the change. */

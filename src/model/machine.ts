@@ -5,6 +5,7 @@
 
 import type { Maintenance } from './maintenance.ts';
 import type { ChangeType, MaintenanceUpdate, Registration, RegistrationResult, Status, Ttl } from './records.ts';
+import type { Rights, StoredToken } from './tokens.ts';
 
 /** Put on every command by the leader that proposes it. */
 export interface Stamp {
@@ -19,7 +20,7 @@ export interface Stamp {
 
 /** A command that changes what a client has asked for. */
 interface Requested {
-  /** Who asked: the address of the client, or `member NAME`. Set by the member that received the request. */
+  /** Who asked: the address of the client, after the name of its token if it has one, or `member NAME`. Set by the member that received the request. */
   readonly actor?: string | undefined;
 }
 
@@ -93,7 +94,21 @@ export interface RaiseLevelCommand {
   readonly featureLevel: number;
 }
 
+export interface CreateTokenCommand extends Rights, Requested {
+  readonly type: 'create-token';
+  readonly name: string;
+  readonly hash: string;
+  /** From the stamp on; `null` for ever. */
+  readonly validMs: number | null;
+}
+
+export type TokenCommand =
+  | CreateTokenCommand
+  | ({ readonly type: 'delete-token'; readonly name: string } & Requested)
+  | { readonly type: 'note-token-use'; readonly hashes: readonly string[] };
+
 export type Command =
+  | TokenCommand
   | RegisterCommand
   | HeartbeatsCommand
   | DeregisterCommand
@@ -113,6 +128,8 @@ export type CommandResult =
     }
   | { readonly type: 'deregistered'; readonly deregisteredAtMs: number }
   | ({ readonly type: 'maintenance'; readonly revision: number } & Maintenance)
+  | { readonly type: 'token'; readonly outcome: 'done'; readonly token: StoredToken }
+  | { readonly type: 'token'; readonly outcome: 'missing' | 'exists' | 'full' }
   | { readonly type: 'done' }
   | Refusal;
 

@@ -23,6 +23,7 @@ import { type Renewal, renewed } from './catalog/renewal.ts';
 import { leaseMismatch, missingDependencies, notListed, registered } from './command-results.ts';
 import { checkLevel, firstLevel } from './levels.ts';
 import type { Tombstones } from './memories.ts';
+import { TokenTable } from './token-table.ts';
 
 /** Leases that an entry renews in one slice. The state machine reads no clock: its caller does, between slices. */
 const sliceInstances = 200;
@@ -64,6 +65,7 @@ export class CommandExecutor {
   leaseMs = 0;
   /** Of the current slice of the entry that is being applied. */
   events: RegistryEvent[] = [];
+  readonly tokens = new TokenTable();
   /** Of the command that is being applied. */
   #actor: string | undefined;
   readonly #catalog: Catalog;
@@ -107,6 +109,10 @@ export class CommandExecutor {
         return { type: 'done' };
       case 'raise-level':
         return this.#raiseLevel(command.featureLevel);
+      case 'create-token':
+      case 'delete-token':
+      case 'note-token-use':
+        return this.tokens.execute(command, this.wallMs);
     }
   }
 

@@ -1,14 +1,17 @@
 import { loadCodec } from '../codec/load-proto.ts';
 import type {
   Command,
+  CreateTokenCommand,
   DeregisterCommand,
   HeartbeatsCommand,
   RegisterCommand,
   SetMaintenanceCommand,
   Stamp,
+  TokenCommand,
 } from '../model/machine.ts';
 import type { MaintenanceUpdate } from '../model/records.ts';
 import { registrationFromJson, registrationToJson } from '../model/stored/logged-registration.ts';
+import { parseTokenRequest, tokenName } from '../model/validation/token-request.ts';
 import { checkRegistration, parseHeartbeatTarget, parseMaintenance } from '../model/validation/validation.ts';
 
 /** Leases in one heartbeat command. */
@@ -16,6 +19,9 @@ export const maxLeasesPerCommand = 8_192;
 
 /** Of a client's command without its stamp. `maxLeasesPerCommand` large lease ids take about 64 KiB. */
 export const maxCommandBytes = 128 * 1024;
+
+/** Of tokens that were used. */
+export const maxHashesPerCommand = 1_000;
 
 const maxRequestIdCharacters = 64;
 
@@ -40,6 +46,9 @@ interface WireCommand {
   readonly advanceClock?: Record<string, never>;
   readonly raiseLevel?: { readonly featureLevel: number };
   readonly setMaintenance?: MaintenanceUpdate;
+  readonly createToken?: Pick<CreateTokenCommand, 'name' | 'hash' | 'write' | 'admin'> & { readonly validMs: number };
+  readonly deleteToken?: { readonly name: string };
+  readonly noteTokenUse?: { readonly hashes: readonly string[] };
   readonly actor?: string | undefined;
   readonly stamp?: Stamp | null;
 }
@@ -52,7 +61,12 @@ export interface DecodedCommand {
 }
 
 /** What clients may ask for. Every other command is made by the leader itself. */
-export type ClientCommand = RegisterCommand | HeartbeatsCommand | DeregisterCommand | SetMaintenanceCommand;
+export type ClientCommand =
+  | RegisterCommand
+  | HeartbeatsCommand
+  | DeregisterCommand
+  | SetMaintenanceCommand
+  | TokenCommand;
 
 // A skipped field would make this member's state differ from that of a later release.
 const codec = loadCodec<WireCommand>('command.proto', 'manifest.log.v1.Command', 'reject');
@@ -118,6 +132,18 @@ export function decodeClientCommand(requestId: string, bytes: Uint8Array): Clien
       parseMaintenance(update);
       return command;
     }
+    case 'create-token': {
+      const { name, hash, write, admin, validMs } = command;
+      parseTokenRequest({ name, write, admin, valid_seconds: validMs === null ? undefined : validMs / 1_000 });
+      if (/^[0-9a-f]{64}$/.test(hash)) return command;
+      throw new Error('The hash of its token is not one of SHA-256.');
+    }
+    case 'delete-token':
+      tokenName.parse(command.name);
+      return command;
+    case 'note-token-use':
+      if (command.hashes.length <= maxHashesPerCommand) return command;
+      throw new Error(`It names more than ${maxHashesPerCommand} tokens.`);
     default:
       throw new Error(`Only a leader makes commands of type '${command.type}'.`);
   }
@@ -161,6 +187,14 @@ function bodyOf(command: Command): WireCommand {
     }
     case 'raise-level':
       return { raiseLevel: { featureLevel: command.featureLevel } };
+    case 'create-token': {
+      const { name, hash, write, admin, validMs } = command;
+      return { createToken: { name, hash, write, admin, validMs: validMs ?? 0 } };
+    }
+    case 'delete-token':
+      return { deleteToken: { name: command.name } };
+    case 'note-token-use':
+      return { noteTokenUse: { hashes: command.hashes } };
   }
 }
 
@@ -196,6 +230,12 @@ function commandOf(wire: WireCommand): Command {
     return { type: 'set-maintenance', name, id, ...given({ draining, weight }), ...actor };
   }
   if (wire.raiseLevel) return { type: 'raise-level', featureLevel: wire.raiseLevel.featureLevel };
+  if (wire.createToken) {
+    const { name, hash, write, admin, validMs } = wire.createToken;
+    return { type: 'create-token', name, hash, write, admin, validMs: validMs || null, ...actor };
+  }
+  if (wire.deleteToken) return { type: 'delete-token', name: wire.deleteToken.name, ...actor };
+  if (wire.noteTokenUse) return { type: 'note-token-use', hashes: wire.noteTokenUse.hashes };
   throw new Error('It is of no type that this version knows.');
 }
 

@@ -10,6 +10,7 @@ export const featureLevels: readonly string[] = [
   'registrations, heartbeats, deregistrations and expiry',
   'maintenance mode: draining instances and weights',
   'standby members, read replicas, and members that rejoin with a new data directory',
+  'tokens with rights',
 ];
 
 /** The formats of snapshots before it cannot be read any more. */
@@ -21,7 +22,12 @@ export const latestLevel = firstLevel + featureLevels.length - 1;
 export const memberRolesLevel = 6;
 
 /** The first levels of commands that came later. */
-const levelOfCommand: Partial<Readonly<Record<Command['type'], number>>> = { 'set-maintenance': 5 };
+const levelOfCommand: Partial<Readonly<Record<Command['type'], number>>> = {
+  'set-maintenance': 5,
+  'create-token': 7,
+  'delete-token': 7,
+  'note-token-use': 7,
+};
 
 export function levelOf({ type }: Command): number {
   return levelOfCommand[type] ?? firstLevel;

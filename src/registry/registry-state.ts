@@ -7,6 +7,7 @@ import { latestLevel } from './levels.ts';
 import { LogFingerprint } from './log-fingerprint.ts';
 import { defaultRegistryLimits, type RegistryLimits, RequestMemory, Tombstones } from './memories.ts';
 import type { RegistryCapture } from './snapshot.ts';
+import type { ReadonlyTokenTable } from './token-table.ts';
 
 /**
  * The replicated state machine. Applying reads no clock and draws no lot: the same entries give the same state, byte
@@ -18,6 +19,7 @@ export class RegistryState {
   readonly catalog: ReadonlyCatalog;
   /** The same object for all entries: its values change while they are applied. */
   readonly position: Position;
+  readonly tokens: ReadonlyTokenTable;
   readonly #catalog = new Catalog();
   readonly #tombstones: Tombstones;
   readonly #requests: RequestMemory;
@@ -33,6 +35,7 @@ export class RegistryState {
     this.#executor = new CommandExecutor(this.#catalog, this.#tombstones, supportedLevel);
     this.catalog = this.#catalog;
     this.position = this.#executor;
+    this.tokens = this.#executor.tokens;
   }
 
   /** Rebuilds a state from what a snapshot held, in slices. */
@@ -56,6 +59,7 @@ export class RegistryState {
     yield* takingEach(capture.instances, (instance) => state.#catalog.add(instance));
     yield* takingEach(capture.tombstones, (tombstone) => state.#tombstones.add(tombstone));
     yield* takingEach(capture.requests, (request) => state.#requests.remember(request));
+    state.#executor.tokens.restore(capture.tokens ?? [], capture.tokenChanges ?? []);
     yield* state.#catalog.tidying();
     return state;
   }
@@ -117,7 +121,8 @@ export class RegistryState {
     };
     const tombstones = this.#tombstones.all();
     const requests = this.#requests.all();
-    return { header, instances: yield* this.#catalog.reading(), tombstones, requests };
+    const [tokens, tokenChanges] = [this.tokens.all(), this.tokens.changes];
+    return { header, instances: yield* this.#catalog.reading(), tombstones, requests, tokens, tokenChanges };
   }
 
   /** Moves past an entry that carries no command. */

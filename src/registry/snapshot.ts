@@ -4,13 +4,15 @@ import type { CommandResult, Instance, Refusal, Tombstone } from '../model/machi
 import { defaultWeight, orDefault } from '../model/maintenance.ts';
 import type { Status } from '../model/records.ts';
 import { registrationFromJson, registrationToJson } from '../model/stored/logged-registration.ts';
+import type { StoredToken } from '../model/tokens.ts';
 import { checkLevel, firstLevel, latestLevel } from './levels.ts';
 import type { RememberedRequest } from './memories.ts';
+import type { TokenChange } from './token-table.ts';
 
 /*
  * A snapshot is text in UTF-8, a JSON value a line, cut into chunks at any byte. The first line is a header; then come as
- * many instances, tombstones and requests as it announces. V8 reads JSON in half the time of protobuf, and the texts of
- * registrations and results are at hand already. Of an instance, only the values are written, in the order of
+ * many instances, tombstones, requests, tokens and changes of tokens as it announces. V8 reads JSON in half the time of
+ * protobuf, and the texts of registrations and results are at hand already. Of an instance, only the values are written, in the order of
  * `Own` and before its registration, since the names of the fields would be a seventh of all.
  */
 
@@ -39,12 +41,18 @@ export interface RegistryCapture {
   readonly tombstones: readonly Tombstone[];
   /** Oldest first. */
   readonly requests: readonly RememberedRequest[];
+  /** Both oldest first, from feature level 7 on. */
+  readonly tokens?: readonly StoredToken[];
+  readonly tokenChanges?: readonly TokenChange[];
 }
 
 export type SnapshotHeader = CaptureHeader & {
   readonly instances: number;
   readonly tombstones: number;
   readonly requests: number;
+  /** Both absent for none. */
+  readonly tokens?: number;
+  readonly tokenChanges?: number;
 };
 
 const statuses: ReadonlySet<string> = new Set(['up', 'unhealthy', 'unknown'] satisfies Status[]);
@@ -93,14 +101,17 @@ export async function hashInSlices(capturing: Sliced<RegistryCapture>, pause: ()
   }
 }
 
-function* linesOf({ header, instances, tombstones, requests }: RegistryCapture): Generator<string, void, undefined> {
+function* linesOf(capture: RegistryCapture): Generator<string, void, undefined> {
+  const { header, instances, tombstones, requests, tokens = [], tokenChanges = [] } = capture;
+  const ofTokens = { tokens: tokens.length || undefined, tokenChanges: tokenChanges.length || undefined };
   const counts = { instances: instances.length, tombstones: tombstones.length, requests: requests.length };
-  yield `${JSON.stringify({ ...header, ...counts })}\n`;
+  yield `${JSON.stringify({ ...header, ...counts, ...ofTokens })}\n`;
   for (const instance of instances) yield lineOf(instance);
   for (const tombstone of tombstones) yield `${JSON.stringify(tombstone)}\n`;
   for (const { requestId, atLeaseMs, result } of requests) {
     yield `${JSON.stringify({ requestId, atLeaseMs, result })}\n`;
   }
+  for (const each of [...tokens, ...tokenChanges]) yield `${JSON.stringify(each)}\n`;
 }
 
 /** One line of JSON. */
@@ -132,6 +143,8 @@ export class CaptureDecoder {
   readonly #instances: Instance[] = [];
   readonly #tombstones: Tombstone[] = [];
   readonly #requests: RememberedRequest[] = [];
+  readonly #tokens: StoredToken[] = [];
+  readonly #tokenChanges: TokenChange[] = [];
   readonly #listed = new Set<string>();
   readonly #supportedLevel: number;
 
@@ -166,11 +179,20 @@ export class CaptureDecoder {
       this.#rest.length > 0 ||
       header.instances !== this.#instances.length ||
       header.tombstones !== this.#tombstones.length ||
-      header.requests !== this.#requests.length
+      header.requests !== this.#requests.length ||
+      (header.tokens ?? 0) !== this.#tokens.length ||
+      (header.tokenChanges ?? 0) !== this.#tokenChanges.length
     ) {
       throw new Error('The snapshot is incomplete.');
     }
-    return { header, instances: this.#instances, tombstones: this.#tombstones, requests: this.#requests };
+    return {
+      header,
+      instances: this.#instances,
+      tombstones: this.#tombstones,
+      requests: this.#requests,
+      tokens: this.#tokens,
+      tokenChanges: this.#tokenChanges,
+    };
   }
 
   #take(line: string): void {
@@ -179,6 +201,8 @@ export class CaptureDecoder {
     else if (this.#instances.length < header.instances) this.#takeInstance(line, header);
     else if (this.#tombstones.length < header.tombstones) this.#tombstones.push(tombstoneIn(line));
     else if (this.#requests.length < header.requests) this.#requests.push(requestIn(line));
+    else if (this.#tokens.length < (header.tokens ?? 0)) this.#tokens.push(withRightsIn(line));
+    else if (this.#tokenChanges.length < (header.tokenChanges ?? 0)) this.#tokenChanges.push(withRightsIn(line));
     else throw new Error('The snapshot has more in it than it announced.');
   }
 
@@ -207,7 +231,7 @@ function headerIn(line: string, supported: number): SnapshotHeader {
   checkLevel(header.format, supported);
   const { format, appliedIndex, term, revision, foundingRevision, nextLeaseId, wallMs, leaseMs, fingerprint } = header;
   checkCounts(format, appliedIndex, term, revision, foundingRevision, nextLeaseId, wallMs, leaseMs, fingerprint);
-  checkCounts(header.instances, header.tombstones, header.requests);
+  checkCounts(header.instances, header.tombstones, header.requests, header.tokens ?? 0, header.tokenChanges ?? 0);
   return header;
 }
 
@@ -253,6 +277,12 @@ function tombstoneIn(line: string): Tombstone {
     throw new Error(`The snapshot is damaged: a tombstone of '${name}/${id}' whose cause is '${cause}'.`);
   }
   return tombstone;
+}
+
+function withRightsIn<T extends StoredToken | TokenChange>(line: string): T {
+  const value = parsed<T>(line);
+  if (typeof value.name === 'string' && Array.isArray(value.write) && typeof value.admin === 'boolean') return value;
+  throw new Error('The snapshot is damaged: a token has no name or no rights.');
 }
 
 function requestIn(line: string): RememberedRequest {

@@ -198,6 +198,9 @@ function refuseSecondReplacement(old: string, whenInvited: Membership, now: Memb
 export const commonOptionNames: readonly string[] = [
   'cluster-id',
   ...sharedOptions,
+  'secure',
+  'tls',
+  'allow-plaintext',
   'replace-after',
   'rejoin',
   'history-days',
@@ -217,7 +220,10 @@ export function commonOptionsOf(options: MemberOptions): Admission['options'] {
       ? [[name, options[key]]]
       : [],
   );
-  return Object.fromEntries(common);
+  // Earlier releases do not know these switches.
+  const needed = common.filter(([name, value]) => value !== false || (name !== 'secure' && name !== 'allow-plaintext'));
+  // The files stay on this machine, and no member may fall back to plaintext.
+  return { ...Object.fromEntries(needed), ...(options.tlsCert && { tls: 'auto' }) };
 }
 
 /** A single member that listens on all interfaces has no configured address for other machines. */

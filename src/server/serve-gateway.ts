@@ -4,6 +4,7 @@ import { oneAddressOf } from '../api/http/one-address.ts';
 import { PrometheusMetrics } from '../api/metrics/metrics.ts';
 import { createRestGateway } from '../api/rest/server.ts';
 import { systemClock } from '../base/runtime/system-environment.ts';
+import type { CaSource } from '../client/calls/member.ts';
 import { RegistryCalls } from '../client/calls/registry-calls.ts';
 import { grpcTransport } from '../client/grpc/grpc-member.ts';
 import type { ServedOptions } from '../model/service.ts';
@@ -15,6 +16,7 @@ import {
   parseUpdate,
 } from '../model/validation/validation.ts';
 import { PauseDetector } from '../node/leases/pause-detector.ts';
+import { tlsFromFiles } from './security/client-tls.ts';
 
 export interface GatewayOptions {
   /** gRPC addresses of the members. */
@@ -24,6 +26,11 @@ export interface GatewayOptions {
   /** Host names under which web pages may use it, in lower case. */
   readonly allowedHosts: readonly string[];
   readonly logLevel: string;
+  /** In PEM. With it, the gateway uses TLS to the members. */
+  readonly ca?: CaSource;
+  /** Files for TLS to its own clients. */
+  readonly tlsCert?: string | undefined;
+  readonly tlsKey?: string | undefined;
 }
 
 export interface RunningGateway {
@@ -80,11 +87,12 @@ export class GatewayCalls extends RegistryCalls {
 
 /** REST in front of a cluster: the gateway of a member, over the gRPC client. @throws when the port cannot be listened on */
 export async function serveGateway(
-  { endpoints, host, port, allowedHosts }: Omit<GatewayOptions, 'logLevel'>,
+  { endpoints, host, port, allowedHosts, ca, tlsCert, tlsKey = '' }: Omit<GatewayOptions, 'logLevel'>,
   logger: Logger,
 ): Promise<RunningGateway> {
+  const tls = tlsCert ? tlsFromFiles({ tlsCert, tlsKey, allowsPlaintext: false }, logger) : undefined;
   // The gateway limits the requests of its own clients.
-  const client = new GatewayCalls(grpcTransport, endpoints, { maxRequests: Number.POSITIVE_INFINITY });
+  const client = new GatewayCalls(grpcTransport, endpoints, { maxRequests: Number.POSITIVE_INFINITY, ca });
   const metrics = new PrometheusMetrics();
   metrics.watchServices(client);
   const rest = createRestGateway({
@@ -93,6 +101,7 @@ export async function serveGateway(
     // The members know the token, and check it.
     authToken: null,
     passTokenOn: true,
+    tls,
     allowedHosts: [host.toLowerCase(), ...allowedHosts],
     logger,
     metrics,

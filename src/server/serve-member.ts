@@ -12,6 +12,7 @@ import { processMemoryBytes, systemClock, systemRandom } from '../base/runtime/s
 import { version } from '../base/runtime/version.ts';
 import { addressOf, hostNamesOf } from '../config/addresses.ts';
 import type { MemberOptions } from '../config/options.ts';
+import { anonymousOf } from '../config/security.ts';
 import { EventArchive } from '../history/archive/event-archive.ts';
 import { migrate } from '../migration/migrate.ts';
 import { BackupSchedule } from '../node/backup/backup-schedule.ts';
@@ -30,6 +31,7 @@ import { GrpcTransport } from '../transport/grpc/grpc-transport.ts';
 import { commonOptionsOf, Inviter, reachableAddress } from './inviter.ts';
 import { operationsOf } from './member-operations.ts';
 import { writeSecretFile } from './secret-file.ts';
+import { clientTlsOf } from './security/client-tls.ts';
 
 /** Writes under way through one member. */
 const maxPendingWrites = 10_000;
@@ -54,6 +56,7 @@ export async function serveMember(
   logger: Logger,
   needsDataDir = false,
 ): Promise<RunningMember> {
+  const tls = clientTlsOf(options, logger);
   const metrics = new PrometheusMetrics();
   const historyDeleted = (reason: string) =>
     logger.warn(
@@ -120,10 +123,22 @@ export async function serveMember(
   });
 
   const addresses = new MemberAddresses(member.cluster, member.registry, () => systemClock.monotonicMs());
+  const issuers = options.jwtIssuers
+    ? new (await import('./security/workloads.ts')).Workloads(
+        JSON.parse(options.jwtIssuers),
+        files && options.dataDir,
+        logger,
+      )
+    : undefined;
   const apis = {
     registry: member.registry,
     cluster: member.cluster,
     authToken: options.authTokens,
+    anonymous: anonymousOf(options),
+    tokens: member.registry.tokens,
+    issuers,
+    tls,
+    whoServes: () => ({ node: options.nodeId, cluster_identity: member.clusterIdentity }),
     heartbeatRejected: (client: string) => member.rejectedHeartbeats.add(client),
     passTokenOn: false,
     allowedHosts: hostNamesOf(options),
@@ -154,6 +169,7 @@ export async function serveMember(
       const backupEnded = backups?.stop();
       await setListed(false);
       await Promise.all([rest.close(), grpc.close()]);
+      issuers?.close();
       await member.stop();
       await backupEnded;
     },
@@ -199,6 +215,9 @@ export function settingsOf(options: MemberOptions): MemberSettings {
       'max-state-bytes': options.maxStateBytes,
       // Not sorted: a member that still uses the old secret for its certificate is cut off when the others remove it.
       'cluster-secret': options.clusterSecrets,
+      // Without the effect of `auth-token`, which has its own place.
+      anonymous: anonymousOf({ ...options, authTokens: null }),
+      'jwt-issuers': options.jwtIssuers,
     }),
   };
 }

@@ -1,5 +1,5 @@
 import { afterEach, expect, test } from 'vitest';
-import { adminTokenOf } from '../../src/api/access.ts';
+import { adminTokenOf } from '../../src/api/access/secrets.ts';
 import { memberRoles } from '../../src/model/member-role.ts';
 import { schema } from '../../src/wire/schema.ts';
 import { operationsFor, type RestFace, startGrpc, startInside } from './faces.ts';

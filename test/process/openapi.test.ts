@@ -1,5 +1,5 @@
 import { afterEach, expect, test } from 'vitest';
-import { adminTokenOf } from '../../src/api/access.ts';
+import { adminTokenOf } from '../../src/api/access/secrets.ts';
 import { type HttpAnswer, type HttpRequest, send } from '../api/http.ts';
 import { Documented } from '../api/rest/documented.ts';
 import { openEvents } from '../event-source.ts';

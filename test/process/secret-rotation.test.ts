@@ -2,7 +2,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { connect } from 'node:tls';
 import { afterEach, expect, test } from 'vitest';
-import { adminTokenOf } from '../../src/api/access.ts';
+import { adminTokenOf } from '../../src/api/access/secrets.ts';
 import { clientOptions, peerTls } from '../../src/transport/tls/peer-tls.ts';
 import { type Cluster, clusterSecret, startCluster } from './cluster.ts';
 import { HeartbeatingService } from './heartbeats.ts';

@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, onTestFinished, test } from 'vitest';
-import { adminTokenOf } from '../../src/api/access.ts';
+import { adminTokenOf } from '../../src/api/access/secrets.ts';
 import { version } from '../../src/base/runtime/version.ts';
 import { ManifestClient } from '../../src/client/index.ts';
 import { latestLevel } from '../../src/registry/levels.ts';

@@ -11,6 +11,7 @@ const logEveryMs = 60_000;
 const manyOfLimit = 0.05;
 
 interface Connection extends OpenConnection {
+  socket: Socket;
   readonly ofClient: ClientConnections;
   requests: number;
   hasHeartbeats: boolean;
@@ -75,6 +76,16 @@ export class Connections {
     this.#bySocket.set(socket, connection);
     ofClient.idle.add(connection);
     socket.once('close', () => this.#forget(connection));
+  }
+
+  /** The requests of a connection arrive on another socket from now on: that of its TLS. */
+  replace(socket: Socket, secured: Socket): void {
+    const connection = this.#bySocket.get(socket);
+    if (!connection) return;
+    this.#bySocket.delete(socket);
+    this.#bySocket.set(secured, connection);
+    connection.socket = secured;
+    endInTurns(secured, connection.client);
   }
 
   /** The client with the most connections. */

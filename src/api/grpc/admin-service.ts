@@ -8,6 +8,7 @@ interface AdminRequest {
   readonly replaces?: string;
   readonly role?: string;
   readonly valid_seconds?: number;
+  readonly name?: string;
 }
 
 function method<In>(operation: Operation<In>, inputOf: (request: AdminRequest) => In): Translation {
@@ -23,5 +24,12 @@ export const adminMethods: Translations = {
   })),
   RemoveMember: method(operations.removeMember, ({ member = '' }) => member),
   DrainMember: method(operations.drainMember, ({ member = '', undo }) => ({ id: member, isDrained: !undo })),
+  CreateToken: method(operations.createToken, (request) => ({
+    ...request,
+    valid_seconds: request.valid_seconds || undefined,
+  })),
+  ListTokens: method(operations.tokens, () => {}),
+  DeleteToken: method(operations.deleteToken, ({ name = '' }) => name),
+  GetTokenHistory: method(operations.tokenChanges, () => {}),
   TransferLeader: method(operations.moveLeadership, ({ member = '' }) => member),
 };

@@ -6,7 +6,6 @@ import { type ErrorDetail, toErrorDetail } from '../../wire/error-detail.ts';
 import { memoryOfBody } from '../admission/body-memory.ts';
 import { operations } from '../operations.ts';
 import { Call, type Pipeline } from '../pipeline.ts';
-import { stopping } from '../stopping.ts';
 import { arrivalOf, type Exchange } from './calls.ts';
 
 /**
@@ -55,11 +54,11 @@ export async function serveHeartbeatStream(pipeline: Pipeline, exchange: Exchang
       const taken = exchange.sendCounted(response, () => memoryOfBody(requests));
       if (taken) await taken;
     }
-    if (pipeline.isClosing) throw stopping();
+    if (call.signal.aborted) throw call.endReason;
     isIdle = true;
     return true;
   };
-  call.signal.addEventListener('abort', () => isIdle && exchange.fail(stopping()));
+  call.signal.addEventListener('abort', () => isIdle && exchange.fail(call.endReason));
   while (await respondToNext());
   // A client made of Node that resets its stream ends it in the same packet, and the end arrives first.
   await setImmediate();

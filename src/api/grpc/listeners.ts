@@ -1,17 +1,17 @@
 import { lookup } from 'node:dns/promises';
 import { once } from 'node:events';
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net';
-import type { Connections } from '../admission/connections.ts';
+import type { Pipeline } from '../pipeline.ts';
 
 /** Listens for connections, and limits their number. */
 export class GrpcConnections {
   readonly #accept: (socket: Socket) => void;
-  readonly #connections: Connections;
+  readonly #pipeline: Pipeline;
   readonly #servers: Server[] = [];
 
-  constructor(accept: (socket: Socket) => void, connections: Connections) {
+  constructor(accept: (socket: Socket) => void, pipeline: Pipeline) {
     this.#accept = accept;
-    this.#connections = connections;
+    this.#pipeline = pipeline;
   }
 
   /**
@@ -23,7 +23,7 @@ export class GrpcConnections {
     let failure: NodeJS.ErrnoException | null = null;
     for (const { address } of await lookup(host, { all: true })) {
       const server = createServer((socket) => this.#accept(socket));
-      this.#connections.watch(server);
+      this.#pipeline.watch(server);
       try {
         await once(server.listen({ host: address, port: bound }), 'listening');
       } catch (error) {

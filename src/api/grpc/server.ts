@@ -36,14 +36,14 @@ export function createGrpcServer(options: ApiOptions): GrpcApi {
   const server = new GrpcServer(pipeline.budget.held, [
     ...methodsOf(pipeline, serviceOf(registryServiceName), registryMethods(pipeline), bodyBytes),
     ...methodsOf(pipeline, serviceOf(clusterServiceName), clusterMethods, bodyBytes),
-    ...methodsOf(pipeline, serviceOf(adminServiceName), adminMethods, bytesOfName),
+    ...methodsOf(pipeline, serviceOf(adminServiceName), adminMethods, bodyBytes),
     ...methodsOf(pipeline, healthService, health.methods, bytesOfName, 'grpc.health.'),
   ]);
   // Its descriptions take longer to make than everything else here, and few clients ask for them.
   server.addOnDemand('grpc.reflection', () =>
     reflectionServices().flatMap(([service, methods]) => methodsOf(pipeline, service, methods, bytesOfName)),
   );
-  const connections = new GrpcConnections((socket) => server.accept(socket), pipeline.connections);
+  const connections = new GrpcConnections((socket) => server.accept(socket), pipeline);
 
   return {
     async listen({ host, port }) {

@@ -147,6 +147,7 @@ export const clusterMethods: Translations = {
     const response = { watchers: await call.run(operations.watchers, parseName(service, 'service')) };
     return encodedInSlices(watchers, response, (watcher) => watcher, call);
   }),
+  WhoAmI: unary(operations.whoAmI, (_, call) => call.run(operations.whoAmI, undefined)),
   Figures: unary(operations.figures, async (_, call) =>
     toFiguresResponse(await call.run(operations.figures, undefined)),
   ),

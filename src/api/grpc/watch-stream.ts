@@ -4,7 +4,7 @@ import { parametersOf } from '../../model/queries/query-parameters.ts';
 import { messageOf } from '../../wire/protocol.ts';
 import { fromWatchRequest, toWatchResponse, type WatchRequest, type WatchResponse } from '../../wire/watch-messages.ts';
 import { operations } from '../operations.ts';
-import { stopping, unlessStuck } from '../stopping.ts';
+import { unlessStuck } from '../stopping.ts';
 import type { Exchange } from './calls.ts';
 
 /** Each message is encoded once, however many streams it goes to: a change is the same object for all of them. */
@@ -31,5 +31,5 @@ export async function serveWatch(exchange: Exchange): Promise<never> {
   } finally {
     await events.return?.();
   }
-  throw stopping();
+  throw call.endReason;
 }

@@ -11,7 +11,7 @@ export function queryOf(request: RestRequest): Readonly<Record<string, unknown>>
 }
 
 /** A parameter of the route's path, decoded and not validated. */
-export function pathParameter(request: RestRequest, name: 'name' | 'id' | 'member'): string {
+export function pathParameter(request: RestRequest, name: 'name' | 'id' | 'member' | 'token'): string {
   return (request.params as Record<string, string | undefined>)[name] ?? '';
 }
 

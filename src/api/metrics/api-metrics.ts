@@ -5,6 +5,8 @@ export interface ApiMetrics {
   /** @param endpoint the pattern of a route or the name of a gRPC method, so that no client can make up labels */
   served(protocol: Protocol, endpoint: string, method: string, status: number, durationSeconds: number): void;
   heartbeatsServed(succeeded: number, failed: number): void;
+  /** A caller lacks a right. */
+  rejected(error: 'unauthorized' | 'forbidden'): void;
   readonly contentType: string;
   /** All metrics as text, in the format of `contentType`. */
   render(): Promise<string>;

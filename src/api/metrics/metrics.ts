@@ -31,6 +31,7 @@ export class PrometheusMetrics implements MemberMetrics, ApiMetrics {
   readonly #bytesPerWrite: Histogram;
   readonly #loopDelay: Histogram;
   readonly #expiries: Counter;
+  readonly #rejections: Counter;
   readonly #elections: Counter;
   readonly #leaderChanges: Counter;
   readonly #snapshots: Histogram;
@@ -84,6 +85,13 @@ export class PrometheusMetrics implements MemberMetrics, ApiMetrics {
     });
     // Prometheus does not see the first increase of a counter that was missing.
     for (const to of ['unhealthy', 'removed']) this.#expiries.inc({ to }, 0);
+    this.#rejections = new Counter({
+      name: 'manifest_access_denied_total',
+      help: 'Requests without a valid token, or without the right that they need',
+      labelNames: ['error'],
+      registers,
+    });
+    for (const error of ['unauthorized', 'forbidden']) this.#rejections.inc({ error }, 0);
     this.#elections = new Counter({
       name: 'manifest_elections_total',
       help: 'Elections that this member began',
@@ -162,6 +170,10 @@ export class PrometheusMetrics implements MemberMetrics, ApiMetrics {
 
   heartbeatsServed(succeeded: number, failed: number): void {
     this.#heartbeats.add(succeeded, failed);
+  }
+
+  rejected(error: 'unauthorized' | 'forbidden'): void {
+    this.#rejections.inc({ error });
   }
 
   writeCompleted(durationMs: number, entries: number, sizeBytes: number): void {

@@ -24,7 +24,7 @@ import {
 } from './contract/other-operations.ts';
 import { sendJson } from './reads.ts';
 
-function row(endpoint: Endpoint, handle: Route['handle']): Route {
+export function row(endpoint: Endpoint, handle: Route['handle']): Route {
   return { endpoint, handle: (request, reply) => handle(request, reply.header('cache-control', 'no-store')) };
 }
 
@@ -93,11 +93,14 @@ function memberToChange(request: RestRequest): string {
 async function healthOf(
   { call }: RestRequest,
   operation: typeof operations.health,
-): Promise<HealthReport | { readonly status: 'unhealthy'; readonly reason: string }> {
+): Promise<Pick<HealthReport, 'status' | 'reason'>> {
   try {
     return await call.run(operation, undefined);
   } catch (error) {
     if (!(error instanceof RegistryError)) throw error;
+    if (error.code === 'unauthorized' && operation === operations.health) throw error;
+    // A probe has no token, and the gateway has none of its own. But a member has responded.
+    if (error.code === 'unauthorized') return { status: 'healthy' };
     return { status: 'unhealthy', reason: error.message };
   }
 }

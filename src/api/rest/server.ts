@@ -31,6 +31,7 @@ import { dependencyRoutes } from './dependencies.ts';
 import { descriptionRoutes } from './description-routes.ts';
 import { discoveryRoutes } from './discovery.ts';
 import { readRoutes } from './reads.ts';
+import { tokenRoutes } from './tokens.ts';
 import { watchRoute } from './watch.ts';
 import { serveWebUi } from './web-ui.ts';
 import { writeRoutes } from './writes.ts';
@@ -60,6 +61,7 @@ export function createRestGateway(options: ApiOptions): FastifyInstance {
     ...dependencyRoutes,
     watchRoute,
     ...clusterRoutes,
+    ...tokenRoutes,
     ...discoveryRoutes,
     ...descriptionRoutes(() => describeApi(routes.map(({ endpoint }) => endpoint))),
   ];
@@ -70,7 +72,7 @@ export function createRestGateway(options: ApiOptions): FastifyInstance {
   const { server } = app;
   parseInTurns(server, pipeline.budget.held);
   if (options.hasFastPath ?? true) addFastPath(server, { table, pipeline, compression });
-  pipeline.connections.watch(server);
+  pipeline.watch(server);
   hosts.watch(server);
   app.addHook('preClose', async () => {
     pipeline.close();

@@ -11,7 +11,7 @@ import { queryOf } from '../http/requests.ts';
 import type { Route } from '../http/route.ts';
 import { operations } from '../operations.ts';
 import type { Call } from '../pipeline.ts';
-import { stopping, unlessStuck } from '../stopping.ts';
+import { unlessStuck } from '../stopping.ts';
 import { watch } from './contract/read-operations.ts';
 
 const commentEveryMs = 15_000;
@@ -35,13 +35,13 @@ export const watchRoute: Route = {
     begin(reply, retryText() + aheadText(query.from, next.done ? undefined : next.value));
     const stream = new EventStream(reply.raw, call);
     try {
-      while (!next.done) {
+      while (!next.done && !call.signal.aborted) {
         await stream.send(next.value);
         // Thousands of watches can wait here, each with its own copy of a long record from the history on disk.
         next = null;
         next = await events.next();
       }
-      stream.close(errorBody(stopping(), request.id));
+      stream.close(errorBody(call.endReason, request.id));
     } catch (thrown) {
       stream.close(errorBody(call.explain(thrown), request.id));
     } finally {

@@ -4,7 +4,7 @@ import { restTransport } from '../../client/rest/rest-member.ts';
 import { findingsOf, has, problemTextOf } from '../../model/advice/findings.ts';
 import type { RegistryError } from '../../model/errors.ts';
 import type { ClusterStatus, MemberStatus, StatusOptions } from '../../model/service.ts';
-import { type AddressFlags, membersIn, tokenOf } from '../options/connection-options.ts';
+import { type AddressFlags, caOf, membersIn, tokenOf } from '../options/connection-options.ts';
 import { CommandError, exitCodes, orStart } from '../terminal/exit-codes.ts';
 
 /** With several addresses, one that does not respond delays the command by at most this time. */
@@ -20,9 +20,20 @@ export type View = { readonly address: string; readonly member: Member; readonly
 export async function viewsOf(flags: AddressFlags, givenMs: number): Promise<readonly View[]> {
   const members = [...membersIn(flags)];
   const timeoutMs = members.length === 1 ? givenMs : Math.min(givenMs, longestWaitMs);
-  // The registry needs no token for this request, but a proxy can.
   const options = { timeoutMs, authToken: await bearerToken(await tokenOf(flags)) };
-  return Promise.all(members.map(([address, member]) => viewOf(address, member, options)));
+  return Promise.all(members.map(([address, member]) => viewAsOperator(address, member, options, flags)));
+}
+
+/** The admin token leads to the cluster secret, so it is sent only to a member that asks for a token. */
+export async function viewAsOperator(
+  address: string,
+  member: Member,
+  options: StatusOptions,
+  { ofSecret }: AddressFlags,
+): Promise<View> {
+  const view = await viewOf(address, member, options);
+  const asks = view.status === null && view.error.code === 'unauthorized' && view.error.details?.node !== undefined;
+  return asks && ofSecret ? viewOf(address, member, { ...options, authToken: ofSecret.token }) : view;
 }
 
 export interface Survey {
@@ -35,8 +46,10 @@ export interface Survey {
   readonly verified: readonly View[];
 }
 
-/** Also asks the members that --url does not name. They get no token. */
-export async function survey(given: readonly View[], url: string, givenMs: number): Promise<Survey> {
+/** Also asks the members that --url does not name. They get a token only if they need it, and are the expected ones. */
+export async function survey(given: readonly View[], flags: AddressFlags, givenMs: number): Promise<Survey> {
+  const { url } = flags;
+  const { address: through = '', options: { authToken } = {} } = given.find(({ status }) => status !== null) ?? {};
   const options = { timeoutMs: Math.min(givenMs, longestWaitMs) };
   let cluster = bestOf(given, url);
   const identity = cluster.cluster_identity;
@@ -44,7 +57,10 @@ export async function survey(given: readonly View[], url: string, givenMs: numbe
   const verified = given.filter(({ status }) => status?.cluster_identity === identity);
   const ask = async ({ id, rest_address: address }: MemberStatus) => {
     if (!address || discovered.has(id) || given.some(({ status }) => status?.node === id)) return [];
-    return [[id, await viewOf(address, restTransport.connect(address), options)] as const];
+    const view = await viewOf(address, restTransport.connect(address, caOf(flags)), options);
+    const { node, cluster_identity } = (view.status === null && view.error.details) || {};
+    const getsToken = node === id && cluster_identity === identity && restTransport.isAsSafe(through, address);
+    return [[id, getsToken ? await viewOf(address, view.member, { ...options, authToken }) : view] as const];
   };
   // A member that was removed or is cut off does not know those that joined later.
   for (let round = 1; round <= 2; round++) {

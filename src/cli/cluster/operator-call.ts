@@ -1,18 +1,19 @@
 import { existsSync } from 'node:fs';
 import { Readable } from 'node:stream';
 import type { Command } from 'commander';
-import { adminTokenOf } from '../../api/access.ts';
+import { adminTokenOf } from '../../api/access/secrets.ts';
 import { isForeign } from '../../client/calls/call-errors.ts';
 import { Ending } from '../../client/calls/ending.ts';
-import { failureOf, type RestRequest, read, send, textOf } from '../../client/rest/requests.ts';
+import { failureOf, type RequestOptions, type RestRequest, read, send, textOf } from '../../client/rest/requests.ts';
+import type { MemberOptions } from '../../config/member-options.ts';
 import { secretFileIn } from '../../config/secret-files.ts';
 import { RegistryError } from '../../model/errors.ts';
 import { devDirectory } from '../dev/dev-plan.ts';
-import { addConfigOption, useAddressOfConfig } from '../options/config-option.ts';
-import { membersIn, urlOption } from '../options/connection-options.ts';
+import { addSecretOptions, type MemberFlags, useMemberOptions } from '../options/config-option.ts';
+import { type AddressFlags, addAddressOptions, caOf, membersIn, tokenOf } from '../options/connection-options.ts';
 import { memberOptionsFrom } from '../options/member-flags.ts';
 import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
-import { viewOf } from './member-views.ts';
+import { viewAsOperator } from './member-views.ts';
 
 /** Until the response begins. */
 const responseMs = 30_000;
@@ -20,23 +21,13 @@ const responseMs = 30_000;
 /** A suspended member or a lost machine must not delay its own removal: others are asked first. */
 const aliveMs = 2_000;
 
-export interface OperatorFlags {
-  readonly url: string;
-  readonly config?: string;
-  readonly clusterSecretFile?: string;
-}
+export type OperatorFlags = AddressFlags & MemberFlags;
 
-/** Options of commands that only operators may use, who know the cluster secret. */
+/** Options of commands that only operators may use, who know the cluster secret or have a token with the right `admin`. */
 export function addOperatorOptions(command: Command, needsAddress = () => true): Command {
-  return addSecretOptions(command.addOption(urlOption())).hook('preAction', async (hooked) => {
-    if (needsAddress()) await useAddressOfConfig(hooked);
+  return addSecretOptions(addAddressOptions(command)).hook('preAction', async (hooked) => {
+    if (needsAddress()) await useMemberOptions(hooked);
   });
-}
-
-export function addSecretOptions(command: Command): Command {
-  return addConfigOption(
-    command.option('--cluster-secret-file <FILE>', 'the secret of the members, from which the admin token is derived'),
-  );
 }
 
 /**
@@ -49,23 +40,25 @@ export async function callAsOperator(
   request: RestRequest,
   leaving?: string,
 ): Promise<AsyncIterable<Uint8Array>> {
-  const [authToken, otherToken] = operatorTokensOf(flags);
-  const addresses = await workingFirst(flags, leaving);
-  try {
-    return await callFirst(addresses, request, authToken);
-  } catch (error) {
-    const isRejected = error instanceof CommandError && error.exitCode === exitCodes.unauthorized;
-    if (!isRejected || otherToken === undefined) throw error;
-    return callFirst(addresses, request, otherToken);
+  const given = (await tokenOf(flags)) ?? undefined;
+  // The token in a variable is often one for writes, so the cluster secret comes first.
+  const [authToken, ...others] = new Set([...operatorTokensOf(flags), ...(given ? [given] : [])]);
+  const addresses = await workingFirst(flags, given, leaving);
+  let calling = callFirst(addresses, request, { authToken, ca: caOf(flags) });
+  for (const other of others) {
+    calling = calling.catch((error: unknown) => {
+      if (!(error instanceof CommandError) || error.exitCode !== exitCodes.unauthorized) throw error;
+      return callFirst(addresses, request, { authToken: other, ca: caOf(flags) });
+    });
   }
+  return calling;
 }
 
 async function callFirst(
   addresses: readonly string[],
   request: RestRequest,
-  authToken: string | undefined,
+  options: RequestOptions,
 ): Promise<AsyncIterable<Uint8Array>> {
-  const options = authToken === undefined ? {} : { authToken };
   let failure: RegistryError | undefined;
   for (const address of addresses) {
     const url = address.replace(/\/+$/, '').replace(/\/v1$/, '');
@@ -97,10 +90,12 @@ async function callFirst(
 }
 
 /** Members with a leader come first, and addresses that do not respond only if there is none. @throws CommandError */
-async function workingFirst(flags: OperatorFlags, leaving?: string): Promise<readonly string[]> {
+async function workingFirst(flags: OperatorFlags, authToken?: string, leaving?: string): Promise<readonly string[]> {
   const members = [...membersIn(flags)];
   if (members.length === 1) return members.map(([address]) => address);
-  const views = await Promise.all(members.map(([address, member]) => viewOf(address, member, { timeoutMs: aliveMs })));
+  const views = await Promise.all(
+    members.map(([address, member]) => viewAsOperator(address, member, { timeoutMs: aliveMs, authToken }, flags)),
+  );
   const working = views.filter(({ status }) => status?.leader);
   // The order of the addresses must not decide which cluster is changed, or whose data replaces a backup.
   if (new Set(working.map(({ status }) => status?.cluster_identity)).size > 1) {
@@ -127,14 +122,13 @@ const hintFor = ({ details }: RegistryError) =>
     : 'set MANIFEST_AUTH_TOKEN to the auth-token of the member, or use --config';
 
 /** Those of `serve` and of `dev`, because both can have used this folder. A secret that the operator names replaces both. */
-export function operatorTokensOf({ config, clusterSecretFile }: Omit<OperatorFlags, 'url'>): readonly string[] {
+export function optionsOfMembers({ config, clusterSecretFile }: MemberFlags): readonly MemberOptions[] {
   const ofDev = existsSync(secretFileIn(devDirectory)) ? [{ dataDir: devDirectory }] : [];
-  const tokens = [{}, ...ofDev].flatMap((place) => {
-    const { clusterSecrets, authTokens } = memberOptionsFrom({
-      ...(config && { config }),
-      clusterSecretFile,
-      ...place,
-    });
+  return [{}, ...ofDev].map((place) => memberOptionsFrom({ ...(config && { config }), clusterSecretFile, ...place }));
+}
+
+export function operatorTokensOf(flags: MemberFlags): readonly string[] {
+  const tokens = optionsOfMembers(flags).flatMap(({ clusterSecrets, authTokens }) => {
     // A member without a secret expects the token for writes.
     return clusterSecrets?.slice(0, 1).map(adminTokenOf) ?? authTokens?.[0] ?? [];
   });

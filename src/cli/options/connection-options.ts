@@ -1,7 +1,8 @@
 import { type Command, Option } from 'commander';
 import { errorText } from '../../base/text/error-text.ts';
-import type { Member } from '../../client/calls/member.ts';
+import type { CaSource, Member } from '../../client/calls/member.ts';
 import { warnFirst } from '../../client/calls/warnings.ts';
+import { certificatesIn } from '../../client/environment-settings.ts';
 import { ManifestClient } from '../../client/index.ts';
 import { restTransport } from '../../client/rest/rest-member.ts';
 import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
@@ -12,6 +13,9 @@ export interface AddressFlags {
   readonly url: string;
   readonly token?: string;
   readonly tokenFile?: string;
+  readonly ca?: string | undefined;
+  /** Not options: `useMemberOptions` finds them on the machine of a member. */
+  readonly ofSecret?: { readonly ca: CaSource; readonly token: string | undefined };
 }
 
 /** The options of most client commands. */
@@ -37,14 +41,32 @@ export function urlOption(): Option {
   return option.default('http://localhost:8500');
 }
 
+export function caOption(description = 'CA to trust, from "chora-manifest ca"'): Option {
+  return new Option('--ca <FILE>', description).env('MANIFEST_CA_FILE');
+}
+
+/** @throws CommandError if the file cannot be used */
+export function caOf({ ca, ofSecret }: Pick<AddressFlags, 'ca' | 'ofSecret'>): CaSource {
+  try {
+    return ca ? certificatesIn(ca, '--ca (or MANIFEST_CA_FILE)') : ofSecret?.ca;
+  } catch (error) {
+    throw new CommandError(errorText(error), exitCodes.usage);
+  }
+}
+
 export function addAddressOptions(command: Command): Command {
   return command
     .addOption(urlOption())
+    .addOption(caOption())
+    .hook('preAction', (hooked) => {
+      if (hooked.opts().ca && hooked.getOptionValueSource('url') === 'default') {
+        hooked.setOptionValueWithSource('url', 'https://localhost:8500', 'default');
+      }
+    })
     .addOption(
-      new Option(
-        '--token <TOKEN>',
-        'token for writes; other users of this machine can see it, so prefer --token-file',
-      ).env('MANIFEST_AUTH_TOKEN'),
+      new Option('--token <TOKEN>', 'your token; other users of this machine can see it, so prefer --token-file').env(
+        'MANIFEST_AUTH_TOKEN',
+      ),
     )
     .addOption(
       new Option('--token-file <FILE>', 'file that contains the token')
@@ -68,9 +90,12 @@ export function lastingClientFor(flags: AddressFlags & { readonly timeout?: stri
 }
 
 /** The members that --url names, by address: for commands that compare them. @throws CommandError for an invalid option */
-export function membersIn({ url }: Pick<AddressFlags, 'url'>): ReadonlyMap<string, Member> {
+export function membersIn(flags: AddressFlags): ReadonlyMap<string, Member> {
+  const [url, ca] = [flags.url, caOf(flags)];
   const named = url.split(',').flatMap((address) => address.trim() || []);
-  return withUrl(() => new Map((named.length > 0 ? named : [url]).map((each) => [each, restTransport.connect(each)])));
+  return withUrl(
+    () => new Map((named.length > 0 ? named : [url]).map((each) => [each, restTransport.connect(each, ca)])),
+  );
 }
 
 /** `null` if none is given. @throws CommandError if the file cannot be used */
@@ -88,7 +113,8 @@ async function connect(
     latest = await tokenOf(flags).catch(() => latest);
     return latest ?? '';
   };
-  return withUrl(() => new ManifestClient(flags.url, { ...settings, authToken }));
+  const ca = caOf(flags);
+  return withUrl(() => new ManifestClient(flags.url, { ...settings, authToken, ca }));
 }
 
 function withUrl<Result>(connecting: () => Result): Result {

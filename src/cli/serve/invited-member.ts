@@ -34,7 +34,7 @@ const ofCluster = [
 ];
 export const joinOptions = (optionTable as readonly OptionSpec[]).filter(({ name }) => !ofCluster.includes(name));
 const listenFlags = ['host', 'peer-host', 'peer-port'];
-const pathFlags = ['data-dir', 'backup-dir', 'auth-token-file'];
+const pathFlags = ['data-dir', 'backup-dir', 'auth-token-file', 'tls-cert', 'tls-key'];
 
 export type JoinFlags = ServeFlags & { readonly peerAddress?: string };
 

@@ -7,9 +7,12 @@ import { gatherOptions } from '../../config/given-options.ts';
 import { createLogger } from '../../config/logger.ts';
 import { configVariable } from '../../config/option-table.ts';
 import type { MemberOptions } from '../../config/options.ts';
+import { readClusterSecretFile, secretFileIn } from '../../config/secret-files.ts';
+import { needsClusterSecret } from '../../config/security.ts';
 import { invitationFileIn } from '../../server/member-files.ts';
+import { createSecretFile } from '../../server/secret-file.ts';
 import type { RunningMember } from '../../server/serve-member.ts';
-import { isOpenToOthers, privateUmask } from '../../storage/make-directory.ts';
+import { isOpenToOthers, makeDirectory, privateUmask } from '../../storage/make-directory.ts';
 import { givenFlags, memberOptionsFrom, type ServeFlags } from '../options/member-flags.ts';
 import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
 import { endAtOnce, parentEnded, watchStopSignals, within } from '../terminal/stop-signals.ts';
@@ -23,8 +26,9 @@ export async function runMember(
   logDestination?: (options: MemberOptions) => DestinationStream,
 ): Promise<void> {
   refuseOptionsOfMovedDirectory(flags);
-  const options = memberOptionsFrom(flags);
+  const given = memberOptionsFrom(flags);
   process.umask(privateUmask);
+  const options = given.clusterSecrets === null && needsClusterSecret(given) ? await withNewSecret(given) : given;
   const logger = createLogger(options.logLevel, { node: options.nodeId }, logDestination?.(options));
   const signals = watchStopSignals();
   // Log rotation sends it. Node would start its debugger, through which every local user could read the secrets.
@@ -60,6 +64,18 @@ export async function runMember(
   }
   if (failure) throw failure;
   logger.info('stopped');
+}
+
+/** For a single member. Later starts and the operator's commands find it in the data directory. @throws CommandError */
+async function withNewSecret(options: MemberOptions): Promise<MemberOptions> {
+  const file = secretFileIn(options.dataDir);
+  try {
+    await makeDirectory(options.dataDir);
+    createSecretFile(file);
+    return { ...options, clusterSecrets: readClusterSecretFile(file) };
+  } catch (error) {
+    throw new CommandError(`cannot create the cluster secret in ${file}: ${(error as Error).message}`);
+  }
 }
 
 /** The directory of the file with the options; `null` without one. */

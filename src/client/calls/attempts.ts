@@ -4,7 +4,7 @@ import { atLeast, checkOptionNames } from './arguments.ts';
 import { asRegistryError, busyError, closedError, isForeign, isWorthAnother, verdict } from './call-errors.ts';
 import { allowManyListeners, Ending, onAbort } from './ending.ts';
 import { type Environment, sleep, systemEnvironment } from './environment.ts';
-import type { Member, Transport } from './member.ts';
+import type { CaSource, Member, Transport } from './member.ts';
 import { type KnownMember, Members } from './members.ts';
 import { RequestLimit } from './request-limit.ts';
 import { RetryBudget } from './retry-budget.ts';
@@ -28,8 +28,13 @@ const attemptShare = 0.5;
 export const leastAttemptMs = 250;
 
 export interface CallSettings {
-  /** Bearer token for writes. A function is called for each request, so the token can change. Reads go on without it. */
+  /** Bearer token. A function is called for each request, so the token can change. If it fails, reads go on without it. */
   readonly authToken?: TokenSource;
+  /**
+   * The only certificates to trust, in PEM; by default those in the file `MANIFEST_CA_FILE`. With them, gRPC uses TLS. Not in
+   * browsers.
+   */
+  readonly ca?: CaSource;
   /** Milliseconds for a whole call with all its attempts; 10 s by default. */
   readonly timeoutMs?: number | undefined;
   /** How often a call tries all members again before it fails; 3 by default. */
@@ -84,7 +89,8 @@ export class Attempts {
     this.#limit = new RequestLimit(maxRequests, this.environment);
     const tokenForReads = (limitMs: number) => this.tokenFor({}, read, limitMs, this.#closing.signal);
     const discoverEveryMs = settings.discover === false ? null : (settings.discoverEveryMs ?? defaultDiscoverEveryMs);
-    this.members = new Members(transport, addresses, discoverEveryMs, tokenForReads, this.environment);
+    const trusting = { ...transport, connect: (address: string) => transport.connect(address, settings.ca) };
+    this.members = new Members(trusting, addresses, discoverEveryMs, tokenForReads, this.environment);
     allowManyListeners(this.#closing.signal);
   }
 
@@ -240,7 +246,7 @@ export class Attempts {
       return await Promise.race([bearerToken(authToken ?? this.#authToken), tooLate]);
     } catch (error) {
       if (isWrite) throw error;
-      // The registry needs no token for reads.
+      // The registry may need no token for reads.
       return undefined;
     } finally {
       ending.release();

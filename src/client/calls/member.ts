@@ -13,10 +13,15 @@ export interface Member extends RegistryService, ClusterService {
   close(): void;
 }
 
+/** Certificates in PEM. A function is called for each request, so they can change. */
+export type CaSource = string | (() => string) | undefined;
+
+export const caIn = (source: CaSource): string | undefined => (typeof source === 'function' ? source() : source);
+
 /** A protocol that members speak. */
 export interface Transport {
   /** Connects with the first call. @throws RegistryError `invalid_parameter` */
-  connect(address: string): Member;
+  connect(address: string, ca?: CaSource): Member;
   /** The address at which a member serves this protocol; empty if unknown. */
   addressOf(member: MemberStatus): string;
   /** Whether the address means the machine on which it is used, such as `localhost`. */

@@ -1,6 +1,7 @@
 import { RegistryError } from '../../model/errors.ts';
 import type { CallOptions, ClusterStatus } from '../../model/service.ts';
 import type { Environment } from './environment.ts';
+import { type Introduction, introductionOf, statusOfFound } from './introduction.ts';
 import type { Member, Transport } from './member.ts';
 import { warnFirst } from './warnings.ts';
 
@@ -165,7 +166,7 @@ export class Members {
    */
   async prove(known: KnownMember, { timeoutMs, signal }: CallOptions): Promise<number> {
     const sentAtMs = this.#environment.monotonicMs();
-    const status = await known.member.status({ timeoutMs, signal }).catch((error: Error) => {
+    const status = await introductionOf(known.member, { timeoutMs, signal }).catch((error: Error) => {
       throw new RegistryError('service_unavailable', error.message);
     });
     if (this.#isForeign(known, status)) {
@@ -175,7 +176,7 @@ export class Members {
     return Math.round(this.#environment.monotonicMs() - sentAtMs);
   }
 
-  #isForeign(known: KnownMember, { cluster_identity, node }: ClusterStatus): boolean {
+  #isForeign(known: KnownMember, { cluster_identity, node }: Introduction): boolean {
     return !known.isGiven && (cluster_identity !== this.#identity || node !== known.node);
   }
 
@@ -185,9 +186,12 @@ export class Members {
     known.isChecked = true;
     const sentAtMs = this.#environment.monotonicMs();
     try {
-      if (this.#isForeign(known, await this.#statusOf(known))) return this.#remove(known);
+      const asking = known.isGiven
+        ? this.#statusOf(known)
+        : introductionOf(known.member, { timeoutMs: checkTimeoutMs });
+      if (this.#isForeign(known, await asking)) return this.#remove(known);
       // It can know the leader although it cannot reach it. Then each call would wait in vain.
-      const { status } = await known.member.health(await this.#optionsFor(known));
+      const { status } = await known.member.health(await this.#options());
       if (status === 'healthy') this.worked(known);
       else this.failed(known, sentAtMs);
     } catch (error) {
@@ -212,13 +216,13 @@ export class Members {
   }
 
   async #statusOf(known: KnownMember): Promise<ClusterStatus> {
-    return known.member.status(await this.#optionsFor(known));
+    if (known.isGiven) return known.member.status(await this.#options());
+    const expected = { node: known.node, cluster_identity: this.#identity };
+    return statusOfFound(known.member, expected, checkTimeoutMs, () => this.#token(checkTimeoutMs));
   }
 
-  /** An address that was found through another member gets no token until it has proved to be a member. */
-  async #optionsFor({ isGiven }: KnownMember): Promise<CallOptions> {
-    const authToken = isGiven ? await this.#token(checkTimeoutMs) : undefined;
-    return { timeoutMs: checkTimeoutMs, authToken };
+  async #options(): Promise<CallOptions> {
+    return { timeoutMs: checkTimeoutMs, authToken: await this.#token(checkTimeoutMs) };
   }
 
   async #discover(through: KnownMember): Promise<void> {
@@ -276,7 +280,7 @@ export class Members {
   async #tryAddress(address: string, node: string, identity: string): Promise<void> {
     const member = this.#transport.connect(address);
     try {
-      const status = await member.status({ timeoutMs: checkTimeoutMs });
+      const status = await introductionOf(member, { timeoutMs: checkTimeoutMs });
       if (status.cluster_identity === identity && status.node === node && !this.#isClosed) {
         return this.#add(address, member, false, node);
       }

@@ -1,3 +1,5 @@
+import { isIP } from 'node:net';
+import { checkServerIdentity } from 'node:tls';
 import { Client, type ClientOptions, credentials, Metadata, type MethodDefinition } from '@grpc/grpc-js';
 import { RegistryError } from '../../model/errors.ts';
 import type { WatchEvent } from '../../model/records.ts';
@@ -5,6 +7,7 @@ import type { CallOptions } from '../../model/service.ts';
 import { clusterServiceName, registryServiceName, serviceOf } from '../../wire/protocol.ts';
 import { fromWatchResponse, type WatchRequest, type WatchResponse } from '../../wire/watch-messages.ts';
 import { longestTimerMs } from '../calls/environment.ts';
+import { type CaSource, caIn } from '../calls/member.ts';
 import { Connection } from './connection.ts';
 import { failureOf, isSilence } from './failures.ts';
 
@@ -37,14 +40,18 @@ const methods = { ...serviceOf(registryServiceName), ...serviceOf(clusterService
 /** Sends calls to one address, over one connection at a time. */
 export class Channel {
   readonly #address: string;
+  readonly #ca: CaSource;
+  /** Of the current connection. */
+  #trusted: string | undefined;
   #connection: Connection;
   /** Earlier connections that still have calls. */
   readonly #replaced = new Set<Client>();
   #isClosed = false;
 
-  constructor(address: string) {
+  constructor(address: string, ca?: CaSource) {
     this.#address = address;
-    this.#connection = connect(address);
+    this.#ca = ca;
+    this.#connection = this.#connect();
   }
 
   /** @param name of a method in the protobuf files */
@@ -112,17 +119,29 @@ export class Channel {
       this.#replaced.delete(old.client);
       old.client.close();
     });
-    this.#connection = connect(this.#address);
+    this.#connection = this.#connect();
   }
 
   #connectionForCall(): Connection {
-    if (this.#connection.hasTooManyCancelled) this.#replace(this.#connection);
+    if (this.#connection.hasTooManyCancelled || caIn(this.#ca) !== this.#trusted) this.#replace(this.#connection);
     return this.#connection;
+  }
+
+  #connect(): Connection {
+    this.#trusted = caIn(this.#ca);
+    return new Connection(clientOf(this.#address, this.#trusted));
   }
 }
 
-function connect(address: string): Connection {
-  return new Connection(new Client(address, credentials.createInsecure(), channelOptions));
+function clientOf(address: string, ca: string | undefined): Client {
+  if (ca === undefined) return new Client(address, credentials.createInsecure(), channelOptions);
+  const host = address.replace(/^\[|\]?:\d+$/g, '');
+  if (isIP(host) === 0) return new Client(address, credentials.createSsl(Buffer.from(ca)), channelOptions);
+  // The library would send the IP address as the name of the server, which Node.js rejects from version 25 on.
+  const secure = credentials.createSsl(Buffer.from(ca), null, null, {
+    checkServerIdentity: (_name, certificate) => checkServerIdentity(host, certificate),
+  });
+  return new Client(address, secure, { ...channelOptions, 'grpc.ssl_target_name_override': 'manifest' });
 }
 
 function metadataOf({ requestId, idempotencyKey, authToken }: CallOptions): Metadata {

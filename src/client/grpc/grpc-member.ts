@@ -23,15 +23,15 @@ import {
   toReadRequest,
 } from '../../wire/query-messages.ts';
 import { toWatchRequest } from '../../wire/watch-messages.ts';
-import type { Member, Transport } from '../calls/member.ts';
+import type { CaSource, Member, Transport } from '../calls/member.ts';
 import { Channel } from './channel.ts';
 import { checkMaintenance, checkRegistration, checkUpdate } from './registration.ts';
 
 type UpdateResponse = { readonly instance: InstanceRecord } & Pick<RegistrationResult, 'warnings'>;
 
 /** One member over gRPC. */
-function grpcMember(address: string): Member {
-  const channel = new Channel(address);
+function grpcMember(address: string, ca: CaSource): Member {
+  const channel = new Channel(address, ca);
   const call = channel.call.bind(channel);
 
   const member: Member = {
@@ -120,9 +120,9 @@ async function getInPages(
 }
 
 export const grpcTransport: Transport = {
-  connect(address) {
+  connect(address, ca) {
     const port = Number(/^(?:\[[0-9a-fA-F:.]+\]|[\w.-]+):(\d{1,5})$/.exec(address)?.[1] ?? 0);
-    if (port >= 1 && port <= 65_535) return grpcMember(address);
+    if (port >= 1 && port <= 65_535) return grpcMember(address, ca);
     // A password in it must not end up in error messages.
     const shown = /[@?#]/.test(address) ? '' : `, not "${address}"`;
     throw new RegistryError(

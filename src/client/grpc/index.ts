@@ -3,7 +3,7 @@
 import { checkOptionNames } from '../calls/arguments.ts';
 import type { CallSettings } from '../calls/attempts.ts';
 import { warnFirst } from '../calls/warnings.ts';
-import { tokenFromEnvironment } from '../environment-token.ts';
+import { caFromEnvironment, tokenFromEnvironment } from '../environment-settings.ts';
 import { ManifestClient as Client, type MemberAddresses } from '../manifest-client.ts';
 import { grpcTransport } from './grpc-member.ts';
 
@@ -17,8 +17,8 @@ export class ManifestClient extends Client {
    */
   constructor(members: MemberAddresses = defaultAddresses(), settings: CallSettings = {}) {
     checkOptionNames(settings);
-    const { authToken = tokenFromEnvironment() } = settings;
-    super(grpcTransport, members, { ...settings, authToken });
+    const { authToken = tokenFromEnvironment(), ca = caFromEnvironment() } = settings;
+    super(grpcTransport, members, { ...settings, authToken, ca });
   }
 }
 

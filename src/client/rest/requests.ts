@@ -1,6 +1,8 @@
 import { type ErrorCode, isErrorCode, RegistryError } from '../../model/errors.ts';
 import type { CallOptions } from '../../model/service.ts';
 import { Ending, onAbort } from '../calls/ending.ts';
+import { type CaSource, caIn } from '../calls/member.ts';
+import { fetchTrusting } from './fetch-trusting.ts';
 
 export interface RestRequest {
   readonly method: 'GET' | 'POST' | 'PUT' | 'PATCH' | 'DELETE';
@@ -21,6 +23,8 @@ export interface RestResponse {
   readonly body: unknown;
 }
 
+export type RequestOptions = CallOptions & { readonly ca?: CaSource };
+
 /** Reasons of `fetch` from before a connection existed: the member has not seen the request. */
 const neverSent: ReadonlySet<string> = new Set([
   'ECONNREFUSED',
@@ -34,7 +38,7 @@ const neverSent: ReadonlySet<string> = new Set([
 ]);
 
 /** The certificate is wrong, or the server does not use TLS. */
-const failedHandshake = /CERT|LEAF_SIGNATURE|WRONG_VERSION/;
+const failedHandshake = /CERT|LEAF_SIGNATURE|WRONG_VERSION|EPROTO/;
 
 /** The largest page of the longest records has about 10 MB. A small compressed response can contain gigabytes. */
 const maxResponseBytes = 128 * 1024 * 1024;
@@ -74,7 +78,7 @@ export async function textOf({ body }: Response, signal: AbortSignal): Promise<s
 }
 
 /** @throws RegistryError the member's own, or as `Member` describes */
-export async function request(url: string, rest: RestRequest, options: CallOptions): Promise<RestResponse> {
+export async function request(url: string, rest: RestRequest, options: RequestOptions): Promise<RestResponse> {
   const ending = new Ending([options.signal], options.timeoutMs);
   try {
     const response = await send(url, rest, options, ending.signal);
@@ -96,16 +100,14 @@ const uncached = { cache: 'no-store' } as const;
 export function send(
   url: string,
   { method, path, query, body, headers }: RestRequest,
-  { requestId, idempotencyKey, authToken }: CallOptions,
+  { requestId, idempotencyKey, authToken, ca }: RequestOptions,
   signal: AbortSignal,
 ): Promise<Response> {
   const queryText = query?.toString() ?? '';
-  return fetch(`${url}${path}${queryText === '' ? '' : `?${queryText}`}`, {
+  const address = `${url}${path}${queryText === '' ? '' : `?${queryText}`}`;
+  const sent = {
     method,
     signal,
-    // A member never redirects. What does is another server, such as a login page.
-    redirect: 'manual',
-    ...uncached,
     headers: {
       accept: 'application/json',
       ...(body === undefined ? {} : { 'content-type': 'application/json' }),
@@ -115,7 +117,10 @@ export function send(
       ...headers,
     },
     ...(body === undefined ? {} : { body: JSON.stringify(body) }),
-  });
+  };
+  const trusted = /^https:/i.test(url) && caIn(ca);
+  // A member never redirects. What does is another server, such as a login page.
+  return trusted ? fetchTrusting(trusted, address, sent) : fetch(address, { ...sent, redirect: 'manual', ...uncached });
 }
 
 /** Only proxies send a date. It counts as one second. */
@@ -182,9 +187,7 @@ export function failureOf(url: string, error: unknown, timeoutMs: number | undef
   const { code, name: causeName, message: causeMessage } = (cause ?? {}) as Partial<NodeJS.ErrnoException>;
   const reason = code ?? causeMessage ?? message;
   if (neverSent.has(reason) || failedHandshake.test(code ?? '')) {
-    const isPlain = reason === 'ERR_SSL_WRONG_VERSION_NUMBER';
-    const advice = isPlain ? ` It does not use TLS: try ${url.replace(/^https/i, 'http')}.` : '';
-    return new RegistryError('service_unavailable', `${url} cannot be reached (${reason}).${advice}`, {
+    return new RegistryError('service_unavailable', `${url} cannot be reached (${reason}).${tlsAdvice(url, reason)}`, {
       details: { url, code },
     });
   }
@@ -195,6 +198,14 @@ export function failureOf(url: string, error: unknown, timeoutMs: number | undef
   const problem =
     name === 'TimeoutError' ? `did not respond within ${timeoutMs} ms` : `broke the connection (${reason})`;
   return new RegistryError('outcome_unknown', `${url} ${problem}.`, { details: { url } });
+}
+
+function tlsAdvice(url: string, reason: string): string {
+  if (/WRONG_VERSION|EPROTO/.test(reason)) return ` It does not use TLS: try ${url.replace(/^https/i, 'http')}.`;
+  if (reason.includes('ALTNAME'))
+    return ' Its certificate is for other names: add this one to --allowed-hosts of the member.';
+  const isUntrusted = /LEAF_SIGNATURE|ISSUER_CERT|SELF_SIGNED/.test(reason);
+  return isUntrusted ? ' Set MANIFEST_CA_FILE to a file with its CA, which "chora-manifest ca" prints.' : '';
 }
 
 /** `undefined` if it is not JSON. */

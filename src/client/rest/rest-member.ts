@@ -17,7 +17,7 @@ import type {
   ServiceSummary,
   WatchQuery,
 } from '../../model/service.ts';
-import type { Member, Transport } from '../calls/member.ts';
+import type { CaSource, Member, Transport } from '../calls/member.ts';
 import { eventsIn } from './events.ts';
 import { MemberUrl } from './member-url.ts';
 import { failureOf, type RestRequest, type RestResponse, read, request, send, textOf } from './requests.ts';
@@ -25,13 +25,13 @@ import { failureOf, type RestRequest, type RestResponse, read, request, send, te
 const represented = { prefer: 'return=representation' } as const;
 
 /** One member over REST, with `fetch`: works in Node.js, browsers and other runtimes. */
-function restMember(given: string): Member {
+function restMember(given: string, ca: CaSource): Member {
   const address = new MemberUrl(given);
 
   async function respond(options: CallOptions = {}, rest: RestRequest): Promise<RestResponse> {
     const url = address.current;
     try {
-      return await request(url, rest, options);
+      return await request(url, rest, { ...options, ca });
     } catch (error) {
       // Errors that a member sent have no URL.
       const { code, details } = error as RegistryError;
@@ -115,7 +115,7 @@ function restMember(given: string): Member {
       const rest = { method: 'GET', path: '/v1/watch', query: parameters, headers: eventStream } as const;
       const url = address.current;
       try {
-        const response = await send(url, rest, options, signal).catch((error: unknown) => {
+        const response = await send(url, rest, { ...options, ca }, signal).catch((error: unknown) => {
           // The time limit for the first event aborts the signal.
           address.failed(url, signal.aborted);
           throw error;
@@ -153,10 +153,10 @@ function restMember(given: string): Member {
 const eventStream = { accept: 'text/event-stream, application/json' } as const;
 
 export const restTransport: Transport = {
-  connect(address) {
+  connect(address, ca) {
     // A password in it would end up in error messages.
     const isUrl = /^https?:\/\/[^@?#\s]+$/i.test(address) && URL.canParse(address);
-    if (isUrl) return restMember(address.replace(/\/+$/, '').replace(/\/v1$/, ''));
+    if (isUrl) return restMember(address.replace(/\/+$/, '').replace(/\/v1$/, ''), ca);
     const mistake = /[@?#]/.test(address) ? 'without user name, password, query and fragment' : `not "${address}"`;
     throw new RegistryError(
       'invalid_parameter',

@@ -15,6 +15,8 @@ export const sharedOptions = [
   'max-instances',
   'max-state-bytes',
   'cluster-secret',
+  'anonymous',
+  'jwt-issuers',
 ] as const;
 
 /** What members tell each other instead of the values, which can be secret. */

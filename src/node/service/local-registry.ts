@@ -37,6 +37,7 @@ import type { LevelKeeper } from '../membership/level-keeper.ts';
 import { ClientShares, type EndRegistration } from './client-shares.ts';
 import { Heartbeats } from './heartbeats.ts';
 import { LocalReads } from './local-reads.ts';
+import { LocalTokens } from './local-tokens.ts';
 import { type FoundingState, Readiness } from './readiness.ts';
 import { Updates } from './updates.ts';
 import type { WatchHub } from './watch-hub.ts';
@@ -57,6 +58,7 @@ interface RegistryParts {
 
 /** The registry as this member offers it: writes go through the log, and `LocalReads` reads its own state. */
 export class LocalRegistry extends LocalReads implements ServedRegistry {
+  readonly tokens: LocalTokens;
   readonly #context: MemberContext;
   readonly #parts: RegistryParts;
   readonly #readiness: Readiness;
@@ -70,6 +72,7 @@ export class LocalRegistry extends LocalReads implements ServedRegistry {
     this.#context = context;
     this.#parts = parts;
     this.#readiness = readiness;
+    this.tokens = new LocalTokens(context, readiness, parts.log, parts.levels);
     this.#heartbeats = new Heartbeats(() => context.state, parts.log, readiness, context.scheduler);
     this.#updates = new Updates(context, this.#heartbeats, (...update) => this.#submitUpdate(...update));
   }
@@ -201,7 +204,7 @@ export class LocalRegistry extends LocalReads implements ServedRegistry {
     }
     const { idempotencyKey } = options;
     const requestId = idempotencyKey === undefined ? undefined : requestIdOf(write, idempotencyKey);
-    const actor = options.isMember ? `member ${this.#context.settings.nodeId}` : options.client;
+    const actor = options.isMember ? `member ${this.#context.settings.nodeId}` : (options.actor ?? options.client);
     return this.#parts.log.write(
       { ...command, actor: actor?.slice(0, maxActorCharacters) },
       this.#readiness.timeoutMs(options),

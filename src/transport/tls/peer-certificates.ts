@@ -1,15 +1,5 @@
-import {
-  createECDH,
-  createHash,
-  createPrivateKey,
-  createPublicKey,
-  generateKeyPairSync,
-  hkdfSync,
-  type KeyObject,
-  randomBytes,
-  sign,
-} from 'node:crypto';
-import * as der from './der.ts';
+import { createPublicKey, generateKeyPairSync, type KeyObject } from 'node:crypto';
+import { deriveKey, issue } from './certificates.ts';
 
 /** What one member needs for mutual TLS with its peers, in PEM. */
 export interface PeerCertificates {
@@ -31,10 +21,16 @@ export function issuePeerCertificates(secrets: readonly string[], clusterId: str
   const authorityKeys = secrets.map((secret) => deriveAuthorityKey(secret, clusterId));
   const [authorityKey = privateKey] = authorityKeys;
   return {
-    certificate: issue({ subject: nodeId, publicKey, authorityKey, isAuthority: false }),
+    certificate: issue({ subject: nodeId, authorityName, publicKey, authorityKey, isAuthority: false }),
     privateKey: privateKey.export({ type: 'pkcs8', format: 'pem' }) as string,
     authorities: authorityKeys.map((key) =>
-      issue({ subject: authorityName, publicKey: createPublicKey(key), authorityKey: key, isAuthority: true }),
+      issue({
+        subject: authorityName,
+        authorityName,
+        publicKey: createPublicKey(key),
+        authorityKey: key,
+        isAuthority: true,
+      }),
     ),
   };
 }
@@ -42,118 +38,6 @@ export function issuePeerCertificates(secrets: readonly string[], clusterId: str
 /** No member can have this name: it has spaces. */
 const authorityName = 'manifest peer authority';
 
-/** The order n of the curve P-256 (NIST SP 800-186, section 3.2.1.3). */
-const curveOrder = 0xffffffff00000000ffffffffffffffffbce6faada7179e84f3b9cac2fc632551n;
-
-/**
- * Derives a P-256 key with HKDF-SHA-256 (RFC 5869). 384 derived bits reduced modulo n - 1 give a key without measurable
- * bias (FIPS 186-5, appendix A.2.1). The derivation must never change: members of two releases have to agree on it.
- */
 export function deriveAuthorityKey(secret: string, clusterId: string): KeyObject {
-  const bits = Buffer.from(hkdfSync('sha256', secret, clusterId, 'manifest peer authority v1', 48)).toString('hex');
-  const scalar = (BigInt(`0x${bits}`) % (curveOrder - 1n)) + 1n;
-  // A private key has exactly 32 bytes, with leading zeros (RFC 5915, section 3).
-  const d = Buffer.from(scalar.toString(16).padStart(64, '0'), 'hex');
-  const ecdh = createECDH('prime256v1');
-  ecdh.setPrivateKey(d);
-  // SEC 1, section 2.3.3: 0x04, then x and y of 32 bytes each.
-  const point = ecdh.getPublicKey();
-  const key = {
-    kty: 'EC',
-    crv: 'P-256',
-    d: base64url(d),
-    x: base64url(point.subarray(1, 33)),
-    y: base64url(point.subarray(33)),
-  };
-  return createPrivateKey({ format: 'jwk', key });
-}
-
-const base64url = (bytes: Buffer) => bytes.toString('base64url');
-
-interface CertificateRequest {
-  readonly subject: string;
-  readonly publicKey: KeyObject;
-  readonly authorityKey: KeyObject;
-  readonly isAuthority: boolean;
-}
-
-/** Object identifiers of RFC 5280, section 4.2.1, and of RFC 5758, section 3.2. */
-const oid = {
-  ecdsaWithSha256: '1.2.840.10045.4.3.2',
-  commonName: '2.5.4.3',
-  subjectKeyIdentifier: '2.5.29.14',
-  keyUsage: '2.5.29.15',
-  basicConstraints: '2.5.29.19',
-  authorityKeyIdentifier: '2.5.29.35',
-  extendedKeyUsage: '2.5.29.37',
-  serverAuth: '1.3.6.1.5.5.7.3.1',
-  clientAuth: '1.3.6.1.5.5.7.3.2',
-} as const;
-
-/**
- * Valid whatever the clock says. Whoever has the secret can issue a new certificate, so an expiry date would protect
- * nothing. 99991231235959Z means "no expiry date" (RFC 5280, section 4.1.2.5).
- */
-const validity = der.sequence(der.utcTime('700101000000Z'), der.generalizedTime('99991231235959Z'));
-
-/** An X.509 certificate of version 3 (RFC 5280, section 4.1), in PEM. */
-function issue({ subject, publicKey, authorityKey, isAuthority }: CertificateRequest): string {
-  const algorithm = der.sequence(der.objectIdentifier(oid.ecdsaWithSha256));
-  const extensions = [
-    criticalExtension(oid.basicConstraints, isAuthority ? der.sequence(der.boolean(true)) : der.sequence()),
-    // keyCertSign is bit 5, digitalSignature is bit 0.
-    criticalExtension(oid.keyUsage, isAuthority ? der.bitString([0b0000_0100], 2) : der.bitString([0b1000_0000], 7)),
-    extension(oid.subjectKeyIdentifier, der.octetString(keyIdentifier(publicKey))),
-    extension(
-      oid.authorityKeyIdentifier,
-      der.sequence(der.contextPrimitive(0, keyIdentifier(createPublicKey(authorityKey)))),
-    ),
-  ];
-  if (!isAuthority) {
-    const purposes = [oid.serverAuth, oid.clientAuth].map(der.objectIdentifier);
-    extensions.push(extension(oid.extendedKeyUsage, der.sequence(...purposes)));
-  }
-  const toBeSigned = der.sequence(
-    der.contextConstructed(0, der.integer([2])),
-    der.integer(serialNumber()),
-    algorithm,
-    name(authorityName),
-    validity,
-    name(subject),
-    publicKey.export({ type: 'spki', format: 'der' }),
-    der.contextConstructed(3, der.sequence(...extensions)),
-  );
-  const certificate = der.sequence(toBeSigned, algorithm, der.bitString(sign('sha256', toBeSigned, authorityKey), 0));
-  return pem(certificate);
-}
-
-function name(commonName: string): Buffer {
-  return der.sequence(der.set(der.sequence(der.objectIdentifier(oid.commonName), der.utf8String(commonName))));
-}
-
-function extension(id: string, value: Buffer): Buffer {
-  return der.sequence(der.objectIdentifier(id), der.octetString(value));
-}
-
-function criticalExtension(id: string, value: Buffer): Buffer {
-  return der.sequence(der.objectIdentifier(id), der.boolean(true), der.octetString(value));
-}
-
-/** SHA-1 of the public key's bits (RFC 5280, section 4.2.1.2, method 1). It names a key and protects nothing. */
-function keyIdentifier(publicKey: KeyObject): Buffer {
-  const point = publicKey.export({ type: 'spki', format: 'der' }).subarray(-65);
-  return createHash('sha1').update(point).digest();
-}
-
-/** 16 random bytes that form a positive integer without leading zeros. */
-function serialNumber(): Buffer {
-  const bytes = randomBytes(16);
-  bytes[0] = 0x40 | ((bytes[0] ?? 0) & 0x3f);
-  return bytes;
-}
-
-/** RFC 7468, section 5. */
-function pem(certificate: Buffer): string {
-  const lines = certificate.toString('base64').match(/.{1,64}/g) ?? [];
-  return ['-----BEGIN CERTIFICATE-----', ...lines, '-----END CERTIFICATE-----', ''].join('\n');
+  return deriveKey(secret, clusterId, 'manifest peer authority v1');
 }

@@ -11,6 +11,7 @@ export const groups = {
   Discovery: 'Find services and watch for changes.',
   Dependencies: 'See which services depend on which.',
   Operations: 'Monitor the registry.',
+  Tokens: 'Decide who may do what.',
 } as const;
 
 /** `''`: without a version. */

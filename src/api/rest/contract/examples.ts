@@ -284,6 +284,15 @@ const targets: readonly TargetGroup[] = [
   },
 ];
 
+const token = { name: 'billing', write: ['billing-*'], admin: false };
+const listedToken = {
+  ...token,
+  created_at: '2026-01-01T12:00:00.000Z',
+  created_by: 'admin-token (10.0.0.1)',
+  expires_at: null,
+  last_used_at: null,
+};
+
 export const examples = {
   RegistrationResult: registration,
   HeartbeatResult: heartbeat,
@@ -307,6 +316,10 @@ export const examples = {
   ClusterStatus: cluster,
   Watchers: [{ member: 'node-1', client: '10.0.0.9', since: '2026-01-01T12:00:00.000Z' }],
   Invitation: { token: 'mjt_…', address: '10.0.0.1:8503', node: 'node-4', expires_at: '2026-01-01T13:00:00.000Z' },
+  Identity: { kind: 'token', ...token, expires_at: null },
+  CreatedToken: { ...listedToken, token: 'mft_…' },
+  Tokens: { tokens: [listedToken] },
+  TokenHistory: { changes: [{ type: 'created', ...token, at: listedToken.created_at, actor: listedToken.created_by }] },
   FigureHistory: history,
   Description: { openapi: '3.1.1', info: { title: 'Manifest', version: '1' } },
 } as const;

@@ -137,7 +137,7 @@ export function describeApi(endpoints: readonly Endpoint[]): OpenApiDocument {
         token: {
           type: 'http',
           scheme: 'bearer',
-          description: 'The token of the registry (MANIFEST_AUTH_TOKEN), if it has one.',
+          description: 'A token (MANIFEST_AUTH_TOKEN), unless the registry allows the request without one.',
         },
       },
     },
@@ -171,7 +171,7 @@ function describeOperation(
         }
       : {}),
     // Optional, because a registry can run without a token.
-    security: operation.right === 'write' || operation.right === 'admin' ? [{ token: [] }, {}] : [],
+    security: operation.right === 'none' ? [] : [{ token: [] }, {}],
     responses: {
       ...Object.fromEntries(
         Object.entries(successful).map(([status, response]) => [status, describeResponse(response)]),
@@ -286,8 +286,8 @@ function errorsOf(
   if (path.includes('{') || query.length > 0 || writes) codes.add('invalid_parameter');
   if (operation.lane !== 'monitoring') codes.add('service_unavailable');
   if (body) codes.add('payload_too_large').add('unsupported_media_type');
-  if (writes) codes.add('unauthorized').add('outcome_unknown');
-  if (operation.right === 'admin') codes.add('unauthorized').add('forbidden');
+  if (writes) codes.add('outcome_unknown');
+  if (operation.right !== 'none') codes.add('unauthorized');
   const byStatus = new Map<number, ErrorCode[]>([
     [408, ['service_unavailable']],
     [431, ['payload_too_large']],

@@ -10,7 +10,7 @@ const looks = {
 } as const satisfies Partial<Endpoint>;
 
 const adminOnly =
-  'Requires the admin token, which is derived from the cluster secret. Without a cluster secret, the request must come from the machine of the member, with the token for writes if there is one.';
+  'Requires the admin token, which is derived from the cluster secret, or a token with the right admin. Without a cluster secret, the request must come from the machine of the member, with the token for writes if there is one.';
 
 const textOrJson = (status: 'alive' | 'ready' | 'not ready') =>
   ({

@@ -3,6 +3,7 @@ import { defaultLimit } from '../../../model/queries/queries.ts';
 import { type FilterParameter, filterParameters } from '../../../model/queries/query-parameters.ts';
 import { querySchemas } from '../../../model/queries/query-schemas.ts';
 import { instanceId, leaseId, serviceName } from '../../../model/validation/registration-schemas.ts';
+import { tokenName } from '../../../model/validation/token-request.ts';
 import { fieldsSchema } from './record-fields.ts';
 
 interface Described {
@@ -17,6 +18,7 @@ export const pathParameters = {
   name: { schema: serviceName, description: 'Name of the service.', example: 'billing' },
   id: { schema: instanceId, description: 'Id of the instance.', example: 'billing-1' },
   member: { schema: instanceId, description: 'Name of the member.', example: 'node-3' },
+  token: { schema: tokenName, description: 'Name of the token.', example: 'billing' },
 } as const;
 
 const filters = Object.fromEntries(

@@ -31,6 +31,7 @@ import { type ErrorBody, errorTable } from '../../error-table.ts';
 import type { TargetGroup } from '../../prometheus-targets.ts';
 import { clusterSchemas } from './cluster-schemas.ts';
 import { count, type Fields, fieldsOf, timestamp } from './fields.ts';
+import { tokenSchemas } from './token-schemas.ts';
 
 const status = z.enum(['up', 'unhealthy', 'unknown']).describe('Health of the instance.');
 const revision = count.describe('Revision of the last change, heartbeats excluded.');
@@ -381,6 +382,7 @@ export const schemas = {
       ),
   }),
   ...clusterSchemas,
+  ...tokenSchemas,
   PrometheusTargets: z.array(
     fieldsOf<TargetGroup>()({
       targets: z.array(z.string()).describe('host:port'),

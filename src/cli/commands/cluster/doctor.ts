@@ -4,7 +4,7 @@ import type { Command } from 'commander';
 import { version } from '../../../base/runtime/version.ts';
 import { type Check, checksOf } from '../../cluster/checks.ts';
 import { survey, type View, viewsOf } from '../../cluster/member-views.ts';
-import { addConfigOption, useAddressOfConfig } from '../../options/config-option.ts';
+import { addSecretOptions, useMemberOptions } from '../../options/config-option.ts';
 import { addConnectionOptions, type ConnectionFlags } from '../../options/connection-options.ts';
 import { durationMsOf } from '../../options/flag-values.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';
@@ -24,8 +24,8 @@ const columns: readonly Column<Check>[] = [
 ];
 
 export function addDoctorCommand(program: Command, io: CommandIo): void {
-  addConfigOption(addConnectionOptions(program.command('doctor')))
-    .hook('preAction', useAddressOfConfig)
+  addSecretOptions(addConnectionOptions(program.command('doctor')))
+    .hook('preAction', useMemberOptions)
     .summary('check all members, and name each problem and its fix')
     .description(
       'Finds all members from the addresses in --url, and asks each of them about its disk, clock, memory, options and ' +
@@ -52,7 +52,7 @@ async function examine(flags: DoctorFlags, io: CommandIo): Promise<void> {
   // The next step fails then, and the errors are all that a bug report can have.
   if (flags.bundle !== undefined && given.every(({ status }) => status === null))
     await writeBundle(flags.bundle, [], given);
-  const all = await survey(given, flags.url, timeoutMs);
+  const all = await survey(given, flags, timeoutMs);
   const findings = checksOf(all);
   io.write((await renderData(findings, flags.output)) ?? `${renderTable(columns, findings, io.colour)}\n`);
   if (flags.bundle !== undefined) await writeBundle(flags.bundle, findings, [...given, ...all.discovered.values()]);

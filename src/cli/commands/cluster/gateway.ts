@@ -7,6 +7,7 @@ import { createLogger } from '../../../config/logger.ts';
 import { hostNames, isHostAndPort, listenHost, oneOf, port } from '../../../config/option-schemas.ts';
 import { variableOf } from '../../../config/option-table.ts';
 import type { GatewayOptions, RunningGateway } from '../../../server/serve-gateway.ts';
+import { caOf, caOption } from '../../options/connection-options.ts';
 import { explainStartFailure } from '../../serve/start-failure.ts';
 import { CommandError, exitCodes } from '../../terminal/exit-codes.ts';
 import { watchStopSignals, within } from '../../terminal/stop-signals.ts';
@@ -17,6 +18,9 @@ interface GatewayFlags {
   readonly port: string;
   readonly allowedHosts: string;
   readonly logLevel: string;
+  readonly ca?: string;
+  readonly tlsCert?: string;
+  readonly tlsKey?: string;
 }
 
 /** Time limit for requests in progress when the gateway stops. */
@@ -39,6 +43,9 @@ export function addGatewayCommand(program: Command): void {
         .env(variableOf('allowed-hosts'))
         .default('', 'localhost and IP addresses'),
     )
+    .addOption(caOption('CA of the members, if they use TLS'))
+    .option('--tls-cert <FILE>', 'certificate for TLS to its own clients; it is read again when it changes')
+    .option('--tls-key <FILE>', 'private key of --tls-cert')
     .option('--log-level <LEVEL>', 'trace, debug, info, warn, error, fatal or silent', 'info')
     .addHelpText(
       'after',
@@ -79,8 +86,10 @@ export function gatewayOptionsFrom(flags: GatewayFlags): GatewayOptions {
     allowedHosts: parse('--allowed-hosts', hostNames, flags.allowedHosts),
     logLevel: parse(`--log-level "${flags.logLevel}"`, oneOf(logLevels), flags.logLevel),
   };
+  const { tlsCert, tlsKey } = flags;
+  if (!tlsCert !== !tlsKey) problems.push('--tls-cert and --tls-key: give both the certificate and its key');
   if (problems.length > 0) throw new CommandError(`invalid options:\n  ${problems.join('\n  ')}`, exitCodes.usage);
-  return options;
+  return { ...options, ca: caOf(flags), tlsCert, tlsKey };
 }
 
 async function gateway(options: GatewayOptions): Promise<void> {
@@ -91,7 +100,7 @@ async function gateway(options: GatewayOptions): Promise<void> {
   const signals = watchStopSignals();
   void signals.again.then(() => process.exit(exitCodes.failure));
   const running = await start(options, logger);
-  logger.info({ rest: `http://${address}` }, 'serving');
+  logger.info({ rest: `${options.tlsCert ? 'https' : 'http'}://${address}` }, 'serving');
 
   logger.info({ reason: await signals.first }, 'stopping; a second signal ends the process at once');
   const inTime = await within(

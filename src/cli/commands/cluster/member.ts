@@ -28,11 +28,11 @@ import {
 } from '../../cluster/member-views.ts';
 import {
   addOperatorOptions,
-  addSecretOptions,
   callAsOperator,
   type OperatorFlags,
   operatorTokensOf,
 } from '../../cluster/operator-call.ts';
+import { addSecretOptions } from '../../options/config-option.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';
 import { CommandError, exitCodes, exitCodesHelp } from '../../terminal/exit-codes.ts';
 
@@ -114,7 +114,7 @@ ${secretHelp}`,
       if (flags.dryRun) return io.write(`${await effectOfRemoval(id, views, flags)} Nothing was changed.\n`);
       // Afterwards, the only address can be that of the removed member. Whether the removal is allowed, the leader decides.
       const effect = await effectOfRemoval(id, views, flags).catch(() => unknownEffect);
-      const url = (await addressOfOther(id, views, flags.url)) ?? flags.url;
+      const url = (await addressOfOther(id, views, flags)) ?? flags.url;
       await callAsOperator(
         { ...flags, url },
         { method: 'DELETE', path: `/v1/cluster/members/${encodeURIComponent(id)}` },
@@ -207,7 +207,7 @@ async function drain(id: string, flags: OperatorFlags & { readonly undo?: boolea
     const ids = status.members.map((member) => member.id).join(', ');
     throw new CommandError(`There is no member "${id}". The members are ${ids}.`, exitCodes.notFound);
   }
-  const view = (await survey(views, flags.url, longestWaitMs)).verified.find((each) => each.status?.node === id);
+  const view = (await survey(views, flags, longestWaitMs)).verified.find((each) => each.status?.node === id);
   if (!view?.status) {
     throw new CommandError(`${id} does not respond`, exitCodes.unavailable, 'if it runs, give its address in --url');
   }
@@ -234,10 +234,14 @@ async function settledStatus({ address, member, options }: View): Promise<View['
 }
 
 /** A member cannot confirm its own removal. If no other one in --url responds, this finds one. */
-async function addressOfOther(leaving: string, views: readonly View[], url: string): Promise<string | undefined> {
+async function addressOfOther(
+  leaving: string,
+  views: readonly View[],
+  flags: OperatorFlags,
+): Promise<string | undefined> {
   const [own, ...more] = views.flatMap(({ status }) => status ?? []);
   if (own?.node !== leaving || more.length > 0) return undefined;
-  const { verified } = await survey(views, url, longestWaitMs);
+  const { verified } = await survey(views, flags, longestWaitMs);
   return verified.find(({ status }) => status?.leader && status.node !== leaving)?.address;
 }
 

@@ -15,7 +15,7 @@ import {
   type View,
   viewsOf,
 } from '../../cluster/member-views.ts';
-import { addConfigOption, useAddressOfConfig } from '../../options/config-option.ts';
+import { addSecretOptions, useMemberOptions } from '../../options/config-option.ts';
 import { addConnectionOptions, type ConnectionFlags } from '../../options/connection-options.ts';
 import { durationMsOf } from '../../options/flag-values.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';
@@ -142,8 +142,8 @@ function dependentsOf({ dependents, dependents_total }: Problem): string {
 }
 
 export function addStatusCommand(program: Command, io: CommandIo): void {
-  addConfigOption(addConnectionOptions(program.command('status')))
-    .hook('preAction', useAddressOfConfig)
+  addSecretOptions(addConnectionOptions(program.command('status')))
+    .hook('preAction', useMemberOptions)
     .summary('show the members of the cluster and the services that need attention')
     .description(
       'Shows the members of the cluster, its leader, how far each member has replicated the log, and the services that need ' +
@@ -178,7 +178,7 @@ async function showStatus(flags: ConnectionFlags, io: CommandIo): Promise<void> 
     const warning = difference ?? (view.status && view !== shown ? reminderOf(view.status) : null);
     if (warning !== null) io.writeError(`warning: ${printable(warning)}\n`);
   }
-  if (status.leader === null) throw noLeader(status, (await survey(views, flags.url, timeoutMs)).verified);
+  if (status.leader === null) throw noLeader(status, (await survey(views, flags, timeoutMs)).verified);
 }
 
 /** A member that is cut off blames the others, and somebody could restart or restore a cluster that works. */

@@ -1,5 +1,7 @@
 import { literalProblem, secretsIn } from '../base/text/literal-text.ts';
 import { decodeSavedText } from '../base/text/saved-text.ts';
+import { RegistryError } from '../model/errors.ts';
+import type { CaSource } from './calls/member.ts';
 import type { TokenSource } from './calls/token.ts';
 import { warnFirst } from './calls/warnings.ts';
 
@@ -9,6 +11,45 @@ export function tokenFromEnvironment(): TokenSource {
   const problem = token ? literalProblem(token.trim()) : null;
   if (problem !== null) warnFirst(`MANIFEST_AUTH_TOKEN: ${problem}`, 'ManifestSettingsWarning');
   return token || (file ? tokenIn(file) : undefined);
+}
+
+/** The certificates in the file that `MANIFEST_CA_FILE` names. @throws as `certificatesIn` */
+export function caFromEnvironment(): CaSource {
+  const file = globalThis.process?.env?.MANIFEST_CA_FILE;
+  return file ? certificatesIn(file, 'MANIFEST_CA_FILE') : undefined;
+}
+
+/** How often a file with certificates is read again. */
+const caEveryMs = 1_000;
+
+/**
+ * Follows the changes of the file. While it cannot be used, the last certificates stay.
+ * @throws RegistryError `invalid_parameter` if it cannot be used now
+ */
+export function certificatesIn(file: string, setting: string): () => string {
+  const read = () => {
+    const text = decodeSavedText(process.getBuiltinModule('node:fs').readFileSync(file));
+    if (text.includes('-----END CERTIFICATE-----')) return text;
+    throw new Error('it has no certificate in PEM');
+  };
+  let latest: string;
+  try {
+    latest = read();
+  } catch (error) {
+    const message = `${setting} "${file}" cannot be used: ${(error as Error).message}. "chora-manifest ca" prints the CA of a cluster.`;
+    throw new RegistryError('invalid_parameter', message, { field: 'ca' });
+  }
+  let readAtMs = performance.now();
+  return () => {
+    if (performance.now() - readAtMs < caEveryMs) return latest;
+    readAtMs = performance.now();
+    try {
+      latest = read();
+    } catch {
+      // It is being replaced.
+    }
+    return latest;
+  };
 }
 
 /** Reads the file for each request, because the token can be replaced. While it cannot be read, the last token is used. */

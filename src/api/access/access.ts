@@ -1,0 +1,149 @@
+import type { Eventually } from '../../base/eventually.ts';
+import { isLoopback } from '../../base/loopback.ts';
+import { RegistryError } from '../../model/errors.ts';
+import { membersService } from '../../model/members-service.ts';
+import { type AnonymousRight, matchesPattern, rightsText } from '../../model/tokens.ts';
+import type { ApiOptions } from '../api-options.ts';
+import { type Caller, type CredentialOptions, Credentials, deletedToken, tokenOf } from './credentials.ts';
+import { HostCheck } from './host-check.ts';
+import type { Identity } from './identity.ts';
+
+/** What a caller needs for an operation. `none` stays open whatever the configuration. */
+export type Right = 'none' | 'read' | 'write' | 'admin';
+
+type AccessOptions = CredentialOptions & Pick<ApiOptions, 'allowedHosts' | 'anonymous' | 'tls' | 'whoServes'>;
+
+/** For this time after its expiry, the token of a workload still renews leases while its issuer is down. */
+export const issuerOutageMs = 24 * 3_600_000;
+
+/** Decides who may do what, for all protocols. */
+export class Access {
+  readonly hosts: HostCheck;
+  readonly anonymous: Identity;
+  readonly #options: AccessOptions;
+  readonly #anonymousRight: AnonymousRight;
+  readonly #credentials: Credentials;
+
+  constructor(options: AccessOptions) {
+    this.hosts = new HostCheck(options.allowedHosts ?? []);
+    this.#options = options;
+    this.#anonymousRight = options.anonymous ?? (options.authToken === null ? 'write' : 'read');
+    const write = this.#anonymousRight === 'write' ? ['*'] : [];
+    this.anonymous = { kind: 'anonymous', name: 'anonymous', write, admin: false, expiresAtMs: null };
+    this.#credentials = new Credentials(options, this.anonymous);
+  }
+
+  /**
+   * @param isRenewal whether the caller only renews leases
+   * @throws RegistryError `unauthorized` or `forbidden`; `service_unavailable` if this member cannot tell
+   */
+  check(right: Right, caller: Caller, isRenewal = false): Eventually<Identity> {
+    if (right === 'none') return this.anonymous;
+    if (this.#options.tls?.allowsPlaintext === false && !caller.socket.encrypted) throw plaintext();
+    const identity = this.#credentials.identify(caller);
+    if (!(identity instanceof Promise)) return this.#checkRight(right, identity, caller, isRenewal);
+    return identity.then((found) => this.#checkRight(right, found, caller, isRenewal));
+  }
+
+  /** Why an identity has ended; `null` while it holds, which counts as a use of its token. */
+  endOf({ hash, expiresAtMs, isIssuerDown }: Identity, isRenewal: boolean): RegistryError | null {
+    const stored = hash === undefined ? null : this.#options.tokens?.find(hash);
+    if (stored === undefined) return deletedToken();
+    if (expiresAtMs !== null && Date.now() >= expiresAtMs) {
+      const isExcused = isRenewal && Date.now() < expiresAtMs + issuerOutageMs && isIssuerDown?.();
+      if (!isExcused) return expired(expiresAtMs);
+    }
+    if (stored) this.#options.tokens?.noteUse(stored);
+    return null;
+  }
+
+  /** @param target a registration or the like, not validated yet @returns why a caller that may write must not change it */
+  refusalToChange(identity: Identity, target: unknown): RegistryError | null {
+    const name = (target as { readonly name?: unknown } | null | undefined)?.name;
+    // Nothing without a name passes the validation.
+    if (typeof name !== 'string') return null;
+    if (name === membersService) {
+      return new RegistryError(
+        'forbidden',
+        `Only members of the cluster can register, renew or deregister instances of the service "${membersService}". Use another service name.`,
+        { field: 'name', value: membersService },
+      );
+    }
+    if (identity.admin) return null;
+    for (const pattern of identity.write) if (matchesPattern(pattern, name)) return null;
+    return lacksRight(identity, 'change this service', { field: 'name', value: name.slice(0, 100) });
+  }
+
+  #checkRight(right: Right, identity: Identity, caller: Caller, isRenewal: boolean): Identity {
+    const end = this.endOf(identity, isRenewal);
+    if (end) throw end;
+    if (identity.admin) return identity;
+    const isShared = identity.kind === 'anonymous' || identity.kind === 'auth-token';
+    if (right === 'admin') {
+      if (!isShared) throw lacksRight(identity, 'do what needs the right "admin"');
+      this.#checkLocalOperator(caller);
+    }
+    if (right === 'read') {
+      if (identity === this.anonymous && this.#anonymousRight === 'none') throw this.#needsToken('Requests', caller);
+    } else if (identity.write.length === 0) {
+      throw isShared ? this.#needsToken('Writes', caller) : lacksRight(identity, 'change services');
+    }
+    return identity;
+  }
+
+  /** It names the member, so that a client can check an address before it sends a token there. */
+  #needsToken(what: 'Requests' | 'Writes', caller: Caller): RegistryError {
+    if (tokenOf(caller) !== null) return new RegistryError('unauthorized', 'The token is wrong.');
+    const message = `${what} require a token. Send the header "Authorization: Bearer TOKEN".`;
+    return new RegistryError(
+      'unauthorized',
+      message,
+      what === 'Requests' ? { details: this.#options.whoServes?.() } : {},
+    );
+  }
+
+  /**
+   * Without a cluster secret, operators are the processes on the machine of the member that may write. Others would get the token
+   * for writes with an invitation.
+   */
+  #checkLocalOperator(caller: Caller): void {
+    const { operations: operator } = this.#options;
+    if (operator?.clusterSecrets) throw needsAdminToken(caller);
+    this.hosts.refuseForeign(caller.header('host'));
+    // A connection that was closed has no address.
+    const { remoteAddress = '', localAddress } = caller.socket;
+    const isOwnAddress = operator?.listensOnOneAddress && remoteAddress === localAddress;
+    if (isOwnAddress || isLoopback(remoteAddress.replace(/^::ffff:/i, ''))) return;
+    throw new RegistryError(
+      'forbidden',
+      'Without a cluster secret, this request is only allowed from the machine of the member.',
+    );
+  }
+}
+
+function plaintext(): RegistryError {
+  return new RegistryError(
+    'forbidden',
+    'This registry requires TLS. Use https:// for REST, and give clients its CA in MANIFEST_CA_FILE: "chora-manifest ca" prints it.',
+    { details: { required: 'tls' } },
+  );
+}
+
+function expired(atMs: number): RegistryError {
+  return new RegistryError('unauthorized', `The token expired at ${new Date(atMs).toISOString()}. Use a new one.`);
+}
+
+function lacksRight(identity: Identity, what: string, facts = {}): RegistryError {
+  const message = `The token "${identity.name}" may not ${what}. Its rights are: ${rightsText(identity)}. Use another token.`;
+  return new RegistryError('forbidden', message, facts);
+}
+
+function needsAdminToken(caller: Caller): RegistryError {
+  return new RegistryError(
+    'unauthorized',
+    tokenOf(caller)
+      ? 'The admin token is wrong. "chora-manifest" derives it from the cluster secret, and "member token" prints it. Name the file with the secret of the members: --cluster-secret-file.'
+      : 'This request requires the admin token, which "chora-manifest" derives from the cluster secret, and "member token" prints. Name the file with the secret: --cluster-secret-file.',
+    { details: { required: 'admin_token' } },
+  );
+}

@@ -1,0 +1,87 @@
+import type { Socket } from 'node:net';
+import { andThen, type Eventually } from '../../base/eventually.ts';
+import { madeOnce } from '../../base/made-once.ts';
+import { RegistryError } from '../../model/errors.ts';
+import type { StoredToken, TokenService } from '../../model/tokens.ts';
+import type { ApiOptions } from '../api-options.ts';
+import type { Identity } from './identity.ts';
+import { adminTokenOf, hasChecksum, hashOf, tokenPrefix } from './secrets.ts';
+
+/** What shows who calls. */
+export interface Caller {
+  readonly socket: Pick<Socket, 'remoteAddress' | 'localAddress'> & { readonly encrypted?: boolean };
+  /** @param name in lower case */
+  header(name: string): string | undefined;
+}
+
+export type CredentialOptions = Pick<ApiOptions, 'authToken' | 'operations' | 'tokens' | 'issuers'>;
+
+const admin: Identity = { kind: 'admin-token', name: 'admin-token', write: ['*'], admin: true, expiresAtMs: null };
+const writer: Identity = { kind: 'auth-token', name: 'auth-token', write: ['*'], admin: false, expiresAtMs: null };
+
+/** Longer headers are not kept with their connection. */
+const mostKeptCharacters = 2_048;
+
+const adminHashesOf = madeOnce(new WeakMap<readonly string[], readonly string[]>(), (secrets: readonly string[]) =>
+  secrets.map(adminTokenOf).map(hashOf),
+);
+
+/** The token of an `Authorization: Bearer TOKEN` header; `null` without one. */
+export function tokenOf(caller: Caller): string | null {
+  return /^Bearer +(\S+)$/i.exec(caller.header('authorization') ?? '')?.[1] ?? null;
+}
+
+export function deletedToken(): RegistryError {
+  return new RegistryError('unauthorized', 'The token was deleted, or is from another cluster. Ask for a new one.');
+}
+
+/** Finds out who calls. */
+export class Credentials {
+  readonly #options: CredentialOptions;
+  readonly #anonymous: Identity;
+  readonly #writerHashes: readonly string[];
+  /** A client sends the same header again and again, and a hash takes a tenth of the time of a lookup. */
+  readonly #lastOf = new WeakMap<Caller['socket'], { readonly header: string; readonly identity: Identity }>();
+
+  constructor(options: CredentialOptions, anonymous: Identity) {
+    this.#options = options;
+    this.#anonymous = anonymous;
+    this.#writerHashes = [options.authToken ?? []].flat().map(hashOf);
+  }
+
+  /** The identity can have ended. @throws RegistryError `unauthorized` or `service_unavailable` */
+  identify(caller: Caller): Eventually<Identity> {
+    const header = caller.header('authorization');
+    if (header === undefined) return this.#anonymous;
+    const last = this.#lastOf.get(caller.socket);
+    if (last?.header === header) return last.identity;
+    return andThen(this.#ownerOf(tokenOf(caller) ?? ''), (identity) => {
+      if (header.length <= mostKeptCharacters) this.#lastOf.set(caller.socket, { header, identity });
+      return identity;
+    });
+  }
+
+  /** A token that is not meant for this registry counts as none: a proxy in front of it can have its own. */
+  #ownerOf(token: string): Eventually<Identity> {
+    const { operations, tokens, issuers } = this.#options;
+    const hash = hashOf(token);
+    if (this.#writerHashes.includes(hash)) return writer;
+    if (operations?.clusterSecrets && adminHashesOf(operations.clusterSecrets).includes(hash)) return admin;
+    if (tokens && token.startsWith(tokenPrefix)) return storedOwnerOf(token, hash, tokens);
+    return issuers?.identify(token) ?? this.#anonymous;
+  }
+}
+
+function storedOwnerOf(token: string, hash: string, tokens: TokenService): Eventually<Identity> {
+  const stored = tokens.find(hash);
+  if (stored) return identityOf(stored);
+  if (!hasChecksum(token)) throw new RegistryError('unauthorized', 'The token is damaged. Copy all of it again.');
+  // Another member can have created it a moment ago.
+  return tokens.catchUp().then(() => identityOf(tokens.find(hash)));
+}
+
+function identityOf(stored: StoredToken | undefined): Identity {
+  if (!stored) throw deletedToken();
+  const { name, write, admin, expiresAtMs, hash } = stored;
+  return { kind: 'token', name, write, admin, expiresAtMs, hash };
+}

@@ -1,0 +1,80 @@
+import type { Server, Socket } from 'node:net';
+import { type SecureContext, TLSSocket } from 'node:tls';
+import { processScheduler } from '../../base/runtime/scheduler.ts';
+import { clientOf } from './client-address.ts';
+import type { Connections } from './connections.ts';
+
+/** TLS on the ports for clients. */
+export interface ClientTls {
+  /** For a new connection. */
+  context(): SecureContext;
+  /** Otherwise plaintext gets only what needs no right, and an error that says what to do. */
+  readonly allowsPlaintext: boolean;
+}
+
+/** The first byte of a TLS handshake (RFC 8446, section 5.1). No HTTP request begins with it. */
+const handshakeRecord = 0x16;
+
+/**
+ * Lets one port take TLS and plaintext, so that a running cluster can switch, and probes need no TLS. The listeners that the
+ * server has so far get each connection when its first packet has shown which one it is.
+ */
+export class TlsEntrance {
+  readonly #tls: ClientTls;
+  readonly #protocol: string;
+  readonly #connections: Connections;
+  readonly #timeoutMs: number;
+  readonly #silent = new Set<Socket>();
+
+  /** @param protocol its name in ALPN */
+  constructor(tls: ClientTls, protocol: 'http/1.1' | 'h2', connections: Connections, timeoutMs: number) {
+    this.#tls = tls;
+    this.#protocol = protocol;
+    this.#connections = connections;
+    this.#timeoutMs = timeoutMs;
+  }
+
+  watch(server: Server): void {
+    const listeners = server.listeners('connection');
+    server.removeAllListeners('connection').on('connection', (socket) => {
+      this.#accept(socket, (opened) => {
+        for (const listener of listeners) listener.call(server, opened);
+      });
+    });
+  }
+
+  /** Connections that have sent nothing would keep the server from closing. */
+  close(): void {
+    for (const socket of this.#silent) socket.destroy();
+  }
+
+  #accept(socket: Socket, serve: (socket: Socket) => void): void {
+    const destroy = () => socket.destroy();
+    this.#silent.add(socket);
+    socket.setTimeout(this.#timeoutMs).on('timeout', destroy).on('end', destroy).on('error', destroy);
+    socket.once('close', () => this.#silent.delete(socket));
+    socket.once('data', (packet: Buffer) => {
+      socket.pause().unshift(packet);
+      // A handshake takes a millisecond, and thousands of clients can come at once.
+      processScheduler.run('receive', clientOf(socket.remoteAddress), () => {
+        this.#silent.delete(socket);
+        if (socket.destroyed) return;
+        socket.setTimeout(0).off('timeout', destroy).off('end', destroy);
+        if (packet[0] === handshakeRecord) return serve(this.#secured(socket));
+        serve(socket);
+        socket.resume();
+      });
+    });
+  }
+
+  /** It can be used at once. The timeouts of the protocol cover the handshake. */
+  #secured(socket: Socket): TLSSocket {
+    const options = { isServer: true, secureContext: this.#tls.context(), ALPNProtocols: [this.#protocol] };
+    const secured = new TLSSocket(socket, options);
+    secured.disableRenegotiation();
+    // Node.js reports the errors of a socket that no TLS server has made only in this way.
+    secured.on('_tlsError', () => secured.destroy());
+    this.#connections.replace(socket, secured);
+    return secured;
+  }
+}

@@ -1,0 +1,64 @@
+import { operations } from '../../operations.ts';
+import { type Endpoint, json } from './endpoint.ts';
+
+const ofTokens = { group: 'Tokens', method: 'GET', prefixes: ['/v1'] } as const satisfies Partial<Endpoint>;
+
+const adminOnly = 'Requires the right admin.';
+
+export const whoAmI = {
+  ...ofTokens,
+  id: 'whoAmI',
+  operation: operations.whoAmI,
+  path: '/whoami',
+  summary: 'Check a token',
+  description: 'Returns who the member takes the caller for, and its rights.',
+  responses: { 200: { description: 'The caller.', headers: ['Cache-Control'], content: json('Identity') } },
+  errors: ['not_found', 'service_unavailable'],
+} as const satisfies Endpoint;
+
+export const createToken = {
+  ...ofTokens,
+  id: 'createToken',
+  operation: operations.createToken,
+  method: 'POST',
+  path: '/tokens',
+  summary: 'Create a token',
+  description: `No other response has its secret. ${adminOnly}`,
+  body: { schema: 'TokenRequest', required: true, example: { name: 'billing', write: ['billing-*'] } },
+  responses: { 201: { description: 'The token.', headers: ['Cache-Control'], content: json('CreatedToken') } },
+  errors: ['not_found', 'outcome_unknown'],
+} as const satisfies Endpoint;
+
+export const listTokens = {
+  ...ofTokens,
+  id: 'listTokens',
+  operation: operations.tokens,
+  path: '/tokens',
+  summary: 'List the tokens',
+  description: `Returns their rights and their last use, without their secrets. ${adminOnly}`,
+  responses: { 200: { description: 'The tokens.', headers: ['Cache-Control'], content: json('Tokens') } },
+  errors: ['not_found'],
+} as const satisfies Endpoint;
+
+export const deleteToken = {
+  ...ofTokens,
+  id: 'deleteToken',
+  operation: operations.deleteToken,
+  method: 'DELETE',
+  path: '/tokens/{token}',
+  summary: 'Delete a token',
+  description: `Also ends its watches and streams. Its instances stay while another token renews them. ${adminOnly}`,
+  responses: { 204: { description: 'The token is deleted.', headers: ['Cache-Control'] } },
+  errors: ['not_found', 'outcome_unknown'],
+} as const satisfies Endpoint;
+
+export const getTokenHistory = {
+  ...ofTokens,
+  id: 'getTokenHistory',
+  operation: operations.tokenChanges,
+  path: '/history/tokens',
+  summary: 'List the changes of tokens',
+  description: `Returns the latest 1,000, and who made them. ${adminOnly}`,
+  responses: { 200: { description: 'The changes.', headers: ['Cache-Control'], content: json('TokenHistory') } },
+  errors: ['not_found'],
+} as const satisfies Endpoint;

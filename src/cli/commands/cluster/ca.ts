@@ -1,0 +1,28 @@
+import type { Command } from 'commander';
+import { clientAuthorities } from '../../../transport/tls/client-certificates.ts';
+import { optionsOfMembers } from '../../cluster/operator-call.ts';
+import { addSecretOptions, type MemberFlags } from '../../options/config-option.ts';
+import type { CommandIo } from '../../terminal/command-io.ts';
+import { CommandError, exitCodes, exitCodesHelp } from '../../terminal/exit-codes.ts';
+
+export function addCaCommand(program: Command, io: CommandIo): void {
+  addSecretOptions(program.command('ca'))
+    .summary('print the CA that clients need for TLS')
+    .description(
+      'Prints the certificate of the CA of a cluster with --secure or --tls auto, in PEM. It comes from the cluster secret, so ' +
+        'no member has to run. It is not secret.',
+    )
+    .addHelpText(
+      'after',
+      `
+Examples:
+  $ chora-manifest ca --cluster-secret-file cluster-secret > ca.pem
+  $ chora-manifest list --url https://10.0.0.1:8500 --ca ca.pem
+${exitCodesHelp}`,
+    )
+    .action((flags: MemberFlags) => {
+      const secrets = optionsOfMembers(flags).find(({ clusterSecrets }) => clusterSecrets)?.clusterSecrets;
+      if (!secrets) throw new CommandError('no cluster secret was found', exitCodes.usage, 'add --cluster-secret-file');
+      io.write(clientAuthorities(secrets));
+    });
+}

@@ -1,0 +1,107 @@
+import { json } from 'node:stream/consumers';
+import type { Command } from 'commander';
+import { type CreatedToken, rightsText, type TokenChangeRecord, type TokenRecord } from '../../../model/tokens.ts';
+import { parseRequest, parseTokenRequest, tokenName } from '../../../model/validation/token-request.ts';
+import { addOperatorOptions, callAsOperator, type OperatorFlags } from '../../cluster/operator-call.ts';
+import { collect, durationMsOf } from '../../options/flag-values.ts';
+import type { CommandIo } from '../../terminal/command-io.ts';
+import { CommandError, exitCodes, exitCodesHelp } from '../../terminal/exit-codes.ts';
+import { type Column, type OutputFormat, outputOption, renderData, renderTable } from '../../terminal/output.ts';
+
+type ListFlags = OperatorFlags & { readonly output: OutputFormat };
+
+interface CreateFlags extends OperatorFlags {
+  readonly read?: true;
+  readonly write?: readonly string[];
+  readonly admin?: true;
+  readonly expires?: string;
+}
+
+const tenYearsMs = 3_660 * 86_400_000;
+
+const tokenColumns: readonly Column<TokenRecord>[] = [
+  { title: 'NAME', value: ({ name }) => name },
+  { title: 'RIGHTS', value: rightsText },
+  { title: 'CREATED', value: ({ created_at }) => created_at },
+  { title: 'EXPIRES', value: ({ expires_at }) => expires_at ?? 'never' },
+  { title: 'LAST USED', value: ({ last_used_at }) => last_used_at ?? 'never' },
+];
+
+const changeColumns: readonly Column<TokenChangeRecord>[] = [
+  { title: 'TIME', value: ({ at }) => at },
+  { title: 'CHANGE', value: ({ type }) => type },
+  { title: 'NAME', value: ({ name }) => name },
+  { title: 'RIGHTS', value: rightsText },
+  { title: 'BY', value: ({ actor }) => actor },
+];
+
+export function addTokenCommand(program: Command, io: CommandIo): void {
+  const token = program
+    .command('token')
+    .summary('create, list and delete tokens')
+    .description('Manages the tokens of clients. It needs the cluster secret, or a token with the right "admin".')
+    .addHelpText(
+      'after',
+      `\nExamples:\n  $ chora-manifest token create billing --write 'billing-*'\n  $ chora-manifest token list`,
+    );
+  const add = (name: string, summary: string, description: string, example = '') =>
+    addOperatorOptions(token.command(name))
+      .summary(summary)
+      .description(description)
+      .addHelpText(
+        'after',
+        `\nExamples:\n  $ chora-manifest token ${name} ${example}--cluster-secret-file cluster-secret\n${exitCodesHelp}`,
+      );
+  const addList = <Row>(command: Command, path: string, field: string, columns: readonly Column<Row>[]) =>
+    command.addOption(outputOption(['table', 'json', 'yaml'])).action(async (flags: ListFlags) => {
+      const body = (await json(await callAsOperator(flags, { method: 'GET', path }))) as Record<string, Row[]>;
+      const rows = body[field] ?? [];
+      io.write((await renderData(rows, flags.output)) ?? `${renderTable(columns, rows, io.colour)}\n`);
+    });
+
+  add('create', 'create a token', 'Creates a token, and prints its secret once.', "billing --write 'billing-*' ")
+    .argument('<NAME>', 'name of the token, which appears in the history')
+    .option('--read', 'it may find and watch all services, as every token may')
+    .option(
+      '--write <PATTERN>',
+      'it may change the services with this name; * stands for any text (can be repeated)',
+      collect,
+    )
+    .option('--admin', 'it may do everything, and can get the cluster secret')
+    .option('--expires <TIME>', 'it ends after this time, such as 12h or 90d')
+    .action((name: string, flags: CreateFlags) => create(name, flags, io));
+  addList(
+    add('list', 'list the tokens', 'Lists the tokens with their rights and their last use.'),
+    '/v1/tokens',
+    'tokens',
+    tokenColumns,
+  );
+  add('delete', 'delete a token', 'Deletes a token, and ends its watches and streams.', 'billing ')
+    .argument('<NAME>', 'name of the token')
+    .action(async (name: string, flags: OperatorFlags) => {
+      await callAsOperator(flags, { method: 'DELETE', path: `/v1/tokens/${parseRequest(tokenName, name, 'NAME')}` });
+      io.write(`The token ${name} is deleted.\n`);
+    });
+  addList(
+    add('history', 'show who created and deleted tokens', 'Shows the latest 1,000 changes of tokens, latest first.'),
+    '/v1/history/tokens',
+    'changes',
+    changeColumns,
+  );
+}
+
+/** Only the secret goes to standard output, so that it can be written to a file. */
+async function create(name: string, flags: CreateFlags, io: CommandIo): Promise<void> {
+  const { read, write = [], admin = false, expires } = flags;
+  if (!read && !admin && write.length === 0) {
+    throw new CommandError('the token has no right', exitCodes.usage, "add --read, --write 'PATTERN' or --admin");
+  }
+  const valid_seconds =
+    expires === undefined ? undefined : Math.ceil(durationMsOf(expires, '--expires', tenYearsMs) / 1_000);
+  const body = parseTokenRequest({ name, write: write.flatMap((each) => each.split(',')), admin, valid_seconds });
+  const created = (await json(
+    await callAsOperator(flags, { method: 'POST', path: '/v1/tokens', body }),
+  )) as CreatedToken;
+  io.write(`${created.token}\n`);
+  io.writeError(`Created the token ${name} (${rightsText(created)}). Save it now: it is not shown again.\n`);
+}

@@ -1,0 +1,41 @@
+import type { Command } from 'commander';
+import { bearerToken } from '../../../client/calls/token.ts';
+import { request } from '../../../client/rest/requests.ts';
+import { type IdentityRecord, rightsText } from '../../../model/tokens.ts';
+import {
+  addConnectionOptions,
+  type ConnectionFlags,
+  caOf,
+  membersIn,
+  tokenOf,
+} from '../../options/connection-options.ts';
+import { durationMsOf } from '../../options/flag-values.ts';
+import type { CommandIo } from '../../terminal/command-io.ts';
+import { exitCodesHelp } from '../../terminal/exit-codes.ts';
+import { type Column, renderData, renderTable } from '../../terminal/output.ts';
+
+const columns: readonly Column<IdentityRecord>[] = [
+  { title: 'NAME', value: ({ name }) => name },
+  { title: 'KIND', value: ({ kind }) => kind },
+  { title: 'RIGHTS', value: rightsText },
+  { title: 'EXPIRES', value: ({ expires_at }) => expires_at ?? 'never' },
+];
+
+export function addWhoAmICommand(program: Command, io: CommandIo): void {
+  addConnectionOptions(program.command('whoami'))
+    .summary('show the name and the rights of your token')
+    .description('Shows who the registry takes you for, and what you may do.')
+    .addHelpText('after', `\nExamples:\n  $ chora-manifest whoami --token-file token\n${exitCodesHelp}`)
+    .action(async (flags: ConnectionFlags) => {
+      const timeoutMs = durationMsOf(flags.timeout, '--timeout');
+      const options = { timeoutMs, ca: caOf(flags), authToken: await bearerToken(await tokenOf(flags)) };
+      const asking = [...membersIn(flags).keys()].map((address) =>
+        request(address.replace(/(\/v1)?\/*$/, ''), { method: 'GET', path: '/v1/whoami', returns: ['kind'] }, options),
+      );
+      const { body } = await Promise.any(asking).catch(({ errors }: AggregateError) => {
+        throw errors.find(({ retryable }) => !retryable) ?? errors[0];
+      });
+      const table = () => `${renderTable(columns, [body as IdentityRecord], io.colour)}\n`;
+      io.write((await renderData(body, flags.output)) ?? table());
+    });
+}

@@ -1,0 +1,50 @@
+import { z } from 'zod';
+import { RegistryError } from '../errors.ts';
+import { identityKinds, type TokenRequest } from '../tokens.ts';
+import { maxNameCharacters } from './registration-schemas.ts';
+
+export const maxPatterns = 32;
+
+const secondsInTenYears = 10 * 366 * 86_400;
+
+/** The history could not tell such a token from the callers that have this name. */
+const reservedNames: readonly string[] = [...identityKinds, 'member'];
+
+export const tokenName = z
+  .string()
+  .regex(/^[a-z0-9-]{1,64}$/, 'Use 1 to 64 lowercase letters, digits and hyphens, such as "billing"');
+
+export const namePattern = z
+  .string()
+  .min(1)
+  .max(maxNameCharacters)
+  .regex(/^[a-z0-9-]*\*?[a-z0-9-]*$/, 'Use the name of a service with at most one *, such as "billing-*"');
+
+export const tokenRequest = z.strictObject({
+  name: tokenName
+    .refine((name) => !reservedNames.includes(name), 'This name is reserved. Choose another one')
+    .describe('Appears in the history.'),
+  read: z.literal(true, 'Every token may read, so omit it').optional().describe('Every token may read.'),
+  write: z
+    .array(namePattern)
+    .max(maxPatterns)
+    .default([])
+    .describe('Names of the services that it may change. Each can have one *, which stands for any text.'),
+  admin: z.boolean().default(false).describe('Whether it may do everything.'),
+  valid_seconds: z.int().min(1).max(secondsInTenYears).optional().describe('Default: until it is deleted.'),
+});
+
+/** @throws RegistryError `validation_error` */
+export function parseTokenRequest(body: unknown): TokenRequest {
+  const { name, write, admin, valid_seconds } = parseRequest(tokenRequest, body);
+  return { name, write, admin, valid_seconds };
+}
+
+/** The error has no value, which could be a secret by mistake. @throws RegistryError `validation_error` */
+export function parseRequest<T>(schema: z.ZodType<T>, body: unknown, what = 'The request body'): T {
+  const { data, error } = schema.safeParse(body);
+  if (!error) return data;
+  const [{ path = [], message = '' } = {}] = error.issues;
+  const field = path.join('.') || undefined;
+  throw new RegistryError('validation_error', `${field ?? what} is not valid. ${message}.`, { field });
+}

@@ -1,0 +1,122 @@
+import { RegistryError } from '../../model/errors.ts';
+import type { CommandResult, TokenCommand } from '../../model/machine.ts';
+import type { StoredToken, TokenChangeRecord, TokenRecord, TokenRequest, TokenService } from '../../model/tokens.ts';
+import { formatTimestamp } from '../../registry/catalog/views.ts';
+import { maxHashesPerCommand } from '../../registry/commands.ts';
+import { maxTokens } from '../../registry/token-table.ts';
+import type { MemberContext } from '../context/member-context.ts';
+import type { ReplicatedLog } from '../log/replicated-log.ts';
+import type { LevelKeeper } from '../membership/level-keeper.ts';
+import type { Readiness } from './readiness.ts';
+
+/** The time of the last use is renewed when it is this old. */
+const useEveryMs = 60_000;
+
+/** The uses of this time share a log entry. */
+const gatherUsesMs = 1_000;
+
+/** The tokens of the cluster as this member offers them. */
+export class LocalTokens implements TokenService {
+  readonly #context: MemberContext;
+  readonly #readiness: Readiness;
+  readonly #log: ReplicatedLog;
+  readonly #levels: Pick<LevelKeeper, 'check'>;
+  /** Hashes of the tokens whose use is not in the log yet. */
+  readonly #used = new Set<string>();
+  #isNoting = false;
+
+  constructor(context: MemberContext, readiness: Readiness, log: ReplicatedLog, levels: Pick<LevelKeeper, 'check'>) {
+    this.#context = context;
+    this.#readiness = readiness;
+    this.#log = log;
+    this.#levels = levels;
+  }
+
+  find(hash: string): StoredToken | undefined {
+    return this.#context.state.tokens.find(hash);
+  }
+
+  get isUpToDate(): boolean {
+    return this.#readiness.isUpToDate;
+  }
+
+  catchUp(): Promise<void> {
+    return this.#readiness.catchUp({});
+  }
+
+  noteUse({ hash, usedAtMs }: StoredToken): void {
+    // Both times are from the clock of a leader, which can go back.
+    if (usedAtMs !== null && Math.abs(this.#context.state.position.wallMs - usedAtMs) < useEveryMs) return;
+    if (this.#used.size < maxHashesPerCommand) this.#used.add(hash);
+    if (this.#isNoting) return;
+    this.#isNoting = true;
+    this.#context.environment.clock.after(gatherUsesMs, async () => {
+      // After a failure, the next use tries again.
+      await this.#submit({ type: 'note-token-use', hashes: [...this.#used] }).catch(() => {});
+      this.#used.clear();
+      this.#isNoting = false;
+    });
+  }
+
+  async create({ name, write, admin, valid_seconds }: TokenRequest, hash: string, actor: string): Promise<TokenRecord> {
+    const validMs = valid_seconds === undefined ? null : valid_seconds * 1_000;
+    const token = tokenIn(await this.#submit({ type: 'create-token', name, hash, write, admin, validMs, actor }), name);
+    this.#context.environment.logger.info({ name, write, admin, actor }, 'created a token');
+    return toRecord(token);
+  }
+
+  async delete(name: string, actor: string): Promise<void> {
+    tokenIn(await this.#submit({ type: 'delete-token', name, actor }), name);
+    this.#context.environment.logger.info({ name, actor }, 'deleted a token');
+  }
+
+  async list(): Promise<readonly TokenRecord[]> {
+    await this.catchUp();
+    const records = this.#context.state.tokens.all().map(toRecord);
+    return records.sort((one, other) => (one.name < other.name ? -1 : 1));
+  }
+
+  async changes(): Promise<readonly TokenChangeRecord[]> {
+    await this.catchUp();
+    const { changes } = this.#context.state.tokens;
+    return changes.map(({ atMs, ...change }) => ({ ...change, at: formatTimestamp(atMs) })).reverse();
+  }
+
+  async #submit(command: TokenCommand): Promise<CommandResult> {
+    // An older leader could not say which members to upgrade.
+    await this.catchUp();
+    this.#levels.check(command);
+    return this.#log.write(command, this.#readiness.timeoutMs({}));
+  }
+}
+
+/** @throws RegistryError that explains why the command was not carried out */
+function tokenIn(result: CommandResult, name: string): StoredToken {
+  if (result.type !== 'token') throw new Error(`A token command was answered with '${result.type}'.`);
+  switch (result.outcome) {
+    case 'done':
+      return result.token;
+    case 'missing':
+      throw new RegistryError('not_found', `There is no token "${name}".`, { field: 'name' });
+    case 'exists':
+      throw new RegistryError(
+        'validation_error',
+        `A token "${name}" exists. To replace it, create one with another name, give that to the clients, and then delete the old one.`,
+        { field: 'name' },
+      );
+    case 'full':
+      throw new RegistryError('validation_error', `The cluster has ${maxTokens} tokens. Delete some of them first.`);
+  }
+}
+
+function toRecord({ name, write, admin, createdAtMs, createdBy, expiresAtMs, usedAtMs }: StoredToken): TokenRecord {
+  return {
+    name,
+    write,
+    admin,
+    created_at: formatTimestamp(createdAtMs),
+    created_by: createdBy,
+    expires_at: expiresAtMs === null ? null : formatTimestamp(expiresAtMs),
+    last_used_at: usedAtMs === null ? null : formatTimestamp(usedAtMs),
+  };
+}

@@ -1,0 +1,77 @@
+import type { CommandResult, TokenCommand } from '../model/machine.ts';
+import type { Rights, StoredToken } from '../model/tokens.ts';
+
+/** With 32 long patterns each, they take 30 MB. */
+export const maxTokens = 10_000;
+
+const keptChanges = 1_000;
+
+export interface TokenChange extends Rights {
+  readonly type: 'created' | 'deleted';
+  readonly name: string;
+  readonly atMs: number;
+  readonly actor: string;
+}
+
+/** The tokens in the replicated state, and their latest changes. Its values never change, so a snapshot is a list of references. */
+export class TokenTable {
+  /** Oldest first. */
+  readonly #byName = new Map<string, StoredToken>();
+  readonly #byHash = new Map<string, StoredToken>();
+  #changes: readonly TokenChange[] = [];
+
+  restore(tokens: readonly StoredToken[], changes: readonly TokenChange[]): void {
+    for (const token of tokens) this.#set(token);
+    this.#changes = changes;
+  }
+
+  find(hash: string): StoredToken | undefined {
+    return this.#byHash.get(hash);
+  }
+
+  all(): readonly StoredToken[] {
+    return [...this.#byName.values()];
+  }
+
+  /** Oldest first. */
+  get changes(): readonly TokenChange[] {
+    return this.#changes;
+  }
+
+  execute(command: TokenCommand, wallMs: number): CommandResult {
+    if (command.type === 'note-token-use') {
+      for (const token of command.hashes.flatMap((hash) => this.find(hash) ?? [])) {
+        this.#set({ ...token, usedAtMs: wallMs });
+      }
+      return { type: 'done' };
+    }
+    const { name, actor = '' } = command;
+    const listed = this.#byName.get(name);
+    if (command.type === 'delete-token') {
+      if (!listed) return { type: 'token', outcome: 'missing' };
+      this.#byName.delete(name);
+      this.#byHash.delete(listed.hash);
+      return this.#changed('deleted', listed, wallMs, actor);
+    }
+    const { hash, write, admin, validMs } = command;
+    if (listed || this.#byHash.has(hash)) return { type: 'token', outcome: 'exists' };
+    if (this.#byName.size >= maxTokens) return { type: 'token', outcome: 'full' };
+    const expiresAtMs = validMs === null ? null : wallMs + validMs;
+    const token = { name, hash, write, admin, createdAtMs: wallMs, createdBy: actor, expiresAtMs, usedAtMs: null };
+    this.#set(token);
+    return this.#changed('created', token, wallMs, actor);
+  }
+
+  #set(token: StoredToken): void {
+    this.#byName.set(token.name, token);
+    this.#byHash.set(token.hash, token);
+  }
+
+  #changed(type: TokenChange['type'], token: StoredToken, atMs: number, actor: string): CommandResult {
+    const { name, write, admin } = token;
+    this.#changes = [...this.#changes.slice(1 - keptChanges), { type, name, write, admin, atMs, actor }];
+    return { type: 'token', outcome: 'done', token };
+  }
+}
+
+export type ReadonlyTokenTable = Pick<TokenTable, 'find' | 'all' | 'changes'>;

@@ -1,0 +1,88 @@
+import { hostname, networkInterfaces } from 'node:os';
+import { createSecureContext, type SecureContext } from 'node:tls';
+import type { Logger } from 'pino';
+import type { ClientTls } from '../../api/admission/tls-entrance.ts';
+import { errorText } from '../../base/text/error-text.ts';
+import { hostNamesOf, isEveryInterface } from '../../config/addresses.ts';
+import type { MemberOptions } from '../../config/member-options.ts';
+import { readSavedFile } from '../../config/saved-file.ts';
+import { tlsOf } from '../../config/security.ts';
+import { parseAddress } from '../../transport/address.ts';
+import { issueClientPortCertificate } from '../../transport/tls/client-certificates.ts';
+
+/** How often new connections cause a look at the files. */
+const filesEveryMs = 1_000;
+
+/** A certificate is valid for much longer. The addresses of the machine can change, too. */
+const issueEveryMs = 3_600_000;
+
+/** In PEM. */
+interface KeyPair {
+  readonly cert: string;
+  readonly key: string;
+}
+
+/** `undefined` without TLS. @throws Error if the files cannot be used */
+export function clientTlsOf(options: MemberOptions, logger: Logger): ClientTls | undefined {
+  const source = tlsOf(options);
+  if (source !== 'auto') return source === 'files' ? tlsFromFiles(options, logger) : undefined;
+  const [secret = ''] = options.clusterSecrets ?? [];
+  return renewed(() => issueClientPortCertificate(secret, namesOf(options)), issueEveryMs, options, logger);
+}
+
+/** @throws Error if the files cannot be used */
+export function tlsFromFiles(
+  options: Pick<MemberOptions, 'tlsCert' | 'tlsKey' | 'allowsPlaintext'>,
+  logger: Logger,
+): ClientTls {
+  const read = () => ({ cert: readSavedFile(options.tlsCert), key: readSavedFile(options.tlsKey) });
+  try {
+    return renewed(read, filesEveryMs, options, logger);
+  } catch (error) {
+    const advice = 'Both must be PEM files, and the key must belong to the first certificate and have no password';
+    throw new Error(`tls-cert and tls-key cannot be used: ${errorText(error)}. ${advice}.`);
+  }
+}
+
+/** Keeps the last pair that worked: two files are never replaced at the same moment. */
+function renewed(
+  read: () => KeyPair,
+  everyMs: number,
+  { allowsPlaintext }: Pick<MemberOptions, 'allowsPlaintext'>,
+  logger: Logger,
+): ClientTls {
+  let pair = read();
+  let context: SecureContext = createSecureContext(pair);
+  let readAtMs = Date.now();
+  let problem = '';
+  const renew = () => {
+    const next = read();
+    if (next.cert !== pair.cert || next.key !== pair.key) context = createSecureContext(next);
+    pair = next;
+    problem = '';
+  };
+  return {
+    allowsPlaintext,
+    context() {
+      if (Math.abs(Date.now() - readAtMs) < everyMs) return context;
+      readAtMs = Date.now();
+      try {
+        renew();
+      } catch (error) {
+        if (errorText(error) !== problem)
+          logger.warn({ reason: errorText(error) }, 'keeps its last certificate: check tls-cert and tls-key');
+        problem = errorText(error);
+      }
+      return context;
+    },
+  };
+}
+
+/** All names and addresses under which clients may reach this member. */
+function namesOf(options: MemberOptions): readonly string[] {
+  const { host, restAddress, grpcAddress } = options;
+  const interfaces = Object.values(networkInterfaces()).flatMap((each) => each ?? []);
+  const listening = isEveryInterface(host) ? interfaces.map(({ address }) => address) : [host];
+  const told = [new URL(restAddress).hostname.replace(/^\[|\]$/g, ''), parseAddress(grpcAddress).host];
+  return ['localhost', '127.0.0.1', '::1', hostname(), ...listening, ...told, ...hostNamesOf(options)];
+}

@@ -1,0 +1,103 @@
+import { createLocalJWKSet, type JSONWebKeySet, type LocalJWKSet } from 'jose';
+import type { Logger } from 'pino';
+import { errorText } from '../../base/text/error-text.ts';
+import { send, textOf } from '../../client/rest/requests.ts';
+import { isSafeUrl, isUrl, type JwtIssuer } from '../../config/jwt-issuers.ts';
+import { readSavedFile } from '../../config/saved-file.ts';
+import { writeSecretFile } from '../secret-file.ts';
+
+const refreshEveryMs = 60_000;
+
+/** Anybody can send a token with an unknown key, so the issuer is asked at most this often. */
+const leastPauseMs = 2_000;
+
+const fetchMs = 3_000;
+
+/** The public keys of one issuer. The last ones stay while it is down, also across a restart. */
+export class IssuerKeys {
+  /** `null` until they were read once. */
+  keys: LocalJWKSet | null = null;
+  /** The last request for the keys failed. */
+  isDown = false;
+  readonly #issuer: JwtIssuer;
+  readonly #copyFile: string | null;
+  readonly #logger: Logger;
+  readonly #timer = setInterval(() => void this.refresh(), refreshEveryMs).unref();
+  #text = '';
+  #refreshing: Promise<void> = Promise.resolve();
+  #pauseEndsMs = 0;
+
+  constructor(issuer: JwtIssuer, copyFile: string | null, logger: Logger) {
+    this.#issuer = issuer;
+    this.#copyFile = copyFile;
+    this.#logger = logger;
+    try {
+      if (copyFile) this.#use(readSavedFile(copyFile));
+    } catch {
+      // There is none before the first request.
+    }
+    void this.refresh();
+  }
+
+  /** Never fails. */
+  refresh(): Promise<void> {
+    if (performance.now() < this.#pauseEndsMs) return this.#refreshing;
+    this.#pauseEndsMs = Number.POSITIVE_INFINITY;
+    this.#refreshing = this.#read().finally(() => {
+      this.#pauseEndsMs = performance.now() + leastPauseMs;
+    });
+    return this.#refreshing;
+  }
+
+  close(): void {
+    clearInterval(this.#timer);
+  }
+
+  async #read(): Promise<void> {
+    const { issuer, keys } = this.#issuer;
+    try {
+      const text = keys && !isUrl(keys) ? readSavedFile(keys) : await this.#get(keys ?? (await this.#discover()));
+      this.isDown = false;
+      if (text === this.#text) return;
+      this.#use(text);
+      this.#logger.info({ issuer }, 'read new keys of an issuer');
+      if (this.#copyFile) writeSecretFile(this.#copyFile, [text]);
+    } catch (error) {
+      const reason = errorText((error as Error).cause ?? error);
+      if (!this.isDown) this.#logger.warn({ issuer, reason }, 'cannot renew the keys of an issuer; check jwt-issuers');
+      // Only a request that fails shows that the workloads cannot get new tokens either.
+      this.isDown ||= error instanceof Unreachable;
+    }
+  }
+
+  #use(text: string): void {
+    const { keys } = JSON.parse(text) as JSONWebKeySet;
+    // A SPIFFE bundle has its own word for a signing key.
+    this.keys = createLocalJWKSet({ keys: keys.map((key) => (key.use === 'jwt-svid' ? { ...key, use: 'sig' } : key)) });
+    this.#text = text;
+  }
+
+  /** OpenID Connect Discovery 1.0, section 4. */
+  async #discover(): Promise<string> {
+    const address = `${this.#issuer.issuer.replace(/\/$/, '')}/.well-known/openid-configuration`;
+    const { jwks_uri = '' } = JSON.parse(await this.#get(address)) as { readonly jwks_uri?: string };
+    if (isSafeUrl(jwks_uri)) return jwks_uri;
+    throw new Error(`${address} names no https:// URL in jwks_uri.`);
+  }
+
+  async #get(url: string): Promise<string> {
+    const [ca, authToken] = [this.#issuer['ca-file'], this.#issuer['token-file']].map(
+      (file) => file && readSavedFile(file).trim(),
+    );
+    const signal = AbortSignal.timeout(fetchMs);
+    const request = { method: 'GET', path: '', headers: { accept: '*/*' } } as const;
+    const response = await send(url, request, { ca, authToken }, signal).catch((error: Error) => {
+      throw new Unreachable(`${url}: ${errorText(error.cause ?? error)}`);
+    });
+    const text = await textOf(response, signal);
+    if (response.ok) return text;
+    throw new (response.status >= 500 ? Unreachable : Error)(`${url} responded with status ${response.status}.`);
+  }
+}
+
+class Unreachable extends Error {}
