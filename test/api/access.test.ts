@@ -1,29 +1,19 @@
 import { once } from 'node:events';
 import { Agent, type IncomingMessage, request } from 'node:http';
 import http2 from 'node:http2';
-import { status as grpcStatus, type ServiceDefinition } from '@grpc/grpc-js';
-import { service as healthService } from 'grpc-health-check';
-import { pino } from 'pino';
+import { status as grpcStatus } from '@grpc/grpc-js';
 import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { Access, type Right } from '../../src/api/access/access.ts';
 import type { Caller } from '../../src/api/access/credentials.ts';
 import { adminTokenOf } from '../../src/api/access/secrets.ts';
-import { adminMethods } from '../../src/api/grpc/admin-service.ts';
-import type { Translations } from '../../src/api/grpc/calls.ts';
-import { HealthService } from '../../src/api/grpc/health-service.ts';
 import { withPrefix } from '../../src/api/grpc/protocol/message-reader.ts';
-import { reflectionServices } from '../../src/api/grpc/reflection.ts';
-import { clusterMethods, registryMethods } from '../../src/api/grpc/services.ts';
 import { type Operation, operations } from '../../src/api/operations.ts';
-import { Pipeline } from '../../src/api/pipeline.ts';
 import type { Endpoint } from '../../src/api/rest/contract/endpoint.ts';
-import * as otherEndpoints from '../../src/api/rest/contract/other-operations.ts';
-import * as readEndpoints from '../../src/api/rest/contract/read-operations.ts';
 import * as writeEndpoints from '../../src/api/rest/contract/write-operations.ts';
-import { serviceOf } from '../../src/wire/protocol.ts';
+import { endpoints as allEndpoints, methods as allMethods, messageFor, pathOf } from './all-operations.ts';
 import { validRegistration } from './bad-input-cases.ts';
 import { type FaceSettings, operationsFor, type RestFace, startGrpc, startInFront, startInside } from './faces.ts';
-import { FakeRegistry } from './fake-registry.ts';
+import type { FakeRegistry } from './fake-registry.ts';
 import { definitionOf, RawClient, requestBeside } from './grpc/grpc-calls.ts';
 import { errorOf, send } from './http.ts';
 import { Documented } from './rest/documented.ts';
@@ -35,7 +25,7 @@ const tokens = { none: null, wrong: 'wrong', write: 'of-clients', admin: adminTo
 const holders: Readonly<Record<Right, readonly string[]>> = {
   none: ['none', 'wrong', 'write', 'admin'],
   read: ['none', 'wrong', 'write', 'admin'],
-  write: ['write'],
+  write: ['write', 'admin'],
   admin: ['admin'],
 };
 
@@ -48,26 +38,10 @@ const restFaces = {
   'a gateway': (settings: FaceSettings) => startInFront({ ...settings, operations: undefined }),
 };
 
-const endpoints: readonly Endpoint[] = Object.values({ ...writeEndpoints, ...readEndpoints, ...otherEndpoints });
-
-const unused = { registry: new FakeRegistry(), cluster: new FakeRegistry(), logger: pino({ level: 'silent' }) };
-const grpcServices: readonly (readonly [ServiceDefinition, Translations])[] = [
-  [
-    serviceOf('manifest.v1.Registry'),
-    registryMethods(new Pipeline({ ...unused, ...guarded, passTokenOn: false }, 'gRPC')),
-  ],
-  [serviceOf('manifest.v1.Cluster'), clusterMethods],
-  [serviceOf('manifest.v1.Admin'), adminMethods],
-  [healthService, new HealthService(unused.cluster, unused.logger).methods],
-  ...reflectionServices(),
-];
-const methods = grpcServices.flatMap(([service, translations]) =>
-  Object.entries(service).map(([id, definition]) => ({
-    ...definition,
-    id,
-    operation: translations[id]?.operation as Operation,
-  })),
-);
+/** The tests of `server/security` have a member with tokens. */
+const ofTokens = /token|whoami/i;
+const endpoints = allEndpoints.filter(({ id }) => !ofTokens.test(id));
+const methods = allMethods.filter(({ id }) => !ofTokens.test(id));
 
 function needing(right: Right, all: readonly { readonly id: string; readonly operation: Operation }[]): string {
   const ids = all.filter(({ operation }) => operation.right === right).map(({ id }) => id);
@@ -77,9 +51,9 @@ function needing(right: Right, all: readonly { readonly id: string; readonly ope
 test.each<{ right: Right; names: string; rest: string; grpc: string }>([
   {
     right: 'admin',
-    names: 'backUp drainMember invite moveLeadership removeMember',
-    rest: 'drainMember getSnapshot inviteMember moveLeadership removeMember undrainMember',
-    grpc: 'DrainMember InviteMember RemoveMember TransferLeader',
+    names: 'backUp createToken deleteToken drainMember invite moveLeadership removeMember tokenChanges tokens',
+    rest: 'createToken deleteToken drainMember getSnapshot getTokenHistory inviteMember listTokens moveLeadership removeMember undrainMember',
+    grpc: 'CreateToken DeleteToken DrainMember GetTokenHistory InviteMember ListTokens RemoveMember TransferLeader',
   },
   {
     right: 'write',
@@ -90,11 +64,11 @@ test.each<{ right: Right; names: string; rest: string; grpc: string }>([
   {
     right: 'read',
     names:
-      'catalog dependencies figures health history instances list metrics overview search stateHash status watch watchers',
+      'catalog dependencies figures health history instances list metrics overview search stateHash status watch watchers whoAmI',
     rest:
       'getCatalog getCluster getDependencies getDependencyGraph getDependents getFigures getHealth getHistory getInstance ' +
-      'getMetrics getOverview getPrometheusTargets getService getServiceInstances getWatchers listInstances search watch',
-    grpc: 'Figures GetCatalog GetDependencies GetHistory GetOverview GetService Health ListServices Search Status Watch Watchers',
+      'getMetrics getOverview getPrometheusTargets getService getServiceInstances getWatchers listInstances search watch whoAmI',
+    grpc: 'Figures GetCatalog GetDependencies GetHistory GetOverview GetService Health ListServices Search Status Watch Watchers WhoAmI',
   },
   {
     right: 'none',
@@ -104,7 +78,7 @@ test.each<{ right: Right; names: string; rest: string; grpc: string }>([
   },
 ])('exactly these need the right $right', ({ right, ...expected }) => {
   const all = Object.entries(operations).map(([id, operation]) => ({ id, operation }));
-  expect({ names: needing(right, all), rest: needing(right, endpoints), grpc: needing(right, methods) }).toEqual(
+  expect({ names: needing(right, all), rest: needing(right, allEndpoints), grpc: needing(right, allMethods) }).toEqual(
     expected,
   );
 });
@@ -152,14 +126,13 @@ describe.each(Object.entries(restFaces))('the tokens that are accepted by %s', (
     const described = Object.values(paths).flatMap((path) =>
       Object.values(path).flatMap((each) => ('operationId' in each ? [each.operationId] : [])),
     );
-    expect(described.sort()).toEqual(endpoints.map(({ id }) => id).sort());
+    expect(described.sort()).toEqual(allEndpoints.map(({ id }) => id).sort());
   });
 
   const served = endpoints.filter(({ isFrequent }) => isFrequent || name !== 'the fast path');
   test.each(served)('$method $path', async (endpoint) => {
-    const { id, operation, prefixes } = endpoint;
-    const path =
-      endpoint.path.replace('{name}', target.name).replace(/\{\w+\}/, target.id) + (id === 'search' ? '?q=b' : '');
+    const { operation, prefixes } = endpoint;
+    const path = pathOf(endpoint, target);
     parsedByNode = 0;
     for (const prefix of prefixes) {
       const call = (headers: Readonly<Record<string, string>>) => outcomeOf(endpoint, prefix + path, headers);
@@ -187,17 +160,9 @@ test.each(methods)('the tokens that are accepted by $path', async ({ id, path, o
     session.destroy();
     return face.close();
   });
-  const messages: Readonly<Record<string, object>> = {
-    Register: validRegistration,
-    SetMaintenance: { ...target, draining: true },
-    Update: { ...target, version: '2.0.0' },
-    Search: { text: 'b' },
-    Watchers: { service: target.name },
-    ServerReflectionInfo: { listServices: '*' },
-  };
   await expectRight(operation, face.fake, async (headers) => {
     const stream = requestBeside(session, path.slice(1), headers);
-    stream.end(withPrefix(requestSerialize(messages[id] ?? target)));
+    stream.end(withPrefix(requestSerialize(messageFor(id, target))));
     // Only a call that fails without a message has its status in the headers.
     const [{ 'grpc-status': status = 'served' }] = await once(stream, 'response');
     stream.close();

@@ -27,6 +27,7 @@ const clientVariables = [
   'MANIFEST_AUTH_TOKEN_FILE',
   'MANIFEST_ENDPOINTS',
   'MANIFEST_CONFIG',
+  'MANIFEST_CA_FILE',
 ];
 
 /** Runs one command line in this process, with the variables given and no others of ours. */

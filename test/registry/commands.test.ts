@@ -65,6 +65,16 @@ const makers: Record<Command['type'], () => Command> = {
     ...(random.boolean() ? { weight: random.integer(65_536) } : {}),
   }),
   'raise-level': () => ({ type: 'raise-level', featureLevel: 1 + random.integer(100) }),
+  'create-token': () => ({
+    type: 'create-token',
+    name: random.text(),
+    hash: random.text(),
+    write: random.list(() => random.text()),
+    admin: random.boolean(),
+    validMs: random.boolean() ? null : 1 + random.count(),
+  }),
+  'delete-token': () => ({ type: 'delete-token', name: random.text() }),
+  'note-token-use': () => ({ type: 'note-token-use', hashes: random.list(() => random.text()) }),
 };
 
 describe.each(Object.entries(makers))('a command of type %s', (_, make) => {

@@ -19,6 +19,7 @@ import { SimulatedRandom } from './random.ts';
 import { RestoringRun } from './restoring-run.ts';
 import { type FaultKind, hasSteadyLeaders, type Overrides, type Scenario, scenarioOf } from './scenario.ts';
 import { SlowLinkRun } from './slow-link-run.ts';
+import { TokensRun } from './tokens-run.ts';
 import { Watchers } from './watchers.ts';
 import { SimulatedWorld, type TraceSink, type Violation } from './world.ts';
 
@@ -43,6 +44,7 @@ const operatorRuns = {
   founding: FoundingRun,
   membership: MembershipRun,
   levels: LevelsRun,
+  tokens: TokensRun,
   restoring: RestoringRun,
   'old-copy': OldCopyRun,
   'hanging-disk': HangingDiskRun,

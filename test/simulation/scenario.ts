@@ -124,16 +124,25 @@ export const worldKinds = [
   'faults',
   'catch-up',
   'overload',
+  'tokens',
 ] as const;
 
 export type WorldKind = (typeof worldKinds)[number];
 
-/** Worlds with faults have the most checks, so they get more turns. */
-export const turns: readonly WorldKind[] = [...worldKinds, 'faults', 'faults', 'faults'];
+/** Worlds with faults have the most checks, so they get more turns. `tokens` shares the turn of `levels`. */
+export const turns: readonly WorldKind[] = [
+  ...worldKinds.filter((kind) => kind !== 'tokens'),
+  'faults',
+  'faults',
+  'faults',
+];
 
 /** They run one after another, with different clusters. */
 function worldsOf(seed: number): readonly WorldKind[] {
-  if (seed >= oneWorldFrom) return turns.filter((_, turn) => turn === (seed - oneWorldFrom) % turns.length);
+  if (seed >= oneWorldFrom) {
+    const kind = turns[(seed - oneWorldFrom) % turns.length] as WorldKind;
+    return kind === 'levels' ? [kind, 'tokens'] : [kind];
+  }
   const worlds: WorldKind[] = ['founding'];
   if (seed >= membershipFrom) worlds.push('membership');
   if (seed >= levelsFrom) worlds.push(seed >= restoringFrom && seed % 2 === 0 ? 'restoring' : 'levels');

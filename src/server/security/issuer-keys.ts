@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from 'node:timers/promises';
 import { createLocalJWKSet, type JSONWebKeySet, type LocalJWKSet } from 'jose';
 import type { Logger } from 'pino';
 import { errorText } from '../../base/text/error-text.ts';
@@ -9,7 +10,7 @@ import { writeSecretFile } from '../secret-file.ts';
 const refreshEveryMs = 60_000;
 
 /** Anybody can send a token with an unknown key, so the issuer is asked at most this often. */
-const leastPauseMs = 2_000;
+const leastPauseMs = 1_000;
 
 const fetchMs = 3_000;
 
@@ -24,8 +25,8 @@ export class IssuerKeys {
   readonly #logger: Logger;
   readonly #timer = setInterval(() => void this.refresh(), refreshEveryMs).unref();
   #text = '';
-  #refreshing: Promise<void> = Promise.resolve();
-  #pauseEndsMs = 0;
+  #refreshing: Promise<void> | null = null;
+  #pause = Promise.resolve();
 
   constructor(issuer: JwtIssuer, copyFile: string | null, logger: Logger) {
     this.#issuer = issuer;
@@ -39,13 +40,14 @@ export class IssuerKeys {
     void this.refresh();
   }
 
-  /** Never fails. */
+  /** Resolves after a request for the keys that is not complete yet. Never fails. */
   refresh(): Promise<void> {
-    if (performance.now() < this.#pauseEndsMs) return this.#refreshing;
-    this.#pauseEndsMs = Number.POSITIVE_INFINITY;
-    this.#refreshing = this.#read().finally(() => {
-      this.#pauseEndsMs = performance.now() + leastPauseMs;
-    });
+    this.#refreshing ??= this.#pause
+      .then(() => this.#read())
+      .then(() => {
+        this.#refreshing = null;
+        this.#pause = sleep(leastPauseMs, undefined, { ref: false });
+      });
     return this.#refreshing;
   }
 

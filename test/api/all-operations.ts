@@ -1,0 +1,67 @@
+import type { ServiceDefinition } from '@grpc/grpc-js';
+import { service as healthService } from 'grpc-health-check';
+import { pino } from 'pino';
+import { adminMethods } from '../../src/api/grpc/admin-service.ts';
+import type { Translations } from '../../src/api/grpc/calls.ts';
+import { HealthService } from '../../src/api/grpc/health-service.ts';
+import { reflectionServices } from '../../src/api/grpc/reflection.ts';
+import { clusterMethods, registryMethods } from '../../src/api/grpc/services.ts';
+import type { Operation } from '../../src/api/operations.ts';
+import { Pipeline } from '../../src/api/pipeline.ts';
+import type { Endpoint } from '../../src/api/rest/contract/endpoint.ts';
+import * as otherEndpoints from '../../src/api/rest/contract/other-operations.ts';
+import * as readEndpoints from '../../src/api/rest/contract/read-operations.ts';
+import * as tokenEndpoints from '../../src/api/rest/contract/token-operations.ts';
+import * as writeEndpoints from '../../src/api/rest/contract/write-operations.ts';
+import { serviceOf } from '../../src/wire/protocol.ts';
+import { validRegistration } from './bad-input-cases.ts';
+import { FakeRegistry } from './fake-registry.ts';
+
+export const endpoints: readonly Endpoint[] = Object.values({
+  ...writeEndpoints,
+  ...readEndpoints,
+  ...otherEndpoints,
+  ...tokenEndpoints,
+});
+
+const unused = { registry: new FakeRegistry(), cluster: new FakeRegistry(), logger: pino({ level: 'silent' }) };
+const grpcServices: readonly (readonly [ServiceDefinition, Translations])[] = [
+  [
+    serviceOf('manifest.v1.Registry'),
+    registryMethods(new Pipeline({ ...unused, authToken: null, passTokenOn: false }, 'gRPC')),
+  ],
+  [serviceOf('manifest.v1.Cluster'), clusterMethods],
+  [serviceOf('manifest.v1.Admin'), adminMethods],
+  [healthService, new HealthService(unused.cluster, unused.logger).methods],
+  ...reflectionServices(),
+];
+export const methods = grpcServices.flatMap(([service, translations]) =>
+  Object.entries(service).map(([id, definition]) => ({
+    ...definition,
+    id,
+    operation: translations[id]?.operation as Operation,
+  })),
+);
+
+interface Target {
+  readonly name: string;
+  readonly id: string;
+}
+
+/** Without a prefix. */
+export function pathOf({ id, path }: Endpoint, target: Target): string {
+  return path.replace('{name}', target.name).replace(/\{\w+\}/, target.id) + (id === 'search' ? '?q=b' : '');
+}
+
+/** A valid request of a gRPC method. */
+export function messageFor(method: string, target: Target): object {
+  const messages: Readonly<Record<string, object>> = {
+    Register: { ...validRegistration, ...target },
+    SetMaintenance: { ...target, draining: true },
+    Update: { ...target, version: '2.0.0' },
+    Search: { text: 'b' },
+    Watchers: { service: target.name },
+    ServerReflectionInfo: { listServices: '*' },
+  };
+  return messages[method] ?? { ...target, instances: [target] };
+}

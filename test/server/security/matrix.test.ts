@@ -1,0 +1,129 @@
+import { once } from 'node:events';
+import { writeFileSync } from 'node:fs';
+import http2 from 'node:http2';
+import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
+import { status as grpcStatus } from '@grpc/grpc-js';
+import { pino } from 'pino';
+import { beforeAll, describe, expect, test } from 'vitest';
+import type { Right } from '../../../src/api/access/access.ts';
+import { withPrefix } from '../../../src/api/grpc/protocol/message-reader.ts';
+import { operations } from '../../../src/api/operations.ts';
+import type { Endpoint } from '../../../src/api/rest/contract/endpoint.ts';
+import { serveGateway } from '../../../src/server/serve-gateway.ts';
+import { issueClientPortCertificate } from '../../../src/transport/tls/client-certificates.ts';
+import { endpoints, messageFor, methods, pathOf } from '../../api/all-operations.ts';
+import { requestBeside } from '../../api/grpc/grpc-calls.ts';
+import { clusterSecret, freePorts } from '../../process/cluster.ts';
+import { adminToken, ca, instanceOf, open, type Secured, startSecured, temporaryDirectory } from './secured.ts';
+
+const target = { name: 'billing', id: 'billing-1' };
+
+type Outcome = 'allowed' | 'unauthorized' | 'forbidden';
+const withoutToken = { none: 'unauthorized', expired: 'unauthorized', revoked: 'unauthorized' } as const;
+const admins = { admin: 'allowed', 'of the cluster secret': 'allowed' } as const;
+const ofReads = { ...withoutToken, read: 'allowed', foreign: 'allowed', own: 'allowed', ...admins } as const;
+type Holder = keyof typeof ofReads;
+
+const expected: Record<Right, Record<Holder, Outcome>> = {
+  none: { ...ofReads, none: 'allowed', expired: 'allowed', revoked: 'allowed' },
+  read: ofReads,
+  write: { ...ofReads, read: 'forbidden', foreign: 'forbidden' },
+  admin: { ...ofReads, read: 'forbidden', foreign: 'forbidden', own: 'forbidden' },
+};
+
+let member: Secured;
+let tokens: Record<Holder, string | null>;
+let gateway: string;
+
+beforeAll(async () => {
+  member = await startSecured();
+  const all = { admin: true };
+  tokens = {
+    none: null,
+    expired: await member.create('expired', { ...all, valid_seconds: 1 }),
+    revoked: await member.create('revoked', all),
+    read: await member.create('reader'),
+    foreign: await member.create('foreign', { write: ['billing-*', 'orders'] }),
+    own: await member.create('own', { write: ['orders', 'bill*'] }),
+    admin: await member.create('operator', all),
+    'of the cluster secret': adminToken,
+  };
+  await member.remove('revoked');
+  await expect
+    .poll(async () => (await member.ask(tokens.expired, 'GET', '/v1/whoami')).status, { timeout: 10_000 })
+    .toBe(401);
+
+  const directory = temporaryDirectory();
+  const [tlsCert, tlsKey] = [join(directory.path, 'cert'), join(directory.path, 'key')];
+  const { cert, key } = issueClientPortCertificate(clusterSecret, ['127.0.0.1']);
+  writeFileSync(tlsCert, cert);
+  writeFileSync(tlsKey, key);
+  const [port = 0] = await freePorts(1);
+  const options = { endpoints: [member.grpc], host: '127.0.0.1', port, allowedHosts: [], ca, tlsCert, tlsKey };
+  const running = await serveGateway(options, pino({ level: 'silent' }));
+  gateway = `https://127.0.0.1:${port}`;
+  return async () => {
+    await running.stop();
+    await member.stop();
+    directory.remove();
+  };
+});
+
+async function outcomesOf(call: (token: string | null) => Promise<Outcome>): Promise<Record<string, Outcome>> {
+  await member.member.registry.register(instanceOf(target.name));
+  const outcomes = Object.entries(tokens).map(async ([holder, token]) => [holder, await call(token)]);
+  return Object.fromEntries(await Promise.all(outcomes));
+}
+
+test('REST and gRPC together have every operation', () => {
+  const served = new Set([...endpoints, ...methods].map(({ operation }) => operation));
+  // It is a parameter of the status.
+  expect(Object.entries(operations).flatMap(([name, each]) => (served.has(each) ? [] : name))).toEqual(['stateHash']);
+});
+
+const onlyMembers = ({ operation, group }: Endpoint) => operation.right === 'admin' || group === 'Tokens';
+
+describe.each([
+  // The fast path serves no connection that is about to be closed.
+  { name: 'Fastify', served: endpoints, urlOf: () => member.url, headers: { connection: 'close' } },
+  { name: 'the fast path', served: endpoints.filter(({ isFrequent }) => isFrequent), urlOf: () => member.url },
+  { name: 'a gateway', served: endpoints.filter((each) => !onlyMembers(each)), urlOf: () => gateway },
+])('$name', ({ served, urlOf, headers }) => {
+  test.each(served)('$method $path', async (endpoint) => {
+    const { id, method, body, prefixes, operation } = endpoint;
+    const ofInstance = {
+      registerInstance: instanceOf(target.name),
+      heartbeat: target,
+      heartbeats: { instances: [target] },
+    };
+    const sent = ofInstance[id as keyof typeof ofInstance] ?? (body?.required ? body.example : undefined);
+    const outcomes = await outcomesOf(async (token) => {
+      const response = await open(urlOf() + prefixes[0] + pathOf(endpoint, target), token, method, sent, headers);
+      const inBatch = id === 'heartbeats' && (await text(response)).includes('"forbidden"');
+      response.destroy();
+      expect(response.statusCode).toBeLessThan(500);
+      return response.statusCode === 401
+        ? 'unauthorized'
+        : response.statusCode === 403 || inBatch
+          ? 'forbidden'
+          : 'allowed';
+    });
+    expect(outcomes).toEqual(expected[operation.right]);
+  });
+});
+
+test.each(methods)('gRPC $path', async ({ id, path, operation, requestSerialize }) => {
+  // All tokens share the connection, as behind a proxy.
+  const session = http2.connect(`https://${member.grpc}`, { ca });
+  const outcomes = await outcomesOf(async (token) => {
+    const stream = requestBeside(session, path.slice(1), token === null ? {} : { authorization: `Bearer ${token}` });
+    stream.end(withPrefix(requestSerialize(messageFor(id, target))));
+    const status = Number((await once(stream, 'response'))[0]['grpc-status']);
+    const inBatch = operation === operations.heartbeats && (await text(stream)).includes('forbidden');
+    stream.close();
+    if (status === grpcStatus.UNAUTHENTICATED) return 'unauthorized';
+    return status === grpcStatus.PERMISSION_DENIED || inBatch ? 'forbidden' : 'allowed';
+  }).finally(() => session.destroy());
+  expect(outcomes).toEqual(expected[operation.right]);
+});
