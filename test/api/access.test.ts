@@ -35,7 +35,7 @@ const guarded = { authToken: tokens.write, operations: operationsFor(['secret'],
 const restFaces = {
   Fastify: (settings: FaceSettings) => startInside({ ...settings, hasFastPath: false }),
   'the fast path': startInside,
-  'a gateway': (settings: FaceSettings) => startInFront({ ...settings, operations: undefined }),
+  'a gateway': startInFront,
 };
 
 /** The tests of `server/security` have a member with tokens. */

@@ -21,6 +21,7 @@ export type FaceSettings = Partial<
     | 'logger'
     | 'memberAddresses'
     | 'operations'
+    | 'tokens'
   >
 >;
 
@@ -95,6 +96,7 @@ export async function startInFront(settings: FaceSettings = {}, fake = new FakeR
     logger: silent,
     metrics,
     ...settings,
+    operations: undefined,
     authToken: null,
     passTokenOn: true,
   });

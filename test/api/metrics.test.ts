@@ -82,6 +82,7 @@ describe('the metrics', () => {
       manifest_storage_write_bytes: 'histogram',
       manifest_event_loop_delay_seconds: 'histogram',
       manifest_expiries_total: 'counter',
+      manifest_access_denied_total: 'counter',
       manifest_elections_total: 'counter',
       manifest_leader_changes_total: 'counter',
       manifest_snapshot_duration_seconds: 'histogram',

@@ -26,14 +26,14 @@ describe('the configuration that a member prints', () => {
 describe('what is allowed and deserves a warning', () => {
   const three = 'node-1=10.0.0.1:8503,node-2=10.0.0.2:8503,node-3=10.0.0.3:8503';
 
-  it('is nothing in a cluster of three with a token and a secret', () => {
-    const options = read({ host: '10.0.0.1', peers: three, 'auth-token': 'x'.repeat(16), 'cluster-secret': secret });
+  it('is nothing in a cluster of three that is secure', () => {
+    const options = read({ host: '10.0.0.1', peers: three, secure: 'true', 'cluster-secret': secret });
     expect(warningsOf(options, '22.0.0')).toEqual([]);
   });
 
   it('is no even number of peers if the member joins a cluster, because it need not name all members', () => {
     const peers = 'node-1=10.0.0.1:8503,node-4=10.0.0.4:8503';
-    const flags = { host: '10.0.0.4', 'node-id': 'node-4', join: 'true', peers, 'auth-token': 'x'.repeat(16) };
+    const flags = { host: '10.0.0.4', 'node-id': 'node-4', join: 'true', peers, secure: 'true' };
     expect(warningsOf(read({ ...flags, 'cluster-secret': secret }), '22.0.0')).toEqual([]);
   });
 
@@ -65,7 +65,7 @@ describe('what is allowed and deserves a warning', () => {
       { peers: three, host: '10.0.0.2', 'cluster-secret': secret },
       'node-id: this member is node-1, but it listens on 10.0.0.2:8503, which peers gives to node-2',
     ],
-    ['no token beyond loopback', { host: '0.0.0.0' }, 'MANIFEST_AUTH_TOKEN'],
+    ['no token beyond loopback', { host: '0.0.0.0' }, '--secure true'],
     ['no cluster secret on loopback', { peers: three }, 'every process on this machine can act as a member'],
     ['an address that nobody else can reach', { host: '0.0.0.0' }, 'MANIFEST_REST_ADDRESS'],
     ['a token that can be guessed', { peers: three, 'auth-token': 'secret' }, 'openssl rand'],

@@ -56,7 +56,7 @@ const changes: Readonly<Record<string, readonly Change[]>> = {
       "else throw new Error('The snapshot has more",
       'else if (header.format === latestLevel) this.#notes.push(line); $&',
     ],
-    ['return { header,', '$& notes: this.#notes,'],
+    ['requests: this.#requests,', '$& notes: this.#notes,'],
   ],
   'src/node/status/local-cluster.ts': [['feature_level: state.position.featureLevel,', '$& notes: state.notes,']],
 };

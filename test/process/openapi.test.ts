@@ -95,7 +95,7 @@ test('real members answer as their description says: well, badly, and without a 
     // The example has removed node-3.
     const request = { ...example, path: example.path.replace('node-3', 'node-2') };
     const { status } = await ask({ ...request, headers: admin });
-    const isOwn = /\/(livez|cluster|figures|watchers|metrics|docs|openapi\.json)$/.test(request.path);
+    const isOwn = /\/(livez|whoami|cluster|figures|watchers|metrics|docs|openapi\.json)$/.test(request.path);
     const expected = isOwn ? 200 : expect.toSatisfy((code) => code >= 503);
     const isForOther = request.path.includes('/drained/');
     expect([request.path, status]).toEqual([request.path, isForOther ? 404 : expected]);

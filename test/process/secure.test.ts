@@ -141,7 +141,7 @@ test.runIf(process.platform === 'linux')(
     await requests.rounds();
     await requests.stop();
     await clients[0].register(instanceOf('billing-last'));
-    await until('both views', () => views.every((view) => view.instances().length === 1));
+    await until('both views', () => views.every((view) => view.size === 1));
     await clients[0].heartbeat({ name: 'billing-kept', id: 'billing-kept-1', lease_id: kept.leaseId });
     expect(await run('whoami', '--url', urls.join(), '--ca', caFile, '--token', next)).toMatch(
       /next +token +write billing-\* +20/,

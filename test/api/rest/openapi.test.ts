@@ -2,11 +2,13 @@ import { Validator } from '@seriousme/openapi-schema-validator';
 import { pino } from 'pino';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { errorTable } from '../../../src/api/error-table.ts';
+import { examples } from '../../../src/api/rest/contract/examples.ts';
 import type { OpenApiParameter } from '../../../src/api/rest/contract/openapi.ts';
 import { exampleOf, parameterOf } from '../../../src/api/rest/request-example.ts';
 import { createRestGateway } from '../../../src/api/rest/server.ts';
 import { type ErrorCode, RegistryError } from '../../../src/model/errors.ts';
 import type { ChangeEvent, InstanceRecord } from '../../../src/model/records.ts';
+import type { TokenService } from '../../../src/model/tokens.ts';
 import { type OpenedEvents, openEvents } from '../../event-source.ts';
 import { badRegistrations, registrationWith, validRegistration } from '../bad-input-cases.ts';
 import { type FaceSettings, type RestFace, startInFront, startInside } from '../faces.ts';
@@ -18,8 +20,20 @@ import { codesIn, Documented } from './documented.ts';
 let face: RestFace;
 let documented: Documented;
 
+const token = examples.Tokens.tokens[0];
+const tokens: TokenService = {
+  find: () => undefined,
+  isUpToDate: true,
+  catchUp: async () => {},
+  noteUse() {},
+  create: async () => token,
+  delete: async () => {},
+  list: async () => [token],
+  changes: async () => examples.TokenHistory.changes,
+};
+
 async function begin(settings: FaceSettings = {}): Promise<void> {
-  face = await startInside(settings);
+  face = await startInside({ tokens, ...settings });
   documented = await Documented.at(face.url);
 }
 

@@ -15,6 +15,7 @@ import { issueClientPortCertificate } from '../../../src/transport/tls/client-ce
 import { endpoints, messageFor, methods, pathOf } from '../../api/all-operations.ts';
 import { requestBeside } from '../../api/grpc/grpc-calls.ts';
 import { clusterSecret, freePorts } from '../../process/cluster.ts';
+import { waitFor } from '../../process/wait-for.ts';
 import { adminToken, ca, instanceOf, open, type Secured, startSecured, temporaryDirectory } from './secured.ts';
 
 const target = { name: 'billing', id: 'billing-1' };
@@ -50,9 +51,8 @@ beforeAll(async () => {
     'of the cluster secret': adminToken,
   };
   await member.remove('revoked');
-  await expect
-    .poll(async () => (await member.ask(tokens.expired, 'GET', '/v1/whoami')).status, { timeout: 10_000 })
-    .toBe(401);
+  const isExpired = async () => (await member.ask(tokens.expired, 'GET', '/v1/whoami')).status === 401 || undefined;
+  await waitFor(isExpired, { timeoutMs: 10_000, what: 'the expiry' });
 
   const directory = temporaryDirectory();
   const [tlsCert, tlsKey] = [join(directory.path, 'cert'), join(directory.path, 'key')];

@@ -40,7 +40,7 @@ function saved(name: string, content: string): string {
 beforeAll(async () => {
   // As the API server of Kubernetes: with a CA of its own, and only for those with a token.
   const server = createServer(issueClientPortCertificate(clusterSecret, ['127.0.0.1']), (request, response) => {
-    if (isDown) return request.socket.destroy();
+    if (isDown) return void request.socket.destroy();
     response.statusCode = request.headers.authorization === 'Bearer of-the-pod' ? 200 : 401;
     response.end(JSON.stringify(request.url === '/keys' ? { keys: published } : { jwks_uri: `${issuer}/keys` }));
   });

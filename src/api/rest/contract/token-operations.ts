@@ -26,7 +26,7 @@ export const createToken = {
   description: `No other response has its secret. ${adminOnly}`,
   body: { schema: 'TokenRequest', required: true, example: { name: 'billing', write: ['billing-*'] } },
   responses: { 201: { description: 'The token.', headers: ['Cache-Control'], content: json('CreatedToken') } },
-  errors: ['not_found', 'outcome_unknown'],
+  errors: ['invalid_parameter', 'not_found', 'outcome_unknown'],
 } as const satisfies Endpoint;
 
 export const listTokens = {
