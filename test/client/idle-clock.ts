@@ -5,8 +5,8 @@ import { systemEnvironment } from '../../src/client/calls/environment.ts';
 
 const { after: afterRealTime } = systemEnvironment;
 
-/** Stands still while this process computes, or could compute but gets no core. */
-export const idleMs = () => performance.eventLoopUtilization().idle;
+/** Stands still while this process computes, or could compute but gets no core. Whole, so that sums are exact. */
+export const idleMs = () => Math.floor(performance.eventLoopUtilization().idle);
 
 function after(delayMs: number, callback: () => void): () => void {
   const dueMs = idleMs() + delayMs;
