@@ -28,8 +28,8 @@ describe.each(shells)('%s, with the script for it,', (shell) => {
     expect(
       await offers(
         ['list', '--met'],
-        ['wait', '--c'],
-        ['get', '--c'],
+        ['wait', '--co'],
+        ['get', '--co'],
         ['watch', 'billing', '--ini'],
         ['get', 'list', '--met'],
       ),

@@ -40,6 +40,9 @@ describe('help', () => {
       'snapshot',
       'recover',
       'secret',
+      'token',
+      'whoami',
+      'ca',
       'completion',
     ]);
   });

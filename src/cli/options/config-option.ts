@@ -1,5 +1,6 @@
 import type { Command } from 'commander';
 import { addressOf, isEveryInterface } from '../../config/addresses.ts';
+import type { MemberOptions } from '../../config/member-options.ts';
 import { configVariable } from '../../config/option-table.ts';
 import { schemeOf } from '../../config/security.ts';
 import type { AddressFlags } from './connection-options.ts';
@@ -27,7 +28,14 @@ export async function useMemberOptions(command: Command): Promise<void> {
   // For a registry without TLS, "status" does not need to load the code of a member.
   if (!config && !clusterSecretFile && !/https:/i.test(url)) return;
   const { memberOptionsFrom } = await import('./member-flags.ts');
-  const options = memberOptionsFrom({ ...(config && { config }), clusterSecretFile });
+  let options: MemberOptions;
+  try {
+    options = memberOptionsFrom({ ...(config && { config }), clusterSecretFile });
+  } catch (error) {
+    // The variables of a client need not be valid for a member.
+    if (!config && !clusterSecretFile) return;
+    throw error;
+  }
   if (config && command.getOptionValueSource('url') === 'default') {
     const address = addressOf(isEveryInterface(options.host) ? 'localhost' : options.host, options.restPort);
     command.setOptionValueWithSource('url', `${schemeOf(options)}://${address}`, 'config');

@@ -25,7 +25,10 @@ export function addWhoAmICommand(program: Command, io: CommandIo): void {
   addConnectionOptions(program.command('whoami'))
     .summary('show the name and the rights of your token')
     .description('Shows who the registry takes you for, and what you may do.')
-    .addHelpText('after', `\nExamples:\n  $ chora-manifest whoami --token-file token\n${exitCodesHelp}`)
+    .addHelpText(
+      'after',
+      `\nExamples:\n  $ chora-manifest whoami\n  $ chora-manifest whoami --url https://10.0.0.1:8500 --ca ca.pem --token-file token\n${exitCodesHelp}`,
+    )
     .action(async (flags: ConnectionFlags) => {
       const timeoutMs = durationMsOf(flags.timeout, '--timeout');
       const options = { timeoutMs, ca: caOf(flags), authToken: await bearerToken(await tokenOf(flags)) };
