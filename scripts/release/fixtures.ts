@@ -2,10 +2,10 @@
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { version } from '../../src/base/runtime/version.ts';
+import { adminTokenOf } from '../../src/api/access/secrets.ts';
 import { ManifestClient } from '../../src/client/index.ts';
 import { Cluster, clusterSecret, program } from '../../test/process/cluster.ts';
-import { contentOf, releasedData } from '../../test/process/released-data.ts';
+import { contentOf, currentArchive, releasedData } from '../../test/process/released-data.ts';
 import { call, registration } from '../../test/process/rest.ts';
 import { waitFor } from '../../test/process/wait-for.ts';
 
@@ -18,6 +18,9 @@ const client = new ManifestClient(cluster.urls);
 const until = (what: string, look: () => Promise<boolean>) =>
   waitFor(async () => (await look()) || undefined, { timeoutMs: 60_000, what });
 
+const tokens: Record<string, string> = {};
+const asAdmin = { headers: { authorization: `Bearer ${adminTokenOf(clusterSecret)}` } };
+
 /** Every command that a client can cause. */
 async function write(name: string): Promise<void> {
   const metadata = { description: 'Größe ✓', tags: ['a', 'b'], dependencies: ['db'], custom: { list: [1, null] } };
@@ -29,6 +32,12 @@ async function write(name: string): Promise<void> {
   await client.update({ name, id: 'updated', version: '1.1.0' });
   await client.setMaintenance({ name, id: 'drained', draining: true, weight: 7 });
   await client.deregister({ name, id: 'deregistered' });
+  for (const each of [name, 'deleted']) {
+    const { body } = await call(cluster.url(0), 'POST', '/v1/tokens', { name: each, write: [`${name}*`] }, asAdmin);
+    tokens[each] = body.token;
+  }
+  await client.heartbeat({ name, id: 'plain' }, { authToken: tokens[name] });
+  await call(cluster.url(0), 'DELETE', '/v1/tokens/deleted', undefined, asAdmin);
   const short = { heartbeat_interval: 1, unhealthy_after: 1.1, remove_after: 1.2 };
   await client.register(registration(name, 'expired', { ttl: short }));
   await until('an expiry', async () => (await client.list({ name })).length === 3);
@@ -51,6 +60,7 @@ try {
   await cluster.sameState();
   const { directory } = cluster;
   writeFileSync(join(directory, 'expected.json'), JSON.stringify(await contentOf(cluster.url(0))));
+  writeFileSync(join(directory, 'tokens.json'), JSON.stringify(tokens));
   execFileSync(process.execPath, [program, 'snapshot', 'save', join(directory, 'backup.snapshot')], {
     env: { MANIFEST_URL: cluster.url(0), MANIFEST_CLUSTER_SECRET: clusterSecret },
   });
@@ -58,10 +68,9 @@ try {
   await cluster.kill(0, 'SIGKILL');
   await Promise.all([1, 2, 3].map((i) => cluster.kill(i, 'SIGTERM')));
   mkdirSync(releasedData, { recursive: true });
-  const archive = join(releasedData, `${version}.tar.gz`);
-  const files = ['expected.json', 'backup.snapshot', ...cluster.members.map(({ id }) => id)];
-  execFileSync('tar', ['-czf', archive, '--exclude', 'LOG*', '-C', directory, ...files]);
-  console.log(`Wrote ${archive}. Add the commit of the release to test/process/released-programs.ts.`);
+  const files = ['expected.json', 'tokens.json', 'backup.snapshot', ...cluster.members.map(({ id }) => id)];
+  execFileSync('tar', ['-czf', currentArchive, '--exclude', 'LOG*', '-C', directory, ...files]);
+  console.log(`Wrote ${currentArchive}. Add the commit of the release to test/process/released-programs.ts.`);
 } finally {
   client.close();
   await cluster.stop();

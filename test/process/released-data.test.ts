@@ -1,23 +1,25 @@
 import { execFileSync } from 'node:child_process';
-import { readdirSync, readFileSync, rmSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, onTestFinished, test } from 'vitest';
-import { version } from '../../src/base/runtime/version.ts';
+import { adminTokenOf } from '../../src/api/access/secrets.ts';
+import { ManifestClient } from '../../src/client/index.ts';
 import type { HistoryPage } from '../../src/model/history.ts';
 import { restoreBackup } from '../../src/node/backup/backup-files.ts';
 import { latestLevel } from '../../src/registry/levels.ts';
-import { Cluster, patientRequests } from './cluster.ts';
-import { contentOf, releasedData } from './released-data.ts';
+import { Cluster, clusterSecret, patientRequests } from './cluster.ts';
+import { contentOf, currentArchive, releasedData } from './released-data.ts';
 import { buildRelease, releasedCommits } from './released-programs.ts';
 import { call, registration } from './rest.ts';
 import { waitFor } from './wait-for.ts';
 
+const bearing = (token: unknown) => ({ headers: { authorization: `Bearer ${token}` } });
+
 const archives = readdirSync(releasedData);
 
-// If this version is published, change the version before you add a feature level.
 test('the data of this version is saved: run "npm run fixtures" after you change the version or add a feature level', () => {
-  expect(archives).toContain(`${version}.tar.gz`);
-  const backup = execFileSync('tar', ['-xzOf', join(releasedData, `${version}.tar.gz`), 'backup.snapshot']);
+  const backup = execFileSync('tar', ['-xzOf', currentArchive, 'backup.snapshot']);
   expect(Number(/"format":(\d+)/.exec(backup.toString())?.[1])).toBe(latestLevel);
 });
 
@@ -31,7 +33,12 @@ test.each(archives)('members continue with the data directories and the backup i
   execFileSync('tar', ['-xzf', join(releasedData, archive), '--no-same-owner', '-C', cluster.directory]);
   const expected = JSON.parse(readFileSync(at('expected.json'), 'utf8'));
   expect(expected).toHaveLength(6);
+  const tokens = existsSync(at('tokens.json')) ? JSON.parse(readFileSync(at('tokens.json'), 'utf8')) : {};
   const continues = async () => {
+    for (const [name, token] of Object.entries(tokens)) {
+      const { body } = await call(cluster.url(0), 'GET', '/v1/whoami', undefined, bearing(token));
+      expect(body).toMatchObject(name === 'deleted' ? { error: 'unauthorized' } : { name, write: [`${name}*`] });
+    }
     expect(await contentOf(cluster.url(0))).toMatchObject(expected);
     expect((await call(cluster.url(0), 'POST', '/v1/services', registration('web', 'new'))).status).toBe(201);
     await waitFor(async () => (await cluster.status(0)).feature_level === latestLevel || undefined, {
@@ -60,7 +67,7 @@ test.each(archives)('members continue with the data directories and the backup i
 
 // If this fails, the members of this build cannot run together with those of a release.
 test.each(Object.entries(releasedCommits))(
-  'a running cluster of %s is upgraded member by member',
+  'a cluster of %s is upgraded member by member under load, and has tokens afterwards',
   async (_, commit) => {
     const released = await buildRelease(commit);
     const cluster = await Cluster.start({ manual: true, env: patientRequests });
@@ -69,7 +76,23 @@ test.each(Object.entries(releasedCommits))(
     for (const i of members) cluster.startMember(i, {}, released);
     await cluster.ready();
     const ttl = { heartbeat_interval: 600, unhealthy_after: 1_800, remove_after: 3_600 };
+    const client = new ManifestClient(cluster.urls, { timeoutMs: 60_000, retries: 10 });
+    onTestFinished(() => client.close());
+    let isLoading = true;
+    const loaded = (async () => {
+      for (let i = 0; isLoading; i++) {
+        await client.register(registration('load', 'load-1', { ttl, version: `1.0.${i}` }));
+        expect((await client.getService('load')).version).toBe(`1.0.${i}`);
+        // Limits the CPU time of this test.
+        await sleep(50);
+      }
+    })();
+    // Reported at the end.
+    loaded.catch(() => {});
+    const createToken = () =>
+      call(cluster.url(0), 'POST', '/v1/tokens', { name: 'web' }, bearing(adminTokenOf(clusterSecret)));
     for (const upgraded of members) {
+      if (upgraded === 2) expect((await createToken()).body.message).toMatch(/Upgrade and start .*node-3/);
       expect(await cluster.kill(upgraded, 'SIGTERM')).toBe(0);
       cluster.startMember(upgraded);
       await cluster.ready();
@@ -78,7 +101,11 @@ test.each(Object.entries(releasedCommits))(
         expect((await call(cluster.url(i), 'POST', '/v1/services', record)).status).toBe(201);
       }
     }
+    const token = await waitFor(async () => (await createToken()).body.token, { timeoutMs: 60_000, what: 'a token' });
+    expect((await call(cluster.url(2), 'GET', '/v1/whoami', undefined, bearing(token))).body.name).toBe('web');
+    isLoading = false;
+    await loaded;
     await cluster.sameState();
-    expect(await contentOf(cluster.url(0))).toHaveLength(9);
+    expect(await contentOf(cluster.url(0))).toHaveLength(10);
   },
 );

@@ -1,12 +1,17 @@
 import { join } from 'node:path';
+import { version } from '../../src/base/runtime/version.ts';
+import { latestLevel } from '../../src/registry/levels.ts';
 import { projectDirectory } from './python.ts';
 import { call } from './rest.ts';
 
 /**
  * One archive for each release, made by `npm run fixtures`. It has the data directories of the voters `node-1` to `node-3`,
  * from feature level 6 on that of the replica `node-4`, `backup.snapshot`, and in `expected.json` what `contentOf` returned.
+ * From level 7 on, `tokens.json` has the secrets of tokens by their names.
  */
 export const releasedData = join(projectDirectory, 'test/process/released-data');
+
+export const currentArchive = join(releasedData, `${version}-level-${latestLevel}.tar.gz`);
 
 /** What a registry must keep of its instances. Their health changes at each start. */
 export async function contentOf(url: string): Promise<readonly object[]> {
