@@ -527,7 +527,7 @@ export const raftMutations: readonly Mutation[] = [
     replacement: "if (leader.tick(this.#nowTick) === 'lost-quorum') {",
     caughtBy: [
       { test: 'test/raft/problems/reads-and-disk.test.ts', named: 'leader disk stall:' },
-      { simulatorSeeds: 60 },
+      { simulatorSeeds: 10, from: 410, world: 'faults' },
     ],
   },
   {
