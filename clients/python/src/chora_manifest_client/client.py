@@ -21,6 +21,7 @@ from typing import (
     overload,
 )
 
+from .ca_file import FilePath
 from .call_threads import CallThreads
 from .environment import Environment
 from .filters import Filters, InstanceFilters
@@ -83,6 +84,7 @@ class ManifestClient(SyncManifestClient):
         retries: int = 3,
         *,
         discover: bool = True,
+        ca_file: Optional[FilePath] = None,
         ssl_context: Optional[ssl.SSLContext] = None,
         environment: Environment = Environment(),
     ) -> None:
@@ -92,6 +94,7 @@ class ManifestClient(SyncManifestClient):
             timeout,
             retries,
             discover=discover,
+            ca_file=ca_file,
             ssl_context=ssl_context,
             environment=environment,
         )

@@ -14,6 +14,7 @@ from typing import Any, Deque, List, Mapping, Optional
 
 from . import clock
 from .address import Address
+from .ca_file import CaFile, Trust
 from .sockets import TimedSocket, connect, look_up
 
 #: Open connections that wait for the next request; more are closed after use.
@@ -24,6 +25,10 @@ MAX_IDLE_SECONDS = 50.0
 
 #: From the name lookup to the end of the TLS handshake. A healthy member accepts a connection within a round trip.
 LONGEST_CONNECT_SECONDS = 2.0
+
+#: Codes of OpenSSL: the certificate is for another host name or IP address; no trusted CA has signed it.
+_OTHER_NAME = (62, 64)
+_UNTRUSTED = (2, 7, 18, 19, 20, 21)
 
 #: As in the TypeScript client. All instances of a service come in one response, with up to 10 KB each.
 MAX_RESPONSE_BYTES = 128 * 1024 * 1024
@@ -76,9 +81,9 @@ class Connections:
     interrupts a call, could wait for a lock forever.
     """
 
-    def __init__(self, address: Address, ssl_context: Optional[ssl.SSLContext] = None) -> None:
+    def __init__(self, address: Address, trust: Trust = None) -> None:
         self._address = address
-        self._ssl_context = ssl_context
+        self._trust = trust
         self._idle: Deque[Connection] = deque()
         self._is_closed = False
         #: The peer that did not respond to the latest request, if any.
@@ -149,8 +154,7 @@ class Connections:
             if address.scheme == "https":
                 connection.default_port = http.client.HTTPS_PORT
                 stream.settimeout(max(0.001, deadline - clock.monotonic()))
-                tls = self._ssl_context or _default_tls()
-                stream = tls.wrap_socket(stream, server_hostname=address.host)
+                stream = self._tls().wrap_socket(stream, server_hostname=address.host)
         except (OSError, ValueError) as problem:
             stream.close()
             raise NotSentError(f"cannot connect to {address} ({reason_of(problem)})") from problem
@@ -160,6 +164,9 @@ class Connections:
         timed = TimedSocket(stream)
         connection.sock = timed
         return Connection(connection, timed, peer)
+
+    def _tls(self) -> ssl.SSLContext:
+        return self._trust.context() if isinstance(self._trust, CaFile) else self._trust or _default_tls()
 
     def avoid(self, silent: Connection) -> None:
         """The next connection goes to another IP address of the host, if it has one."""
@@ -188,6 +195,9 @@ class Connections:
                 kept = self._idle.pop()
             except IndexError:
                 return None
+            if isinstance(self._trust, CaFile) and getattr(kept.stream.raw, "context", None) not in (None, self._tls()):
+                kept.close()  # its certificate may no longer be trusted
+                continue
             if clock.monotonic() - kept.idle_since < MAX_IDLE_SECONDS and not _is_readable(kept.stream.raw):
                 return kept
             kept.close()
@@ -254,6 +264,13 @@ def reason_of(problem: Exception) -> str:
         return "timed out"
     if isinstance(problem, ssl.SSLError) and problem.reason == "WRONG_VERSION_NUMBER":
         return "it does not use TLS: try http:// instead of https://"
+    if isinstance(problem, ssl.SSLCertVerificationError):
+        code = getattr(problem, "verify_code", None)
+        if code in _OTHER_NAME:
+            return "its certificate is for other names: add this one to --allowed-hosts of the member"
+        if code in _UNTRUSTED:
+            advice = 'set MANIFEST_CA_FILE or ca_file to a file with its CA, which "chora-manifest ca" prints'
+            return f"its certificate is not trusted, CERTIFICATE_VERIFY_FAILED: {advice}"
     if isinstance(problem, OSError) and problem.strerror:
         return problem.strerror
     if isinstance(problem, http.client.BadStatusLine):

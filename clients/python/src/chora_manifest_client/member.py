@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import ssl
 from dataclasses import dataclass
 from typing import Any, Callable, Dict, Mapping, Optional, Tuple, cast
 from urllib.parse import urlencode
@@ -11,8 +10,9 @@ from urllib.parse import urlencode
 from ._version import __version__
 from .address import Address
 from .arguments import plain
+from .ca_file import Trust
 from .connections import Connections, HttpResponse, NoResponseError, NotHttpError, NotSentError, StaleConnectionError
-from .errors import ManifestError, error_in, error_of
+from .errors import ManifestError, UnauthorizedError, error_in, error_of
 from .event_stream import EventStream
 
 #: Names and values of a query string.
@@ -59,9 +59,9 @@ class Member:
     - ``outcome_unknown`` if the request was sent and no response came back
     """
 
-    def __init__(self, address: Address, ssl_context: Optional[ssl.SSLContext] = None) -> None:
+    def __init__(self, address: Address, trust: Trust = None) -> None:
         self.address = address
-        self.connections = Connections(address, ssl_context)
+        self.connections = Connections(address, trust)
 
     def send(self, request: Request, headers: Mapping[str, str], limit_seconds: float) -> Response:
         """Raises ``ManifestError``, and ``StaleConnectionError`` if the same member should get the request once more."""
@@ -83,6 +83,15 @@ class Member:
     def status(self, headers: Mapping[str, str], limit_seconds: float = _STATUS_LIMIT_SECONDS) -> Dict[str, Any]:
         """The members of the cluster, as this one knows them."""
         return self._ask(Request("GET", "/v1/cluster", returns=("members",)), headers, limit_seconds)
+
+    def introduction(self, limit_seconds: float = _STATUS_LIMIT_SECONDS) -> Mapping[str, Any]:
+        """Asks without a token for ``node`` and ``cluster_identity``. A member that needs one has them in its refusal."""
+        try:
+            return self.status(user_agent(), limit_seconds)
+        except UnauthorizedError as error:
+            if not isinstance(error.details.get("node"), str):
+                raise
+            return error.details
 
     def is_healthy(self, headers: Mapping[str, str]) -> bool:
         """Whether this member can serve clients."""

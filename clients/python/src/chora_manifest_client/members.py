@@ -10,7 +10,7 @@ from typing import Any, Callable, Container, Iterable, Mapping, Optional, Sequen
 from .address import Address, parse_addresses
 from .environment import Environment
 from .errors import ManifestError, UnauthorizedError, error_of
-from .member import Member, user_agent
+from .member import Member
 
 _logger = logging.getLogger("chora_manifest_client")
 
@@ -182,7 +182,7 @@ class Members:
             return limit_seconds
         deadline = self._environment.monotonic() + limit_seconds
         try:
-            status = known.member.status(user_agent(), limit_seconds)
+            status = known.member.introduction(limit_seconds)
         except ManifestError as error:
             raise error_of("service_unavailable", error.message) from error
         if self._is_foreign(known, status):
@@ -207,7 +207,7 @@ class Members:
             if self._is_foreign(known, self._status_of(known)):
                 self._remove(known)
             # It can know the leader although it cannot reach it. Then each call would wait in vain.
-            elif known.member.is_healthy(self._headers_for(known)):
+            elif known.member.is_healthy(self._headers()):
                 self.worked(known)
             else:
                 self.failed(known, sent_at)
@@ -221,11 +221,13 @@ class Members:
             known.is_checked = False
 
     def _status_of(self, known: KnownMember) -> Mapping[str, Any]:
-        return known.member.status(self._headers_for(known))
-
-    def _headers_for(self, known: KnownMember) -> Mapping[str, str]:
+        """Of an address that is no longer this member, only the introduction."""
         # An address that was found through another member may belong to somebody else now, who must not get the token.
-        return self._headers() if known.is_given else user_agent()
+        if not known.is_given:
+            introduction = known.member.introduction()
+            if "members" in introduction or self._is_foreign(known, introduction):
+                return introduction
+        return known.member.status(self._headers())
 
     def discover(self, through: KnownMember) -> None:
         """Finds the other members of the cluster, at most once a minute, in the background."""
@@ -293,7 +295,7 @@ class Members:
             return
         member = self._connect(address)
         try:
-            status = member.status(user_agent())
+            status = member.introduction()
         except ManifestError:
             status = {}  # not reachable from here
         if status.get("cluster_identity") == self._identity and status.get("node") == node and not self._is_closed:

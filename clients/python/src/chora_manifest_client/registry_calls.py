@@ -6,7 +6,6 @@
 from __future__ import annotations
 
 import logging
-import ssl
 import uuid
 import weakref
 from contextvars import ContextVar
@@ -15,6 +14,7 @@ from typing import Any, Callable, Dict, Iterable, List, Mapping, Optional, TypeV
 
 from . import arguments
 from .address import Address
+from .ca_file import Trust
 from .connections import StaleConnectionError
 from .environment import Environment
 from .errors import (
@@ -79,13 +79,13 @@ class RegistryCalls:
         timeout_seconds: float = 5.0,
         retries: int = 3,
         discover: bool = True,
-        ssl_context: Optional[ssl.SSLContext] = None,
+        trust: Trust = None,
         environment: Environment = Environment(),
     ) -> None:
         self.timeout_seconds = timeout_seconds
         self.environment = environment
         self.members = Members(
-            lambda address: Member(address, ssl_context),
+            lambda address: Member(address, trust),
             addresses,
             discover,
             lambda: self._headers("GET", timeout_seconds),
@@ -241,7 +241,7 @@ class RegistryCalls:
         except Exception as problem:
             if method != "GET":
                 raise
-            # The registry needs no token for reads. Gateways may.
+            # The registry may need no token for reads.
             if not self._has_token_failed:
                 _logger.warning("reads are sent without a token, because auth_token failed: %r", problem)
             self._has_token_failed = True

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any, Callable, Dict, Iterable, List, Mapping, 
 
 from . import arguments, fork_safety, waiting
 from .address import DEFAULT_URL, parse_addresses
+from .ca_file import FilePath, trust_of
 from .environment import Environment
 from .errors import ServiceNotFoundError, ValidationError
 from .filters import Filters, InstanceFilters, encodable, filter_query, matches_nothing
@@ -63,6 +64,7 @@ class SyncManifestClient:
         retries: int = 3,
         *,
         discover: bool = True,
+        ca_file: Optional[FilePath] = None,
         ssl_context: Optional[ssl.SSLContext] = None,
         environment: Environment = Environment(),
     ) -> None:
@@ -71,12 +73,14 @@ class SyncManifestClient:
         Args:
             manifest_url: the URL of one member, several separated by commas, or a list. Default: the variable
                 ``MANIFEST_URL``, then ``http://localhost:8500``.
-            auth_token: bearer token for writes, or a function that returns it and is called for each request. Default: the
+            auth_token: bearer token, or a function that returns it and is called for each request. Default: the
                 variable ``MANIFEST_AUTH_TOKEN``, then the file that ``MANIFEST_AUTH_TOKEN_FILE`` names, then none.
             timeout: seconds for a whole call with all its attempts.
             retries: how often a call tries all members again before it fails.
             discover: find the other members through those that are given.
-            ssl_context: for ``https`` URLs with certificates that the system does not know.
+            ca_file: the only certificates to trust, in PEM. It is read again when it changes. Default: the variable
+                ``MANIFEST_CA_FILE``, then the certificates of the system.
+            ssl_context: your own TLS settings, instead of ``ca_file``.
             environment: time and randomness, for tests.
 
         Raises:
@@ -92,7 +96,7 @@ class SyncManifestClient:
             arguments.positive_seconds(timeout, "timeout"),
             arguments.whole_number(retries, "retries", 0),
             discover,
-            ssl_context,
+            trust_of(ca_file, ssl_context),
             environment,
         )
         self._rotation = Rotation(environment.random)

@@ -49,7 +49,7 @@ class TokenFile:
         """Empty if there was none so far."""
         try:
             with open(self._path, "rb") as file:
-                self._latest = _first_token(_decoded(file.read()))
+                self._latest = _first_token(decoded(file.read()))
             return self._latest
         except OSError as error:
             # The name is not shown: it can be the token itself, by mistake.
@@ -62,7 +62,7 @@ class TokenFile:
         return self._latest
 
 
-def _decoded(content: bytes) -> str:
+def decoded(content: bytes) -> str:
     """UTF-8, or UTF-16 with a byte order mark as Windows PowerShell writes it."""
     encoding = "UTF-16" if content.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)) else "UTF-8"
     try:
