@@ -1,6 +1,7 @@
 """Three members with ``--secure``. The last test ends the first of them."""
 
 import asyncio
+import functools
 import json
 import os
 import signal
@@ -69,6 +70,7 @@ class Secured(unittest.TestCase):
         replace_token("old")
 
         async def rotate(client: ManifestClient) -> None:
+            billing = functools.partial(client.list_services, service=["billing-a", "billing-b"])
             cache = CachedRegistry(client, cache_ttl=600)
             with client.registered("billing-a", "1.0.0", CLI, interval=0.1), client.watch(service="billing-a") as events:
                 async with client.registered_async("billing-b", "1.0.0", CLI, interval=0.1):
@@ -79,19 +81,32 @@ class Secured(unittest.TestCase):
                         as_admin("DELETE", "/v1/tokens/old")
                         watch = async_events._reader._watch
                         await_that(lambda: watch._has_failed, "the member has ended the watch")
-                        seen = {each["id"]: each["last_heartbeat"] for each in client.list_services(name="billing-*")}
+                        seen = {each["id"]: each["last_heartbeat"] for each in billing()}
                         self.assertEqual(len(seen), 2)
-                        while any(seen[each["id"]] == each["last_heartbeat"] for each in client.list_services(name="billing-*")):
+                        while any(seen[each["id"]] == each["last_heartbeat"] for each in billing()):
                             await asyncio.sleep(0.05)
                         added = await client.register_async("billing-a", "1.0.0", CLI)
                         self.assertEqual((next(events).id, (await async_events.__anext__()).id), (added, added))
                         await_that(lambda: len(cache.get_instances("billing-a")) == 2, "the cache has the new instance")
-            self.assertEqual([each["id"] for each in client.list_services(name="billing-*")], [added])
+            self.assertEqual([each["id"] for each in billing()], [added])
 
         with ManifestClient(urls(), timeout=30) as client:
             asyncio.run(asyncio.wait_for(rotate(client), 60))
 
-    def test_4_finds_the_others_and_continues_there(self) -> None:
+    def test_4_a_call_in_progress_takes_the_new_token(self) -> None:
+        replace_token("before")
+        send, deleted = Member.send, []
+
+        def rotate_and_send(*arguments: Any) -> Any:
+            if not deleted:
+                replace_token("during")
+                deleted.append(as_admin("DELETE", "/v1/tokens/before"))
+            return send(*arguments)
+
+        with mock.patch.object(Member, "send", rotate_and_send), ManifestClient(urls()[1], timeout=30) as client:
+            self.assertEqual(client.register("billing-c", "1.0.0", CLI, instance_id="one"), "one")
+
+    def test_5_finds_the_others_and_continues_there(self) -> None:
         with mock.patch.object(Member, "send", autospec=True, side_effect=Member.send) as send:
             with ManifestClient(urls()[0], ADMIN, timeout=30) as client:
                 await_that(lambda: works(client) and client._calls.members.count == 3, "all members are known")

@@ -162,6 +162,12 @@ class RegistryCalls:
             _logger.debug("%s %s at %s: %s", request.method, request.path, known.address, last)
             if may_have_happened and request.method == "DELETE" and isinstance(last, ServiceNotFoundError):
                 return Response({}, None)
+            if isinstance(last, UnauthorizedError) and isinstance(self._auth_token, TokenFile) and now() < deadline:
+                # The token may have been rotated since the call began.
+                latest = self._headers(request.method, deadline - now()).get("Authorization")
+                if latest is not None and latest != headers.get("Authorization"):
+                    headers, last = {**headers, "Authorization": latest}, None
+                    continue
             # A proxy may not know this member, or only this member has an old token.
             is_members_fault = is_foreign(last) or last.error_code == "unauthorized"
             if not isinstance(last, UnavailableError) and not (is_members_fault and len(asked) + 1 < self.members.count):
