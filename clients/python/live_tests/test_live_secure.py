@@ -9,7 +9,7 @@ import ssl
 import unittest
 import urllib.request
 from pathlib import Path
-from typing import Any
+from typing import Any, List
 from unittest import mock
 
 from live import await_that, await_watches, urls
@@ -95,7 +95,8 @@ class Secured(unittest.TestCase):
 
     def test_4_a_call_in_progress_takes_the_new_token(self) -> None:
         replace_token("before")
-        send, deleted = Member.send, []
+        send = Member.send
+        deleted: List[None] = []
 
         def rotate_and_send(*arguments: Any) -> Any:
             if not deleted:

@@ -16,7 +16,7 @@ _READ_EVERY_SECONDS = 1.0
 
 _CERTIFICATE = re.compile(r"-----BEGIN CERTIFICATE-----[A-Za-z0-9+/=\s]+-----END CERTIFICATE-----", re.ASCII)
 
-FilePath = Union[str, "os.PathLike[str]"]
+FilePath = Union[str, os.PathLike[str]]
 
 #: ``None`` stands for the certificates of the system.
 Trust = Union[ssl.SSLContext, "CaFile", None]
