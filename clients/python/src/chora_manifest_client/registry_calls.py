@@ -6,7 +6,6 @@
 from __future__ import annotations
 
 import logging
-import ssl
 import uuid
 import weakref
 from contextvars import ContextVar
@@ -15,6 +14,7 @@ from typing import Any, Callable, Dict, Iterable, List, Mapping, Optional, TypeV
 
 from . import arguments
 from .address import Address
+from .ca_file import Trust
 from .connections import StaleConnectionError
 from .environment import Environment
 from .errors import (
@@ -79,13 +79,13 @@ class RegistryCalls:
         timeout_seconds: float = 5.0,
         retries: int = 3,
         discover: bool = True,
-        ssl_context: Optional[ssl.SSLContext] = None,
+        trust: Trust = None,
         environment: Environment = Environment(),
     ) -> None:
         self.timeout_seconds = timeout_seconds
         self.environment = environment
         self.members = Members(
-            lambda address: Member(address, ssl_context),
+            lambda address: Member(address, trust),
             addresses,
             discover,
             lambda: self._headers("GET", timeout_seconds),
@@ -162,6 +162,12 @@ class RegistryCalls:
             _logger.debug("%s %s at %s: %s", request.method, request.path, known.address, last)
             if may_have_happened and request.method == "DELETE" and isinstance(last, ServiceNotFoundError):
                 return Response({}, None)
+            if isinstance(last, UnauthorizedError) and isinstance(self._auth_token, TokenFile) and now() < deadline:
+                # The token may have been rotated since the call began.
+                latest = self._headers(request.method, deadline - now()).get("Authorization")
+                if latest is not None and latest != headers.get("Authorization"):
+                    headers, last = {**headers, "Authorization": latest}, None
+                    continue
             # A proxy may not know this member, or only this member has an old token.
             is_members_fault = is_foreign(last) or last.error_code == "unauthorized"
             if not isinstance(last, UnavailableError) and not (is_members_fault and len(asked) + 1 < self.members.count):
@@ -241,7 +247,7 @@ class RegistryCalls:
         except Exception as problem:
             if method != "GET":
                 raise
-            # The registry needs no token for reads. Gateways may.
+            # The registry may need no token for reads.
             if not self._has_token_failed:
                 _logger.warning("reads are sent without a token, because auth_token failed: %r", problem)
             self._has_token_failed = True
