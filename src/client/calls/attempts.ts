@@ -186,6 +186,14 @@ export class Attempts {
       }
       const doneAlready = mayHaveHappened ? (rules.doneAlready?.(last) ?? null) : null;
       if (doneAlready !== null) return doneAlready;
+      if (last.code === 'unauthorized' && common.authToken === authToken) {
+        // The token can have been replaced and deleted since this call began. That is not the fault of the member.
+        common.authToken = (await this.tokenFor(options, read, this.attemptMs(leftMs), stop)) ?? authToken;
+        if (common.authToken !== authToken) {
+          failures--;
+          continue;
+        }
+      }
       // A proxy may not know this member, or only this member has an old token.
       const isMembersFault = isForeign(last) || last.code === 'unauthorized';
       if (!isWorthAnother(last) && !(isMembersFault && failures + 1 < this.members.count)) {

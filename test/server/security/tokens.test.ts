@@ -7,6 +7,7 @@ import { status as grpcStatus } from '@grpc/grpc-js';
 import { beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import { hashOf, newToken } from '../../../src/api/access/secrets.ts';
 import { withPrefix } from '../../../src/api/grpc/protocol/message-reader.ts';
+import { ManifestClient } from '../../../src/client/index.ts';
 import { definitionOf, requestBeside } from '../../api/grpc/grpc-calls.ts';
 import { adminToken, ask, ca, instanceOf, open, type Secured, startSecured } from './secured.ts';
 
@@ -168,4 +169,23 @@ test('a token counts also where anybody may write, so that it can be tried befor
   const statuses = [];
   for (const token of tokens) statuses.push(await statusWith(token));
   expect(statuses).toEqual([201, 200, 403, 401]);
+});
+
+test('a call whose token was replaced meanwhile is repeated once with the new one', async () => {
+  const tokens = [
+    newToken(),
+    await member.create('replacement', { write: ['web'] }),
+    newToken(),
+    newToken(),
+    adminToken,
+  ];
+  const client = new ManifestClient(member.url, {
+    ca,
+    authToken: () => tokens.shift() ?? '',
+    retries: 0,
+    discover: false,
+  });
+  onTestFinished(() => client.close());
+  expect(await client.register(instanceOf('web'))).toMatchObject({ name: 'web' });
+  await expect(client.register(instanceOf('web'))).rejects.toMatchObject({ code: 'unauthorized' });
 });
