@@ -188,10 +188,13 @@ export class LocalReads {
     const staleness = this.#readiness.stalenessMs(options);
     const { check } = this.#requesterOf(options);
     const readyMs = this.#context.nowMs();
-    const { value, revision, atMs } = await reads.result();
-    await options.reserve?.(bytesOf(value));
+    const atMs = await reads.refresh();
+    // In a function of its own: this one keeps its intermediate values while it waits.
+    const bytes = () => bytesOf(reads.latest.value);
+    await options.reserve?.(bytes());
     await this.#scheduler.turn('request', options.client);
     check?.();
+    const { value, revision } = reads.latest;
     const staleness_ms = staleness === null ? null : Math.ceil(staleness + atMs - readyMs);
     return { ...this.position(), value, revision, staleness_ms };
   }

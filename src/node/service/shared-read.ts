@@ -12,7 +12,7 @@ export interface Made<T> {
 /** A result that takes a while to make: made once for each revision, for all who ask for it. */
 export class SharedRead<T> {
   readonly #clock: Clock;
-  readonly #work: SharedWork<Made<T> & { readonly atMs: number }>;
+  readonly #work: SharedWork<number>;
   readonly #maxAgeMs: number;
   #latest: (Made<T> & { readonly madeMs: number }) | null = null;
 
@@ -33,15 +33,21 @@ export class SharedRead<T> {
         if (!this.#latest || !isCurrent) {
           this.#latest = { ...(await scheduler.inSlices(making(state()))), madeMs: atMs };
         }
-        return { value: this.#latest.value, revision: this.#latest.revision, atMs };
+        return atMs;
       },
       () => scheduler.end(),
     );
   }
 
-  /** @returns with the time at which it was up to date */
-  result(): Promise<Made<T> & { readonly atMs: number }> {
+  /** @returns a time at which `latest` was up to date */
+  refresh(): Promise<number> {
     return this.#work.result();
+  }
+
+  /** After `refresh`. Do not keep it while you wait: it can take megabytes, and each revision has another one. */
+  get latest(): Made<T> {
+    if (!this.#latest) throw new Error('A shared read was used before it was made.');
+    return this.#latest;
   }
 
   /** Waits until the latest result is as old as it may become: for long polls, of which each change would end many. */
