@@ -150,7 +150,8 @@ async function measure(
   contender: Contender,
   isFirst: boolean,
 ): Promise<{ readonly values: Round; readonly generator: string }> {
-  const { system, request, operationsPerRequest = 1 } = contender;
+  const { system, operationsPerRequest = 1 } = contender;
+  const request = { ...contender.request, access: system.access };
   const targets = await targetsOf(system, request.kind, via);
   const { warmUpMs, durationMs } = stage.settings;
   const load = (forMs: number, atOnce = inFlight) =>

@@ -23,6 +23,7 @@ interface Flags {
   readonly brief?: boolean;
   readonly node?: string;
   readonly previous?: string;
+  readonly secure?: boolean;
   readonly only?: readonly string[];
   readonly rounds?: number;
   readonly seconds?: number;
@@ -43,6 +44,7 @@ function commandLine(): Command {
     .option('--brief', 'about ten minutes: the cases of docs/performance.md, 3 rounds of 2 s')
     .option('--node <BINARY>', 'also measure throughput with this other version of Node.js')
     .option('--previous <PROGRAM>', 'bin/chora-manifest.js of another built version, to measure beside this one')
+    .option('--secure', 'also measure gets and single heartbeats with a token, and with TLS beside etcd with TLS')
     .option('--only <NAMES>', 'only these scenarios, with commas between them', (text: string) => text.split(','))
     .option('--rounds <COUNT>', `repeat each measurement so often (default: ${fullSettings.rounds})`, count)
     .option('--seconds <SECONDS>', `length of one measurement (default: ${fullSettings.durationMs / 1_000})`, count)
@@ -73,6 +75,7 @@ Examples:
   $ npm run bench -- --brief --node /opt/node-24/bin/node --json results.json
   $ npm run bench -- --only heartbeat-rest,heartbeat-grpc --rounds 3 --seconds 5
   $ npm run bench -- --only versions --previous ../earlier/bin/chora-manifest.js
+  $ npm run bench -- --quick --rounds 3 --secure --only get,heartbeat-rest,heartbeat-grpc
   $ npm run bench -- --only register-grpc --no-etcd --cpu-profile profiles
   $ npm run bench -- --brief --json results.json && npm run bench -- --report results.json
 
@@ -142,6 +145,7 @@ async function main(parameters: readonly string[]): Promise<number> {
   const settings = {
     ...base,
     previous: flags.previous,
+    secure: flags.secure,
     rounds: flags.rounds ?? base.rounds,
     durationMs: flags.seconds === undefined ? base.durationMs : flags.seconds * 1_000,
   };

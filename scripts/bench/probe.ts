@@ -1,4 +1,4 @@
-import { Client, credentials } from '@grpc/grpc-js';
+import { Client, credentials, Metadata } from '@grpc/grpc-js';
 import type { GrpcRequest } from './load/load.ts';
 import { fillText } from './load/template.ts';
 
@@ -31,16 +31,22 @@ export async function probed(
 
 const same = (bytes: Buffer) => bytes;
 
-function ask(client: Client, { path, call }: Omit<GrpcRequest, 'answerBytes'>, message: Buffer): Promise<Buffer> {
+function ask(
+  client: Client,
+  { path, call, access }: Omit<GrpcRequest, 'answerBytes'>,
+  message: Buffer,
+): Promise<Buffer> {
   const options = { deadline: Date.now() + timeoutMs };
+  const metadata = new Metadata();
+  if (access?.token) metadata.set('authorization', `Bearer ${access.token}`);
   return new Promise((resolve, reject) => {
     if (call === 'unary') {
-      client.makeUnaryRequest(path, same, same, message, options, (error, answer) =>
+      client.makeUnaryRequest(path, same, same, message, metadata, options, (error, answer) =>
         error ? reject(error) : resolve(answer ?? Buffer.alloc(0)),
       );
       return;
     }
-    const stream = client.makeBidiStreamRequest(path, same, same, options);
+    const stream = client.makeBidiStreamRequest(path, same, same, metadata, options);
     stream.once('data', (answer: Buffer) => {
       resolve(answer);
       stream.end();

@@ -2,7 +2,7 @@ import type { Generators } from './load/generators.ts';
 import type { LoadPlan, LoadResult, PacedPlan, PacedResult } from './load/load.ts';
 import type { NodeBinary } from './machine.ts';
 import type { Stage, StageSettings } from './scenario.ts';
-import { EtcdSystem } from './systems/etcd-system.ts';
+import { type EtcdOptions, EtcdSystem } from './systems/etcd-system.ts';
 import { type ManifestOptions, ManifestSystem } from './systems/manifest-system.ts';
 import type { System } from './systems/system.ts';
 
@@ -47,7 +47,7 @@ export class RunStage implements Stage {
     return system;
   }
 
-  async startEtcd(options: { readonly members?: number } = {}): Promise<EtcdSystem | null> {
+  async startEtcd(options: EtcdOptions = {}): Promise<EtcdSystem | null> {
     this.signal.throwIfAborted();
     if (!this.#options.withEtcd) return null;
     const system = await EtcdSystem.start(options);

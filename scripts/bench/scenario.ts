@@ -1,6 +1,6 @@
 import type { LoadPlan, LoadResult, PacedPlan, PacedResult } from './load/load.ts';
 import type { NodeBinary } from './machine.ts';
-import type { EtcdSystem } from './systems/etcd-system.ts';
+import type { EtcdOptions, EtcdSystem } from './systems/etcd-system.ts';
 import type { ManifestOptions, ManifestSystem } from './systems/manifest-system.ts';
 import type { System } from './systems/system.ts';
 
@@ -26,7 +26,7 @@ export interface Stage {
   say(line: string): void;
   startManifest(options?: ManifestOptions): Promise<ManifestSystem>;
   /** `null`: it is not to be compared with, or not installed. */
-  startEtcd(options?: { readonly members?: number }): Promise<EtcdSystem | null>;
+  startEtcd(options?: EtcdOptions): Promise<EtcdSystem | null>;
   /** Ends systems before the scenario does, to make room for others. */
   end(...systems: readonly (System | null)[]): Promise<void>;
   /** Stops the other systems of the scenario where they are, and lets this one go on. `null` stops all. */
@@ -48,6 +48,8 @@ export interface StageSettings {
   readonly warmUpMs: number;
   /** Path of `bin/chora-manifest.js` of another version. */
   readonly previous?: string | undefined;
+  /** Gets and single heartbeats are also measured with a token, and with TLS. */
+  readonly secure?: boolean | undefined;
 }
 
 /** What came out, ready to be shown: a table. */

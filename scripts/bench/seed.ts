@@ -15,7 +15,7 @@ const exactForSeconds = 25;
 export async function seed(stage: Stage, system: System, count: number): Promise<void> {
   await stage.onlyRuns(system);
   const before = await system.revision();
-  const unprobed = system.name === 'manifest' ? registerGrpc : putEtcd;
+  const unprobed = { ...(system.name === 'manifest' ? registerGrpc : putEtcd), access: system.access };
   const request = await probed(system.grpcTargets[0] ?? '', unprobed, { less: 12, more: 12 });
   const plan: LoadPlan = {
     targets: system.grpcTargets,

@@ -41,6 +41,8 @@ export interface ClusterOptions {
   readonly node?: string | undefined;
   /** Path of `bin/chora-manifest.js` of another release. */
   readonly program?: string | undefined;
+  /** For the cluster's own reads, if members allow none without a token. */
+  readonly authToken?: string | undefined;
 }
 
 interface MemberProcess {
@@ -63,6 +65,7 @@ export class Cluster {
   readonly #env: Record<string, string>;
   readonly #node: string;
   readonly #program: string;
+  readonly #headers: Record<string, string>;
 
   private constructor(directory: string, members: readonly MemberProcess[], options: ClusterOptions) {
     this.directory = directory;
@@ -70,6 +73,7 @@ export class Cluster {
     this.#env = { ...options.env };
     this.#node = options.node ?? process.execPath;
     this.#program = options.program ?? fastProgram();
+    this.#headers = options.authToken ? { authorization: `Bearer ${options.authToken}` } : {};
   }
 
   static async start(options: ClusterOptions = {}): Promise<Cluster> {
@@ -180,10 +184,12 @@ export class Cluster {
     return this.#member(i).child !== null;
   }
 
+  get(i: number, path: string, timeoutMs = 10_000): Promise<Response> {
+    return fetch(`${this.url(i)}${path}`, { headers: this.#headers, signal: AbortSignal.timeout(timeoutMs) });
+  }
+
   async status(i: number, hash = false): Promise<ClusterStatus> {
-    const response = await fetch(`${this.url(i)}/v1/cluster${hash ? '?hash=true' : ''}`, {
-      signal: AbortSignal.timeout(10_000),
-    });
+    const response = await this.get(i, `/v1/cluster${hash ? '?hash=true' : ''}`);
     return (await response.json()) as ClusterStatus;
   }
 
@@ -196,7 +202,7 @@ export class Cluster {
           const status = await this.status(i).catch(() => null);
           const own = status?.members.find(({ id }) => id === member.id);
           if (own?.role !== 'leader') continue;
-          const read = await fetch(`${this.url(i)}/v1/services`, { signal: AbortSignal.timeout(2_000) });
+          const read = await this.get(i, '/v1/services', 2_000);
           if (read.ok) return i;
         }
         return undefined;
@@ -207,7 +213,7 @@ export class Cluster {
 
   /** Every running member answers a linearizable read. */
   async ready(timeoutMs = 90_000): Promise<void> {
-    for (const member of this.members) {
+    for (const [i, member] of this.members.entries()) {
       await waitFor(
         async () => {
           // Without one of them, a new cluster never begins.
@@ -215,9 +221,7 @@ export class Cluster {
           if (ended >= 0) {
             throw new AssertionFailure(`${this.#member(ended).id} ended by itself:\n${this.lastWords(ended)}`);
           }
-          const response = await fetch(`http://127.0.0.1:${member.rest}/v1/services`, {
-            signal: AbortSignal.timeout(2_000),
-          });
+          const response = await this.get(i, '/v1/services', 2_000);
           return response.ok ? true : undefined;
         },
         { timeoutMs, everyMs, what: `${member.id} to answer a read` },

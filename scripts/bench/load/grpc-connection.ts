@@ -1,4 +1,5 @@
 import { connect, type Socket } from 'node:net';
+import { connect as connectTls } from 'node:tls';
 import {
   callHeaders,
   firstWindowBytes,
@@ -12,6 +13,7 @@ import {
   preface,
   windowUpdate,
 } from './http2-frames.ts';
+import type { Access } from './load.ts';
 
 const nothing = Buffer.alloc(0);
 
@@ -68,12 +70,15 @@ export class GrpcConnection {
     mode: CallMode,
     onAnswer: (connection: GrpcConnection, streamId: number, messageBytes: number) => void,
     onFailure: (error: Error) => void,
+    access: Access = {},
   ) {
     const [host = '', port = ''] = target.split(':');
-    this.#headers = callHeaders(target, path);
+    this.#headers = callHeaders(target, path, access);
     this.#mode = mode;
     this.#onAnswer = onAnswer;
-    this.#socket = connect({ host, port: Number(port), noDelay: true });
+    const address = { host, port: Number(port) };
+    this.#socket = access.ca ? connectTls({ ...address, ca: access.ca, ALPNProtocols: ['h2'] }) : connect(address);
+    this.#socket.setNoDelay();
     this.#socket.write(preface());
     this.#socket.on('data', (chunk) => {
       try {

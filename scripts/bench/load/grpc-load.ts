@@ -68,7 +68,7 @@ export async function runGrpcLoad(plan: LoadPlan & { readonly request: GrpcReque
   const connections = plan.targets.flatMap((target) =>
     Array.from(
       { length: connectionsFor(perTarget, plan.targets.length) },
-      () => new GrpcConnection(target, request.path, request.call, answered, broken),
+      () => new GrpcConnection(target, request.path, request.call, answered, broken, request.access),
     ),
   );
   for (const connection of connections) sentAtMs.set(connection, new Map());

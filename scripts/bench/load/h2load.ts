@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { latencyOf } from '../percentiles.ts';
 import { connectionsFor } from './connections.ts';
 import { framed } from './grpc-frame.ts';
-import type { GrpcRequest, LoadPlan, LoadResult } from './load.ts';
+import { type GrpcRequest, type LoadPlan, type LoadResult, schemeOf } from './load.ts';
 import { runPrograms } from './run-program.ts';
 
 /**
@@ -23,13 +23,15 @@ export async function runH2load(
   writeFileSync(bodyFile, framed(Buffer.from(message, 'base64')));
   const inFlight = Math.floor(plan.inFlight / plan.targets.length);
   const connections = connectionsFor(inFlight, plan.targets.length);
+  const token = plan.request.access?.token;
   try {
     const { ended, cpuSeconds } = await runPrograms(
       'h2load',
       plan.targets.map((target, i) => [
         ...['-D', `${plan.durationMs}ms`, '-c', String(connections), '-m', String(Math.floor(inFlight / connections))],
         ...['-d', bodyFile, '-H', 'content-type: application/grpc', '-H', 'te: trailers'],
-        ...[`--log-file=${logFiles[i]}`, `http://${target}${plan.request.path}`],
+        ...(token ? ['-H', `authorization: Bearer ${token}`] : []),
+        ...[`--log-file=${logFiles[i]}`, `${schemeOf(plan.request)}://${target}${plan.request.path}`],
       ]),
       { timeoutMs: plan.durationMs + 30_000 },
     );

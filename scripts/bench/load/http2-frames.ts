@@ -3,6 +3,8 @@
  * bodies of answers only. A whole HTTP/2 client costs more CPU time than the servers that it is to measure.
  */
 
+import type { Access } from './load.ts';
+
 export const frameType = {
   data: 0,
   headers: 1,
@@ -61,9 +63,14 @@ export function initialWindowIn(settings: Buffer): number | null {
 }
 
 /** The header block of a gRPC call: the first of a connection, which enters its fields into the table, and all later ones. */
-export function callHeaders(authority: string, path: string): { readonly first: Buffer; readonly later: Buffer } {
+export function callHeaders(
+  authority: string,
+  path: string,
+  { token, ca }: Access = {},
+): { readonly first: Buffer; readonly later: Buffer } {
+  const start = [0x83, ca ? 0x87 : 0x86]; // :method POST, :scheme https or http
   const first = Buffer.concat([
-    Buffer.from([0x83, 0x86]), // :method POST, :scheme http
+    Buffer.from(start),
     Buffer.from([0x44]), // :path, entered
     text(path),
     Buffer.from([0x41]), // :authority, entered
@@ -73,9 +80,11 @@ export function callHeaders(authority: string, path: string): { readonly first: 
     Buffer.from([0x40]), // a new name, entered
     text('te'),
     text('trailers'),
+    ...(token ? [Buffer.from([0x57]), text(`Bearer ${token}`)] : []), // authorization, entered
   ]);
   // The entries above, latest first, are number 62 and on.
-  return { first, later: Buffer.from([0x83, 0x86, 0x80 | 65, 0x80 | 64, 0x80 | 63, 0x80 | 62]) };
+  const entries = [...(token ? [66] : []), 65, 64, 63, 62];
+  return { first, later: Buffer.from([...start, ...entries.map((number) => 0x80 | number)]) };
 }
 
 function text(value: string): Buffer {

@@ -15,11 +15,21 @@ export interface LoadPlan {
 /** `#`s in texts and messages stand for the digits of the request's number. */
 export type Request = RestRequest | GrpcRequest;
 
+/** Without it, a request has no token and no TLS. */
+export interface Access {
+  readonly token?: string;
+  /** In PEM, for TLS. wrk and h2load check no certificates. */
+  readonly ca?: string;
+}
+
+export const schemeOf = ({ access }: Request) => (access?.ca ? 'https' : 'http');
+
 export interface RestRequest {
   readonly kind: 'rest';
   readonly method: 'GET' | 'PUT' | 'POST';
   readonly path: string;
   readonly body: string | null;
+  readonly access?: Access | undefined;
 }
 
 export interface GrpcRequest {
@@ -32,6 +42,7 @@ export interface GrpcRequest {
   readonly call: 'unary' | 'stream';
   /** Size of a right answer's message; any other counts as failed. */
   readonly answerBytes: { readonly least: number; readonly most: number };
+  readonly access?: Access | undefined;
 }
 
 /** Requests that come at their times, whether those before are answered or not, of several kinds at once. */

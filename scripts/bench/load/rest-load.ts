@@ -1,13 +1,20 @@
 import { Client } from 'undici';
 import { latencyOf } from '../percentiles.ts';
-import type { LoadPlan, LoadResult, RestRequest } from './load.ts';
+import { type LoadPlan, type LoadResult, type RestRequest, schemeOf } from './load.ts';
 import { fillText } from './template.ts';
 
 /** Keeps a request under way over each of `inFlight` connections: for where wrk is not installed, at a multiple of its cost. */
 export async function runRestLoad(plan: LoadPlan & { readonly request: RestRequest }): Promise<LoadResult> {
   const { targets, request, inFlight, durationMs, numbers } = plan;
-  const headers = request.body === null ? {} : { 'content-type': 'application/json' };
-  const clients = Array.from({ length: inFlight }, (_, i) => new Client(`http://${targets[i % targets.length]}`));
+  const { token, ca } = request.access ?? {};
+  const headers = {
+    ...(request.body !== null && { 'content-type': 'application/json' }),
+    ...(token && { authorization: `Bearer ${token}` }),
+  };
+  const clients = Array.from(
+    { length: inFlight },
+    (_, i) => new Client(`${schemeOf(request)}://${targets[i % targets.length]}`, { connect: { ca } }),
+  );
   const latenciesMs: number[] = [];
   let failures = 0;
   let firstFailure: string | null = null;

@@ -1,7 +1,7 @@
 import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import type { LoadPlan, LoadResult, RestRequest } from './load.ts';
+import { type LoadPlan, type LoadResult, type RestRequest, schemeOf } from './load.ts';
 import { runPrograms } from './run-program.ts';
 
 const script = fileURLToPath(new URL('wrk-requests.lua', import.meta.url));
@@ -24,7 +24,7 @@ export async function runWrk(
       [
         [
           ...['-t', String(threads), '-c', String(plan.inFlight), '-d', `${Math.ceil(plan.durationMs / 1_000)}s`],
-          ...['--timeout', `${answerTimeoutSeconds}s`, '-s', script, `http://${plan.targets[0]}`],
+          ...['--timeout', `${answerTimeoutSeconds}s`, '-s', script, `${schemeOf(plan.request)}://${plan.targets[0]}`],
         ],
       ],
       { timeoutMs: plan.durationMs + 30_000, env: { BENCH_PLAN: planFile } },
@@ -65,8 +65,9 @@ export function parseWrk(output: string, generatorCpuSeconds: number): LoadResul
 
 /** The plan as a Lua file: the request in pieces, each with the digits that follow it. */
 export function luaPlan(plan: LoadPlan & { readonly request: RestRequest }, threads: number): string {
-  const { method, path, body } = plan.request;
+  const { method, path, body, access } = plan.request;
   const lines = [`${method} ${path} HTTP/1.1`, 'Host: %HOST%'];
+  if (access?.token) lines.push(`Authorization: Bearer ${access.token}`);
   if (body !== null) lines.push('Content-Type: application/json', `Content-Length: ${Buffer.byteLength(body)}`);
   const text = `${lines.join('\r\n')}\r\n\r\n${body ?? ''}`;
   const pieces = [...text.matchAll(/([^#]*)(#*)/g)]

@@ -29,3 +29,17 @@ export async function startFleets(stage: Stage, instances: number, nodes = stage
   if (etcd && instances > 0) await seed(stage, etcd, instances);
   return { manifests: manifests as [ManifestSystem], etcd };
 }
+
+/** The systems of `--secure`, with the same records in them. */
+export async function startSecured(stage: Stage, instances: number, withEtcd = true) {
+  const manifests: ManifestSystem[] = [];
+  if (!stage.settings.secure) return { manifests, etcd: null };
+  for (const security of ['token', 'TLS'] as const) {
+    const manifest = await stage.startManifest({ env: longLeases, security });
+    await seed(stage, manifest, instances);
+    manifests.push(manifest);
+  }
+  const etcd = withEtcd ? await stage.startEtcd({ hasTls: true }) : null;
+  if (etcd) await seed(stage, etcd, instances);
+  return { manifests, etcd };
+}

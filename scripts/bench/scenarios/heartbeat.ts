@@ -5,7 +5,7 @@ import { probed } from '../probe.ts';
 import type { Measured, Scenario, Stage } from '../scenario.ts';
 import { grantLeases } from '../seed.ts';
 import { heartbeatGrpc, heartbeatRest, keepAliveEtcd, putEtcd } from '../workloads.ts';
-import { startFleets } from './fleet.ts';
+import { startFleets, startSecured } from './fleet.ts';
 
 const instances = 1_000;
 
@@ -31,12 +31,13 @@ function heartbeats(face: 'REST' | 'gRPC'): Scenario {
 
 async function contendersOf(stage: Stage, face: 'REST' | 'gRPC'): Promise<Contender[]> {
   const { manifests, etcd } = await startFleets(stage, instances);
+  const secured = await startSecured(stage, instances, face === 'gRPC');
   const [manifest] = manifests;
   const numbers = () => ({ first: 0, count: instances });
   await stage.onlyRuns(manifest);
   const request: Request =
     face === 'REST' ? heartbeatRest : await probed(manifest.grpcTargets[0] ?? '', heartbeatGrpc, { less: 8, more: 8 });
-  const own = manifests.map(
+  const own = [...manifests, ...secured.manifests].map(
     (system): Contender => ({
       system,
       operation: `heartbeat, ${face}`,
@@ -46,14 +47,17 @@ async function contendersOf(stage: Stage, face: 'REST' | 'gRPC'): Promise<Conten
       check: (startedAt, operations) => expectHeardOf(system, instances, startedAt, operations),
     }),
   );
-  if (!etcd) return own;
+  // With --secure, etcd's put is measured once, beside gRPC.
+  if (!etcd || (stage.settings.secure && !secured.etcd)) return own;
   await stage.onlyRuns(etcd);
   const target = etcd.grpcTargets[0] ?? '';
   const put = await probed(target, putEtcd, { less: 2, more: 8 });
+  const puts = { operation: 'put', request: put, numbers, growsRevision: true };
+  if (secured.etcd) return [...own, { ...puts, system: etcd }, { ...puts, system: secured.etcd }];
   const leases = await grantLeases(target, instances);
   return [
     ...own,
-    { system: etcd, operation: 'put', request: put, numbers, growsRevision: true },
+    { ...puts, system: etcd },
     {
       system: etcd,
       operation: 'LeaseKeepAlive, one a stream',

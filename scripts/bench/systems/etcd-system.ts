@@ -1,10 +1,12 @@
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
-import { closeSync, mkdtempSync, openSync, readFileSync, rmSync } from 'node:fs';
+import { closeSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Client } from '@grpc/grpc-js';
-import { freePorts } from '../../../test/process/cluster.ts';
+import { clientAuthorities, issueClientPortCertificate } from '../../../src/transport/tls/client-certificates.ts';
+import { clusterSecret, freePorts } from '../../../test/process/cluster.ts';
 import { waitFor } from '../../../test/process/wait-for.ts';
+import type { Access } from '../load/load.ts';
 import { callEtcd, etcdClient } from './etcd-calls.ts';
 import { samplesOf, sumOf } from './exposition.ts';
 import type { Handled, System } from './system.ts';
@@ -20,18 +22,31 @@ interface EtcdMember {
   exited: Promise<void>;
 }
 
+export interface EtcdOptions {
+  readonly members?: number;
+  /** For clients, with the same kind of certificate as a member of this project. */
+  readonly hasTls?: boolean;
+}
+
 /** A cluster of etcd with its own defaults, beside the addresses and directories. */
 export class EtcdSystem implements System {
   readonly name = 'etcd';
+  readonly label: string | undefined;
+  readonly access: Access | undefined;
   readonly #directory: string;
   readonly #members: readonly EtcdMember[];
 
-  private constructor(directory: string, members: readonly EtcdMember[]) {
+  private constructor(directory: string, members: readonly EtcdMember[], hasTls: boolean) {
     this.#directory = directory;
     this.#members = members;
+    if (!hasTls) return;
+    this.label = 'etcd, TLS';
+    this.access = { ca: clientAuthorities([clusterSecret]) };
+    const { cert, key } = issueClientPortCertificate(clusterSecret, ['127.0.0.1']);
+    writeFileSync(join(directory, 'tls.pem'), cert + key, { mode: 0o600 });
   }
 
-  static async start({ members = 3 }: { readonly members?: number } = {}): Promise<EtcdSystem> {
+  static async start({ members = 3, hasTls = false }: EtcdOptions = {}): Promise<EtcdSystem> {
     const directory = mkdtempSync(join(tmpdir(), 'bench-etcd-'));
     const ports = await freePorts(2 * members);
     const system = new EtcdSystem(
@@ -46,6 +61,7 @@ export class EtcdSystem implements System {
         child: null,
         exited: Promise.resolve(),
       })),
+      hasTls,
     );
     try {
       for (let i = 0; i < members; i++) system.startMember(i);
@@ -107,12 +123,14 @@ export class EtcdSystem implements System {
     const member = this.#member(position);
     if (member.child) throw new Error(`${member.name} is already running.`);
     const log = openSync(member.logFile, 'a');
-    const url = `http://${member.target}`;
+    const url = `http://${member.target}${this.access ? `,https://${member.target}` : ''}`;
+    const pem = join(this.#directory, 'tls.pem');
     const child = spawn(
       'etcd',
       [
         ...['--name', member.name, '--data-dir', member.dataDirectory],
         ...['--listen-client-urls', url, '--advertise-client-urls', url],
+        ...(this.access ? ['--cert-file', pem, '--key-file', pem] : []),
         ...['--listen-peer-urls', member.peerUrl, '--initial-advertise-peer-urls', member.peerUrl],
         ...['--initial-cluster', this.#members.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join(',')],
       ],

@@ -1,6 +1,10 @@
 import { resolve } from 'node:path';
-import { Cluster } from '../../../test/process/cluster.ts';
+import { adminTokenOf } from '../../../src/api/access/secrets.ts';
+import { clientAuthorities } from '../../../src/transport/tls/client-certificates.ts';
+import { Cluster, clusterSecret } from '../../../test/process/cluster.ts';
+import { call } from '../../../test/process/rest.ts';
 import { waitFor } from '../../../test/process/wait-for.ts';
+import type { Access } from '../load/load.ts';
 import type { NodeBinary } from '../machine.ts';
 import { samplesOf, sumOf } from './exposition.ts';
 import type { Handled, System } from './system.ts';
@@ -10,7 +14,16 @@ const profiler = new URL('../cpu-profiler.mjs', import.meta.url).href;
 /** All load comes from one address, which may use only half of a quota. */
 const quotas = { MANIFEST_MAX_INSTANCES: '100000000', MANIFEST_MAX_STATE_BYTES: '100000000000' };
 
+const adminToken = adminTokenOf(clusterSecret);
+
+const securities = {
+  token: { MANIFEST_ANONYMOUS: 'none' },
+  TLS: { MANIFEST_TLS: 'auto', MANIFEST_ALLOW_PLAINTEXT: 'true' },
+};
+
 export interface ManifestOptions {
+  /** Its loads use a named token, or TLS. */
+  readonly security?: keyof typeof securities;
   readonly members?: number;
   /** By default, the one that runs the benchmark. */
   readonly node?: NodeBinary;
@@ -27,6 +40,7 @@ export class ManifestSystem implements System {
   readonly name = 'manifest';
   readonly label: string | undefined;
   readonly cluster: Cluster;
+  access: Access | undefined;
   readonly #isProfiled: boolean;
 
   private constructor(cluster: Cluster, isProfiled: boolean, label: string | undefined) {
@@ -40,6 +54,7 @@ export class ManifestSystem implements System {
     env = {},
     node,
     program,
+    security,
     cpuProfileDirectory,
   }: ManifestOptions = {}): Promise<ManifestSystem> {
     // With source maps the program is not bundled, so the profile shows the file of each function.
@@ -52,14 +67,17 @@ export class ManifestSystem implements System {
           };
     const cluster = await Cluster.start({
       nodes: members,
-      env: { ...quotas, ...env, ...profile },
+      env: { ...quotas, ...env, ...profile, ...(security && securities[security]) },
+      authToken: security && adminToken,
       node: node?.path,
       program,
     });
-    const label = program ? 'manifest, previous' : node && `manifest, Node ${Number.parseInt(node.version, 10)}`;
-    const system = new ManifestSystem(cluster, cpuProfileDirectory !== undefined, label);
+    const variant = security ?? (program ? 'previous' : node && `Node ${Number.parseInt(node.version, 10)}`);
+    const system = new ManifestSystem(cluster, cpuProfileDirectory !== undefined, variant && `manifest, ${variant}`);
     try {
       await system.#listsItself();
+      if (security === 'token') system.access = { token: await system.#createToken() };
+      if (security === 'TLS') system.access = { ca: clientAuthorities([clusterSecret]) };
       // What it takes to start is no part of the profile.
       if (system.#isProfiled) for (const pid of system.pids()) process.kill(pid, 'SIGUSR2');
     } catch (error) {
@@ -90,7 +108,7 @@ export class ManifestSystem implements System {
   }
 
   async revision(): Promise<number> {
-    const response = await fetch(`http://${this.restTargets[0]}/v1/services?limit=1`);
+    const response = await this.cluster.get(0, '/v1/services?limit=1');
     return Number(response.headers.get('x-manifest-index'));
   }
 
@@ -106,9 +124,7 @@ export class ManifestSystem implements System {
 
   /** The Prometheus text of one member. */
   async metrics(position: number): Promise<string> {
-    const response = await fetch(`http://${this.restTargets[position]}/v1/metrics`, {
-      signal: AbortSignal.timeout(10_000),
-    });
+    const response = await this.cluster.get(position, '/v1/metrics');
     return response.text();
   }
 
@@ -150,12 +166,19 @@ export class ManifestSystem implements System {
 
   /** From then on, nothing but the load grows the revision. */
   async #listsItself(): Promise<void> {
-    const url = `http://${this.restTargets[0]}/v1/services/manifest/instances`;
     const look = async () => {
-      const instances = (await (await fetch(url)).json()) as unknown[];
+      const instances = (await (await this.cluster.get(0, '/v1/services/manifest/instances')).json()) as unknown[];
       return instances.length === this.cluster.members.length ? true : undefined;
     };
     await waitFor(look, { timeoutMs: 30_000, what: 'all members to list themselves' });
+  }
+
+  /** Members refuse until they know that all of them support tokens. */
+  #createToken(): Promise<string> {
+    const headers = { authorization: `Bearer ${adminToken}` };
+    const request = { name: 'bench', write: ['bench-*'] };
+    const create = async () => (await call(this.cluster.url(0), 'POST', '/v1/tokens', request, { headers })).body.token;
+    return waitFor(create, { timeoutMs: 30_000, what: 'a token' });
   }
 
   #running(): number[] {
