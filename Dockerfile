@@ -47,7 +47,7 @@ USER node
 VOLUME /var/lib/manifest
 # REST and gRPC for clients, and the port for other members.
 EXPOSE 8500 8502 8503
-# Alive, not ready: a member that waits for a majority must not be restarted for it.
+# Alive, not ready: a member that waits for a majority must not be restarted for it. /livez needs no TLS and no token.
 # On a busy machine it takes seconds to start Node.js. With `fetch`, each check would take four times the CPU time.
 HEALTHCHECK --interval=5s --timeout=20s --start-period=30s --retries=3 \
   CMD ["node", "-e", "require('node:http').get(`http://127.0.0.1:${process.env.MANIFEST_REST_PORT || 8500}/livez`, (r) => process.exit(r.statusCode === 200 ? 0 : 1)).on('error', () => process.exit(1))"]

@@ -1,6 +1,8 @@
 # A cluster of three on one machine. REST is published on loopback, at 8500, 8510 and 8520; see docs/containers.md.
 #
 #   docker compose -f docker-compose.cluster.yml up --build
+#
+# With MANIFEST_SECURE=true, clients need TLS and a token.
 
 # No image name is shared: builds run at the same time, and the second to finish cannot take a name that the first has
 # just taken. Members get images of their own, from the same layers.
@@ -26,6 +28,7 @@ x-member: &member
 x-environment: &environment
   MANIFEST_CLUSTER_ID: compose
   MANIFEST_PEERS: node-1=node-1:8503,node-2=node-2:8503,node-3=node-3:8503
+  MANIFEST_SECURE: ${MANIFEST_SECURE:-false}
   MANIFEST_AUTH_TOKEN: ${MANIFEST_AUTH_TOKEN:-}
   MANIFEST_CLUSTER_SECRET_FILE: /run/manifest/cluster-secret
 

@@ -82,6 +82,12 @@ spec:
               valueFrom: { fieldRef: { fieldPath: metadata.namespace } }
             - name: DOMAIN
               value: manifest-members.$(NAMESPACE).svc.cluster.local
+            # With "true", clients need TLS and a token. The probes need neither.
+            - name: MANIFEST_SECURE
+              value: "false"
+            # The names of the Service for clients, which the certificate must have.
+            - name: MANIFEST_ALLOWED_HOSTS
+              value: manifest,manifest.$(NAMESPACE),manifest.$(NAMESPACE).svc,manifest.$(NAMESPACE).svc.cluster.local
             - name: MANIFEST_NODE_ID
               value: $(POD)
             - name: MANIFEST_PEERS

@@ -187,3 +187,15 @@ tests:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 7m
         exp_samples: []
+
+  - interval: 1m
+    input_series:
+      # A token lacks a right.
+      - series: 'manifest_access_denied_total{instance="a", error="forbidden"}'
+        values: "0+6x10"
+    promql_expr_test:
+      - expr: count by (instance) (ALERTS{alertstate="firing", alertname="ManifestTokenRejected"})
+        eval_time: 4m
+        exp_samples:
+          - labels: '{instance="a"}'
+            value: 1

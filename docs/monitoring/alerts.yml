@@ -109,11 +109,12 @@ groups:
         expr: >
           sum by (instance) (rate(manifest_http_requests_total{status="401"}[2m])) > 0
           or sum by (instance) (rate(manifest_grpc_requests_total{code="16"}[2m])) > 0
+          or sum by (instance) (rate(manifest_access_denied_total{error="forbidden"}[2m])) > 0
         for: 2m
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} rejects the token of a client"
-          description: Instances of a client with a wrong token are removed. If only one member rejects it, correct the token of this member.
+          description: Instances of a client whose token is wrong or lacks a right are removed. The log of the member names the client. If only one member rejects it, correct the token of this member.
 
       - alert: ManifestClockIsWrong
         expr: abs(manifest_clock_offset_seconds) > 5

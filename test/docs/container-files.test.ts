@@ -1,6 +1,7 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { parse } from 'yaml';
+import { parse, parseAllDocuments } from 'yaml';
+import { hostNamesOf } from '../../src/config/addresses.ts';
 import { readOptions } from '../../src/config/options.ts';
 
 /** What can be checked without a Docker Engine. `process/docker` runs the containers. */
@@ -17,10 +18,29 @@ test('the Dockerfile copies files that exist, and the scripts that the build run
   expect(copied).toEqual(expect.arrayContaining(scripts));
 });
 
+const secret = { MANIFEST_CLUSTER_SECRET: 'a-secret-of-a-cluster-that-only-tests-know' };
+
 test.each(['node-1', 'node-2', 'node-3'])('%s accepts its variables in the Compose file', (id) => {
   const withDefaults = read('docker-compose.cluster.yml').replaceAll(/\$\{\w+:-(.*?)\}/g, (_, value) => value || '""');
   const { MANIFEST_CLUSTER_SECRET_FILE, ...variables } = parse(withDefaults, { merge: true }).services[id].environment;
   expect(MANIFEST_CLUSTER_SECRET_FILE).toBe(parse(withDefaults).services.secret.command.at(-1));
-  const environment = { ...variables, MANIFEST_CLUSTER_SECRET: 'a-secret-of-a-cluster-that-only-tests-know' };
-  expect(readOptions({ flags: {}, environment }).nodeId).toBe(id);
+  const environment = { ...variables, ...secret, MANIFEST_SECURE: String(variables.MANIFEST_SECURE) };
+  expect(readOptions({ flags: {}, environment })).toMatchObject({ nodeId: id, secure: false });
+  const secured = readOptions({ flags: {}, environment: { ...environment, MANIFEST_SECURE: 'true' } });
+  expect(secured.restAddress).toMatch(/^https:\/\/localhost:/);
+  expect(hostNamesOf(secured)).toContain(id);
+});
+
+test('a secured pod has its own name and those of the Service for its certificate', () => {
+  const resources = parseAllDocuments(read('docs/kubernetes.yaml')).map((each) => each.toJS());
+  const [{ env }] = resources.find(({ kind }) => kind === 'StatefulSet').spec.template.spec.containers;
+  const environment: Record<string, string> = { POD: 'manifest-0', NAMESPACE: 'shop', ...secret };
+  for (const { name, value } of env as { name: string; value?: string }[]) {
+    if (!value || name.endsWith('_FILE')) continue;
+    environment[name] = value.replaceAll(/\$\((\w+)\)/g, (_all, other) => `${environment[other]}`);
+  }
+  expect(environment.MANIFEST_SECURE).toBe('false');
+  const secured = readOptions({ flags: {}, environment: { ...environment, MANIFEST_SECURE: 'true' } });
+  expect(secured.restAddress).toBe('https://manifest-0.manifest-members.shop.svc.cluster.local:8500');
+  expect(hostNamesOf(secured)).toEqual(expect.arrayContaining(['manifest', 'manifest.shop.svc.cluster.local']));
 });
