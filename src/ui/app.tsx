@@ -1,7 +1,9 @@
 import type { FunctionComponent } from 'preact';
 import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
+import { Gate } from './access/gate.tsx';
+import { gate } from './access/session.ts';
 import { isLost, isStatusOnly, respondingUrl } from './live/freshness.ts';
-import { replacedClusters } from './live/use-view.ts';
+import { replacedClusters, replacedReaders } from './live/use-view.ts';
 import './kept-focus.ts';
 import { Loading } from './parts/frame/loading.tsx';
 import { LostBar } from './parts/frame/lost-bar.tsx';
@@ -20,6 +22,7 @@ const pages: Readonly<Record<string, () => Promise<{ readonly default: Page }>>>
   graph: () => import('./pages/graph/graph.tsx'),
   cluster: () => import('./pages/cluster/cluster.tsx'),
   timeline: () => import('./pages/timeline/timeline.tsx'),
+  tokens: () => import('./pages/tokens/tokens.tsx'),
 };
 
 /** The member that serves the files can fail while others still respond. The first page comes first. */
@@ -80,13 +83,20 @@ function usePage(name: string): Page | null {
 
 /** Parameters that a page does not use. The lists of services and changes name theirs beside their filters. */
 function ignoredParameters({ page, subject, query }: Route): readonly string[] {
-  if (page === '') return unknownParameters(query, []);
+  if (page === '' || page === 'tokens') return unknownParameters(query, []);
   if (page === 'graph') return unknownParameters(query, ['show']);
   if (page === 'cluster') return unknownParameters(query, ['member']);
   return page === 'services' && subject !== null ? unknownParameters(query, ['instance']) : [];
 }
 
 export function App() {
+  useEffect(() => {
+    if (gate.value) document.title = 'Manifest';
+  }, [gate.value]);
+  return gate.value ? <Gate /> : <Registry key={replacedReaders.value} />;
+}
+
+function Registry() {
   const { page, subject, query } = route.value;
   // Other pages would stay empty. The page of the cluster says what to do.
   const Page = usePage(isStatusOnly.value ? 'cluster' : page);

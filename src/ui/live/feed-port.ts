@@ -17,12 +17,14 @@ export class FeedPort {
    * Some browsers on phones have no shared workers, and others forbid them with cookies: there, each page has a feed of its own.
    */
   #isShared = 'SharedWorker' in globalThis;
+  #token: string | null;
   #port: MessagePort | null = null;
   #hasResponded = false;
   #unanswered = 0;
 
   /** @param shown everything that the page shows, by the key of its view */
-  constructor(receive: (update: Update) => void, shown: () => ReadonlyMap<string, View>) {
+  constructor(receive: (update: Update) => void, shown: () => ReadonlyMap<string, View>, token: string | null) {
+    this.#token = token;
     this.#receive = receive;
     this.#shown = shown;
     void this.#connect();
@@ -38,6 +40,13 @@ export class FeedPort {
   /** For a page that is about to be closed. */
   showNothing(): void {
     this.#send({ type: 'show', views: new Map() });
+  }
+
+  /** Connects with the feed of this token. Nothing arrives from the one before any more. */
+  use(token: string | null): void {
+    this.#token = token;
+    this.#disconnect();
+    void this.#connect();
   }
 
   /** Tries to reach the registry now instead of in a moment. */
@@ -56,11 +65,15 @@ export class FeedPort {
     }
   }
 
-  #connectAgain(): void {
-    // It may only be slow.
+  #disconnect(): void {
+    // The feed may only be slow.
     this.showNothing();
     this.#port?.close();
     this.#port = null;
+  }
+
+  #connectAgain(): void {
+    this.#disconnect();
     // For example, the worker hangs, or the browser does not start it.
     if (!this.#hasResponded) this.#isShared = !this.#isShared && 'SharedWorker' in globalThis;
     void this.#connect();
@@ -69,7 +82,9 @@ export class FeedPort {
   async #connect(): Promise<void> {
     this.#hasResponded = false;
     this.#unanswered = 0;
-    const port = await (this.#isShared ? this.#connectToWorker() : connectToOwnFeed()).catch(() => null);
+    const token = this.#token;
+    const port = await (this.#isShared ? this.#connectToWorker() : connectToOwnFeed(token)).catch(() => null);
+    if (token !== this.#token) return;
     // The file of an own feed can be missing for a moment, with the member that serves it.
     if (!port && this.#isShared) this.#connectAgain();
     if (!port || this.#port) return;
@@ -88,6 +103,7 @@ export class FeedPort {
     worker.onerror = () => {
       if (worker.port === this.#port && !this.#hasResponded) this.#connectAgain();
     };
+    worker.port.postMessage(this.#token);
     return worker.port;
   }
 
@@ -98,9 +114,9 @@ export class FeedPort {
 
 const loadFeed = () => import('./feed.ts');
 
-async function connectToOwnFeed(): Promise<MessagePort> {
+async function connectToOwnFeed(token: string | null): Promise<MessagePort> {
   const { Feed } = await loadFeed();
   const { port1, port2 } = new MessageChannel();
-  new Feed().connect(port1);
+  new Feed(token).connect(port1);
   return port2;
 }

@@ -2,12 +2,14 @@ import { addressFrom } from '../../base/loopback.ts';
 import { errorText } from '../../base/text/error-text.ts';
 import { isForeign } from '../../client/calls/call-errors.ts';
 import { sleep, systemEnvironment } from '../../client/calls/environment.ts';
+import type { Member } from '../../client/calls/member.ts';
 import { RegistryCalls } from '../../client/calls/registry-calls.ts';
 import { restTransport } from '../../client/rest/rest-member.ts';
 import { RegistryError } from '../../model/errors.ts';
 import type { ClusterStatus, ReadResponse } from '../../model/service.ts';
 import { registryUrl } from '../registry-url.ts';
 import { Packer, type Portion } from './packing.ts';
+import { type Refusal, refusalIn } from './refusal.ts';
 import {
   type Connection,
   firstConnection,
@@ -71,11 +73,8 @@ interface SharedView {
  * when. It runs in a shared worker, because browsers allow only six connections to one origin.
  */
 export class Feed {
-  readonly #calls = new RegistryCalls(
-    { ...restTransport, addressOf: (member) => addressFrom(location.hostname, restTransport.addressOf(member)) },
-    [registryUrl()],
-    { timeoutMs: responseTimeoutMs, retries: 0, discoverEveryMs },
-  );
+  readonly #calls: RegistryCalls;
+  readonly #hasToken: boolean;
   /** When each page sent its last request. */
   readonly #ports = new Map<MessagePort, number>();
   readonly #views = new Map<string, SharedView>();
@@ -91,6 +90,41 @@ export class Feed {
   #sameLeader = new AbortController();
   #isMonitoring = false;
   #isPolling = false;
+  /** Of any member, since the monitor began its last request. */
+  #refusal: Refusal | null = null;
+
+  /** @param token for all requests. The client sends it to other addresses only after they proved to be members. */
+  constructor(token: string | null = null) {
+    this.#hasToken = token !== null;
+    const transport: typeof restTransport = {
+      ...restTransport,
+      addressOf: (member) => addressFrom(location.hostname, restTransport.addressOf(member)),
+      connect: (address) => this.#notingRefusals(restTransport.connect(address)),
+    };
+    const settings = { authToken: token, timeoutMs: responseTimeoutMs, retries: 0, discoverEveryMs };
+    this.#calls = new RegistryCalls(transport, [registryUrl()], settings);
+  }
+
+  get isIdle(): boolean {
+    return this.#views.size === 0;
+  }
+
+  get isRefused(): boolean {
+    return this.#connection.refusal !== null;
+  }
+
+  /** If one member refuses and the next is down, the error of the call is that of an outage. */
+  #notingRefusals(member: Member): Member {
+    const status = member.status.bind(member);
+    member.status = (options) =>
+      status(options).catch((error) => {
+        // An address has to prove itself without the token.
+        const isProof = this.#hasToken && options?.authToken === undefined;
+        if (!isProof) this.#refusal = refusalIn(error, this.#hasToken) ?? this.#refusal;
+        throw error;
+      });
+    return member;
+  }
 
   get #hasNoLeader(): boolean {
     return this.#status?.leader === null;
@@ -188,6 +222,7 @@ export class Feed {
     while (this.#views.size > 0) {
       const beganAtMs = performance.now();
       const tookMs = () => performance.now() - beganAtMs;
+      this.#refusal = null;
       try {
         this.#heard(await this.#calls.status({ timeoutMs: isSlow ? slowResponseTimeoutMs : responseTimeoutMs }));
         isSlow = tookMs() > slowFromMs;
@@ -195,7 +230,8 @@ export class Feed {
         // One request can fail although the members work. Behind others, a response can take longer: the next one gets more time.
         const isFirst: boolean = !isSlow && this.#connection.state !== 'lost';
         isSlow = isFirst || this.#readAtMs > beganAtMs;
-        if (!isSlow) this.#connected({ state: 'lost', reason: errorText(error), needsLogin: isFromLogin(error) });
+        if (this.#refusal) this.#connected({ refusal: this.#refusal });
+        else if (!isSlow) this.#connected({ state: 'lost', reason: errorText(error), needsLogin: isFromLogin(error) });
         else if (this.#readAtMs <= beganAtMs) this.#connected({ state: 'connecting' });
       }
       await sleep(systemEnvironment, monitorEveryMs, this.#retry.signal);
@@ -249,6 +285,7 @@ export class Feed {
       ledAtMs: this.#isLed ? heardAtMs : ledAtMs,
       reason: null,
       needsLogin: false,
+      refusal: null,
       isStatusOnly: isStatusOnly && status.leader === null,
     });
   }
@@ -407,6 +444,8 @@ export class Feed {
     } catch (error) {
       // A proxy can reject a request that the next moment works, or that works after a login.
       if (!(error instanceof RegistryError) || error.retryable || isForeign(error)) throw error;
+      // The monitor reports it for the whole page.
+      if (refusalIn(error, this.#hasToken)) throw error;
       const update: ViewUpdate = { type: 'rejected', key, error: { code: error.code, message: error.message } };
       return { update, revision: leastRevision };
     }

@@ -1,11 +1,12 @@
-import { type Signal, signal } from '@preact/signals';
+import { computed, type Signal, signal } from '@preact/signals';
 import { useEffect, useState } from 'preact/hooks';
+import { gate, refuse, token } from '../access/session.ts';
 import { awakeSinceMs } from './clock.ts';
 import { FeedPort } from './feed-port.ts';
 import { connection, isLost, shownAtMs } from './freshness.ts';
 import { Unpacker } from './packing.ts';
 import { Together } from './together.ts';
-import type { Update, View, ViewMethod, Views, ViewUpdate } from './view.ts';
+import { firstConnection, type Update, type View, type ViewMethod, type Views, type ViewUpdate } from './view.ts';
 
 type Rejected = Extract<ViewUpdate, { type: 'rejected' }>['error'];
 
@@ -32,7 +33,7 @@ const openViews = new Map<string, OpenView>();
 /** When everything that the feed sends was up to date last. */
 let upToDateAtMs = Date.now();
 
-const feed = new FeedPort(receive, () => new Map([...openViews].map(([key, { view }]) => [key, view])));
+const feed = new FeedPort(receive, () => new Map([...openViews].map(([key, { view }]) => [key, view])), token.value);
 
 const together = new Together((updates) => {
   for (const update of updates) {
@@ -58,7 +59,33 @@ function noteCluster(identity: string | null): void {
   replacedClusters.value++;
 }
 
+/** It changes whenever somebody signs in or out, or the form appears or disappears. */
+const reader = computed(() => (gate.value ? false : token.value));
+let lastReader = reader.value;
+
+/** How often it has changed. Views that were open before get nothing more. */
+export const replacedReaders = signal(0);
+
+// The next reader gets nothing of what the one before has read.
+reader.subscribe((next) => {
+  if (next === lastReader) return;
+  lastReader = next;
+  for (const key of openViews.keys()) together.remove(key);
+  openViews.clear();
+  kept.clear();
+  upToDateAtMs = Date.now();
+  connection.value = firstConnection();
+  updateAge();
+  feed.use(token.value);
+  replacedReaders.value++;
+});
+
 function receive(data: Update): void {
+  if (gate.value) return;
+  if (data.type === 'connection' && data.connection.refusal) {
+    refuse(data.connection.refusal);
+    return;
+  }
   if (data.type === 'connection') {
     noteCluster(data.connection.clusterIdentity);
     upToDateAtMs = data.connection.upToDateAtMs ?? upToDateAtMs;
@@ -126,7 +153,7 @@ function subscribe(key: string, view: View, show: (update: ViewUpdate) => void):
   const unsubscribe = open.update.subscribe((update) => update && show(update));
   return () => {
     unsubscribe();
-    if (--open.users > 0) return;
+    if (--open.users > 0 || openViews.get(key) !== open) return;
     keep(key, open);
     openViews.delete(key);
     together.remove(key);

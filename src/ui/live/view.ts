@@ -14,6 +14,7 @@ import type {
   ListQuery,
 } from '../../model/service.ts';
 import type { Portion } from './packing.ts';
+import type { Refusal } from './refusal.ts';
 
 /** Calls of the client whose results a page can show, with their arguments and values. */
 export interface Views {
@@ -69,6 +70,7 @@ export interface Connection {
   readonly reason: string | null;
   /** A proxy responds instead of the members, probably because a login has expired. */
   readonly needsLogin: boolean;
+  readonly refusal: Refusal | null;
   /** The member has no leader and no services to show, for instance because it takes part in no cluster. */
   readonly isStatusOnly: boolean;
 }
@@ -87,6 +89,7 @@ export function firstConnection(): Connection {
     clockAheadMs: 0,
     reason: null,
     needsLogin: false,
+    refusal: null,
     isStatusOnly: false,
   };
 }

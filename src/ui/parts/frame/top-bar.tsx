@@ -1,4 +1,6 @@
 import type { ClusterStatus } from '../../../model/service.ts';
+import { Account } from '../../access/account.tsx';
+import { session } from '../../access/session.ts';
 import { connection, hasLeader, respondingUrl, state } from '../../live/freshness.ts';
 import { useView } from '../../live/use-view.ts';
 import { linkTo } from '../../route.ts';
@@ -15,6 +17,7 @@ export const pageTitles: ReadonlyMap<string, string> = new Map([
   ['graph', 'Graph'],
   ['timeline', 'Timeline'],
   ['cluster', 'Cluster'],
+  ['tokens', 'Tokens'],
 ]);
 
 const connectionTexts = { connecting: 'Connecting', lost: 'Not connected' } as const;
@@ -42,6 +45,7 @@ function Connection() {
 }
 
 export function TopBar({ page }: { readonly page: string }) {
+  const links = [...pageTitles].filter(([name]) => name !== 'tokens' || session.value?.identity?.admin);
   return (
     <header class="top-bar">
       <div>
@@ -55,7 +59,7 @@ export function TopBar({ page }: { readonly page: string }) {
           <span>Manifest</span>
         </a>
         <nav aria-label="Pages">
-          {[...pageTitles].map(([name, title]) => (
+          {links.map(([name, title]) => (
             <a key={name} href={linkTo(name)} aria-current={name === page ? 'page' : undefined}>
               {title}
             </a>
@@ -64,6 +68,7 @@ export function TopBar({ page }: { readonly page: string }) {
         </nav>
         <Search />
         <Connection />
+        <Account />
         <button
           type="button"
           class="soft"

@@ -1,0 +1,39 @@
+import { bearerToken } from '../../client/calls/token.ts';
+import { type RestRequest, request } from '../../client/rest/requests.ts';
+import { RegistryError } from '../../model/errors.ts';
+import type { IdentityRecord } from '../../model/tokens.ts';
+import { refusalIn } from '../live/refusal.ts';
+import { registryUrl } from '../registry-url.ts';
+import { changeSession, refuse, token } from './session.ts';
+
+const timeoutMs = 10_000;
+
+/** Asks the member that served this page: the others accept no writes from it. @throws RegistryError */
+export async function askMember<Body>(rest: RestRequest): Promise<Body> {
+  const sent = token.value;
+  try {
+    return (await request(registryUrl(), rest, { authToken: sent ?? undefined, timeoutMs })).body as Body;
+  } catch (error) {
+    const refusal = refusalIn(error, sent !== null);
+    if (refusal && sent === token.value) refuse(refusal);
+    throw error;
+  }
+}
+
+/** @throws Error that says what is wrong with the token */
+export async function signIn(text: string): Promise<void> {
+  const authToken = await bearerToken(text).catch(() => undefined);
+  if (!authToken) throw new Error('This is not a token. Copy all of it again.');
+  const whoAmI = { method: 'GET', path: '/v1/whoami', returns: ['kind', 'name'] } as const;
+  const identity = await request(registryUrl(), whoAmI, { authToken, timeoutMs }).then(
+    ({ body }) => body as IdentityRecord,
+    (error) => {
+      // A gateway. The first read shows whether the token is right.
+      if (error instanceof RegistryError && error.code === 'not_found') return null;
+      throw error;
+    },
+  );
+  // A registry that allows anonymous callers ignores what does not look like one of its tokens.
+  if (identity?.kind === 'anonymous') throw new Error('The token is wrong.');
+  changeSession({ token: authToken, identity });
+}

@@ -1,0 +1,81 @@
+import { useLayoutEffect, useRef, useState } from 'preact/hooks';
+import { errorText } from '../../base/text/error-text.ts';
+import { signIn } from './ask-member.ts';
+import { changeSession, gate } from './session.ts';
+import './access.css';
+
+/** The whole page while the registry shows nothing. */
+export function Gate() {
+  const { needs, reason = null } = gate.value ?? {};
+  return (
+    <main class="gate">
+      {needs === 'tls' ? <NeedsTls /> : <SignIn reason={reason} isChoice={needs === 'choice'} />}
+    </main>
+  );
+}
+
+/** A link and no redirect, because the browser may not trust the certificate yet, and would not say what to do. */
+function NeedsTls() {
+  const url = location.href.replace(/^http:/, 'https:');
+  return (
+    <>
+      <h1>This registry requires TLS.</h1>
+      {location.protocol === 'https:' ? (
+        <p>A proxy or gateway reaches it without TLS. Give that the https:// addresses of the members.</p>
+      ) : (
+        <>
+          <a class="action" href={url}>
+            Continue at https://{location.host}
+          </a>
+          <p class="soft">
+            If your browser does not trust the certificate, import the CA that <code>chora-manifest ca</code> prints.
+          </p>
+        </>
+      )}
+    </>
+  );
+}
+
+function SignIn({ reason, isChoice }: { readonly reason: string | null; readonly isChoice: boolean }) {
+  const field = useRef<HTMLInputElement>(null);
+  const [error, setError] = useState(reason);
+  useLayoutEffect(() => field.current?.focus(), [error]);
+  const submit = (event: Event) => {
+    event.preventDefault();
+    if (!field.current) return;
+    const { value } = field.current;
+    field.current.value = '';
+    setError(null);
+    signIn(value).catch((thrown) => setError(errorText(thrown)));
+  };
+  return (
+    <form onSubmit={submit}>
+      <h1>Sign in to Manifest</h1>
+      {!isSecureContext && <p class="warn">This page has no TLS: others on the network can read your token.</p>}
+      <label class="field">
+        Token
+        {/* Without a name, so that no browser can put it into a URL. */}
+        <input ref={field} type="password" autocomplete="off" required />
+      </label>
+      {error && (
+        <p class="bad" role="alert">
+          {error}
+        </p>
+      )}
+      <div class="buttons">
+        <button type="submit" class="button">
+          Sign in
+        </button>
+        {isChoice && (
+          <button type="button" class="action" onClick={() => changeSession(null)}>
+            Continue without a token
+          </button>
+        )}
+      </div>
+      <p class="soft">
+        Ask an admin for a token. On the machine of a member, <code>chora-manifest member token</code> prints the admin
+        token.
+      </p>
+    </form>
+  );
+}

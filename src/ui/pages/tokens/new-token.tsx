@@ -1,0 +1,112 @@
+import { useState } from 'preact/hooks';
+import { errorText } from '../../../base/text/error-text.ts';
+import type { CreatedToken } from '../../../model/tokens.ts';
+import { askMember } from '../../access/ask-member.ts';
+import { CopyButton } from '../../parts/copy.tsx';
+import { counted } from '../../parts/time.tsx';
+
+const validDays = [1, 7, 30, 90, 365];
+
+/** The form, and after it the secret, until that is dismissed or the page is left. */
+export function NewToken({ isPossible, onChange }: { readonly isPossible: boolean; readonly onChange: () => void }) {
+  const [created, setCreated] = useState<CreatedToken | null>(null);
+  if (!created && !isPossible) return null;
+  return (
+    <section>
+      <div class="heading">
+        <h2>New token</h2>
+      </div>
+      {created ? (
+        <div class="new-token">
+          <p role="alert">
+            Copy the token <b>{created.name}</b> now. It is not shown again.
+          </p>
+          <code>{created.token}</code>
+          <div class="buttons">
+            <CopyButton class="button" text={created.token} what="the token" />
+            <button type="button" class="action" onClick={() => setCreated(null)}>
+              Done
+            </button>
+          </div>
+        </div>
+      ) : (
+        <TokenForm onCreated={setCreated} onChange={onChange} />
+      )}
+    </section>
+  );
+}
+
+interface TokenFormProps {
+  readonly onCreated: (token: CreatedToken) => void;
+  /** Also after an error: the token may exist all the same. */
+  readonly onChange: () => void;
+}
+
+function TokenForm({ onCreated, onChange }: TokenFormProps) {
+  const [right, setRight] = useState('read');
+  const [error, setError] = useState<string | null>(null);
+  const [isBusy, setBusy] = useState(false);
+  const submit = async (event: Event) => {
+    event.preventDefault();
+    if (isBusy) return;
+    const fields = new FormData(event.currentTarget as HTMLFormElement);
+    const text = (name: string) => String(fields.get(name) ?? '').trim();
+    const body = {
+      name: text('name'),
+      write: text('write').match(/[^\s,]+/g) ?? [],
+      admin: right === 'admin',
+      valid_seconds: Number(text('days')) * 86_400 || undefined,
+    };
+    setError(null);
+    setBusy(true);
+    await askMember<CreatedToken>({ method: 'POST', path: '/v1/tokens', body, returns: ['token'] }).then(
+      onCreated,
+      (thrown) => setError(errorText(thrown)),
+    );
+    setBusy(false);
+    onChange();
+  };
+  return (
+    <form class="new-token" onSubmit={submit}>
+      <label class="field">
+        Name
+        <input name="name" placeholder="billing" autocomplete="off" autocapitalize="none" required />
+      </label>
+      <label class="field">
+        Rights
+        <select value={right} onChange={({ currentTarget }) => setRight(currentTarget.value)}>
+          <option value="read">Read</option>
+          <option value="write">Read, and write some services</option>
+          <option value="admin">Admin</option>
+        </select>
+      </label>
+      {right === 'write' && (
+        <label class="field">
+          Services
+          <input name="write" placeholder="billing-*, orders" autocapitalize="none" required />
+        </label>
+      )}
+      <label class="field">
+        Expires
+        <select name="days">
+          <option value="">Never</option>
+          {validDays.map((days) => (
+            <option key={days} value={days}>
+              In {counted(days, 'day')}
+            </option>
+          ))}
+        </select>
+      </label>
+      {error && (
+        <p class="bad" role="alert">
+          {error}
+        </p>
+      )}
+      <div class="buttons">
+        <button type="submit" class="button">
+          Create token
+        </button>
+      </div>
+    </form>
+  );
+}
