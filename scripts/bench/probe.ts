@@ -18,7 +18,8 @@ export async function probed(
   const message = Buffer.from(request.messages[0] ?? '', 'base64');
   const isTemplate = request.messages.length === 1;
   const bytes = isTemplate ? Buffer.from(fillText(message.toString('latin1'), number), 'latin1') : message;
-  const client = new Client(target, credentials.createInsecure());
+  const ca = request.access?.ca;
+  const client = new Client(target, ca ? credentials.createSsl(Buffer.from(ca)) : credentials.createInsecure());
   try {
     const answer = await ask(client, request, bytes);
     return { ...request, answerBytes: { least: answer.length - tolerance.less, most: answer.length + tolerance.more } };

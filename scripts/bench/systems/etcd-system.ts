@@ -17,6 +17,8 @@ interface EtcdMember {
   readonly peerUrl: string;
   readonly dataDirectory: string;
   readonly logFile: string;
+  /** For the load, with TLS. etcd serves no plaintext gRPC on such a port. */
+  readonly tlsTarget: string;
   readonly client: Client;
   child: ChildProcess | null;
   exited: Promise<void>;
@@ -48,12 +50,13 @@ export class EtcdSystem implements System {
 
   static async start({ members = 3, hasTls = false }: EtcdOptions = {}): Promise<EtcdSystem> {
     const directory = mkdtempSync(join(tmpdir(), 'bench-etcd-'));
-    const ports = await freePorts(2 * members);
+    const ports = await freePorts(3 * members);
     const system = new EtcdSystem(
       directory,
       Array.from({ length: members }, (_, i) => ({
         name: `etcd-${i + 1}`,
         target: `127.0.0.1:${ports[2 * i]}`,
+        tlsTarget: `127.0.0.1:${ports[2 * members + i]}`,
         peerUrl: `http://127.0.0.1:${ports[2 * i + 1]}`,
         dataDirectory: join(directory, `etcd-${i + 1}`),
         logFile: join(directory, `etcd-${i + 1}.log`),
@@ -74,7 +77,7 @@ export class EtcdSystem implements System {
   }
 
   get grpcTargets(): string[] {
-    return this.#members.map(({ target }) => target);
+    return this.#members.map(({ target, tlsTarget }) => (this.access ? tlsTarget : target));
   }
 
   readonly restTargets: readonly string[] = [];
@@ -123,7 +126,7 @@ export class EtcdSystem implements System {
     const member = this.#member(position);
     if (member.child) throw new Error(`${member.name} is already running.`);
     const log = openSync(member.logFile, 'a');
-    const url = `http://${member.target}${this.access ? `,https://${member.target}` : ''}`;
+    const url = `http://${member.target}${this.access ? `,https://${member.tlsTarget}` : ''}`;
     const pem = join(this.#directory, 'tls.pem');
     const child = spawn(
       'etcd',
