@@ -33,7 +33,7 @@ interface Link extends LinkCondition {
   /** When all that was sent has left the queue of each lane. */
   readonly busyUntilMs: Record<Lane, number>;
   /** Refused appends in the current second. */
-  readonly refusals: { second: number; count: number };
+  readonly refusals: { second: number; count: number; appends: number };
 }
 
 export interface NetworkSettings {
@@ -69,7 +69,7 @@ export class SimulatedNetwork {
     ...calmLink,
     lastArrivalMs: 0,
     busyUntilMs: { exchange: 0, snapshots: 0 },
-    refusals: { second: 0, count: 0 },
+    refusals: { second: 0, count: 0, appends: 0 },
   }));
   /** Called to report that connections broke or that a peer's process has ended. */
   readonly #listeners = new Map<NodeId, Listener>();
@@ -155,6 +155,7 @@ export class SimulatedNetwork {
     const link = this.#links.get(from, to);
     this.counts.sent++;
     if (message.type === 'append-response' && !message.accepted) this.#refused(from, to, link);
+    if (message.type === 'append') this.#thisSecond(this.#links.get(to, from)).appends++;
     if (link.loss > 0 && this.#random.chance(link.loss)) {
       this.counts.lost++;
       if (atMostOnce.has(message.type)) this.#reportBroken(from, to);
@@ -176,12 +177,15 @@ export class SimulatedNetwork {
     return busyUntilMs[lane] - nowMs;
   }
 
-  /** A refusal must not lead to the next one without a pause. */
-  #refused(from: NodeId, to: NodeId, { refusals }: Link): void {
+  #thisSecond({ refusals }: Link): Link['refusals'] {
     const second = Math.floor(this.#world.nowMs / 1_000);
-    refusals.count = refusals.second === second ? refusals.count + 1 : 1;
-    refusals.second = second;
-    if (refusals.count > maxRefusals) {
+    return refusals.second === second ? refusals : Object.assign(refusals, { second, count: 0, appends: 0 });
+  }
+
+  /** A refusal must not lead to the next append without a pause. Appends that waited on a slow link can all be refused at once. */
+  #refused(from: NodeId, to: NodeId, link: Link): void {
+    const refusals = this.#thisSecond(link);
+    if (++refusals.count > maxRefusals && refusals.appends > maxRefusals) {
       this.#world.violate('endless-exchange', `${from} refused ${refusals.count} appends of ${to} within a second`);
     }
   }

@@ -604,6 +604,16 @@ describe('the dependency graph', () => {
     making.mockRestore();
   });
 
+  test('is not kept by a request that waits: it gets the latest one', async () => {
+    const reserve = async () => {
+      world.machine.register('late', 'one');
+      await world.registry.dependencies();
+    };
+    const { revision, value } = await world.registry.dependencies({ reserve });
+    expect(revision).toBe(world.machine.state.position.revision);
+    expect(value.services.map(({ name }) => name)).toContain('late');
+  });
+
   test('waits until its response may take memory, and is not sent to a client that is gone', async () => {
     const reserve = vi.fn(async () => {});
     await world.registry.dependencies({ reserve });
