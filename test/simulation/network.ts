@@ -155,7 +155,7 @@ export class SimulatedNetwork {
     const link = this.#links.get(from, to);
     this.counts.sent++;
     if (message.type === 'append-response' && !message.accepted) this.#refused(from, to, link);
-    if (message.type === 'append') this.#thisSecond(this.#links.get(to, from)).appends++;
+    if (message.type === 'append-request') this.#thisSecond(this.#links.get(to, from)).appends++;
     if (link.loss > 0 && this.#random.chance(link.loss)) {
       this.counts.lost++;
       if (atMostOnce.has(message.type)) this.#reportBroken(from, to);
