@@ -275,8 +275,13 @@ function begin(route: Route, request: FastifyRequest, reply: FastifyReply): void
   const bodyBytes = (request.body as Buffer | undefined)?.length ?? 0;
   const work = () => {
     request.call.hold(0);
-    request.body = bodyBytes > 0 ? parseJsonBody(request.body as Buffer) : undefined;
-    return route.handle(request, reply);
+    try {
+      request.body = bodyBytes > 0 ? parseJsonBody(request.body as Buffer) : undefined;
+      return route.handle(request, reply);
+    } finally {
+      // Only the work counts it. With pipelining, a refused request can wait long until its response is sent.
+      request.body = undefined;
+    }
   };
   request.call.begin(work, (thrown) => sendFastifyError(thrown, request, reply), bodyBytes);
 }
