@@ -68,7 +68,6 @@ export function TopBar({ page }: { readonly page: string }) {
         </nav>
         <Search />
         <Connection />
-        <Account />
         <button
           type="button"
           class="soft"
@@ -82,6 +81,7 @@ export function TopBar({ page }: { readonly page: string }) {
             <path d="M8 2a6 6 0 0 1 0 12z" fill="currentColor" />
           </svg>
         </button>
+        <Account />
       </div>
     </header>
   );
