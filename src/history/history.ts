@@ -137,10 +137,7 @@ export class History {
   }
 
   /** A page of changes, latest first. Reserves memory for those that it reads from the archive. */
-  async search(
-    query: HistoryQuery,
-    requester: Requester & Pick<ServedOptions, 'reserve'> = {},
-  ): Promise<ReadPage & { readonly isArchived?: true }> {
+  async search(query: HistoryQuery, requester: Requester & Pick<ServedOptions, 'reserve'> = {}): Promise<ReadPage> {
     const read = await this.#searchRecent(query, requester);
     const { changes, next, begins_after, begins_at } = read.page;
     if (next !== null || !this.#archive || this.#archive.startRevision >= begins_after) return read;
@@ -157,7 +154,7 @@ export class History {
       this.#scheduler,
       requester,
     );
-    return { ...read, page: { ...read.page, ...older }, isArchived: true };
+    return { ...read, page: { ...read.page, ...older } };
   }
 
   #searchRecent(query: HistoryQuery, { client, check }: Requester): Promise<ReadPage> {

@@ -1,8 +1,8 @@
 import { andThen, type Eventually } from '../../base/eventually.ts';
-import type { Requester, Scheduler } from '../../base/runtime/scheduler.ts';
+import type { Lane, Requester, Scheduler } from '../../base/runtime/scheduler.ts';
 import { pace, type Sliced } from '../../base/slices.ts';
 import type { History } from '../../history/history.ts';
-import { instanceFilterOf } from '../../history/past-changes.ts';
+import { defaultHistoryLimit, instanceFilterOf } from '../../history/past-changes.ts';
 import type { DependencyGraph } from '../../model/dependencies.ts';
 import { GraphMaker } from '../../model/dependency-graph.ts';
 import { RegistryError } from '../../model/errors.ts';
@@ -40,9 +40,6 @@ import {
 import { SharedRead } from './shared-read.ts';
 import type { WatchHub } from './watch-hub.ts';
 import { Watching } from './watching.ts';
-
-/** In larger services, what a search has found takes too much memory to wait with it. */
-const mostInstancesToWait = 500;
 
 /** Long polls get a new overview at most this often, however much changes. */
 const overviewAgeMs = 1_000;
@@ -84,49 +81,49 @@ export class LocalReads {
     this.#history = watches.history;
   }
 
-  /** A stale lookup in a small service is done at once, in the turn of its call. */
+  /** A stale lookup that has memory is done at once, in the turn of its call. */
   getInstances(
     name: string,
     filter: InstanceFilter,
     options: ServedOptions = {},
   ): Eventually<ReadResponse<readonly InstanceRecord[]>> {
-    let isReserved = false;
-    const bytesIfLarge = () => {
-      const size = filter.instance_id === undefined ? (this.#context.state.catalog.service(name)?.size ?? 0) : 1;
-      isReserved = size > mostInstancesToWait;
-      return isReserved ? memoryOfRecords(size, this.#quotas.used) : 0;
-    };
+    const bytes = () =>
+      this.#memoryOf(filter.instance_id === undefined ? (this.#context.state.catalog.service(name)?.size ?? 0) : 1);
     const look = (requester: Requester) => {
       const { revision, leader } = this.position();
       const staleness_ms = this.#readiness.stalenessMs(options);
       const selecting = this.#scheduler.inSlices(this.#context.state.catalog.selectingOf(name, filter), requester);
-      const records = andThen(selecting, (found) => this.#recordsOf(found, isReserved ? {} : options, requester));
+      const records = andThen(selecting, (found) => this.#scheduler.inSlices(makingRecords(found), requester));
       return andThen(records, (value) => ({ value, revision, leader, staleness_ms }));
     };
-    if (!options.hold && this.#readiness.isReady(options) && bytesIfLarge() === 0)
-      return look(this.#requesterOf(options));
-    return this.#turnToSearch(() => ({ ...filter, services: [name] }), options, bytesIfLarge).then(look);
+    if (options.hold || !this.#readiness.isReady(options)) {
+      return this.#turnToSearch(() => ({ ...filter, services: [name] }), options, bytes, 'request').then(look);
+    }
+    const requester = this.#requesterOf(options);
+    const reserving = options.reserve?.(bytes());
+    return reserving ? this.#turnAfter(reserving, 'request', requester).then(look) : look(requester);
   }
 
   async list(query: ListQuery, options: ServedOptions = {}): Promise<ReadResponse<InstancePage>> {
     const { limit = defaultLimit, offset = 0, cursor, ...filter } = query;
     const after = (cursor === undefined ? null : parseCursor(cursor)) ?? undefined;
-    const requester = await this.#turnToSearch(() => filter, options);
+    const bytes = () => this.#memoryOfSearch() + this.#memoryOf(Math.min(limit, this.#context.state.catalog.size));
+    const requester = await this.#turnToSearch(() => filter, options, bytes);
     const answer = this.#answer(null, options);
     const querying = this.#context.state.catalog.selecting(filter, limit, offset, after);
     const { instances, total, hasMore } = await this.#scheduler.inSlices(querying, requester);
     const last = instances.at(-1);
     const next = hasMore && last ? cursorAfter(last.registration) : null;
-    return { ...answer, value: { instances: await this.#recordsOf(instances, options, requester), total, next } };
+    const records = await this.#scheduler.inSlices(makingRecords(instances), requester);
+    return { ...answer, value: { instances: records, total, next } };
   }
 
-  #recordsOf(
-    instances: readonly Instance[],
-    { reserve }: ServedOptions,
-    requester: Requester,
-  ): Eventually<readonly InstanceRecord[]> {
-    const reserving = reserve?.(memoryOfRecords(instances.length, this.#quotas.used));
-    return andThen(reserving, () => this.#scheduler.inSlices(makingRecords(instances), requester));
+  #memoryOf(records: number): number {
+    return memoryOfRecords(records, this.#quotas.used);
+  }
+
+  #memoryOfSearch(): number {
+    return bytesPerSearchedService * this.#context.state.catalog.services;
   }
 
   async catalog(query: CatalogQuery = {}, options: ServedOptions = {}): Promise<ReadResponse<CatalogPage>> {
@@ -146,12 +143,11 @@ export class LocalReads {
   async history(query: HistoryQuery, options: ServedOptions = {}): Promise<ReadResponse<HistoryPage>> {
     await this.#hold(() => instanceFilterOf(query), options, query.types);
     await this.#readiness.ready(options);
-    await this.#scheduler.turn('long', options.client);
-    const answer = this.#answer(null, options);
     const reader = { ...this.#requesterOf(options), reserve: options.reserve };
-    const { page, revision, isArchived } = await this.#history.search(query, reader);
-    // Each with its earlier values.
-    if (!isArchived) await options.reserve?.(memoryOfRecords(2 * page.changes.length, this.#quotas.used));
+    // Each change has its earlier values.
+    await this.#turnAfter(options.reserve?.(this.#memoryOf(2 * (query.limit ?? defaultHistoryLimit))), 'long', reader);
+    const answer = this.#answer(null, options);
+    const { page, revision } = await this.#history.search(query, reader);
     // Thousands can share a result.
     await this.#scheduler.turn('request', options.client);
     return { ...answer, value: page, revision };
@@ -204,14 +200,16 @@ export class LocalReads {
   }
 
   /**
-   * Waits for the hold if there is one, until the state is as new as the client asks for, for memory, and for a turn.
+   * Waits for the hold if there is one, until the state is as new as the client asks for, for memory, and for a turn. Memory comes
+   * before the search, because a result that waits would keep the registrations that are replaced meanwhile.
    * @param filter what a hold waits for
-   * @param bytesInOneService for a search in one service, which does not wait for the long ones
+   * @param bytes that the search and its response can take
    */
   async #turnToSearch(
     filter: () => InstanceFilter,
     options: ServedOptions,
-    bytesInOneService?: () => number,
+    bytes = () => this.#memoryOfSearch(),
+    lane: Lane = 'long',
   ): Promise<Requester> {
     // Each `await` costs a few percent of a read.
     if (options.hold) await this.#hold(filter, options);
@@ -220,10 +218,12 @@ export class LocalReads {
     const { catalog } = this.#context.state;
     if (!catalog.isTidy) await this.#scheduler.inSlices(catalog.tidying(), requester);
     if (!this.#readiness.isReady(options)) await this.#readiness.ready(options);
-    const bytes = bytesInOneService?.() ?? bytesPerSearchedService * this.#context.state.catalog.services;
-    const reserving = options.reserve?.(bytes);
+    return this.#turnAfter(options.reserve?.(bytes()), lane, requester);
+  }
+
+  async #turnAfter(reserving: Eventually<void>, lane: Lane, requester: Requester): Promise<Requester> {
     if (reserving) await reserving;
-    await this.#scheduler.turn(bytesInOneService ? 'request' : 'long', options.client);
+    await this.#scheduler.turn(lane, requester.client);
     requester.check?.();
     return requester;
   }

@@ -1,4 +1,5 @@
 import { beforeEach, describe, expect, test, vi } from 'vitest';
+import { History } from '../../../src/history/history.ts';
 import { GraphMaker } from '../../../src/model/dependency-graph.ts';
 import { RegistryError } from '../../../src/model/errors.ts';
 import { toRecord } from '../../../src/registry/catalog/views.ts';
@@ -23,12 +24,22 @@ test('a search through all services begins only when there is memory for it', as
   expect(querying).not.toHaveBeenCalled();
 });
 
-test('a search in a large service begins only when there is memory for its result', async () => {
-  for (let i = 0; i < 501; i++) world.machine.register('svc', `id-${i}`);
-  const querying = vi.spyOn(world.machine.state.catalog, 'selectingOf');
-  const reserve = vi.fn(async () => expect(querying).not.toHaveBeenCalled());
-  expect((await world.registry.getInstances('svc', {}, { reserve })).value).toHaveLength(501);
+test.each([
+  ['a lookup', async (options) => (await world.registry.getInstances('svc', {}, options)).value],
+  ['a list', async (options) => (await world.registry.list({}, options)).value.instances],
+] satisfies [string, (options: object) => unknown][])('%s waits for memory before it has a result', async (_, read) => {
+  world.machine.register('svc', 'early');
+  const reserve = vi.fn(async () => void world.machine.register('svc', 'late'));
+  expect(await read({ reserve })).toHaveLength(2);
   expect(reserve).toHaveBeenCalledOnce();
+});
+
+test('a search in the history begins only when there is memory for its result', async () => {
+  const searching = vi.spyOn(History.prototype, 'search');
+  const reserve = () => Promise.reject(new Error('no memory'));
+  await expect(world.registry.history({}, { reserve })).rejects.toThrow('no memory');
+  expect(searching).not.toHaveBeenCalled();
+  searching.mockRestore();
 });
 
 describe('a registration without an id', () => {
