@@ -46,9 +46,10 @@ export class Access {
   }
 
   /** Why an identity has ended; `null` while it holds, which counts as a use of its token. */
-  endOf({ hash, expiresAtMs, isIssuerDown }: Identity, isRenewal: boolean): RegistryError | null {
+  endOf({ hash, expiresAtMs, isIssuerDown, isWithdrawn }: Identity, isRenewal: boolean): RegistryError | null {
     const stored = hash === undefined ? null : this.#options.tokens?.find(hash);
     if (stored === undefined) return deletedToken();
+    if (isWithdrawn?.()) return withdrawn();
     if (expiresAtMs !== null && Date.now() >= expiresAtMs) {
       const isExcused = isRenewal && Date.now() < expiresAtMs + issuerOutageMs && isIssuerDown?.();
       if (!isExcused) return expired(expiresAtMs);
@@ -124,13 +125,17 @@ export class Access {
 function plaintext(): RegistryError {
   return new RegistryError(
     'forbidden',
-    'This registry requires TLS. Use https:// for REST, and give clients its CA in MANIFEST_CA_FILE: "chora-manifest ca" prints it.',
+    'This registry requires TLS. Use https:// for REST, and give clients and gateways its CA with --ca or MANIFEST_CA_FILE: "chora-manifest ca" prints it.',
     { details: { required: 'tls' } },
   );
 }
 
 function expired(atMs: number): RegistryError {
   return new RegistryError('unauthorized', `The token expired at ${new Date(atMs).toISOString()}. Use a new one.`);
+}
+
+function withdrawn(): RegistryError {
+  return new RegistryError('unauthorized', 'The issuer has withdrawn the key of this token. Use a new one.');
 }
 
 function lacksRight(identity: Identity, what: string, facts = {}): RegistryError {

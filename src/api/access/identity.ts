@@ -11,6 +11,8 @@ export interface Identity extends Rights {
   readonly hash?: string;
   /** Of a workload: whether it cannot get a new token. */
   readonly isIssuerDown?: () => boolean;
+  /** Of a workload: whether its issuer has withdrawn the key that signed its token. */
+  readonly isWithdrawn?: () => boolean;
 }
 
 /** Recognises the tokens that a platform gives to its workloads. */

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { createLocalJWKSet, type JSONWebKeySet, type LocalJWKSet } from 'jose';
+import { createLocalJWKSet, type JSONWebKeySet, type JWK, type LocalJWKSet } from 'jose';
 import type { Logger } from 'pino';
 import { errorText } from '../../base/text/error-text.ts';
 import { send, textOf } from '../../client/rest/requests.ts';
@@ -25,6 +25,7 @@ export class IssuerKeys {
   readonly #logger: Logger;
   readonly #timer = setInterval(() => void this.refresh(), refreshEveryMs).unref();
   #text = '';
+  #published: readonly JWK[] = [];
   #refreshing: Promise<void> | null = null;
   #pause = Promise.resolve();
 
@@ -49,6 +50,12 @@ export class IssuerKeys {
         this.#pause = sleep(leastPauseMs, undefined, { ref: false });
       });
     return this.#refreshing;
+  }
+
+  /** @param kid of a token that was verified just now @returns tells whether its key is gone. An id can be used again */
+  whetherWithdrawn(kid: string | undefined): () => boolean {
+    const signers = this.#published.filter((key) => kid === undefined || key.kid === kid).map(numberOf);
+    return () => !this.#published.some((key) => signers.includes(numberOf(key)));
   }
 
   close(): void {
@@ -77,6 +84,7 @@ export class IssuerKeys {
     // A SPIFFE bundle has its own word for a signing key.
     this.keys = createLocalJWKSet({ keys: keys.map((key) => (key.use === 'jwt-svid' ? { ...key, use: 'sig' } : key)) });
     this.#text = text;
+    this.#published = keys;
   }
 
   /** OpenID Connect Discovery 1.0, section 4. */
@@ -100,6 +108,11 @@ export class IssuerKeys {
     if (response.ok) return text;
     throw new (response.status >= 500 ? Unreachable : Error)(`${url} responded with status ${response.status}.`);
   }
+}
+
+/** The modulus of an RSA key, or the coordinate of a point on a curve. */
+function numberOf({ n, x }: JWK): string | undefined {
+  return n ?? x;
 }
 
 class Unreachable extends Error {}

@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { decodeJwt, errors, type JWTPayload, jwtVerify } from 'jose';
+import { decodeJwt, decodeProtectedHeader, errors, type JWTPayload, jwtVerify } from 'jose';
 import type { Logger } from 'pino';
 import { issuerOutageMs } from '../../api/access/access.ts';
 import type { Identity, WorkloadIssuers } from '../../api/access/identity.ts';
@@ -72,6 +72,7 @@ export class Workloads implements WorkloadIssuers {
       admin: false,
       expiresAtMs,
       isIssuerDown,
+      isWithdrawn: keys.whetherWithdrawn(decodeProtectedHeader(token).kid),
     } as const;
     this.#verified.set(hashOf(token), identity);
     return identity;

@@ -3,12 +3,13 @@ import { writeFileSync } from 'node:fs';
 import { createServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
 import { exportJWK, generateKeyPair, type JWTPayload, SignJWT, UnsecuredJWT } from 'jose';
 import { beforeAll, expect, test } from 'vitest';
 import { readOptions } from '../../../src/config/options.ts';
 import { issueClientPortCertificate } from '../../../src/transport/tls/client-certificates.ts';
 import { clusterSecret } from '../../process/cluster.ts';
-import { ca, instanceOf, type Secured, startSecured, temporaryDirectory } from './secured.ts';
+import { ca, instanceOf, open, type Secured, startSecured, temporaryDirectory } from './secured.ts';
 
 const pairs = { old: await generateKeyPair('ES256'), new: await generateKeyPair('RS256') };
 const jwkOf = async (kid: keyof typeof pairs) => ({ ...(await exportJWK(pairs[kid].publicKey)), kid });
@@ -104,6 +105,17 @@ test.each<[string, () => Promise<string> | string, number]>([
 test('a new key of the issuer works at once, also just after the last request for its keys', async () => {
   published.push(await jwkOf('new'));
   expect((await whoAmI(await sign({}, 'new'))).status).toBe(200);
+});
+
+test('a key that the issuer withdraws ends its tokens and their watches, and no others', async () => {
+  const [kept, withdrawn] = [await sign(), await sign({}, 'new')];
+  const watch = text(await open(`${member.url}/v1/watch`, withdrawn));
+  expect((await whoAmI(kept)).status).toBe(200);
+  published.pop();
+  // An expired heartbeat makes the member ask for the keys before the minute is over.
+  await member.ask(await sign({ exp: inSeconds(-1) }), 'PUT', '/v1/services/billing/billing-1/heartbeat');
+  expect(await watch).toContain('has withdrawn the key');
+  expect([(await whoAmI(kept)).status, (await whoAmI(withdrawn)).status]).toEqual([200, 401]);
 });
 
 test('an issuer that is down costs no lease, also after a restart and when tokens run out', async () => {
