@@ -89,7 +89,7 @@ export const operations = {
     // Only a member knows whether the caller may read. While none responds, the metrics of a gateway are needed most.
     if (passTokenOn) await cluster.health({ ...options, timeoutMs: 1_000 }).catch(throwIfDenied);
     if (!metrics) throw new RegistryError('not_found', 'This process has no metrics.');
-    return { contentType: metrics.contentType, text: await metrics.render() };
+    return { contentType: metrics.contentType, text: await metrics.render(options.authToken) };
   }),
   readiness: probe(({ cluster }, _, options) => cluster.health(options)),
   /** The protocol has the response: that this process lives, or a description of the API. */
@@ -119,7 +119,7 @@ export const operations = {
   tokenChanges: admin(async (services) => ({ changes: await tokensOf(services).changes() })),
 } as const;
 
-function throwIfDenied(error: RegistryError): void {
+export function throwIfDenied(error: RegistryError): void {
   if (error.code === 'unauthorized' || error.code === 'forbidden') throw error;
 }
 

@@ -2,12 +2,13 @@ import type { Logger } from 'pino';
 import { connectionLimit } from '../api/admission/connection-limit.ts';
 import { oneAddressOf } from '../api/http/one-address.ts';
 import { PrometheusMetrics } from '../api/metrics/metrics.ts';
+import { throwIfDenied } from '../api/operations.ts';
 import { createRestGateway } from '../api/rest/server.ts';
 import { systemClock } from '../base/runtime/system-environment.ts';
 import type { CaSource } from '../client/calls/member.ts';
 import { RegistryCalls } from '../client/calls/registry-calls.ts';
 import { grpcTransport } from '../client/grpc/grpc-member.ts';
-import type { ServedOptions } from '../model/service.ts';
+import type { ServedOptions, WatchQuery } from '../model/service.ts';
 import {
   parseHeartbeatTarget,
   parseHeartbeatTargets,
@@ -77,6 +78,11 @@ export class GatewayCalls extends RegistryCalls {
     const { targets, malformed } = parseHeartbeatTargets(inputs);
     const { renewed, failed } = await super.heartbeats(targets, options);
     return { renewed, failed: [...malformed, ...failed] };
+  }
+
+  /** A client resumes a watch with its next token. A gateway has only the one of the request, so it passes the refusal on. */
+  override watch(query: WatchQuery, options: ServedOptions = {}) {
+    return super.watch(query, { ...options, onInterrupted: throwIfDenied });
   }
 
   override close(): void {

@@ -8,6 +8,6 @@ export interface ApiMetrics {
   /** A caller lacks a right. */
   rejected(error: 'unauthorized' | 'forbidden'): void;
   readonly contentType: string;
-  /** All metrics as text, in the format of `contentType`. */
-  render(): Promise<string>;
+  /** All metrics as text, in the format of `contentType`. @param authToken with which a gateway asks the members */
+  render(authToken?: string): Promise<string>;
 }

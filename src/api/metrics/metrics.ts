@@ -37,6 +37,8 @@ export class PrometheusMetrics implements MemberMetrics, ApiMetrics {
   readonly #snapshots: Histogram;
   readonly #forwarded: Counter;
   readonly #heartbeats: SuccessWindow;
+  /** Of the latest scrape. */
+  #authToken: string | undefined;
   /** Takes milliseconds, and is asked for under any load. */
   readonly #rendering = new SharedWork(
     () => this.#registry.metrics(),
@@ -128,9 +130,10 @@ export class PrometheusMetrics implements MemberMetrics, ApiMetrics {
       help: 'Listed instances by status',
       labelNames: ['status'],
       registers: [this.#registry],
-      async collect() {
+      collect: async () => {
         gauge.reset();
-        const health = await cluster.health({ timeoutMs: healthTimeoutMs }).catch(nothingWhenUnavailable);
+        const options = { timeoutMs: healthTimeoutMs, authToken: this.#authToken };
+        const health = await cluster.health(options).catch(nothingWhenUnavailable);
         if (!health) return;
         gauge.set({ status: 'up' }, health.services_healthy);
         gauge.set({ status: 'unhealthy' }, health.services_unhealthy);
@@ -160,7 +163,8 @@ export class PrometheusMetrics implements MemberMetrics, ApiMetrics {
     return this.#registry.contentType;
   }
 
-  render(): Promise<string> {
+  render(authToken?: string): Promise<string> {
+    this.#authToken = authToken;
     return this.#rendering.result();
   }
 

@@ -127,3 +127,15 @@ test.each(methods)('gRPC $path', async ({ id, path, operation, requestSerialize 
   }).finally(() => session.destroy());
   expect(outcomes).toEqual(expected[operation.right]);
 });
+
+test('a gateway ends the watch of a deleted token', async () => {
+  const watch = await open(`${gateway}/v1/watch`, await member.create('behind-a-gateway'));
+  await member.remove('behind-a-gateway');
+  expect(await text(watch)).toContain('"error":"unauthorized","message":"The token was deleted');
+});
+
+test('the metrics of a gateway count the instances', async () => {
+  expect(await text(await open(`${gateway}/v1/metrics`, adminToken))).toContain(
+    'manifest_services_total{status="up"} ',
+  );
+});
