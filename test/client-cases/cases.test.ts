@@ -131,6 +131,15 @@ describe.each(clientNames)('the %s client', { timeout: 60_000 }, (name) => {
     expect([0, 1, 2].map((member) => at(members.seen, member).length)).toEqual([1, 1, 1]);
   });
 
+  test('reports the rejected token, and no outage, if the other members do not serve', async () => {
+    const { driver } = await begin('register', 3, (_, earlier) =>
+      earlier.length === 0
+        ? refusal(401, 'unauthorized')
+        : refusal(503, 'service_unavailable', { 'retry-after': '60' }),
+    );
+    expect(await driver.prints('the error')).toEqual({ error: 'unauthorized' });
+  });
+
   test('fails at once if a quota is reached', async () => {
     const { members, driver } = await begin('register', 3, () =>
       refusal(429, 'rate_limit_exceeded', { 'retry-after': '10' }),

@@ -157,6 +157,7 @@ export class Attempts {
     const common = { requestId: sendable(options.requestId), authToken, signal: stop };
     let mayHaveHappened = false;
     let last: RegistryError | null = null;
+    let refusal: RegistryError | null = null;
     const reasons = new Map<string, string>();
     for (let failures = 0; failures < (this.#retries + 1) * this.members.count; failures++) {
       if (failures > 0 && !(await this.#mayRetry(last, deadlineMs, stop))) break;
@@ -202,12 +203,14 @@ export class Attempts {
         if (mayHaveHappened && (isMembersFault || last.code === 'rate_limit_exceeded')) break;
         throw last;
       }
+      if (last.code === 'unauthorized' && !isForeign(last)) refusal = last;
       if (rules.isWrite && last.code === 'outcome_unknown') mayHaveHappened = true;
       if (stop.aborted) break;
       this.members.failed(known, sentAtMs, last);
     }
     if (this.#closing.signal.aborted && !mayHaveHappened) throw closedError();
-    throw verdict(last, reasons, mayHaveHappened);
+    // The members that were asked later can be down, or the time over.
+    throw refusal && !mayHaveHappened ? refusal : verdict(last, reasons, mayHaveHappened);
   }
 
   /**

@@ -2,14 +2,13 @@ import { addressFrom } from '../../base/loopback.ts';
 import { errorText } from '../../base/text/error-text.ts';
 import { isForeign } from '../../client/calls/call-errors.ts';
 import { sleep, systemEnvironment } from '../../client/calls/environment.ts';
-import type { Member } from '../../client/calls/member.ts';
 import { RegistryCalls } from '../../client/calls/registry-calls.ts';
 import { restTransport } from '../../client/rest/rest-member.ts';
 import { RegistryError } from '../../model/errors.ts';
 import type { ClusterStatus, ReadResponse } from '../../model/service.ts';
 import { registryUrl } from '../registry-url.ts';
 import { Packer, type Portion } from './packing.ts';
-import { type Refusal, refusalIn } from './refusal.ts';
+import { refusalIn } from './refusal.ts';
 import {
   type Connection,
   firstConnection,
@@ -90,8 +89,6 @@ export class Feed {
   #sameLeader = new AbortController();
   #isMonitoring = false;
   #isPolling = false;
-  /** Of any member, since the monitor began its last request. */
-  #refusal: Refusal | null = null;
 
   /** @param token for all requests. The client sends it to other addresses only after they proved to be members. */
   constructor(token: string | null = null) {
@@ -99,7 +96,6 @@ export class Feed {
     const transport: typeof restTransport = {
       ...restTransport,
       addressOf: (member) => addressFrom(location.hostname, restTransport.addressOf(member)),
-      connect: (address) => this.#notingRefusals(restTransport.connect(address)),
     };
     const settings = { authToken: token, timeoutMs: responseTimeoutMs, retries: 0, discoverEveryMs };
     this.#calls = new RegistryCalls(transport, [registryUrl()], settings);
@@ -111,19 +107,6 @@ export class Feed {
 
   get isRefused(): boolean {
     return this.#connection.refusal !== null;
-  }
-
-  /** If one member refuses and the next is down, the error of the call is that of an outage. */
-  #notingRefusals(member: Member): Member {
-    const status = member.status.bind(member);
-    member.status = (options) =>
-      status(options).catch((error) => {
-        // An address has to prove itself without the token.
-        const isProof = this.#hasToken && options?.authToken === undefined;
-        if (!isProof) this.#refusal = refusalIn(error, this.#hasToken) ?? this.#refusal;
-        throw error;
-      });
-    return member;
   }
 
   get #hasNoLeader(): boolean {
@@ -222,7 +205,6 @@ export class Feed {
     while (this.#views.size > 0) {
       const beganAtMs = performance.now();
       const tookMs = () => performance.now() - beganAtMs;
-      this.#refusal = null;
       try {
         this.#heard(await this.#calls.status({ timeoutMs: isSlow ? slowResponseTimeoutMs : responseTimeoutMs }));
         isSlow = tookMs() > slowFromMs;
@@ -230,7 +212,8 @@ export class Feed {
         // One request can fail although the members work. Behind others, a response can take longer: the next one gets more time.
         const isFirst: boolean = !isSlow && this.#connection.state !== 'lost';
         isSlow = isFirst || this.#readAtMs > beganAtMs;
-        if (this.#refusal) this.#connected({ refusal: this.#refusal });
+        const refusal = refusalIn(error, this.#hasToken);
+        if (refusal) this.#connected({ refusal });
         else if (!isSlow) this.#connected({ state: 'lost', reason: errorText(error), needsLogin: isFromLogin(error) });
         else if (this.#readAtMs <= beganAtMs) this.#connected({ state: 'connecting' });
       }

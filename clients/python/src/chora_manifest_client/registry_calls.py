@@ -140,6 +140,7 @@ class RegistryCalls:
         # Not after an idle connection that was closed: that is too common to hide the reason of a rejection.
         is_unconfirmed_write = False
         last: Optional[ManifestError] = None
+        refusal: Optional[ManifestError] = None
         asked: List[KnownMember] = []
         while (attempts_left := (self._retries + 1) * self.members.count - len(asked)) > 0:
             if last is not None and not self._may_retry_at(self.members.choose(), last, deadline):
@@ -176,10 +177,15 @@ class RegistryCalls:
                 if is_unconfirmed_write and (is_members_fault or last.error_code == "rate_limit_exceeded"):
                     break
                 raise self._explained(last, headers)
+            if isinstance(last, UnauthorizedError) and not is_foreign(last):
+                refusal = last
             if isinstance(last, OutcomeUnknownError):
                 may_have_happened, is_unconfirmed_write = True, request.method != "GET"
             self.members.failed(known, sent_at, last)
             asked.append(known)
+        if refusal is not None and not is_unconfirmed_write:
+            # The members that were asked later can be down, or the time over.
+            raise self._explained(refusal, headers)
         raise _verdict(last, may_have_happened and request.method != "GET")
 
     def queued(self, task: Callable[[], _T]) -> Callable[[], _T]:
