@@ -63,6 +63,8 @@ describeInBrowser('the web UI of a secure registry', () => {
       await member.member.registry.register(instanceOf('orders'));
       await page.getByRole('link', { name: 'orders' }).first().waitFor();
       expect(await page.getByRole('link', { name: 'Tokens' }).count()).toBe(0);
+      await page.getByRole('link', { name: 'orders' }).first().click();
+      await page.getByText('curl -H "Authorization: Bearer $MANIFEST_AUTH_TOKEN" -s ').waitFor();
       expect(page.url() + (await page.content())).not.toContain(token);
 
       await member.remove('reader');

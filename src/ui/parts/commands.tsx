@@ -1,5 +1,6 @@
 import type { ComponentChildren } from 'preact';
 import { useId, useState } from 'preact/hooks';
+import { token } from '../access/session.ts';
 import { recall, remember } from '../storage.ts';
 import { CopyButton } from './copy.tsx';
 import './commands.css';
@@ -33,7 +34,8 @@ export function Commands({ title, programs, tabs, children }: CommandsProps) {
     choose(names[next] ?? name);
     (event.currentTarget as HTMLElement).querySelectorAll('button')[next]?.focus();
   };
-  const program = programs[name] ?? '';
+  const curl = token.value ? 'curl -H "Authorization: Bearer $MANIFEST_AUTH_TOKEN" ' : 'curl ';
+  const program = (programs[name] ?? '').replace(/^curl /gm, () => curl);
   return (
     <section class="commands">
       <div class="heading">
@@ -60,6 +62,12 @@ export function Commands({ title, programs, tabs, children }: CommandsProps) {
         <pre tabIndex={0}>{program}</pre>
         <CopyButton class="button" text={program} what={`the ${name} program`} />
       </div>
+      {token.value && (
+        <p class="soft">
+          Set <code>MANIFEST_AUTH_TOKEN</code>, and name the CA of the cluster in{' '}
+          <code>{name === 'curl' ? 'CURL_CA_BUNDLE' : 'MANIFEST_CA_FILE'}</code>.
+        </p>
+      )}
       {children}
     </section>
   );

@@ -1,6 +1,7 @@
 import type { ComponentChildren } from 'preact';
 import { useLayoutEffect, useRef } from 'preact/hooks';
 import type { Environment } from '../../model/records.ts';
+import { token } from '../access/session.ts';
 import { respondingUrl } from '../live/freshness.ts';
 import { route } from '../route.ts';
 import { CopyButton } from './copy.tsx';
@@ -25,7 +26,14 @@ export function Tools({ request, ignored, children }: ToolsProps) {
       {ignored.length > 0 && <span class="warn">This page cannot filter by {ignored.join(', ')}.</span>}
       {repeated.length > 0 && <span class="warn">This page uses only the last value of {repeated.join(', ')}.</span>}
       <span class="request">
-        <a class="mono soft" href={url} target="_blank" rel="noreferrer" title={`GET ${request}`}>
+        {/* A link cannot send the token. */}
+        <a
+          class="mono soft"
+          {...(token.value ? {} : { href: url })}
+          target="_blank"
+          rel="noreferrer"
+          title={`GET ${request}`}
+        >
           GET {request}
         </a>
         <CopyButton text={url} what="the URL of this request" />
