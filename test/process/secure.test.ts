@@ -9,8 +9,9 @@ import { promisify } from 'node:util';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { ManifestClient as GrpcClient } from '../../src/client/grpc/index.ts';
 import { ManifestClient } from '../../src/client/index.ts';
-import { adminToken, ca as caOfTests, instanceOf, temporaryDirectory } from '../server/security/secured.ts';
-import { Cluster, fastProgram, freePorts, patientRequests } from './cluster.ts';
+import { clientAuthorities } from '../../src/transport/tls/client-certificates.ts';
+import { adminToken, ask, ca as caOfTests, instanceOf, temporaryDirectory } from '../server/security/secured.ts';
+import { Cluster, clusterSecret, fastProgram, freePorts, patientRequests } from './cluster.ts';
 import { waitFor } from './wait-for.ts';
 
 const until = (what: string, look: () => Promise<unknown> | unknown) =>
@@ -147,6 +148,9 @@ test.runIf(process.platform === 'linux')(
       /next +token +write billing-\* +20/,
     );
 
+    await expect(operate('token', 'list', '--token', next)).rejects.toThrow('The token "next" may not');
+    expect(await operate('history', 'billing-last')).toContain('next (127.');
+
     await operate('snapshot', 'save', join(directory.path, 'machine-0/backup'));
     await expect(operate('doctor', '--bundle', 'bundle.json')).rejects.toThrow(/found \d problem/);
     const bundle = JSON.parse(readFileSync(join(on(0).cwd, 'bundle.json'), 'utf8'));
@@ -187,7 +191,7 @@ test.runIf(process.platform === 'linux')(
   },
 );
 
-test('a running cluster is switched to TLS and tokens, and no request fails', async () => {
+test('a running cluster is switched to TLS and tokens, then to another CA, and no request fails', async () => {
   const cluster = await Cluster.start({ env: patientRequests });
   onTestFinished(() => cluster.stop());
   const restartAll = async (env: Record<string, string>) => {
@@ -204,7 +208,12 @@ test('a running cluster is switched to TLS and tokens, and no request fails', as
   await earlier.rounds();
   await earlier.stop();
 
-  const settings = { ca: caOfTests, authToken: adminToken, timeoutMs: 60_000, retries: 10 };
+  const created = await ask(`${cluster.url(0).replace('http', 'https')}/v1/tokens`, adminToken, 'POST', {
+    name: 'billing',
+    write: ['billing-*'],
+  });
+  let trusted = caOfTests;
+  const settings = { ca: () => trusted, authToken: created.body.token, timeoutMs: 60_000, retries: 10 };
   const rest = closing(
     new ManifestClient(
       cluster.urls.map((url) => url.replace('http', 'https')),
@@ -216,6 +225,17 @@ test('a running cluster is switched to TLS and tokens, and no request fails', as
   await before.stop({ deregister: false });
   await rest.heartbeat(lease);
   await restartAll({ MANIFEST_SECURE: 'true' });
+  await later.rounds();
+
+  const [directory, newSecret] = [temporaryDirectory(), 'the-next-secret-of-a-cluster-that-only-tests-know'];
+  onTestFinished(directory.remove);
+  const file = join(directory.path, 'secrets');
+  trusted = clientAuthorities([clusterSecret, newSecret]);
+  for (const secrets of [[clusterSecret, newSecret], [newSecret, clusterSecret], [newSecret]]) {
+    await rest.heartbeat(lease);
+    writeFileSync(file, secrets.join('\n'), { mode: 0o600 });
+    await restartAll({ MANIFEST_SECURE: 'true', MANIFEST_CLUSTER_SECRET: '', MANIFEST_CLUSTER_SECRET_FILE: file });
+  }
   await later.rounds();
   await later.stop();
   await rest.heartbeat(lease);

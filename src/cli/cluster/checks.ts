@@ -131,7 +131,8 @@ function ofMember(
   return [
     'warning',
     `${id} runs, but does not respond at ${address || 'a known address'} on this machine, so it was not checked. Add its address to --url. ` +
-      'Clients on this machine find it by themselves only with a correct --rest-address.',
+      'Clients on this machine find it by themselves only with a correct --rest-address' +
+      (address.startsWith('https:') ? ', and a certificate that they trust.' : '.'),
   ];
 }
 

@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs';
 import { Readable } from 'node:stream';
 import type { Command } from 'commander';
-import { adminTokenOf } from '../../api/access/secrets.ts';
+import { adminTokenOf, tokenPrefix } from '../../api/access/secrets.ts';
 import { isForeign } from '../../client/calls/call-errors.ts';
 import { Ending } from '../../client/calls/ending.ts';
 import { failureOf, type RequestOptions, type RestRequest, read, send, textOf } from '../../client/rest/requests.ts';
@@ -21,11 +21,16 @@ const responseMs = 30_000;
 /** A suspended member or a lost machine must not delay its own removal: others are asked first. */
 const aliveMs = 2_000;
 
-export type OperatorFlags = AddressFlags & MemberFlags;
+/** `hasTokenFlag` is no option: it says that the token is from the command line, and not from a variable. */
+export type OperatorFlags = AddressFlags & MemberFlags & { readonly hasTokenFlag?: boolean };
 
 /** Options of commands that only operators may use, who know the cluster secret or have a token with the right `admin`. */
 export function addOperatorOptions(command: Command, needsAddress = () => true): Command {
   return addSecretOptions(addAddressOptions(command)).hook('preAction', async (hooked) => {
+    hooked.setOptionValue(
+      'hasTokenFlag',
+      hooked.getOptionValueSource(hooked.opts().token ? 'token' : 'tokenFile') === 'cli',
+    );
     if (needsAddress()) await useMemberOptions(hooked);
   });
 }
@@ -41,8 +46,9 @@ export async function callAsOperator(
   leaving?: string,
 ): Promise<AsyncIterable<Uint8Array>> {
   const given = (await tokenOf(flags)) ?? undefined;
-  // The token in a variable is often one for writes, so the cluster secret comes first.
-  const [authToken, ...others] = new Set([...operatorTokensOf(flags), ...(given ? [given] : [])]);
+  // The token in a variable is often one for writes, so the cluster secret comes first. A named token in a flag is meant.
+  const ofMembers = flags.hasTokenFlag && given?.startsWith(tokenPrefix) ? [] : operatorTokensOf(flags);
+  const [authToken, ...others] = new Set([...ofMembers, ...(given ? [given] : [])]);
   const addresses = await workingFirst(flags, given, leaving);
   let calling = callFirst(addresses, request, { authToken, ca: caOf(flags) });
   for (const other of others) {

@@ -59,7 +59,9 @@ export function addAddressOptions(command: Command): Command {
     .addOption(urlOption())
     .addOption(caOption())
     .hook('preAction', (hooked) => {
-      if (hooked.opts().ca && hooked.getOptionValueSource('url') === 'default') {
+      // The variable is set in the container of a member.
+      const hasTls = hooked.opts().ca || process.env.MANIFEST_SECURE === 'true';
+      if (hasTls && hooked.getOptionValueSource('url') === 'default') {
         hooked.setOptionValueWithSource('url', 'https://localhost:8500', 'default');
       }
     })
@@ -111,7 +113,7 @@ async function connect(
   // It may be replaced while the command runs. A file that cannot be read at this moment changes nothing.
   const authToken = async () => {
     latest = await tokenOf(flags).catch(() => latest);
-    return latest ?? '';
+    return latest ?? flags.ofSecret?.token ?? '';
   };
   const ca = caOf(flags);
   return withUrl(() => new ManifestClient(flags.url, { ...settings, authToken, ca }));

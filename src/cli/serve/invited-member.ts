@@ -36,6 +36,10 @@ export const joinOptions = (optionTable as readonly OptionSpec[]).filter(({ name
 const listenFlags = ['host', 'peer-host', 'peer-port'];
 const pathFlags = ['data-dir', 'backup-dir', 'auth-token-file', 'tls-cert', 'tls-key'];
 
+/** A member with certificate files passes on `tls: auto`, because the files stay on its machine. */
+export const certificateNote =
+  'note: this member gets its certificate from the CA of the cluster. If clients trust only another CA, start it with --tls-cert and --tls-key.';
+
 export type JoinFlags = ServeFlags & { readonly peerAddress?: string };
 
 /** The files that `join` stores in the data directory of a new member: all that `serve` needs to start it. */

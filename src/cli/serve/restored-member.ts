@@ -14,6 +14,7 @@ import { optionsFileIn, storeOptions, tokenFileIn } from '../../server/member-fi
 import { writeSecretFile } from '../../server/secret-file.ts';
 import { givenFlags, type ServeFlags } from '../options/member-flags.ts';
 import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
+import { certificateNote } from './invited-member.ts';
 import { tryToListen } from './ports.ts';
 
 type Stored = Record<string, string | number | boolean>;
@@ -94,7 +95,7 @@ export class RestoredMember {
     if (this.#secrets.has('auth-token') || lacksToken) stored['auth-token-file'] = tokenFile;
     if (stored['auth-token-file']) delete stored['auth-token'];
     // Later starts can have another working directory.
-    for (const name of ['backup-dir', 'auth-token-file', 'cluster-secret-file'])
+    for (const name of ['backup-dir', 'auth-token-file', 'cluster-secret-file', 'tls-cert', 'tls-key'])
       if (stored[name]) stored[name] = resolve(String(stored[name]));
     for (const [name, lines] of this.#secrets) writeSecretFile(join(this.#dataDir, name), lines);
     storeOptions(this.#dataDir, stored);
@@ -162,7 +163,8 @@ export class RestoredMember {
       !this.#secrets.has('cluster-secret') &&
         !stored['cluster-secret'] &&
         !stored['cluster-secret-file'] &&
-        'warning: without the old cluster secret, old members that return cannot find this cluster, and both could serve clients. If you have it, repeat this command with --cluster-secret-file.',
+        'warning: without the old cluster secret, old members that return cannot find this cluster, and both could serve clients. The admin token and the CA of --tls auto change, too. If you have it, repeat this command with --cluster-secret-file.',
+      stored.tls === 'auto' && !stored['tls-cert'] && certificateNote,
       !this.#config &&
         !origin?.options &&
         'warning: the backup does not have the options of the old cluster, such as lease times. Without a token, anybody can write. Repeat this command with the --config of the old member, or at least with --auth-token-file.',

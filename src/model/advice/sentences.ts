@@ -235,7 +235,7 @@ const describe = {
       : `Do not stop more than ${tolerated} of ${names(ids)} now: the cluster needs the others.`,
   'heartbeats-rejected': ([id], count: number, clients: Ids) =>
     `${id} rejected ${count === 1 ? 'a heartbeat' : `${count} heartbeats`} with 401, most recently from ${names(clients)}. If one of your services runs there, it has no token or an old one, and its instances are removed. ` +
-    'Let all members accept the old token too, until all services have the new one, unless the old token was leaked: see "Replace the token" in docs/security.md.',
+    'Give it a valid token, or let all members accept the old auth-token too, unless it was leaked: see "Replace the token" in docs/security.md.',
   'registrations-rejected': ([id], quota: string, remedy: string) =>
     `${id} rejected registrations with 429 in the last minute, because of ${quota}. ${remedy}`,
   'writes-rejected': ([id], problem: string) =>

@@ -96,7 +96,7 @@ test('a certificate has the names and addresses that clients use, and is of no u
   ]);
 });
 
-test('files are read again, and the last pair stays while only one of them is new', async () => {
+test('files are read again, and the last pair stays while only one of them is new, and no request fails', async () => {
   const directory = temporaryDirectory();
   onTestFinished(directory.remove);
   const files = { 'tls-cert': join(directory.path, 'cert'), 'tls-key': join(directory.path, 'key') };
@@ -107,8 +107,13 @@ test('files are read again, and the last pair stays while only one of them is ne
   writeFileSync(files['tls-key'], second?.key ?? '');
   await expect(startSecured(files)).rejects.toThrow(/tls-cert and tls-key cannot be used.*must belong/);
   writeFileSync(files['tls-key'], first?.key ?? '');
-  const { restPort, lines } = await started(files);
+  const { restPort, lines, url, grpc, ask } = await started(files);
+  const settings = { ca, authToken: adminToken, retries: 0 };
+  const clients = [closing(new ManifestClient(url, settings)), closing(new GrpcClient(grpc, settings))];
   const served = async () => {
+    // On connections that stay, and on a new one.
+    await Promise.all(clients.map((client) => client.register(instanceOf('billing'))));
+    expect((await ask(adminToken, 'GET', '/v1/services')).status).toBe(200);
     const socket = tls.connect({ port: restPort, host: '127.0.0.1', ca });
     await once(socket, 'secureConnect');
     const { subjectaltname } = socket.getPeerCertificate();
@@ -119,7 +124,7 @@ test('files are read again, and the last pair stays while only one of them is ne
   do expect(await served()).toContain('first');
   while (!lines.some((line) => line.includes('keeps its last certificate')));
   writeFileSync(files['tls-key'], second?.key ?? '');
-  await expect.poll(served, { timeout: 10_000 }).toContain('second');
+  while (!(await served())?.includes('second'));
 });
 
 test.each([

@@ -7,7 +7,7 @@ import type { MemberOptions } from '../../../config/options.ts';
 import { isInvitation } from '../../../transport/tls/invitations.ts';
 import { logAfterJoining, showJoining } from '../../cluster/join-progress.ts';
 import { flagOf } from '../../options/member-flags.ts';
-import { InvitedMember, type JoinFlags, joinOptions } from '../../serve/invited-member.ts';
+import { certificateNote, InvitedMember, type JoinFlags, joinOptions } from '../../serve/invited-member.ts';
 import { runMember } from '../../serve/run-member.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';
 import { CommandError, exitCodes } from '../../terminal/exit-codes.ts';
@@ -78,6 +78,7 @@ async function joinAndServe(address: string, invitation: string, flags: JoinFlag
   let { isJoining } = invited;
   const quietLog = (stored: MemberOptions) => {
     for (const warning of warningsOf(stored)) show(`warning: ${warning}`);
+    if (isJoining && stored.tls === 'auto' && !stored.tlsCert) show(certificateNote);
     return logAfterJoining(() => isJoining, show);
   };
   const report: Parameters<typeof runMember>[1] = ({ member }, stored) => {

@@ -33,7 +33,16 @@ const actions = ['save', 'inspect', 'restore'] as const;
 type Action = (typeof actions)[number];
 
 /** Options of `serve` that a restore stores for the member. */
-const memberFlags = ['node-id', 'host', 'rest-port', 'grpc-port', 'peer-port', 'auth-token-file'];
+const memberFlags = [
+  'node-id',
+  'host',
+  'rest-port',
+  'grpc-port',
+  'peer-port',
+  'auth-token-file',
+  'tls-cert',
+  'tls-key',
+];
 
 type SnapshotFlags = OperatorFlags & ServeFlags & { readonly output: OutputFormat };
 

@@ -42,7 +42,7 @@ export function addTokenCommand(program: Command, io: CommandIo): void {
     .description('Manages the tokens of clients. It needs the cluster secret, or a token with the right "admin".')
     .addHelpText(
       'after',
-      `\nExamples:\n  $ chora-manifest token create billing --write 'billing-*'\n  $ chora-manifest token list`,
+      `\nExamples:\n  $ chora-manifest token create billing --write 'billing,billing-*'\n  $ chora-manifest token list`,
     );
   const add = (name: string, summary: string, description: string, example = '') =>
     addOperatorOptions(token.command(name))
@@ -59,12 +59,17 @@ export function addTokenCommand(program: Command, io: CommandIo): void {
       io.write((await renderData(rows, flags.output)) ?? `${renderTable(columns, rows, io.colour)}\n`);
     });
 
-  add('create', 'create a token', 'Creates a token, and prints its secret once.', "billing --write 'billing-*' ")
+  add(
+    'create',
+    'create a token',
+    'Creates a token, and prints its secret once.',
+    "billing --write 'billing,billing-*' ",
+  )
     .argument('<NAME>', 'name of the token, which appears in the history')
     .option('--read', 'it may find and watch all services, as every token may')
     .option(
       '--write <PATTERN>',
-      'it may change the services with this name; * stands for any text (can be repeated)',
+      'it may change the services with this name; * stands for any text (can be repeated, or a list with commas)',
       collect,
     )
     .option('--admin', 'it may do everything, and can get the cluster secret')
@@ -103,5 +108,6 @@ async function create(name: string, flags: CreateFlags, io: CommandIo): Promise<
     await callAsOperator(flags, { method: 'POST', path: '/v1/tokens', body }),
   )) as CreatedToken;
   io.write(`${created.token}\n`);
-  io.writeError(`Created the token ${name} (${rightsText(created)}). Save it now: it is not shown again.\n`);
+  const until = created.expires_at ? ` until ${created.expires_at}` : '';
+  io.writeError(`Created the token ${name} (${rightsText(created)})${until}. Save it now: it is not shown again.\n`);
 }
