@@ -25,7 +25,7 @@ export class IssuerKeys {
   readonly #logger: Logger;
   readonly #timer = setInterval(() => void this.refresh(), refreshEveryMs).unref();
   #text = '';
-  #published: readonly JWK[] = [];
+  #published = new Set<string>();
   #refreshing: Promise<void> | null = null;
   #pause = Promise.resolve();
 
@@ -52,10 +52,11 @@ export class IssuerKeys {
     return this.#refreshing;
   }
 
-  /** @param kid of a token that was verified just now @returns tells whether its key is gone. An id can be used again */
-  whetherWithdrawn(kid: string | undefined): () => boolean {
-    const signers = this.#published.filter((key) => kid === undefined || key.kid === kid).map(numberOf);
-    return () => !this.#published.some((key) => signers.includes(numberOf(key)));
+  /** Asks again if the key is gone: one outdated response must not cost leases. @param key as `numberOf` returns it */
+  hasWithdrawn(key: string): boolean {
+    if (this.#published.has(key)) return false;
+    void this.refresh();
+    return true;
   }
 
   close(): void {
@@ -84,7 +85,7 @@ export class IssuerKeys {
     // A SPIFFE bundle has its own word for a signing key.
     this.keys = createLocalJWKSet({ keys: keys.map((key) => (key.use === 'jwt-svid' ? { ...key, use: 'sig' } : key)) });
     this.#text = text;
-    this.#published = keys;
+    this.#published = new Set(keys.map(numberOf));
   }
 
   /** OpenID Connect Discovery 1.0, section 4. */
@@ -110,9 +111,11 @@ export class IssuerKeys {
   }
 }
 
-/** The modulus of an RSA key, or the coordinate of a point on a curve. */
-function numberOf({ n, x }: JWK): string | undefined {
-  return n ?? x;
+/** The modulus of an RSA key, or the coordinate of a point on a curve. An id can be missing, or used again. */
+export function numberOf({ n, x = '' }: JWK): string {
+  return Buffer.from(n ?? x, 'base64url')
+    .toString('hex')
+    .replace(/^0+/, '');
 }
 
 class Unreachable extends Error {}

@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { decodeJwt, decodeProtectedHeader, errors, type JWTPayload, jwtVerify } from 'jose';
+import { decodeJwt, errors, exportJWK, type JWTPayload, jwtVerify } from 'jose';
 import type { Logger } from 'pino';
 import { issuerOutageMs } from '../../api/access/access.ts';
 import type { Identity, WorkloadIssuers } from '../../api/access/identity.ts';
@@ -9,7 +9,7 @@ import { RecentMap } from '../../base/recent-map.ts';
 import { printable } from '../../base/text/printable.ts';
 import { type JwtIssuer, placeholder } from '../../config/jwt-issuers.ts';
 import { RegistryError } from '../../model/errors.ts';
-import { IssuerKeys } from './issuer-keys.ts';
+import { IssuerKeys, numberOf } from './issuer-keys.ts';
 
 /** A signature takes as long as ten heartbeats. Each connection remembers its last token, too. */
 const keptIdentities = 20_000;
@@ -49,7 +49,7 @@ export class Workloads implements WorkloadIssuers {
   }
 
   async #verify(token: string, issuer: string, keys: IssuerKeys): Promise<Identity> {
-    const claims = await verifiedClaims(token, keys);
+    const { claims, key } = await verifiedClaims(token, keys);
     const { sub, exp = 0, nbf = 0, aud = [] } = claims;
     if (nbf * 1_000 > Date.now() + clockDifferenceMs) throw invalid('it is not valid yet');
     const rules = this.#rules.filter((rule) => rule.issuer === issuer && [aud].flat().includes(rule.audience));
@@ -72,7 +72,7 @@ export class Workloads implements WorkloadIssuers {
       admin: false,
       expiresAtMs,
       isIssuerDown,
-      isWithdrawn: keys.whetherWithdrawn(decodeProtectedHeader(token).kid),
+      isWithdrawn: () => keys.hasWithdrawn(key),
     } as const;
     this.#verified.set(hashOf(token), identity);
     return identity;
@@ -89,11 +89,20 @@ function claimedIssuerOf(token: string): string {
   }
 }
 
+interface Verified {
+  readonly claims: JWTPayload;
+  /** That signed them. */
+  readonly key: string;
+}
+
 /** `Access` checks the expiry. @throws RegistryError */
-async function verifiedClaims(token: string, issuer: IssuerKeys, isRepeated = false): Promise<JWTPayload> {
+async function verifiedClaims(token: string, issuer: IssuerKeys, isRepeated = false): Promise<Verified> {
   try {
     const options = { requiredClaims: ['exp', 'sub'], clockTolerance: issuerOutageMs / 1_000 };
-    if (issuer.keys) return (await jwtVerify(token, issuer.keys, options)).payload;
+    if (issuer.keys) {
+      const { payload, key } = await jwtVerify(token, issuer.keys, options);
+      return { claims: payload, key: numberOf(await exportJWK(key)) };
+    }
   } catch (error) {
     const isKeyUnknown = error instanceof errors.JWKSNoMatchingKey;
     if (!isKeyUnknown || (isRepeated && !issuer.isDown)) throw invalid((error as Error).message);

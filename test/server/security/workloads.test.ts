@@ -108,7 +108,8 @@ test('a new key of the issuer works at once, also just after the last request fo
 });
 
 test('a key that the issuer withdraws ends its tokens and their watches, and no others', async () => {
-  const [kept, withdrawn] = [await sign(), await sign({}, 'new')];
+  const withoutKeyId = new SignJWT(claimsWith({})).setProtectedHeader({ alg: 'RS256' });
+  const [kept, withdrawn] = [await sign(), await withoutKeyId.sign(pairs.new.privateKey)];
   const watch = text(await open(`${member.url}/v1/watch`, withdrawn));
   expect((await whoAmI(kept)).status).toBe(200);
   published.pop();
@@ -116,6 +117,8 @@ test('a key that the issuer withdraws ends its tokens and their watches, and no 
   await member.ask(await sign({ exp: inSeconds(-1) }), 'PUT', '/v1/services/billing/billing-1/heartbeat');
   expect(await watch).toContain('has withdrawn the key');
   expect([(await whoAmI(kept)).status, (await whoAmI(withdrawn)).status]).toEqual([200, 401]);
+  published.push(await jwkOf('new'));
+  await expect.poll(async () => (await whoAmI(withdrawn)).status, { timeout: 10_000 }).toBe(200);
 });
 
 test('an issuer that is down costs no lease, also after a restart and when tokens run out', async () => {

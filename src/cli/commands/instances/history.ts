@@ -3,7 +3,6 @@ import { commonDifferences } from '../../../model/differences.ts';
 import type { HistoryPage, HistoryQuery, PastChange } from '../../../model/history.ts';
 import { changeTypes, isTime, maxLimit } from '../../../model/queries/query-parameters.ts';
 import type { ChangeType } from '../../../model/records.ts';
-import { addSecretOptions, useMemberOptions } from '../../options/config-option.ts';
 import { addConnectionOptions, type ConnectionFlags, clientFor } from '../../options/connection-options.ts';
 import { addFilterOptions, type FilterFlags, filterFrom } from '../../options/filter-options.ts';
 import { collect, durationMsOf, wholeNumberOf } from '../../options/flag-values.ts';
@@ -53,9 +52,7 @@ export function addHistoryCommand(program: Command, io: CommandIo): void {
       .option('--stale', 'also works while the registry has no leader; the latest changes can be missing')
       .option('--limit <COUNT>', `show at most COUNT changes (default: ${defaultLimit}, or all with --since)`),
     ['table', 'json', 'yaml'],
-  );
-  addSecretOptions(command)
-    .hook('preAction', useMemberOptions)
+  )
     .addHelpText(
       'after',
       `
