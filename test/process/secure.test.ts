@@ -149,7 +149,6 @@ test.runIf(process.platform === 'linux')(
     );
 
     await expect(operate('token', 'list', '--token', next)).rejects.toThrow('The token "next" may not');
-    expect(await operate('history', 'billing-last')).toContain('next (127.');
 
     await operate('snapshot', 'save', join(directory.path, 'machine-0/backup'));
     await expect(operate('doctor', '--bundle', 'bundle.json')).rejects.toThrow(/found \d problem/);

@@ -113,7 +113,7 @@ async function connect(
   // It may be replaced while the command runs. A file that cannot be read at this moment changes nothing.
   const authToken = async () => {
     latest = await tokenOf(flags).catch(() => latest);
-    return latest ?? flags.ofSecret?.token ?? '';
+    return latest ?? '';
   };
   const ca = caOf(flags);
   return withUrl(() => new ManifestClient(flags.url, { ...settings, authToken, ca }));
