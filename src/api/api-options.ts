@@ -1,4 +1,5 @@
 import type { Logger } from 'pino';
+import type { CompatService } from '../model/compat.ts';
 import type { MemberRole } from '../model/member-role.ts';
 import type { ClusterService, ServedRegistry } from '../model/service.ts';
 import type { AnonymousRight, TokenService } from '../model/tokens.ts';
@@ -17,6 +18,8 @@ export interface ApiOptions {
   readonly anonymous?: AnonymousRight | undefined;
   /** Absent in a gateway. */
   readonly tokens?: TokenService | undefined;
+  /** Absent in a gateway. */
+  readonly compat?: CompatOptions | undefined;
   readonly issuers?: WorkloadIssuers | undefined;
   readonly tls?: ClientTls | undefined;
   /** What a caller without a token may know of this member. */
@@ -25,6 +28,8 @@ export interface ApiOptions {
   readonly heartbeatRejected?: ((client: string) => void) | undefined;
   /** Pass the caller's token to `registry`: for a gateway in front of members, which check it. */
   readonly passTokenOn: boolean;
+  /** Networks of the proxies whose `X-Forwarded-For` names the source of a registration. */
+  readonly trustedProxies?: readonly string[] | undefined;
   /** Host names under which web pages may use REST, in lower case, besides `localhost` and IP addresses. */
   readonly allowedHosts?: readonly string[];
   /**
@@ -42,6 +47,15 @@ export interface ApiOptions {
   readonly hasFastPath?: boolean | undefined;
   /** One for all APIs of the process when absent. */
   readonly budget?: Budget | undefined;
+}
+
+/** For DNS and Consul's API. */
+export interface CompatOptions {
+  readonly service: CompatService;
+  readonly nodeId: string;
+  readonly datacenter: string;
+  /** Where the ids of Consul's clients are unique. */
+  readonly consulIds: 'agent' | 'cluster';
 }
 
 /** What only operators may ask of a member. */

@@ -1,4 +1,7 @@
 import type { Eventually } from '../base/eventually.ts';
+import type { CheckResult } from '../model/checks/checks.ts';
+import type { CompatService, ListingScope, ListingView } from '../model/compat.ts';
+import type { CheckDefinition, ServiceDefinition } from '../model/consul/definitions.ts';
 import { RegistryError } from '../model/errors.ts';
 import type { HistoryQuery } from '../model/history.ts';
 import type { SearchQuery } from '../model/overview.ts';
@@ -11,6 +14,7 @@ import { actorOf, type Identity, toIdentityRecord } from './access/identity.ts';
 import { hashOf, newToken } from './access/secrets.ts';
 import type { CallLane } from './admission/budget.ts';
 import type { ApiLimits, ApiOptions, OperatorService } from './api-options.ts';
+import { ConsulAgent } from './consul-agent.ts';
 import { memoryOfBatch, renewAll, renewOne } from './heartbeats.ts';
 import { parseInvitationRequest } from './operator-requests.ts';
 import { warningsFor, warningsForUpdate } from './registration-warnings.ts';
@@ -50,6 +54,12 @@ const monitoring = inLane('read', 'monitoring');
 const probe = inLane('none', 'monitoring');
 const admin = inLane('admin', 'request');
 
+/** A write of Consul's API. Only the instance tells its service, so the agent asks for the right to change it. */
+const ofAgent = <In>(run: (agent: ConsulAgent, input: In) => Promise<void>, inItsLane = write) =>
+  inItsLane((services, input: In & { readonly agent: string }, options, caller) =>
+    run(new ConsulAgent(services, compatOf(services), input.agent, options, caller), input),
+  );
+
 /** The inputs of writes are validated by the registry, and those of reads by the protocol, which knows their names. */
 export const operations = {
   register: write(async ({ registry }, input: unknown, options) => {
@@ -65,6 +75,25 @@ export const operations = {
   heartbeat: renewal(renewOne),
   heartbeats: { ...renewal(renewAll), workBytes: memoryOfBatch },
 
+  registerConsulService: ofAgent<{ service: ServiceDefinition; keepsChecks: boolean }>(
+    (agent, { service, keepsChecks }) => agent.register(service, keepsChecks),
+  ),
+  deregisterConsulService: ofAgent<{ id: string }>((agent, { id }) => agent.deregister(id)),
+  drainConsulService: ofAgent<{ id: string; reason: string | null }>((agent, { id, reason }) =>
+    agent.drain(id, reason),
+  ),
+  registerConsulCheck: ofAgent<{ serviceId: string; definition: CheckDefinition }>((agent, { serviceId, definition }) =>
+    agent.addCheck(serviceId, definition),
+  ),
+  deregisterConsulCheck: ofAgent<{ id: string }>((agent, { id }) => agent.removeCheck(id)),
+  updateConsulCheck: ofAgent<{ id: string; result: CheckResult }>(
+    (agent, { id, result }) => agent.updateCheck(id, result),
+    renewal,
+  ),
+
+  listing: read((services, { scope, view }: { scope: ListingScope; view: ListingView<unknown> }, options) =>
+    compatOf(services).listing(scope, view, options),
+  ),
   instances: read(({ registry }, { name, filter }: { name: string; filter: InstanceFilter }, options) =>
     registry.getInstances(name, filter, options),
   ),
@@ -127,6 +156,11 @@ const onlyMembers = () => new RegistryError('not_found', 'A gateway cannot do th
 
 function tokensOf({ tokens }: Services): TokenService {
   if (tokens) return tokens;
+  throw onlyMembers();
+}
+
+function compatOf({ compat }: Services): CompatService {
+  if (compat) return compat.service;
   throw onlyMembers();
 }
 

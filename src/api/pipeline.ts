@@ -260,6 +260,13 @@ export class Call implements Permissions {
     return this.#identity;
   }
 
+  get source(): NonNullable<ServedOptions['source']> {
+    return {
+      address: this.#pipeline.services.access.sourceOf(this.arrival),
+      hasToken: this.#identity.kind !== 'anonymous',
+    };
+  }
+
   refusalToChange(target: unknown): RegistryError | null {
     const refusal = this.#pipeline.services.access.refusalToChange(this.#identity, target);
     return refusal && this.#rejected(refusal);
@@ -296,6 +303,7 @@ export class Call implements Permissions {
       timeoutMs: deadlineMs === undefined ? undefined : Math.max(1, deadlineMs - Date.now()),
       idempotencyKey: right === 'write' ? this.#idempotencyKey() : undefined,
       actor: right === 'write' ? actorOf(this.#identity, this.client) : undefined,
+      source: right === 'write' && lane !== 'heartbeat' ? this.source : undefined,
       authToken: this.#tokenToPassOn(),
       overLimit: this.#ticket?.overLimit,
       consistency: freshness?.consistency,

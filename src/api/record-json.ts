@@ -14,9 +14,10 @@ const beginnings = new RegistrationMemory<string | Buffer>((registration) => {
 
 /** The same text as `JSON.stringify` makes. What the registry itself says of an instance has no character to escape. */
 function recordJson(record: InstanceRecord): string {
-  const { status, last_heartbeat, registered_at, revision, lease_id, draining, weight } = record;
+  const { status, last_heartbeat, registered_at, revision, lease_id, draining, weight, permanent, checks } = record;
   const maintenance = `${draining ? ',"draining":true' : ''}${weight === undefined ? '' : `,"weight":${weight}`}`;
-  return `${beginnings.of(record)},"status":"${status}","last_heartbeat":"${last_heartbeat}","registered_at":"${registered_at}","revision":${revision},"lease_id":${lease_id}${maintenance}}`;
+  const health = `${permanent ? ',"permanent":true' : ''}${checks ? `,"checks":${JSON.stringify(checks)}` : ''}`;
+  return `${beginnings.of(record)},"status":"${status}","last_heartbeat":"${last_heartbeat}","registered_at":"${registered_at}","revision":${revision},"lease_id":${lease_id}${maintenance}${health}}`;
 }
 
 /**

@@ -31,6 +31,14 @@ export interface MemberOptions {
   /** Told to clients. */
   readonly restAddress: string;
   readonly grpcAddress: string;
+  /** `null`: no DNS. */
+  readonly dnsPort: number | null;
+  /** This and the next two are lists of networks, with commas between them. */
+  readonly dnsAllow: string;
+  readonly checkAllow: string;
+  readonly trustedProxies: string;
+  readonly datacenter: string;
+  readonly consulIds: 'agent' | 'cluster';
   /** `security.ts` tells what this and the next three mean together. Empty: not given. */
   readonly secure: boolean;
   readonly anonymous: AnonymousRight | '';

@@ -55,6 +55,13 @@ export const optionRules: readonly OptionRule[] = [
     holds: (values) => values['grpc-port'] !== values['peer-port'],
     reason: 'gRPC for clients and the other members need different ports',
   },
+  ...(['rest-port', 'grpc-port', 'peer-port'] as const).map(
+    (name): OptionRule => ({
+      involves: ['dns-port', name],
+      holds: (values) => values['dns-port'] !== values[name],
+      reason: 'DNS needs its own port',
+    }),
+  ),
   {
     involves: ['auth-token', 'auth-token-file'],
     holds: (values) => values['auth-token'] === null || values['auth-token-file'] === '',

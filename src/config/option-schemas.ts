@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { isNetwork } from '../base/networks.ts';
 
 /** Every option arrives as text: from the command line, from a variable, or from a file. */
 interface NumberRange {
@@ -38,6 +39,12 @@ export const port = z.string().transform((text, context) => {
   context.addIssue({ code: 'custom', message: 'must be a port number from 1 to 65535' });
   return z.NEVER;
 });
+
+/** Empty: none. */
+export const optionalPort = z
+  .string()
+  .transform((text) => text || null)
+  .pipe(port.nullable());
 
 const secondsInAYear = 31_536_000;
 
@@ -123,6 +130,19 @@ export const hostNames = z.string().transform((text, context): readonly string[]
   }
   return names;
 });
+
+/** Text, so that invitations and backups can pass it on. */
+export const networks = z
+  .string()
+  .refine(
+    (text) => networksIn(text).every(isNetwork),
+    'must be IP addresses or networks with commas between them, such as "10.0.0.0/8,192.168.1.5"',
+  )
+  .transform((text) => networksIn(text).join());
+
+export function networksIn(text: string): readonly string[] {
+  return text.split(/[\s,]+/).filter((network) => network !== '');
+}
 
 /** Where to listen: one address or name, without a port. */
 export const listenHost = z

@@ -1,40 +1,14 @@
 import { z } from 'zod';
 import { memberRoles } from '../model/member-role.ts';
 import { anonymousRights } from '../model/tokens.ts';
+import { discoveryOptions } from './discovery-options.ts';
 import { jwtIssuers } from './jwt-issuers.ts';
-import type { MemberOptions } from './member-options.ts';
 import * as schema from './option-schemas.ts';
+import type { OptionSpec } from './option-spec.ts';
 import { peerList } from './peers.ts';
+import { tuningOptions } from './tuning-options.ts';
 
-export type OptionSection =
-  | 'The member'
-  | 'Addresses'
-  | 'Security'
-  | 'Health'
-  | 'Consensus'
-  | 'Snapshots'
-  | 'History'
-  | 'Backups'
-  | 'Quotas'
-  | 'Requests';
-
-/** One option of a member. */
-export interface OptionSpec {
-  /** In kebab case. The command line has `--NAME`, the environment `MANIFEST_NAME`, the file `NAME`. */
-  readonly name: string;
-  /** Its field in `MemberOptions`; `null` if it sets the value of another option. */
-  readonly key: keyof MemberOptions | null;
-  readonly section: OptionSection;
-  /** Parses the text. */
-  readonly schema: z.ZodType<unknown, string>;
-  /** The default, as text. */
-  readonly fallback: string;
-  /** Stands for the value in help texts. Times and sizes have their unit. */
-  readonly placeholder: string;
-  readonly description: string;
-  /** Hidden in errors and logs. */
-  readonly secret?: boolean;
-}
+export type { OptionSection, OptionSpec } from './option-spec.ts';
 
 /** All options of `chora-manifest serve`. The parser, `--help` and `docs/configuration.md` use this table. */
 export const optionTable = [
@@ -374,152 +348,8 @@ export const optionTable = [
     description:
       'reject registrations and updates with a dependency that is not registered. Registrations with a `lease_id`, and updates that add no dependency, are not checked',
   },
-  {
-    name: 'tick-ms',
-    key: 'tickMs',
-    section: 'Consensus',
-    // A much longer gap between two ticks counts as a pause, in which leases do not run (`maxTickCreditMs`).
-    schema: schema.wholeNumber({ unit: 'milliseconds', minimum: 1, maximum: 100 }),
-    fallback: '50',
-    placeholder: 'MS',
-    description: 'resolution of all Raft timers; at most 100',
-  },
-  {
-    name: 'raft-heartbeat-ms',
-    key: 'raftHeartbeatMs',
-    section: 'Consensus',
-    schema: schema.milliseconds,
-    fallback: '100',
-    placeholder: 'MS',
-    description: 'time between the heartbeats of the leader to the other members',
-  },
-  {
-    name: 'election-timeout-ms',
-    key: 'electionTimeoutMs',
-    section: 'Consensus',
-    schema: schema.milliseconds,
-    fallback: '500',
-    placeholder: 'MS',
-    description: 'a member starts an election after one to two times this time without a leader',
-  },
-  {
-    name: 'snapshot-every-entries',
-    key: 'snapshotEveryEntries',
-    section: 'Snapshots',
-    schema: schema.wholeNumber({ unit: 'log entries', minimum: 1, maximum: 1_000_000_000 }),
-    fallback: '50000',
-    placeholder: 'COUNT',
-    description: 'take a snapshot after this many log entries, or after as many as there are instances if that is more',
-  },
-  {
-    name: 'snapshot-every-bytes',
-    key: 'snapshotEveryBytes',
-    section: 'Snapshots',
-    schema: schema.wholeNumber({ unit: 'bytes', minimum: 1, maximum: 1_000_000_000_000 }),
-    fallback: '67108864',
-    placeholder: 'BYTES',
-    description: 'take a snapshot after this many bytes of log, or after the size of the last snapshot if that is more',
-  },
-  {
-    name: 'keep-entries',
-    key: 'keepEntries',
-    section: 'Snapshots',
-    schema: schema.wholeNumber({ unit: 'log entries', minimum: 1, maximum: 1_000_000_000 }),
-    fallback: '5000',
-    placeholder: 'COUNT',
-    description: 'log entries to keep after a snapshot, so that a slow member does not need the whole snapshot',
-  },
-  {
-    name: 'history-days',
-    key: 'historyDays',
-    section: 'History',
-    schema: schema.wholeNumber({ unit: 'days', minimum: 1, maximum: 36_500 }),
-    fallback: '30',
-    placeholder: 'DAYS',
-    description: 'how long this member keeps past changes on its disk',
-  },
-  {
-    name: 'history-max-bytes',
-    key: 'historyMaxBytes',
-    section: 'History',
-    schema: schema.wholeNumber({ unit: 'bytes', minimum: 16 * 1024 ** 2, maximum: 1_000_000_000_000 }),
-    fallback: '1073741824',
-    placeholder: 'BYTES',
-    description: 'most disk space for past changes; the oldest ones are deleted first',
-  },
-  {
-    name: 'backup-dir',
-    key: 'backupDir',
-    section: 'Backups',
-    schema: schema.path,
-    fallback: '',
-    placeholder: 'DIR',
-    description: 'directory for scheduled backups, on another disk than the data directory. Default: no backups',
-  },
-  {
-    name: 'backup-every',
-    key: 'backupEverySeconds',
-    section: 'Backups',
-    schema: schema.wholeNumber({ unit: 'seconds', minimum: 1, maximum: 31_536_000 }),
-    fallback: '3600',
-    placeholder: 'SECONDS',
-    description: 'time between two scheduled backups',
-  },
-  {
-    name: 'backup-keep',
-    key: 'backupKeep',
-    section: 'Backups',
-    schema: schema.wholeNumber({ unit: 'backups', minimum: 1, maximum: 10_000 }),
-    fallback: '24',
-    placeholder: 'COUNT',
-    description: 'scheduled backups to keep; this member deletes its older ones',
-  },
-  {
-    name: 'max-instances',
-    key: 'maxInstances',
-    section: 'Quotas',
-    schema: schema.wholeNumber({ unit: 'instances', minimum: 1, maximum: 1_000_000_000 }),
-    fallback: '2000000',
-    placeholder: 'COUNT',
-    description: 'most instances in the cluster. Further registrations get 429. Use the same value on all members',
-  },
-  {
-    name: 'max-state-bytes',
-    key: 'maxStateBytes',
-    section: 'Quotas',
-    schema: schema.optionalWholeNumber({ unit: 'bytes', minimum: 1_000_000, maximum: 1_000_000_000_000 }),
-    fallback: '',
-    placeholder: 'BYTES',
-    description:
-      'most memory for registrations (estimated). Further registrations get 429. Default: a quarter of the smallest heap limit in the cluster',
-  },
-  {
-    name: 'request-timeout-ms',
-    key: 'requestTimeoutMs',
-    section: 'Requests',
-    schema: schema.milliseconds,
-    fallback: '5000',
-    placeholder: 'MS',
-    description: 'time limit for a request',
-  },
-  {
-    name: 'leader-wait-ms',
-    key: 'leaderWaitMs',
-    section: 'Requests',
-    schema: schema.milliseconds,
-    fallback: '1500',
-    placeholder: 'MS',
-    description: 'how long a request waits for a leader before it fails',
-  },
-  {
-    name: 'shutdown-grace-ms',
-    key: 'shutdownGraceMs',
-    section: 'Requests',
-    schema: schema.milliseconds,
-    fallback: '10000',
-    placeholder: 'MS',
-    description: 'time limit for a clean shutdown; then the process ends at once',
-  },
+  ...discoveryOptions,
+  ...tuningOptions,
 ] as const satisfies readonly OptionSpec[];
 
 type Specs = (typeof optionTable)[number];

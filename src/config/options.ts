@@ -9,7 +9,7 @@ import type { MemberOptions } from './member-options.ts';
 import { optionRules } from './option-rules.ts';
 import { type OptionName, type OptionSpec, type OptionValues, optionTable } from './option-table.ts';
 import { readClusterSecretFile, readTokenFile, secretFileIn } from './secret-files.ts';
-import { needsClusterSecret, schemeOf } from './security.ts';
+import { anonymousOf, needsClusterSecret, schemeOf } from './security.ts';
 
 export type { OptionSources } from './given-options.ts';
 export type { MemberOptions } from './member-options.ts';
@@ -51,6 +51,7 @@ export function readOptions(sources: OptionSources): MemberOptions {
   const options = assemble(values as OptionValues, tokens, secrets);
   requireClusterSecret(options);
   requireSeparateToken(options);
+  requireDnsNetworks(options);
   return warnings.length > 0 ? { ...options, inputWarnings: warnings } : options;
 }
 
@@ -149,6 +150,14 @@ function requireSeparateToken({ authTokens, clusterSecrets }: MemberOptions): vo
   ]);
 }
 
+/** @throws OptionsError when DNS would show everybody what needs a token otherwise */
+function requireDnsNetworks(options: MemberOptions): void {
+  if (options.dnsPort === null || options.dnsAllow !== '' || anonymousOf(options) !== 'none') return;
+  throw new OptionsError([
+    'dns-port: DNS has no tokens, and reads of this registry need one. Name the networks that may read with --dns-allow, such as 10.0.0.0/8, or omit dns-port',
+  ]);
+}
+
 function assemble(
   values: OptionValues,
   tokensInFile: readonly string[] | null,
@@ -189,6 +198,12 @@ function assemble(
     // An address from before the switch to TLS needs no change.
     restAddress: restAddress.replace(/^http:/i, `${schemeOf(tls)}:`),
     grpcAddress: values['grpc-address'] || addressOf(reachableHost, grpcPort),
+    dnsPort: values['dns-port'],
+    dnsAllow: values['dns-allow'],
+    checkAllow: values['check-allow'],
+    trustedProxies: values['trusted-proxies'],
+    datacenter: values.datacenter,
+    consulIds: values['consul-ids'],
     authTokens: tokensInFile ?? values['auth-token'],
     clusterSecrets: secretsInFile ?? values['cluster-secret'],
     allowedHosts: values['allowed-hosts'],

@@ -93,6 +93,8 @@ const kindOf = madeOnce(new WeakMap<RegistryEvent, string>(), ({ type, instance,
   if (type === 'deregistered') kind.push(after.version);
   if (previous === instance || previous.status !== status) kind.push(previous.status, status);
   kind.push(...differences({ ...previous.maintenance }, { ...instance.maintenance }));
+  // Outputs can name the address of their instance.
+  if (previous.checks !== instance.checks) kind.push(instance.checks?.map((check) => check.status));
   const before = previous.registration;
   if (before !== after) {
     if (before.version !== after.version) kind.push('version', before.version, after.version);

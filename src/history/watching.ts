@@ -75,5 +75,11 @@ function changedFields(instance: Instance, previous: Instance, gone: boolean): r
   }
   const [now, then] = [instance.maintenance ?? inService, previous.maintenance ?? inService];
   for (const field of ['draining', 'weight'] as const) if (now[field] !== then[field]) changed.push(field);
+  if (after.permanent !== before.permanent) changed.push('permanent');
+  if (
+    instance.checks !== previous.checks &&
+    sortedJson(toRecord(instance).checks) !== sortedJson(toRecord(previous).checks)
+  )
+    changed.push('checks');
   return changed;
 }

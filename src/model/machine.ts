@@ -3,7 +3,9 @@
  * `registry-state.ts`; the commands' bytes are defined by `proto/internal/command.proto` and made by `commands.ts`.
  */
 
-import type { Maintenance } from './maintenance.ts';
+import type { CheckResult, CheckState } from './checks/checks.ts';
+import type { CheckUpdate } from './compat.ts';
+import type { Maintenance, StoredMaintenance } from './maintenance.ts';
 import type { ChangeType, MaintenanceUpdate, Registration, RegistrationResult, Status, Ttl } from './records.ts';
 import type { Rights, StoredToken } from './tokens.ts';
 
@@ -55,6 +57,29 @@ export interface DeregisterCommand extends Requested {
 /** Sets what an operator decides about an instance. What is absent stays as it is. */
 export interface SetMaintenanceCommand extends MaintenanceUpdate, Requested {
   readonly type: 'set-maintenance';
+  /** Counts if the instance begins to drain. */
+  readonly reason?: string | undefined;
+}
+
+/** What a client says of its check of the type `ttl`. */
+export interface SetCheckCommand extends CheckUpdate {
+  readonly type: 'set-check';
+}
+
+/** What probes have found, where it differs from the state. */
+export interface ReportChecksCommand {
+  readonly type: 'report-checks';
+  readonly reports: readonly CheckReport[];
+}
+
+export interface CheckReport extends CheckResult {
+  readonly leaseId: number;
+  /** Among the checks of the instance. */
+  readonly position: number;
+  /** Of the state of the check when the probe began. The report is void if it has changed since. */
+  readonly revision: number;
+  /** Removes the instance if the check has been critical for long enough. */
+  readonly removes: boolean;
 }
 
 /**
@@ -113,6 +138,8 @@ export type Command =
   | HeartbeatsCommand
   | DeregisterCommand
   | SetMaintenanceCommand
+  | SetCheckCommand
+  | ReportChecksCommand
   | ExpireCommand
   | OpenTermCommand
   | AdvanceClockCommand
@@ -130,6 +157,7 @@ export type CommandResult =
   | ({ readonly type: 'maintenance'; readonly revision: number } & Maintenance)
   | { readonly type: 'token'; readonly outcome: 'done'; readonly token: StoredToken }
   | { readonly type: 'token'; readonly outcome: 'missing' | 'exists' | 'full' }
+  | { readonly type: 'check-set' }
   | { readonly type: 'done' }
   | Refusal;
 
@@ -188,7 +216,9 @@ export interface Instance {
   readonly lastHeartbeatIndex: number;
   readonly revision: number;
   /** Set by an operator; `undefined` where everything has its default. */
-  readonly maintenance?: Maintenance | undefined;
+  readonly maintenance?: StoredMaintenance | undefined;
+  /** One for each check of the registration. They decide the status. */
+  readonly checks?: readonly CheckState[] | undefined;
 }
 
 /** Remembers an instance that is no longer listed, so that a late heartbeat gets 410 and not a new life (late heartbeat). */

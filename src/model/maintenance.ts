@@ -8,6 +8,11 @@ export interface Maintenance {
   readonly weight: number;
 }
 
+export interface StoredMaintenance extends Maintenance {
+  /** Why it drains. Only Consul's API sets and shows it. */
+  readonly reason?: string | undefined;
+}
+
 export const defaultWeight = 100;
 export const maxWeight = 65_535;
 
@@ -15,7 +20,7 @@ export const maxWeight = 65_535;
 export const inService: Maintenance = { draining: false, weight: defaultWeight };
 
 /** Instances have none where everything has its default: of a large fleet, that is almost all. */
-export function orDefault(maintenance: Maintenance): Maintenance | undefined {
+export function orDefault(maintenance: StoredMaintenance): StoredMaintenance | undefined {
   return maintenance.draining || maintenance.weight !== defaultWeight ? maintenance : undefined;
 }
 

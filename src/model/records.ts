@@ -1,5 +1,7 @@
 /** The shapes that clients see, field by field as `docs/` and the contract print them; the same in REST and gRPC. */
 
+import type { Check, CheckBody, CheckOrigin, CheckRecord } from './checks/checks.ts';
+import type { Compat } from './compat.ts';
 import type { Maintenance } from './maintenance.ts';
 
 export type Status = 'up' | 'unhealthy' | 'unknown';
@@ -35,6 +37,10 @@ export interface RegistrationBody {
   readonly interfaces: Readonly<Record<string, string>>;
   readonly metadata?: Metadata;
   readonly ttl?: Partial<Ttl>;
+  /** With checks, the instance needs no heartbeats, unless one has the type `ttl`. */
+  readonly checks?: readonly CheckBody[] | undefined;
+  /** It stays until it is deregistered, and needs no heartbeats. */
+  readonly permanent?: boolean | undefined;
   /** The last lease of the instance, to register it again. Rejected with `lease_mismatch` if it has a newer one. */
   readonly lease_id?: number;
 }
@@ -47,10 +53,18 @@ export interface Registration {
   readonly interfaces: Readonly<Record<string, string>>;
   readonly metadata: Metadata;
   readonly ttl: Ttl;
+  /** Absent for none. */
+  readonly checks?: readonly Check[] | undefined;
+  /** Absent if it is not. */
+  readonly permanent?: boolean | undefined;
+  /** Present if a check is probed. */
+  readonly origin?: CheckOrigin | undefined;
+  readonly compat?: Compat | undefined;
 }
 
 /** One instance, as every read shows it. */
-export interface InstanceRecord extends Registration {
+export interface InstanceRecord extends Omit<Registration, 'origin' | 'compat'> {
+  readonly checks?: readonly CheckRecord[] | undefined;
   readonly status: Status;
   /** RFC 3339, UTC, milliseconds, `Z`. */
   readonly last_heartbeat: string;
@@ -69,8 +83,8 @@ export interface InstanceRecord extends Registration {
 export interface WatchedRecord extends Omit<InstanceRecord, 'status'> {
   readonly status: QueryableStatus;
   /**
-   * Which parts differ from before: `status`, `lease_id`, `version`, `interfaces`, `metadata`, `ttl`, `draining`, `weight`.
-   * Absent for a new one.
+   * Which parts differ from before: `status`, `lease_id`, `version`, `interfaces`, `metadata`, `ttl`, `draining`, `weight`,
+   * `permanent`, `checks`. Absent for a new one.
    */
   readonly changed?: readonly string[] | undefined;
   /** `false` if the instance no longer meets the watch's filter. */

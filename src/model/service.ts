@@ -51,6 +51,8 @@ export interface ReadOptions extends CallOptions {
 export interface ServedOptions extends ReadOptions {
   /** Address of the client, for limits that apply to each client. */
   readonly client?: string | undefined;
+  /** Of a write: where it came from, and whether it had a token. This limits the targets of its checks. */
+  readonly source?: { readonly address: string; readonly hasToken: boolean } | undefined;
   /** Of a write: who asks, for the history. By default the address. */
   readonly actor?: string | undefined;
   /** When the request was read from its socket, on the monotonic clock of the process. */

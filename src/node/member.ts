@@ -200,6 +200,7 @@ export class Member {
       retryAfterSeconds: 1,
     });
     this.#parts.watches.close(leaving);
+    this.#environment.probes?.close();
     await this.#parts.replica.close(leaving);
     await this.#parts.snapshots.close();
     await this.#environment.transport.close();
@@ -254,6 +255,7 @@ export class Member {
     if (this.#parts.founding.isServing)
       this.#parts.leases.tick(elapsedMs, this.#context.raft.status(), this.#context.state);
     this.#parts.replica.calls.tick();
+    this.#parts.checks.tick(elapsedMs);
     this.#parts.snapshots.tick();
     this.#parts.localCluster.tick();
     this.#parts.historyCopier?.tick(nowMs, () => this.#peers());

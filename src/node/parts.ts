@@ -6,6 +6,7 @@ import { adviceOf } from '../model/advice/findings.ts';
 import type { RegistryEvent } from '../model/machine.ts';
 import type { Entry } from '../raft/types.ts';
 import type { OpenedStorage } from '../storage/storage.ts';
+import { CheckKeeper } from './checks/check-keeper.ts';
 import type { MemberContext } from './context/member-context.ts';
 import { LeaseKeeper } from './leases/lease-keeper.ts';
 import { PauseDetector } from './leases/pause-detector.ts';
@@ -33,6 +34,7 @@ export class Parts implements StateMachine {
   readonly proposals: Proposals;
   readonly served: ServedTime;
   readonly leases: LeaseKeeper;
+  readonly checks: CheckKeeper;
   readonly snapshots: SnapshotKeeper;
   readonly founding: FoundingDriver;
   readonly membership: MembershipKeeper;
@@ -78,8 +80,9 @@ export class Parts implements StateMachine {
     this.history = new History(context.state.position, context.scheduler, limits, archive);
     this.watches = new WatchHub(this.history, context.scheduler, limits.queuedEvents);
     this.historyCopier = archive && new HistoryCopier(archive, context);
-    const { replica: log, watches } = this;
-    this.local = new LocalRegistry(context, { log, founding, pauses, levels, watches, quotas });
+    this.checks = new CheckKeeper(context, this.replica, this.localCluster);
+    const { replica: log, watches, checks } = this;
+    this.local = new LocalRegistry(context, { log, founding, pauses, levels, watches, quotas, checks });
     this.operators = new OperatorRequests(context, { founding, registry: this.local, cluster: this.localCluster });
     this.adviceLog = new AdviceLog(() => adviceOf(this.localCluster.alerts), logger);
   }
@@ -120,6 +123,7 @@ export class Parts implements StateMachine {
     const { metrics } = this.#context.environment;
     if (event.previous?.leaseId !== event.instance.leaseId) {
       this.leases.registered(event.instance);
+      this.checks.registered(event.instance);
       return;
     }
     // After a start, the log repeats what was counted before.
@@ -137,6 +141,7 @@ export class Parts implements StateMachine {
     this.#context.state = await this.snapshots.restored();
     this.#resetHistory();
     this.local.restored();
+    this.checks.restored();
     this.#context.environment.logger.info({ index: this.appliedIndex }, 'restored a snapshot received from the leader');
   }
 }

@@ -57,6 +57,10 @@ export function receive(
     case 'history-page':
       parts.historyCopier?.receive(from, message);
       return;
+    case 'confirm-checks':
+    case 'checks-confirmed':
+      parts.checks.confirmations.receive(from, message);
+      return;
     case 'pre-vote-request':
     case 'vote-request':
       // Otherwise members that have not received the backup could begin without it.

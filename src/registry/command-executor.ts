@@ -1,5 +1,7 @@
 import type { Sliced } from '../base/slices.ts';
+import { type CheckResult, type CheckState, statusOfChecks } from '../model/checks/checks.ts';
 import type {
+  CheckReport,
   Command,
   CommandResult,
   DeregisterCommand,
@@ -11,17 +13,29 @@ import type {
   RegisterCommand,
   RegistryEvent,
   RenewedLease,
+  SetCheckCommand,
   SetMaintenanceCommand,
   Tombstone,
 } from '../model/machine.ts';
-import { inService, orDefault } from '../model/maintenance.ts';
+import { defaultWeight, inService, maxWeight, orDefault } from '../model/maintenance.ts';
 import type { ChangeType, Registration, Status } from '../model/records.ts';
 import { registrationToJson } from '../model/stored/logged-registration.ts';
 import type { Catalog } from './catalog/catalog.ts';
 import { handOut } from './catalog/listed-service.ts';
 import { type Renewal, renewed } from './catalog/renewal.ts';
+import {
+  firstStates,
+  heartbeatArrived,
+  heartbeatsMissing,
+  type Moment,
+  noResult,
+  positionOfTtl,
+  removalByCheck,
+  withResult,
+} from './check-states.ts';
 import { leaseMismatch, missingDependencies, notListed, registered } from './command-results.ts';
-import { checkLevel, firstLevel } from './levels.ts';
+import { LastChanges } from './last-changes.ts';
+import { checkLevel, checksLevel, firstLevel } from './levels.ts';
 import type { Tombstones } from './memories.ts';
 import { TokenTable } from './token-table.ts';
 
@@ -66,6 +80,8 @@ export class CommandExecutor {
   /** Of the current slice of the entry that is being applied. */
   events: RegistryEvent[] = [];
   readonly tokens = new TokenTable();
+  /** `null` below `checksLevel`. */
+  changes: LastChanges | null = null;
   /** Of the command that is being applied. */
   #actor: string | undefined;
   readonly #catalog: Catalog;
@@ -101,6 +117,14 @@ export class CommandExecutor {
         return this.#deregister(command);
       case 'set-maintenance':
         return this.#setMaintenance(command);
+      case 'set-check':
+        return this.#setCheck(command);
+      case 'report-checks':
+        for (const report of command.reports) {
+          this.#reportCheck(report);
+          yield;
+        }
+        return { type: 'done' };
       case 'expire':
         return yield* this.#expire(command);
       case 'open-term':
@@ -128,12 +152,18 @@ export class CommandExecutor {
       if (missing.length > 0) return missingDependencies(missing);
     }
     if (before && updatesRevision !== undefined) return this.#update(before, registration);
+    // A permanent instance stands for no process that could have started again.
+    if (before && registration.permanent && isSame(registration, before)) {
+      this.#catalog.replace(before, renewed(before, this.#renewal(this.wallMs)));
+      return registered(before, false);
+    }
     if (before) this.#catalog.remove(before);
     if (leaseId !== undefined) this.#continueAfter(leaseId);
+    const checks = registration.checks && firstStates(registration, before, this.#nextMoment());
     const instance: Instance = {
       registration,
       leaseId: this.nextLeaseId++,
-      status: 'up',
+      status: checks ? statusOfChecks(checks) : 'up',
       // An instance cannot have registered in the future: a wrong clock said so.
       registeredAtMs: Math.min(before?.registeredAtMs ?? this.wallMs, this.wallMs),
       lastHeartbeatMs: this.wallMs,
@@ -141,7 +171,8 @@ export class CommandExecutor {
       lastHeartbeatIndex: this.entryIndex,
       revision: ++this.revision,
       // An instance that restarts under the same id is still the one that an operator drains.
-      maintenance: before?.maintenance,
+      maintenance: registration.compat ? withWeightOf(registration, before) : before?.maintenance,
+      checks,
     };
     this.#catalog.add(instance);
     this.#tombstones.clear(name, id);
@@ -161,8 +192,7 @@ export class CommandExecutor {
 
   #update(previous: Instance, registration: Registration): CommandResult {
     // Watches and long polls have nothing to receive.
-    if (registrationToJson(registration) === registrationToJson(previous.registration))
-      return registered(previous, false);
+    if (isSame(registration, previous)) return registered(previous, false);
     const instance = { ...previous, registration, revision: ++this.revision };
     this.#catalog.replace(previous, instance);
     this.#announce('updated', instance, previous);
@@ -175,12 +205,16 @@ export class CommandExecutor {
     const renew = (leaseId: number) => {
       const entry = this.#catalog.entryOfLease(leaseId);
       if (!entry) return null;
-      const { status, registration } = entry.instance;
-      if (status === 'up') this.#catalog.renew(entry, renewal);
-      else this.#renewAs('up', handOut(entry), renewal);
+      const { registration, checks } = entry.instance;
+      if (!checks && entry.instance.status !== 'up') this.#renewAs('up', handOut(entry), renewal);
+      else this.#catalog.renew(entry, renewal);
+      const position = checks ? positionOfTtl(registration) : -1;
+      if (position >= 0 && checks?.[position]?.status !== 'passing')
+        this.#setResult(handOut(entry), position, heartbeatArrived);
       const { ttl } = registration;
+      const { status } = entry.instance;
       // Most have the same times, as one object: so one answer does for many.
-      if (lease?.ttl !== ttl) lease = { status: 'up', lastHeartbeatMs: this.wallMs, ttl };
+      if (lease?.ttl !== ttl || lease.status !== status) lease = { status, lastHeartbeatMs: this.wallMs, ttl };
       return lease;
     };
     const leases: (RenewedLease | null)[] = [];
@@ -200,17 +234,53 @@ export class CommandExecutor {
     return { type: 'deregistered', deregisteredAtMs: this.wallMs };
   }
 
-  #setMaintenance({ name, id, draining, weight }: SetMaintenanceCommand): CommandResult {
+  #setMaintenance({ name, id, draining, weight, reason }: SetMaintenanceCommand): CommandResult {
     const previous = this.#catalog.find(name, id);
     if (!previous) return notListed;
     const before = previous.maintenance ?? inService;
     const maintenance = { draining: draining ?? before.draining, weight: weight ?? before.weight };
     const isSame = maintenance.draining === before.draining && maintenance.weight === before.weight;
     if (isSame) return { type: 'maintenance', revision: previous.revision, ...maintenance };
-    const instance = { ...previous, revision: ++this.revision, maintenance: orDefault(maintenance) };
+    const why = maintenance.draining && (previous.maintenance?.draining ? previous.maintenance.reason : reason);
+    const stored = orDefault(why ? { ...maintenance, reason: why } : maintenance);
+    const instance = { ...previous, revision: ++this.revision, maintenance: stored };
     this.#catalog.replace(previous, instance);
     this.#announce('updated', instance, previous);
     return { type: 'maintenance', revision: instance.revision, ...maintenance };
+  }
+
+  #setCheck({ name, id, check, status, output }: SetCheckCommand): CommandResult {
+    const entry = this.#catalog.entry(name, id);
+    const position = entry ? positionOfTtl(entry.instance.registration) : -1;
+    if (!entry || entry.instance.registration.checks?.[position]?.id !== check) return notListed;
+    if (status !== 'critical') this.#catalog.renew(entry, this.#renewal(this.wallMs));
+    this.#setResult(handOut(entry), position, { status, output });
+    return { type: 'check-set' };
+  }
+
+  #reportCheck(report: CheckReport): void {
+    const { leaseId, position, revision, removes } = report;
+    const instance = this.#catalog.byLease(leaseId);
+    if (instance?.checks?.[position]?.revision !== revision) return;
+    if (removes && removalByCheck(instance, position) <= this.leaseMs) this.#remove(instance, 'expired');
+    else this.#setResult(instance, position, report);
+  }
+
+  #setResult(previous: Instance, position: number, result: CheckResult): void {
+    this.#setResults(previous, (state, at) => (at === position ? result : state));
+  }
+
+  #setResults(previous: Instance, resultOf: (state: CheckState, position: number) => CheckResult): void {
+    const now = this.#nextMoment();
+    const checks = (previous.checks ?? []).map((state, at) => withResult(state, resultOf(state, at), now));
+    if (checks.every((state, at) => state === previous.checks?.[at])) return;
+    const instance = { ...previous, status: statusOfChecks(checks), revision: ++this.revision, checks };
+    this.#catalog.replace(previous, instance);
+    this.#announce(instance.status === previous.status ? 'updated' : 'status', instance, previous);
+  }
+
+  #nextMoment(): Moment {
+    return { wallMs: this.wallMs, leaseMs: this.leaseMs, revision: this.revision + 1 };
   }
 
   *#expire({ term, items }: ExpireCommand): Sliced<CommandResult> {
@@ -229,6 +299,7 @@ export class CommandExecutor {
     // A heartbeat that was applied after the decision overtook it.
     if (instance?.lastHeartbeatIndex !== heartbeatIndex) return;
     if (to === 'removed') this.#remove(instance, 'expired');
+    else if (instance.checks) this.#setResult(instance, positionOfTtl(instance.registration), heartbeatsMissing);
     else if (instance.status === 'up') {
       this.#announceStatus(instance, { ...instance, status: 'unhealthy', revision: ++this.revision });
     }
@@ -237,6 +308,7 @@ export class CommandExecutor {
   #raiseLevel(featureLevel: number): CommandResult {
     checkLevel(featureLevel, this.#supportedLevel);
     this.featureLevel = Math.max(this.featureLevel, featureLevel);
+    if (this.featureLevel >= checksLevel) this.changes ??= new LastChanges({ since: this.revision });
     return { type: 'done' };
   }
 
@@ -254,8 +326,11 @@ export class CommandExecutor {
       let count = 0;
       for (const before of this.#catalog.all()) {
         const renewal = this.#renewal(before.lastHeartbeatMs);
-        if (before.status === 'unknown') this.#catalog.replace(before, renewed(before, renewal));
-        else this.#renewAs('unknown', before, renewal);
+        if (before.status === 'unknown' || before.checks || before.registration.permanent) {
+          const instance = renewed(before, renewal);
+          this.#catalog.replace(before, instance);
+          this.#setResults(instance, () => noResult);
+        } else this.#renewAs('unknown', before, renewal);
         if (++count % sliceInstances === 0) yield;
       }
     }
@@ -298,7 +373,20 @@ export class CommandExecutor {
     const service = this.#catalog.service(instance.registration.name);
     const serviceSize = service?.size ?? 0;
     const { revision, wallMs: atMs } = this;
-    this.events.push({ type, revision, atMs, instance, previous, serviceSize, actor: this.#actor });
+    const event = { type, revision, atMs, instance, previous, serviceSize, actor: this.#actor };
+    this.events.push(event);
+    this.changes?.note(event);
     service?.changed(this.wallMs);
   }
+}
+
+function isSame(registration: Registration, listed: Instance): boolean {
+  return registrationToJson(registration) === registrationToJson(listed.registration);
+}
+
+/** Consul's weights are part of a registration. One that an operator has set stays until they change. */
+function withWeightOf({ compat }: Registration, before: Instance | undefined): Instance['maintenance'] {
+  const passing = compat?.consul.weights.passing ?? 1;
+  if (passing === before?.registration.compat?.consul.weights.passing) return before.maintenance;
+  return orDefault({ ...(before?.maintenance ?? inService), weight: Math.min(passing * defaultWeight, maxWeight) });
 }

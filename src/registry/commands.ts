@@ -1,10 +1,15 @@
 import { loadCodec } from '../codec/load-proto.ts';
+import { type CheckResult, checkStatuses, maxOutputBytes } from '../model/checks/checks.ts';
+import type { CheckUpdate } from '../model/compat.ts';
 import type {
+  CheckReport,
   Command,
   CreateTokenCommand,
   DeregisterCommand,
   HeartbeatsCommand,
   RegisterCommand,
+  ReportChecksCommand,
+  SetCheckCommand,
   SetMaintenanceCommand,
   Stamp,
   TokenCommand,
@@ -22,6 +27,9 @@ export const maxCommandBytes = 128 * 1024;
 
 /** Of tokens that were used. */
 export const maxHashesPerCommand = 1_000;
+
+/** With the longest outputs, they take 75 KB. */
+export const maxReportsPerCommand = 250;
 
 const maxRequestIdCharacters = 64;
 
@@ -45,7 +53,9 @@ interface WireCommand {
   readonly openTerm?: { readonly term: number; readonly coldStart: boolean; readonly featureLevel?: number };
   readonly advanceClock?: Record<string, never>;
   readonly raiseLevel?: { readonly featureLevel: number };
-  readonly setMaintenance?: MaintenanceUpdate;
+  readonly setMaintenance?: MaintenanceUpdate & { readonly reason?: string };
+  readonly setCheck?: CheckUpdate;
+  readonly reportChecks?: { readonly reports: readonly CheckReport[] };
   readonly createToken?: Pick<CreateTokenCommand, 'name' | 'hash' | 'write' | 'admin'> & { readonly validMs: number };
   readonly deleteToken?: { readonly name: string };
   readonly noteTokenUse?: { readonly hashes: readonly string[] };
@@ -66,6 +76,8 @@ export type ClientCommand =
   | HeartbeatsCommand
   | DeregisterCommand
   | SetMaintenanceCommand
+  | SetCheckCommand
+  | ReportChecksCommand
   | TokenCommand;
 
 // A skipped field would make this member's state differ from that of a later release.
@@ -128,10 +140,17 @@ export function decodeClientCommand(requestId: string, bytes: Uint8Array): Clien
       parseHeartbeatTarget({ name: command.name, id: command.id, lease_id: command.leaseId ?? undefined });
       return command;
     case 'set-maintenance': {
-      const { type: _type, actor: _actor, ...update } = command;
+      const { type: _type, actor: _actor, reason = '', ...update } = command;
       parseMaintenance(update);
-      return command;
+      if (Buffer.byteLength(reason) <= maxOutputBytes) return command;
+      throw new Error('Its reason is too long.');
     }
+    case 'set-check':
+      if (isResult(command)) return command;
+      throw new Error('It has no result of a check.');
+    case 'report-checks':
+      if (command.reports.length <= maxReportsPerCommand && command.reports.every(isResult)) return command;
+      throw new Error(`It must have at most ${maxReportsPerCommand} results of checks.`);
     case 'create-token': {
       const { name, hash, write, admin, validMs } = command;
       parseTokenRequest({ name, write, admin, valid_seconds: validMs === null ? undefined : validMs / 1_000 });
@@ -147,6 +166,10 @@ export function decodeClientCommand(requestId: string, bytes: Uint8Array): Clien
     default:
       throw new Error(`Only a leader makes commands of type '${command.type}'.`);
   }
+}
+
+function isResult({ status, output }: CheckResult): boolean {
+  return checkStatuses.includes(status) && Buffer.byteLength(output) <= maxOutputBytes;
 }
 
 function bodyOf(command: Command): WireCommand {
@@ -182,9 +205,13 @@ function bodyOf(command: Command): WireCommand {
     case 'advance-clock':
       return { advanceClock: {} };
     case 'set-maintenance': {
-      const { name, id, draining, weight } = command;
-      return { setMaintenance: { name, id, ...given({ draining, weight }) } };
+      const { name, id } = command;
+      return { setMaintenance: { name, id, ...given(command) } };
     }
+    case 'set-check':
+      return { setCheck: command };
+    case 'report-checks':
+      return { reportChecks: command };
     case 'raise-level':
       return { raiseLevel: { featureLevel: command.featureLevel } };
     case 'create-token': {
@@ -226,9 +253,11 @@ function commandOf(wire: WireCommand): Command {
   }
   if (wire.advanceClock) return { type: 'advance-clock' };
   if (wire.setMaintenance) {
-    const { name, id, draining, weight } = wire.setMaintenance;
-    return { type: 'set-maintenance', name, id, ...given({ draining, weight }), ...actor };
+    const { name, id } = wire.setMaintenance;
+    return { type: 'set-maintenance', name, id, ...given(wire.setMaintenance), ...actor };
   }
+  if (wire.setCheck) return { ...wire.setCheck, type: 'set-check' };
+  if (wire.reportChecks) return { type: 'report-checks', reports: wire.reportChecks.reports };
   if (wire.raiseLevel) return { type: 'raise-level', featureLevel: wire.raiseLevel.featureLevel };
   if (wire.createToken) {
     const { name, hash, write, admin, validMs } = wire.createToken;
@@ -240,8 +269,12 @@ function commandOf(wire: WireCommand): Command {
 }
 
 /** Without the fields that are not set. */
-function given({ draining, weight }: Pick<MaintenanceUpdate, 'draining' | 'weight'>) {
-  return { ...(draining === undefined ? {} : { draining }), ...(weight === undefined ? {} : { weight }) };
+function given({ draining, weight, reason }: Pick<SetMaintenanceCommand, 'draining' | 'weight' | 'reason'>) {
+  return {
+    ...(draining === undefined ? {} : { draining }),
+    ...(weight === undefined ? {} : { weight }),
+    ...(reason === undefined ? {} : { reason }),
+  };
 }
 
 function textOf({ buffer, byteOffset, byteLength }: Uint8Array): string {

@@ -11,6 +11,7 @@ export const featureLevels: readonly string[] = [
   'maintenance mode: draining instances and weights',
   'standby members, read replicas, and members that rejoin with a new data directory',
   'tokens with rights',
+  "health checks, permanent instances, and registrations of Consul's API",
 ];
 
 /** The formats of snapshots before it cannot be read any more. */
@@ -21,16 +22,23 @@ export const latestLevel = firstLevel + featureLevels.length - 1;
 /** From this level on, memberships have roles and generations. Older releases would skip them. */
 export const memberRolesLevel = 6;
 
+export const checksLevel = 8;
+
 /** The first levels of commands that came later. */
 const levelOfCommand: Partial<Readonly<Record<Command['type'], number>>> = {
   'set-maintenance': 5,
   'create-token': 7,
   'delete-token': 7,
   'note-token-use': 7,
+  'set-check': checksLevel,
+  'report-checks': checksLevel,
 };
 
-export function levelOf({ type }: Command): number {
-  return levelOfCommand[type] ?? firstLevel;
+export function levelOf(command: Command): number {
+  if (command.type === 'register' && (command.registration.checks || command.registration.permanent))
+    return checksLevel;
+  if (command.type === 'set-maintenance' && command.reason !== undefined) return checksLevel;
+  return levelOfCommand[command.type] ?? firstLevel;
 }
 
 export class UnsupportedLevelError extends Error {}

@@ -3,7 +3,8 @@ import type { ApplyOutcome, Instance, RegistryEvent, Stamp, Tombstone } from '..
 import { Catalog, type ReadonlyCatalog } from './catalog/catalog.ts';
 import { CommandExecutor, type Position } from './command-executor.ts';
 import { type DecodedCommand, decodeCommand } from './commands.ts';
-import { latestLevel } from './levels.ts';
+import { LastChanges } from './last-changes.ts';
+import { checksLevel, latestLevel } from './levels.ts';
 import { LogFingerprint } from './log-fingerprint.ts';
 import { defaultRegistryLimits, type RegistryLimits, RequestMemory, Tombstones } from './memories.ts';
 import type { RegistryCapture } from './snapshot.ts';
@@ -55,6 +56,8 @@ export class RegistryState {
     state.#executor.nextLeaseId = header.nextLeaseId;
     state.#executor.wallMs = header.wallMs;
     state.#executor.leaseMs = header.leaseMs;
+    if (header.format >= checksLevel)
+      state.#executor.changes = new LastChanges(header.changes ?? { since: header.revision });
     state.#fingerprint = new LogFingerprint(header.appliedIndex, header.fingerprint);
     yield* takingEach(capture.instances, (instance) => state.#catalog.add(instance));
     yield* takingEach(capture.tombstones, (tombstone) => state.#tombstones.add(tombstone));
@@ -92,6 +95,20 @@ export class RegistryState {
     return this.#fingerprint.at(index);
   }
 
+  /**
+   * Revision of the last change, or a later one. Equal states have the same one.
+   * @param service without it: of the last change of any service that was not only one of status
+   */
+  lastChange(service?: string): number {
+    const { changes, revision, foundingRevision } = this.#executor;
+    const last =
+      service === undefined
+        ? changes?.registrations
+        : changes?.ofService(service, this.catalog.service(service)?.revision);
+    // A restored backup has the revisions of another cluster.
+    return Math.min(revision, Math.max(foundingRevision, last ?? revision));
+  }
+
   tombstone(name: string, id: string): Tombstone | undefined {
     return this.#tombstones.find(name, id);
   }
@@ -118,6 +135,7 @@ export class RegistryState {
       wallMs: this.#executor.wallMs,
       leaseMs: this.#executor.leaseMs,
       fingerprint: this.#fingerprint.at(this.#appliedIndex) ?? 0,
+      changes: this.#executor.changes?.stored(),
     };
     const tombstones = this.#tombstones.all();
     const requests = this.#requests.all();

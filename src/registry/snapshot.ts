@@ -1,10 +1,12 @@
 import { createHash } from 'node:crypto';
 import { inOneGo, pace, type Sliced } from '../base/slices.ts';
+import { type CheckState, checkStatuses } from '../model/checks/checks.ts';
 import type { CommandResult, Instance, Refusal, Tombstone } from '../model/machine.ts';
 import { defaultWeight, orDefault } from '../model/maintenance.ts';
 import type { Status } from '../model/records.ts';
 import { registrationFromJson, registrationToJson } from '../model/stored/logged-registration.ts';
 import type { StoredToken } from '../model/tokens.ts';
+import type { StoredChanges } from './last-changes.ts';
 import { checkLevel, firstLevel, latestLevel } from './levels.ts';
 import type { RememberedRequest } from './memories.ts';
 import type { TokenChange } from './token-table.ts';
@@ -13,7 +15,8 @@ import type { TokenChange } from './token-table.ts';
  * A snapshot is text in UTF-8, a JSON value a line, cut into chunks at any byte. The first line is a header; then come as
  * many instances, tombstones, requests, tokens and changes of tokens as it announces. V8 reads JSON in half the time of
  * protobuf, and the texts of registrations and results are at hand already. Of an instance, only the values are written, in the order of
- * `Own` and before its registration, since the names of the fields would be a seventh of all.
+ * `Own` and before its registration, since the names of the fields would be a seventh of all. `Extras` follow after a tab,
+ * which no JSON text contains.
  */
 
 /** More or less, where the text is not ASCII. */
@@ -30,6 +33,8 @@ export interface CaptureHeader {
   readonly wallMs: number;
   readonly leaseMs: number;
   readonly fingerprint: number;
+  /** From feature level 8 on. */
+  readonly changes?: StoredChanges | undefined;
 }
 
 /** All that a snapshot holds, as references to immutable values. */
@@ -71,6 +76,13 @@ type Own = readonly [
   draining?: 0 | 1,
   weight?: number,
 ];
+
+/** Of an instance, from feature level 8 on. */
+interface Extras {
+  readonly checks?: readonly CheckState[] | undefined;
+  /** Why it drains. */
+  readonly reason?: string | undefined;
+}
 
 /** The snapshot's bytes in chunks of about `chunkBytes`, made one at a time; the same state gives the same bytes. */
 export function* encodeCapture(
@@ -114,13 +126,15 @@ function* linesOf(capture: RegistryCapture): Generator<string, void, undefined> 
   for (const each of [...tokens, ...tokenChanges]) yield `${JSON.stringify(each)}\n`;
 }
 
-/** One line of JSON. */
+/** One line. */
 export function lineOf(instance: Instance): string {
   const { leaseId, status, registeredAtMs, lastHeartbeatMs, leaseRenewedAtMs, lastHeartbeatIndex, revision } = instance;
-  const { maintenance } = instance;
+  const { maintenance, checks } = instance;
+  const reason = maintenance?.reason;
+  const extras = checks || reason ? `\t${JSON.stringify({ checks, reason } satisfies Extras)}` : '';
   const set = maintenance ? `,${maintenance.draining ? 1 : 0},${maintenance.weight}` : '';
   // Written out, since there may be a million of them.
-  return `[${leaseId},"${status}",${registeredAtMs},${lastHeartbeatMs},${leaseRenewedAtMs},${lastHeartbeatIndex},${revision}${set},${registrationToJson(instance.registration)}]\n`;
+  return `[${leaseId},"${status}",${registeredAtMs},${lastHeartbeatMs},${leaseRenewedAtMs},${lastHeartbeatIndex},${revision}${set},${registrationToJson(instance.registration)}]${extras}\n`;
 }
 
 /** @param chunk the first one of a snapshot @throws Error when this version cannot read the snapshot */
@@ -235,8 +249,13 @@ function headerIn(line: string, supported: number): SnapshotHeader {
   return header;
 }
 
-/** @param line without its end */
-export function instanceIn(line: string): Instance {
+const noExtras: Extras = {};
+
+/** @param text a line without its end */
+export function instanceIn(text: string): Instance {
+  const tab = text.endsWith('}') ? text.lastIndexOf('\t') : -1;
+  const line = tab < 0 ? text : text.slice(0, tab);
+  const { checks, reason } = tab < 0 ? noExtras : parsed<Extras>(text.slice(tab + 1));
   // No value before the registration is an object.
   const at = line.indexOf(',{');
   if (at < 0 || !line.endsWith(']')) throw new Error('The snapshot is damaged: an instance is cut short.');
@@ -255,9 +274,12 @@ export function instanceIn(line: string): Instance {
     draining,
     weight,
   );
+  const registration = whole(() => registrationFromJson(line.slice(at + 1, -1)));
+  if (checks?.length !== registration.checks?.length || checks?.some((state) => !checkStatuses.includes(state?.status)))
+    throw new Error('The snapshot is damaged: the checks of an instance have no state.');
   return {
     // In the order of a state that applied the log itself: V8 has one shape for all then, and whoever prints both sees one text.
-    registration: whole(() => registrationFromJson(line.slice(at + 1, -1))),
+    registration,
     leaseId,
     status,
     registeredAtMs,
@@ -265,7 +287,8 @@ export function instanceIn(line: string): Instance {
     leaseRenewedAtMs,
     lastHeartbeatIndex,
     revision,
-    maintenance: orDefault({ draining: draining === 1, weight }),
+    maintenance: orDefault({ draining: draining === 1, weight, ...(reason && { reason }) }),
+    checks,
   };
 }
 

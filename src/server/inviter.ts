@@ -198,6 +198,8 @@ function refuseSecondReplacement(old: string, whenInvited: Membership, now: Memb
 export const commonOptionNames: readonly string[] = [
   'cluster-id',
   ...sharedOptions,
+  'trusted-proxies',
+  'dns-allow',
   'secure',
   'tls',
   'allow-plaintext',
@@ -213,6 +215,14 @@ export const commonOptionNames: readonly string[] = [
   'election-timeout-ms',
 ];
 
+/** They are not passed on, because earlier releases do not know these options. */
+const defaultsOfLaterOptions: Readonly<Record<string, unknown>> = {
+  secure: false,
+  'allow-plaintext': false,
+  'consul-ids': 'agent',
+  datacenter: 'dc1',
+};
+
 export function commonOptionsOf(options: MemberOptions): Admission['options'] {
   const specs: readonly OptionSpec[] = optionTable;
   const common = specs.flatMap(({ name, key, secret }) =>
@@ -220,8 +230,7 @@ export function commonOptionsOf(options: MemberOptions): Admission['options'] {
       ? [[name, options[key]]]
       : [],
   );
-  // Earlier releases do not know these switches.
-  const needed = common.filter(([name, value]) => value !== false || (name !== 'secure' && name !== 'allow-plaintext'));
+  const needed = common.filter(([name, value]) => value !== defaultsOfLaterOptions[name as string]);
   // The files stay on this machine, and no member may fall back to plaintext.
   return { ...Object.fromEntries(needed), ...(options.tlsCert && { tls: 'auto' }) };
 }

@@ -1,5 +1,6 @@
 import type { Logger } from 'pino';
 import { connectionLimit } from '../api/admission/connection-limit.ts';
+import type { CompatOptions } from '../api/api-options.ts';
 import { createGrpcServer } from '../api/grpc/server.ts';
 import { oneAddressOf } from '../api/http/one-address.ts';
 import { PrometheusMetrics } from '../api/metrics/metrics.ts';
@@ -11,6 +12,7 @@ import { processScheduler } from '../base/runtime/scheduler.ts';
 import { processMemoryBytes, systemClock, systemRandom } from '../base/runtime/system-environment.ts';
 import { version } from '../base/runtime/version.ts';
 import { addressOf, hostNamesOf } from '../config/addresses.ts';
+import { networksIn } from '../config/option-schemas.ts';
 import type { MemberOptions } from '../config/options.ts';
 import { anonymousOf } from '../config/security.ts';
 import { EventArchive } from '../history/archive/event-archive.ts';
@@ -22,6 +24,7 @@ import { digestsOf } from '../node/context/shared-options.ts';
 import { Member } from '../node/member.ts';
 import { SelfRegistration } from '../node/self-registration.ts';
 import { MemberAddresses } from '../node/service/member-addresses.ts';
+import { ProbeProcess } from '../probes/probe-process.ts';
 import { BackgroundValue } from '../storage/background-value.ts';
 import { DurableStorage } from '../storage/durable-storage.ts';
 import { DiskFiles } from '../storage/files.ts';
@@ -89,6 +92,7 @@ export async function serveMember(
         )
       : undefined,
     transport,
+    probes: new ProbeProcess(networksIn(options.checkAllow), logger),
     logger,
     metrics,
     memoryBytes: processMemoryBytes,
@@ -136,6 +140,8 @@ export async function serveMember(
     authToken: options.authTokens,
     anonymous: anonymousOf(options),
     tokens: member.registry.tokens,
+    compat: compatOf(member, options),
+    trustedProxies: networksIn(options.trustedProxies),
     issuers,
     tls,
     whoServes: () => ({ node: options.nodeId, cluster_identity: member.clusterIdentity }),
@@ -150,11 +156,16 @@ export async function serveMember(
   };
   const rest = createRestGateway(apis);
   const grpc = createGrpcServer(apis);
+  const dns =
+    options.dnsPort === null
+      ? null
+      : new (await import('../api/dns/server.ts')).DnsServer({ ...apis, allowed: networksIn(options.dnsAllow) });
   try {
     await rest.listen({ host: await oneAddressOf(options.host), port: options.restPort });
     await grpc.listen({ host: options.host, port: options.grpcPort });
+    await dns?.listen(await oneAddressOf(options.host), options.dnsPort ?? 0);
   } catch (error) {
-    await Promise.allSettled([rest.close(), grpc.close(0)]);
+    await Promise.allSettled([rest.close(), grpc.close(0), dns?.close()]);
     await member.stop();
     throw error;
   }
@@ -168,12 +179,16 @@ export async function serveMember(
       // It can be waiting for a leader, until the member stops.
       const backupEnded = backups?.stop();
       await setListed(false);
-      await Promise.all([rest.close(), grpc.close()]);
+      await Promise.all([rest.close(), grpc.close(), dns?.close()]);
       issuers?.close();
       await member.stop();
       await backupEnded;
     },
   };
+}
+
+export function compatOf(member: Member, { nodeId, datacenter, consulIds }: MemberOptions): CompatOptions {
+  return { service: member.registry.compat, nodeId, datacenter, consulIds };
 }
 
 /** Not without a secret. Members that only this machine reaches are for development, and start at once. */
@@ -189,6 +204,7 @@ export function settingsOf(options: MemberOptions): MemberSettings {
     peers: new Map([...options.peers, [options.nodeId, peerAddress]]),
     initialVoters: [...options.peers.keys()].sort(),
     peerAddress,
+    ports: [options.restPort, options.grpcPort, options.peerPort, options.dnsPort ?? []].flat(),
     listenMs: canHaveBeenJoined(options) ? listenBeforeFoundingMs : 0,
     ttlPolicy: {
       heartbeatIntervalSeconds: options.heartbeatIntervalSeconds,
@@ -218,6 +234,9 @@ export function settingsOf(options: MemberOptions): MemberSettings {
       // Without the effect of `auth-token`, which has its own place.
       anonymous: anonymousOf({ ...options, authTokens: null }),
       'jwt-issuers': options.jwtIssuers,
+      'check-allow': options.checkAllow,
+      'consul-ids': options.consulIds,
+      datacenter: options.datacenter,
     }),
   };
 }

@@ -8,7 +8,8 @@ import { createRestGateway } from '../api/rest/server.ts';
 import { systemRandom } from '../base/runtime/system-environment.ts';
 import { readOptions } from '../config/options.ts';
 import { Member } from '../node/member.ts';
-import { settingsOf } from '../server/serve-member.ts';
+import { ProbeProcess } from '../probes/probe-process.ts';
+import { compatOf, settingsOf } from '../server/serve-member.ts';
 import { memoryStorage } from '../storage/memory-files.ts';
 import { MemoryNetwork } from '../transport/memory-transport.ts';
 import { MovableClock } from './movable-clock.ts';
@@ -54,13 +55,15 @@ export async function startTestRegistry({ authToken }: TestRegistryOptions = {})
       random: systemRandom,
       storage: memoryStorage(),
       transport: new MemoryNetwork((delayMs, deliver) => clock.after(delayMs, deliver)).transport(options.nodeId),
+      probes: new ProbeProcess([], logger),
       logger,
       metrics,
     },
   );
   const { registry, cluster } = member;
   metrics.watchServices(cluster);
-  const apis = { registry, cluster, authToken: authToken ?? null, passTokenOn: false, logger, metrics };
+  const compat = compatOf(member, options);
+  const apis = { registry, cluster, compat, authToken: authToken ?? null, passTokenOn: false, logger, metrics };
   const rest = createRestGateway(apis);
   const grpc = createGrpcServer(apis);
   await rest.listen({ host, port: 0 });

@@ -23,6 +23,10 @@ export function messageBytes(message: PeerMessage): number {
     case 'snapshot-chunk':
     case 'history-page':
       return message.data.length + 2 * fixedBytes;
+    case 'confirm-checks':
+      return fixedBytes * (1 + message.checks.length);
+    case 'checks-confirmed':
+      return message.results.reduce((sum, { output }) => sum + output.length + fixedBytes, fixedBytes);
     default:
       return fixedBytes;
   }

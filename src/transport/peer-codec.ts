@@ -55,6 +55,8 @@ const fieldOf: Readonly<Record<PeerMessage['type'], string>> = {
   'operator-request': 'operatorRequest',
   'history-request': 'historyRequest',
   'history-page': 'historyPage',
+  'confirm-checks': 'confirmChecks',
+  'checks-confirmed': 'checksConfirmed',
 };
 const typeOf = new Map(Object.entries(fieldOf).map(([type, field]) => [field, type as PeerMessage['type']]));
 
@@ -157,6 +159,8 @@ function fromWire(type: PeerMessage['type'], fields: Fields, from: string, to: s
     case 'operator-request':
     case 'history-request':
     case 'history-page':
+    case 'confirm-checks':
+    case 'checks-confirmed':
       return message({});
     default:
       return message({ from, to });

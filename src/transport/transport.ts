@@ -214,7 +214,20 @@ export interface HistoryPage {
   readonly data: Uint8Array;
 }
 
+/** Asks for probes of checks that have failed at the sender. A probe without a result gets no response. */
+export interface ConfirmChecks {
+  readonly type: 'confirm-checks';
+  readonly checks: readonly { readonly id: number; readonly leaseId: number; readonly position: number }[];
+}
+
+export interface ChecksConfirmed {
+  readonly type: 'checks-confirmed';
+  readonly results: readonly { readonly id: number; readonly status: string; readonly output: string }[];
+}
+
 export type PeerMessage =
+  | ConfirmChecks
+  | ChecksConfirmed
   | Introduction
   | RaftMessage
   | ForwardCommands

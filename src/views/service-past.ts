@@ -120,6 +120,7 @@ function isShortLife(event: RegistryEvent): boolean {
 /** When an instance stopped. Before its first heartbeat, it may have run until that was due. */
 function endMsOf({ type, instance, atMs }: RegistryEvent): number {
   if (type === 'deregistered') return atMs;
+  if (instance.checks) return unhealthySince(instance);
   const { lastHeartbeatMs, registration } = instance;
   return hasSentHeartbeat(instance) ? lastHeartbeatMs : lastHeartbeatMs + registration.ttl.heartbeat_interval * 1_000;
 }
@@ -273,6 +274,13 @@ function* findingTimesOfFailure(
     const { instance } = event;
     const { lastHeartbeatMs, registration } = instance;
     const isRestarted = namesOf(instance).some((key) => (latestStartMs.get(key) ?? 0) > lastHeartbeatMs);
+    if (instance.checks) {
+      // Its checks notice a failure up to one interval late.
+      const lateMs =
+        Math.max(...(registration.checks ?? []).map(({ interval, timeout }) => interval + timeout)) * 1_000;
+      failures.push({ event, failedMs: Math.max(instance.registeredAtMs, unhealthySince(instance) - lateMs) });
+      continue;
+    }
     const runsOn = !hasSentHeartbeat(instance) && !isRestarted;
     const graceMs = runsOn ? registration.ttl.heartbeat_interval * 1_000 : 0;
     failures.push({ event, failedMs: lastHeartbeatMs + graceMs });
@@ -290,14 +298,16 @@ function namesOf({ registration: { id, interfaces } }: Instance): readonly strin
   return [id, ...addresses.filter((each) => each.includes(':'))];
 }
 
-/** When an instance without further heartbeats becomes unhealthy, by the clock of the leader. */
-export function unhealthySince({ lastHeartbeatMs, registration }: Instance): number {
+/** When an instance without further heartbeats becomes unhealthy, or its checks made it so, by the clock of the leader. */
+export function unhealthySince({ lastHeartbeatMs, registration, checks }: Instance): number {
+  const failedMs = checks?.flatMap(({ status, sinceMs }) => (status === 'critical' ? sinceMs : [])) ?? [];
+  if (failedMs.length > 0) return Math.min(...failedMs);
   return lastHeartbeatMs + registration.ttl.unhealthy_after * 1_000;
 }
 
-/** Since its registration. */
-function hasSentHeartbeat({ registeredAtMs, lastHeartbeatMs }: Instance): boolean {
-  return lastHeartbeatMs !== registeredAtMs;
+/** Since its registration. One that needs none counts as if it had. */
+function hasSentHeartbeat({ registeredAtMs, lastHeartbeatMs, registration }: Instance): boolean {
+  return lastHeartbeatMs !== registeredAtMs || registration.checks !== undefined || registration.permanent === true;
 }
 
 /**

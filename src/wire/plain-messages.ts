@@ -92,7 +92,10 @@ function fieldConverter(field: protobuf.Field): Converter & { readonly name: str
   const { toMessage, toPlain } = resolvedType ? converterOf(resolvedType) : type === 'int64' ? long : unchanged;
   if (repeated && resolvedType) {
     const each = (convert: Converter['toPlain']) => (list: unknown) => (list as readonly unknown[]).map(convert);
-    return { name, toMessage: each(toMessage), toPlain: each(toPlain), absent: [] };
+    if (name !== 'checks') return { name, toMessage: each(toMessage), toPlain: each(toPlain), absent: [] };
+    // As in REST, a record without checks lacks the field.
+    const unlessEmpty = (list: unknown) => ((list as readonly unknown[]).length > 0 ? each(toPlain)(list) : undefined);
+    return { name, toMessage: each(toMessage), toPlain: unlessEmpty, absent: undefined };
   }
   const isOptional = hasPresence || resolvedType !== null;
   const absent = repeated ? [] : map ? {} : isOptional ? undefined : numberOf(typeDefault);

@@ -118,7 +118,7 @@ export class FakeRegistry implements RegistryService, ClusterService {
     const { draining, weight } = before ?? {};
     const set = { ...(draining ? { draining } : {}), ...(weight === undefined ? {} : { weight }) };
     const lease = { status: 'up', last_heartbeat: now, registered_at, revision, lease_id } as const;
-    const after: InstanceRecord = { ...registration, ...lease, ...set };
+    const after: InstanceRecord = { ...(registration as Omit<Registration, 'checks'>), ...lease, ...set };
     this.#instances.set(keyOf(name, id), after);
     this.#happened(before ? 'updated' : 'registered', after, before);
     return {
@@ -250,7 +250,7 @@ export class FakeRegistry implements RegistryService, ClusterService {
     const registration = updated({ name, id, version, interfaces, metadata, ttl }, update);
     if (JSON.stringify(registration) === JSON.stringify({ name, id, version, interfaces, metadata, ttl }))
       return before;
-    const after = { ...before, ...registration, revision: ++this.#revision };
+    const after = { ...before, ...(registration as Omit<Registration, 'checks'>), revision: ++this.#revision };
     this.#instances.set(key, after);
     this.#happened('updated', after, before);
     return after;

@@ -1,6 +1,7 @@
 import { Scheduler } from '../../src/base/runtime/scheduler.ts';
 import { systemClock } from '../../src/base/runtime/system-environment.ts';
 import { History } from '../../src/history/history.ts';
+import { withOrigin } from '../../src/node/checks/check-origin.ts';
 import type { MemberContext } from '../../src/node/context/member-context.ts';
 import { PendingCalls } from '../../src/node/log/pending-calls.ts';
 import { Quotas } from '../../src/node/log/quotas.ts';
@@ -65,6 +66,7 @@ export class RegistryWorld implements ReplicatedLog {
       levels: { check: () => this.checkLevel() },
       watches: new WatchHub(new History(this.machine.state.position, this.context.scheduler), this.scheduler),
       quotas: new Quotas(this.context, testReports()),
+      checks: { vet: (registration, options) => withOrigin(this.context, registration, options) },
     });
   }
 

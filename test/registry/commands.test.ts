@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { loadCodec } from '../../src/codec/load-proto.ts';
 import { decodeEvents, encodeEvents } from '../../src/history/event-page.ts';
+import { checkStatuses } from '../../src/model/checks/checks.ts';
 import type { Command } from '../../src/model/machine.ts';
 import {
   decodeClientCommand,
@@ -63,6 +64,26 @@ const makers: Record<Command['type'], () => Command> = {
     id: random.text(),
     ...(random.boolean() ? { draining: random.boolean() } : {}),
     ...(random.boolean() ? { weight: random.integer(65_536) } : {}),
+    ...(random.boolean() ? { reason: random.text() } : {}),
+  }),
+  'set-check': () => ({
+    type: 'set-check',
+    name: random.text(),
+    id: random.text(),
+    check: random.text(),
+    status: random.oneOf(checkStatuses),
+    output: random.text(),
+  }),
+  'report-checks': () => ({
+    type: 'report-checks',
+    reports: random.list(() => ({
+      leaseId: random.count(),
+      position: random.integer(8),
+      revision: random.count(),
+      status: random.oneOf(checkStatuses),
+      output: random.text(),
+      removes: random.boolean(),
+    })),
   }),
   'raise-level': () => ({ type: 'raise-level', featureLevel: 1 + random.integer(100) }),
   'create-token': () => ({

@@ -345,6 +345,8 @@ export function describe(message: PeerMessage): string {
       return `different-history term ${message.term} applied ${message.appliedIndex}`;
     case 'history-request':
     case 'history-page':
+    case 'confirm-checks':
+    case 'checks-confirmed':
       return message.type;
     case 'introduction':
       return `introduction ${message.founded ? 'founded' : 'not founded'} ${message.founders.map(({ id, incarnation }) => `${id}=${incarnation.slice(0, 4)}`).join(' ')}`;

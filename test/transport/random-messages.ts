@@ -231,6 +231,12 @@ const generators: Generators = {
   }),
   'history-request': (random) => ({ revision: random.count() }),
   'history-page': (random) => ({ data: random.bytes() }),
+  'confirm-checks': (random) => ({
+    checks: random.list(() => ({ id: random.count(), leaseId: random.count(), position: random.uint32() })),
+  }),
+  'checks-confirmed': (random) => ({
+    results: random.list(() => ({ id: random.count(), status: random.text(), output: random.text() })),
+  }),
   'different-history': (random) => ({ term: random.count(), appliedIndex: random.count() }),
   introduction: (random) => ({
     configured: [random.text(), random.text()],

@@ -1,5 +1,7 @@
+import { isIP } from 'node:net';
 import type { Eventually } from '../../base/eventually.ts';
 import { isLoopback } from '../../base/loopback.ts';
+import { inNetworks, plainAddress } from '../../base/networks.ts';
 import { RegistryError } from '../../model/errors.ts';
 import { membersService } from '../../model/members-service.ts';
 import { type AnonymousRight, matchesPattern, rightsText } from '../../model/tokens.ts';
@@ -11,7 +13,8 @@ import type { Identity } from './identity.ts';
 /** What a caller needs for an operation. `none` stays open whatever the configuration. */
 export type Right = 'none' | 'read' | 'write' | 'admin';
 
-type AccessOptions = CredentialOptions & Pick<ApiOptions, 'allowedHosts' | 'anonymous' | 'tls' | 'whoServes'>;
+type AccessOptions = CredentialOptions &
+  Pick<ApiOptions, 'allowedHosts' | 'anonymous' | 'tls' | 'trustedProxies' | 'whoServes'>;
 
 /** For this time after its expiry, the token of a workload still renews leases while its issuer is down. */
 export const issuerOutageMs = 24 * 3_600_000;
@@ -23,10 +26,12 @@ export class Access {
   readonly #options: AccessOptions;
   readonly #anonymousRight: AnonymousRight;
   readonly #credentials: Credentials;
+  readonly #isProxy: (address: string) => boolean;
 
   constructor(options: AccessOptions) {
     this.hosts = new HostCheck(options.allowedHosts ?? []);
     this.#options = options;
+    this.#isProxy = inNetworks(options.trustedProxies ?? []);
     this.#anonymousRight = options.anonymous ?? (options.authToken === null ? 'write' : 'read');
     const write = this.#anonymousRight === 'write' ? ['*'] : [];
     this.anonymous = { kind: 'anonymous', name: 'anonymous', write, admin: false, expiresAtMs: null };
@@ -43,6 +48,18 @@ export class Access {
     const identity = this.#credentials.identify(caller);
     if (!(identity instanceof Promise)) return this.#checkRight(right, identity, caller, isRenewal);
     return identity.then((found) => this.#checkRight(right, found, caller, isRenewal));
+  }
+
+  /** The address from which a request came. Each proxy appends that of its client, and only the trusted ones count. */
+  sourceOf(caller: Caller): string {
+    const forwarded = caller.header('x-forwarded-for')?.split(',') ?? [];
+    let source = caller.socket.remoteAddress ?? '';
+    while (forwarded.length > 0 && this.#isProxy(source)) {
+      const earlier = forwarded.pop()?.trim() ?? '';
+      if (isIP(earlier) === 0) break;
+      source = earlier;
+    }
+    return plainAddress(source);
   }
 
   /** Why an identity has ended; `null` while it holds, which counts as a use of its token. */

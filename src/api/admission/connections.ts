@@ -30,7 +30,7 @@ interface ClientConnections {
  */
 export class Connections {
   readonly #limit: number;
-  readonly #port: 'REST' | 'gRPC';
+  readonly #port: string;
   readonly #logger: Logger;
   readonly #guard: HeapGuard;
   readonly #bySocket = new Map<Socket, Connection>();
@@ -39,7 +39,7 @@ export class Connections {
   #closed = 0;
   #loggedMs = Number.NEGATIVE_INFINITY;
 
-  constructor(limit: number, port: 'REST' | 'gRPC', logger: Logger, guard: HeapGuard) {
+  constructor(limit: number, port: string, logger: Logger, guard: HeapGuard) {
     this.#guard = guard;
     this.#limit = limit;
     this.#port = port;

@@ -24,10 +24,10 @@ const elements = new WeakMap<InstanceRecord, Uint8Array>();
 
 /** The bytes of `manifest.v1.Instance`. Concatenated messages are one message. */
 export function recordBytes(record: InstanceRecord): Uint8Array {
-  const { status, last_heartbeat, revision, draining, weight } = record;
+  const { status, last_heartbeat, revision, draining, weight, permanent, checks } = record;
   return Buffer.concat([
     registrations.of(record),
-    instance.serialize({ status, last_heartbeat, revision, draining, weight }),
+    instance.serialize({ status, last_heartbeat, revision, draining, weight, permanent, checks }),
   ]);
 }
 

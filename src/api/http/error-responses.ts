@@ -8,14 +8,15 @@ import { asRegistryError, errorBody, retryAfterSeconds, statusOf } from '../erro
 import { requestIdFrom } from '../request-id.ts';
 import { closedText, retryText } from './event-text.ts';
 import type { OpenResponses } from './open-responses.ts';
-import type { RestReply } from './route.ts';
+import type { RestReply, ServedRoute } from './route.ts';
 
 /** Sends the response for an error of Fastify, or of a route that it serves. */
 export function sendFastifyError(thrown: unknown, request: FastifyRequest, reply: FastifyReply): RestReply {
   const translated = translate(thrown, request, reply);
   // A request with an invalid URL has no call.
   const error = request.call?.explain(translated) ?? asRegistryError(translated);
-  if (!(error.retryable && isEventSource(request))) return sendError(error, request.id, reply);
+  const send = (request.routeOptions.config as Partial<ServedRoute> | undefined)?.sendError ?? sendError;
+  if (!(error.retryable && isEventSource(request))) return send(error, request.id, reply);
   // After any other status, an EventSource never connects again (HTML Standard, 9.2.3).
   return reply
     .status(200)

@@ -31,7 +31,8 @@ export class HttpArrival implements Arrival {
   }
 
   header(name: string): string | undefined {
-    return this.#headers[name]?.toString();
+    const consulToken = name === 'authorization' && this.#headers['x-consul-token'];
+    return consulToken ? `Bearer ${consulToken}` : this.#headers[name]?.toString();
   }
 }
 

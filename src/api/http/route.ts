@@ -1,5 +1,6 @@
 import type { IncomingHttpHeaders } from 'node:http';
 import type { Eventually } from '../../base/eventually.ts';
+import type { RegistryError } from '../../model/errors.ts';
 import type { Call } from '../pipeline.ts';
 import type { Endpoint } from '../rest/contract/endpoint.ts';
 
@@ -26,10 +27,24 @@ export interface RestReply {
 }
 
 /** Translates between the requests of an endpoint and its operation. */
-export interface Route {
-  readonly endpoint: Endpoint;
+export interface ServedRoute {
+  readonly endpoint: Served;
   readonly bodyBytes?: number;
+  /** Before the request is admitted, unless the fast path serves it. */
+  readonly prepare?: (request: RestRequest, reply: RestReply) => void;
+  /** For another form of errors than Manifest's. */
+  readonly sendError?: (error: RegistryError, requestId: string, reply: RestReply) => RestReply;
   handle(request: RestRequest, reply: RestReply): Eventually<void>;
+}
+
+/** What the server needs of an endpoint. A path can end with `*` for the rest. */
+export interface Served extends Pick<Endpoint, 'operation' | 'isFrequent' | 'method' | 'path' | 'prefixes'> {
+  readonly query?: readonly string[];
+}
+
+/** One that the OpenAPI document describes. */
+export interface Route extends ServedRoute {
+  readonly endpoint: Endpoint;
 }
 
 export function route(endpoint: Endpoint, handle: Route['handle']): Route {
@@ -37,12 +52,12 @@ export function route(endpoint: Endpoint, handle: Route['handle']): Route {
 }
 
 /** Where it is served; parameters as `:name`. */
-export function pathsOf({ endpoint: { path, prefixes } }: Route): string[] {
+export function pathsOf({ endpoint: { path, prefixes } }: ServedRoute): string[] {
   return prefixes.map((prefix) => prefix + path.replace(/\{(\w+)\}/g, ':$1'));
 }
 
 export interface RoutePath {
-  readonly route: Route;
+  readonly route: ServedRoute;
   /** As `pathsOf` returns it. */
   readonly path: string;
   readonly segments: readonly string[];
@@ -53,7 +68,7 @@ export class RouteTable {
   /** By the number of segments. As in Fastify, a fixed segment comes before a parameter. */
   readonly #paths: RoutePath[][] = [];
 
-  constructor(routes: readonly Route[]) {
+  constructor(routes: readonly ServedRoute[]) {
     const paths = routes.flatMap((route) => pathsOf(route).map((path) => ({ route, path, segments: path.split('/') })));
     const orderOf = ({ segments }: RoutePath) => segments.map((part) => (part.startsWith(':') ? 1 : 0)).join('');
     for (const each of paths.sort((a, b) => orderOf(a).localeCompare(orderOf(b)))) {

@@ -1,4 +1,4 @@
-export type Protocol = 'REST' | 'gRPC';
+export type Protocol = 'REST' | 'gRPC' | 'DNS';
 
 /** Metrics of all protocols. */
 export interface ApiMetrics {

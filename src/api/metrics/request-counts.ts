@@ -30,7 +30,7 @@ export class RequestCounts {
         registers: [registry],
         collect() {
           for (const { endpoint, method, byStatus } of seriesOf(protocol)) {
-            const labels = protocol === 'REST' ? [endpoint, method] : [endpoint];
+            const labels = { REST: [endpoint, method], gRPC: [endpoint], DNS: [] }[protocol];
             for (const [status, count] of byStatus) this.labels(...labels, String(status)).inc(count);
             byStatus.clear();
           }
@@ -43,6 +43,7 @@ export class RequestCounts {
     const get = async () => ({ ...duration, values: seriesOf('REST').flatMap(samplesOf) });
     registry.registerMetric({ ...duration, labelNames: ['endpoint', 'method'], get } as unknown as Histogram);
     counter('manifest_grpc_requests_total', 'gRPC calls', 'gRPC', ['method', 'code']);
+    counter('manifest_dns_queries_total', 'DNS queries', 'DNS', ['code']);
   }
 
   add(protocol: Protocol, endpoint: string, method: string, status: number, durationSeconds: number): void {

@@ -13,6 +13,7 @@ import { RegistryError } from '../../model/errors.ts';
 import { clientOf } from '../admission/client-address.ts';
 import { stuckMs } from '../admission/held-memory.ts';
 import type { ApiOptions } from '../api-options.ts';
+import { consulRoutes } from '../consul/routes.ts';
 import { arrivalOf, beginInTurns, parseInTurns } from '../http/arriving-requests.ts';
 import { Compression } from '../http/compression.ts';
 import { allowPagesOfMembers } from '../http/cross-origin.ts';
@@ -22,7 +23,7 @@ import { addFastPath } from '../http/fast-path/connection.ts';
 import { parseJsonBody } from '../http/json-body.ts';
 import { OpenResponses } from '../http/open-responses.ts';
 import { maxHeaders, memoryOfHead, queryOf, refuseEncodings, refuseOddHeaders } from '../http/requests.ts';
-import { pathsOf, type Route, RouteTable } from '../http/route.ts';
+import { pathsOf, type Route, RouteTable, type ServedRoute } from '../http/route.ts';
 import { type Call, Pipeline } from '../pipeline.ts';
 import { requestIdFrom, requestIdHeader } from '../request-id.ts';
 import { clusterRoutes } from './cluster.ts';
@@ -65,7 +66,8 @@ export function createRestGateway(options: ApiOptions): FastifyInstance {
     ...discoveryRoutes,
     ...descriptionRoutes(() => describeApi(routes.map(({ endpoint }) => endpoint))),
   ];
-  const table = new RouteTable(routes);
+  const served = [...routes, ...consulRoutes(options.compat)];
+  const table = new RouteTable(served);
   const compression = new Compression();
   const { hosts } = pipeline.services.access;
   const app = createServer(pipeline);
@@ -91,7 +93,7 @@ export function createRestGateway(options: ApiOptions): FastifyInstance {
   if (options.memberAddresses) allowPagesOfMembers(app, options.memberAddresses, options.allowedHosts);
   refuseUnmatched(app, table);
   app.setErrorHandler(sendFastifyError);
-  for (const route of routes) serve(app, route);
+  for (const route of served) serve(app, route);
   serveWebUi(app);
   return app;
 }
@@ -250,14 +252,16 @@ declare module 'fastify' {
   }
 }
 
-function serve(app: FastifyInstance, route: Route): void {
+function serve(app: FastifyInstance, route: ServedRoute): void {
   const { endpoint, bodyBytes } = route;
   for (const url of pathsOf(route)) {
     app.route({
       method: endpoint.method,
       url,
       ...(bodyBytes === undefined ? {} : { bodyLimit: bodyBytes }),
-      onRequest: (request, _reply, done) => {
+      config: { sendError: route.sendError },
+      onRequest: (request, reply, done) => {
+        route.prepare?.(request, reply);
         // Thousands of long polls return together, and must not take the places of registrations.
         const isLongPoll = endpoint.query?.includes('index') && queryOf(request).index !== undefined;
         request.call.admit(endpoint.operation, isLongPoll ? 'watch' : undefined);
@@ -273,7 +277,7 @@ function serve(app: FastifyInstance, route: Route): void {
   }
 }
 
-function begin(route: Route, request: FastifyRequest, reply: FastifyReply): void {
+function begin(route: ServedRoute, request: FastifyRequest, reply: FastifyReply): void {
   const bodyBytes = (request.body as Buffer | undefined)?.length ?? 0;
   const work = () => {
     request.call.hold(0);

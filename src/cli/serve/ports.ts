@@ -10,10 +10,14 @@ export interface ListeningPort {
   readonly host?: string;
 }
 
-export function portsOf({ restPort, grpcPort, peerPort, peerHost }: MemberOptions, hasPeers = true): ListeningPort[] {
+export function portsOf(
+  { restPort, grpcPort, peerPort, peerHost, dnsPort }: MemberOptions,
+  hasPeers = true,
+): ListeningPort[] {
   return [
     { port: restPort, option: '--rest-port' },
     { port: grpcPort, option: '--grpc-port' },
+    ...(dnsPort === null ? [] : [{ port: dnsPort, option: '--dns-port' }]),
     ...(hasPeers ? [{ port: peerPort, option: '--peer-port', host: peerHost }] : []),
   ];
 }

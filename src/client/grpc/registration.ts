@@ -11,13 +11,15 @@ import { toUpdateRequest, type UpdateRequest } from '../../wire/update-messages.
 type Field = keyof RegistrationBody | Exclude<keyof InstanceRecord | keyof RegistrationResult, 'created'>;
 
 /** The type of each field; those that only the registry sets are ignored, so that a record can be sent back. */
-const typeOf: Readonly<Record<Field, 'string' | 'object' | 'ignored'>> = {
+const typeOf: Readonly<Record<Field, 'string' | 'object' | 'boolean' | 'array' | 'ignored'>> = {
   name: 'string',
   id: 'string',
   version: 'string',
   interfaces: 'object',
   metadata: 'object',
   ttl: 'object',
+  checks: 'array',
+  permanent: 'boolean',
   status: 'ignored',
   last_heartbeat: 'ignored',
   registered_at: 'ignored',
@@ -29,6 +31,15 @@ const typeOf: Readonly<Record<Field, 'string' | 'object' | 'ignored'>> = {
   draining: 'ignored',
   weight: 'ignored',
 };
+
+const typeInCheck: ReadonlyMap<string, string> = new Map(
+  Object.entries({
+    string: ['id', 'type', 'target', 'method', 'body', 'tls_server_name', 'status', 'output', 'since'],
+    number: ['interval', 'timeout', 'remove_after'],
+    boolean: ['tls', 'tls_skip_verify'],
+    object: ['headers'],
+  }).flatMap(([type, fields]) => fields.map((field) => [field, type] as const)),
+);
 
 const ttlFields = ['heartbeat_interval', 'unhealthy_after', 'remove_after'];
 
@@ -44,7 +55,14 @@ export function checkRegistration(registration: unknown): RegistrationBody {
     }
     checkType(field as Field, value);
   }
-  const { interfaces = {}, ttl = {} } = registration as Partial<RegistrationBody>;
+  const { interfaces = {}, ttl = {}, checks = [] } = registration as Partial<RegistrationBody>;
+  for (const [position, check] of checks.entries()) {
+    for (const [key, value] of Object.entries(check ?? {})) {
+      const [field, type] = [`checks.${position}.${key}`, typeInCheck.get(key)];
+      if (!type) throw wrong(field, `${field} is not a known field; omit it, or check its spelling.`);
+      if (value !== undefined && typeof value !== type) throw wrong(field, `${field} must be of the type ${type}.`);
+    }
+  }
   for (const [type, address] of Object.entries(interfaces)) {
     if (typeof address !== 'string') throw wrong(`interfaces.${type}`, `interfaces.${type} must be a string.`);
   }
@@ -59,8 +77,8 @@ function checkType(field: Field, value: unknown): void {
   const type = typeOf[field];
   if (value === undefined || type === 'ignored') return;
   if (hasLoneSurrogate(value)) throw wrong(field, `${field} must be valid Unicode, without unpaired surrogates.`);
-  if (value !== null && typeof value === type && !Array.isArray(value)) return;
-  throw wrong(field, `${field} must be ${type === 'string' ? 'a string' : 'an object'}.`);
+  if (value !== null && (Array.isArray(value) ? 'array' : typeof value) === type) return;
+  throw wrong(field, `${field} must be ${/^[ao]/.test(type) ? 'an' : 'a'} ${type}.`);
 }
 
 /** Such as half of an emoji in a text that was shortened. Protobuf would send other characters. */

@@ -14,18 +14,25 @@ class LoggedRegistration implements Registration {
   readonly interfaces: Registration['interfaces'];
   readonly metadata: Metadata;
   readonly ttl: Ttl;
+  // Only declared: most instances have none of them.
+  declare readonly checks?: Registration['checks'];
+  declare readonly permanent?: Registration['permanent'];
+  declare readonly origin?: Registration['origin'];
+  declare readonly compat?: Registration['compat'];
   /** Private, so that it is no part of what is compared, copied or printed. */
   readonly #json: string;
   /** 0 until somebody asks. */
   #memoryBytes = 0;
 
-  constructor({ name, id, version, interfaces, metadata, ttl }: Registration, json: string) {
+  constructor(registration: Registration, json: string) {
+    const { name, id, version, interfaces, metadata, ttl, checks, permanent, origin, compat } = registration;
     this.name = name;
     this.id = id;
     this.version = version;
     this.interfaces = interfaces;
     this.metadata = metadata;
     this.ttl = ttl;
+    if (checks || permanent) Object.assign(this, { checks, permanent, origin, compat });
     this.#json = json;
   }
 
@@ -66,7 +73,8 @@ export function registrationFromJson(json: string): Registration {
   return registration;
 }
 
-/** The fields of a registration and no others, in their order. */
-function written({ name, id, version, interfaces, metadata, ttl }: Registration): string {
-  return JSON.stringify({ name, id, version, interfaces, metadata, ttl });
+/** The fields of a registration and no others, in their order. Those that instances share come last. */
+export function written(registration: Registration): string {
+  const { name, id, version, interfaces, metadata, ttl, checks, permanent, origin, compat } = registration;
+  return JSON.stringify({ name, id, version, interfaces, checks, permanent, origin, compat, metadata, ttl });
 }

@@ -33,11 +33,16 @@ const bytesPerValueOfService = 64;
 /** A service, without its instances. */
 const bytesPerService = 1_000;
 
+/** The state of a check with its output, and what its prober keeps. Also the index entries of Consul's ids. */
+const bytesPerCheck = 800;
+
 const needsTwoBytes = /[^\0-\xff]/;
 
 /** Of one registration without the index entries that only it needs. @param json its text, which the state keeps */
-export function estimateMemory({ interfaces, metadata }: Registration, json: string): number {
-  return bytesPerInstance + estimateJsonMemory(json, interfaces) + estimateValues(metadata);
+export function estimateMemory({ interfaces, metadata, checks, origin, compat }: Registration, json: string): number {
+  const bytes = bytesPerInstance + estimateJsonMemory(json, interfaces) + estimateValues(metadata);
+  if (!checks && !compat) return bytes;
+  return bytes + estimateValues([checks, origin, compat]) + bytesPerCheck * ((checks?.length ?? 0) + (compat ? 1 : 0));
 }
 
 /** Of a JSON text together with the value that was read from it. */

@@ -1,5 +1,6 @@
 import semver from 'semver';
 import { z } from 'zod';
+import { checkBodies } from '../checks/check-schemas.ts';
 import type { ErrorCode } from '../errors.ts';
 import { checkInterface } from '../interfaces.ts';
 import { maxWeight } from '../maintenance.ts';
@@ -137,6 +138,11 @@ export const registrationBody = z.strictObject(
     ),
     metadata: metadata.optional(),
     ttl: ttl.optional(),
+    checks: checkBodies.optional(),
+    permanent: z
+      .boolean({ error: 'must be true or false' })
+      .optional()
+      .describe('true: the instance needs no heartbeats, and stays until it is deregistered.'),
     lease_id: leaseId
       .optional()
       .describe(
@@ -158,7 +164,7 @@ export const targetBody = z.strictObject(
 
 export const updateBody = z.strictObject(
   {
-    ...Object.fromEntries(['ttl', ...readOnlyFields].map((field) => [field, readOnly])),
+    ...Object.fromEntries(['ttl', 'checks', 'permanent', ...readOnlyFields].map((field) => [field, readOnly])),
     ...targetBody.shape,
     version: version.optional(),
     interfaces: z

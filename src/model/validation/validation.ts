@@ -1,6 +1,8 @@
 import type { z } from 'zod';
 import { mergePatch } from '../../base/merge-patch.ts';
 import { objectOf } from '../../base/sparse-objects.ts';
+import { completeChecks, storedParts } from '../checks/check-schemas.ts';
+import { isProbed } from '../checks/checks.ts';
 import { type ErrorCode, RegistryError } from '../errors.ts';
 import { checkInterface } from '../interfaces.ts';
 import { completeTtl, longestTtlSeconds, type TtlPolicy } from '../lease-times.ts';
@@ -12,9 +14,8 @@ import type {
   Metadata,
   Registration,
   RegistrationBody,
-  Ttl,
 } from '../records.ts';
-import { withText } from '../stored/logged-registration.ts';
+import { withText, written } from '../stored/logged-registration.ts';
 import { checkJson, shortened } from './json-values.ts';
 import {
   environments,
@@ -33,6 +34,9 @@ import { suggestionFor } from './suggestions.ts';
 
 /** A whole record as JSON, in UTF-8. */
 export const maxRecordBytes = 10 * 1024;
+
+/** The same with what a client of Consul's API has sent: some put a description of their whole API into tags. */
+const maxCompatBytes = 64 * 1024;
 
 /**
  * Interfaces, tags or dependencies of a registration. Each has its own index entry, and a registration changes all of them in one
@@ -57,12 +61,23 @@ export function parseMaintenance(input: unknown): MaintenanceUpdate {
  */
 export function parseRegistration(input: unknown, policy: TtlPolicy, makeId: (name: string) => string): Registration {
   const body = readRegistrationBody(input);
-  return completed(body, body.id ?? makeId(body.name), completeTtl(body.ttl ?? {}, policy));
+  const ttl = completeTtl(body.ttl ?? {}, policy);
+  const checks = body.checks?.length ? completeChecks(body.checks, body.interfaces, ttl) : undefined;
+  return completed(body, { id: body.id ?? makeId(body.name), ttl, checks, permanent: body.permanent || undefined });
+}
+
+/** With its text for the log. @throws RegistryError `payload_too_large` */
+export function sealed(registration: Registration): Registration {
+  const json = written(registration);
+  checkSize(json, registration);
+  return withText(registration, json);
 }
 
 /** Fields of a record that are changed in other ways. */
 const changedElsewhere = {
   ttl: 'To change it, register the instance again.',
+  checks: 'To change them, register the instance again.',
+  permanent: 'To change it, register the instance again.',
   draining: 'Change the maintenance of the instance instead.',
   weight: 'Change the maintenance of the instance instead.',
 } as const;
@@ -82,20 +97,21 @@ export function parseUpdate(input: unknown): InstanceUpdate {
 }
 
 /** @throws RegistryError if the result is not a valid registration */
-export function updated(
-  { ttl, ...before }: Registration,
-  { version, interfaces, metadata }: InstanceUpdate,
-): Registration {
+export function updated(before: Registration, { version, interfaces, metadata }: InstanceUpdate): Registration {
+  const { ttl, checks, permanent, origin, compat, ...own } = before;
   const patch = Object.entries({ version, interfaces, metadata }).filter(([, value]) => value !== undefined);
-  const body = readRegistrationBody(mergePatch(before, Object.fromEntries(patch)));
-  return completed(body, before.id, ttl);
+  const body = readRegistrationBody(mergePatch(own, Object.fromEntries(patch)));
+  return completed(body, before);
 }
 
-function completed(body: RegistrationBody, id: string, ttl: Ttl): Registration {
+/** What an update does not change. */
+type FixedParts = Omit<Registration, 'name' | 'version' | 'interfaces' | 'metadata'>;
+
+function completed(body: RegistrationBody, { id, ttl, checks, permanent, origin, compat }: FixedParts): Registration {
   checkCount('interfaces', Object.keys(body.interfaces));
   checkCount('metadata.tags', body.metadata?.tags);
   checkCount('metadata.dependencies', body.metadata?.dependencies);
-  const registration: Registration = {
+  return sealed({
     name: body.name,
     id,
     version: body.version,
@@ -103,10 +119,11 @@ function completed(body: RegistrationBody, id: string, ttl: Ttl): Registration {
     interfaces: objectOf(Object.entries(body.interfaces).sort(([a], [b]) => (a < b ? -1 : 1))),
     metadata: withoutRepeats(body.metadata ?? {}),
     ttl,
-  };
-  const json = JSON.stringify(registration);
-  checkSize(json);
-  return withText(registration, json);
+    checks,
+    permanent,
+    origin,
+    compat,
+  });
 }
 
 /**
@@ -115,13 +132,15 @@ function completed(body: RegistrationBody, id: string, ttl: Ttl): Registration {
  * @throws RegistryError naming the field, if `parseRegistration` could not have made it under any policy
  */
 export function checkRegistration(registration: Registration, json: string): void {
-  const { name, id, version, interfaces, metadata, ttl } = registration;
+  const { name, id, version, interfaces, metadata, ttl, checks, permanent, origin, compat } = registration;
   // Also refuses what JSON.parse hides: unknown fields, fields that stand twice, numbers that lose digits.
-  if (json !== JSON.stringify({ name, id, version, interfaces, metadata, ttl })) {
+  if (json !== written(registration)) {
     throw new RegistryError('validation_error', 'The registration has unknown fields or another order of fields.');
   }
-  checkSize(json);
-  readRegistrationBody(registration);
+  checkSize(json, registration);
+  const isPlain = [checks, permanent, origin, compat].every((part) => part === undefined);
+  readRegistrationBody(isPlain ? registration : { name, id, version, interfaces, metadata, ttl, checks, permanent });
+  if (!isPlain) checkStoredParts(registration);
   const { heartbeat_interval, unhealthy_after, remove_after } = ttl;
   if (
     !(0 < heartbeat_interval && heartbeat_interval < unhealthy_after && unhealthy_after < remove_after) ||
@@ -131,6 +150,15 @@ export function checkRegistration(registration: Registration, json: string): voi
   }
 }
 
+function checkStoredParts(registration: Registration): void {
+  const { checks = [], interfaces, ttl, permanent, origin, compat } = registration;
+  parseWith(storedParts, registration, 'validation_error');
+  const isComplete = JSON.stringify(checks) === JSON.stringify(completeChecks(checks, interfaces, ttl));
+  const isWhole = compat === undefined || (permanent && compat.consul.checks.length === checks.length);
+  if (isComplete && isWhole && checks.some(isProbed) === (origin !== undefined)) return;
+  throw new RegistryError('validation_error', 'The checks of the registration are incomplete.', { field: 'checks' });
+}
+
 function checkCount(field: string, { length }: readonly string[] = []): void {
   if (length <= maxIndexedValues) return;
   throw new RegistryError('validation_error', `${field} has ${length} values. Use at most ${maxIndexedValues}.`, {
@@ -138,13 +166,15 @@ function checkCount(field: string, { length }: readonly string[] = []): void {
   });
 }
 
-function checkSize(json: string, limitBytes = maxRecordBytes): void {
+/** @param slack accepts so many times the limit */
+function checkSize(json: string, { compat }: Pick<Registration, 'compat'>, slack = 1): void {
   const sizeBytes = Buffer.byteLength(json);
-  if (sizeBytes <= limitBytes) return;
+  const limitBytes = compat ? maxCompatBytes : maxRecordBytes;
+  if (sizeBytes <= slack * limitBytes) return;
   throw new RegistryError(
     'payload_too_large',
-    `The record has ${sizeBytes} bytes as JSON. The limit is ${maxRecordBytes}. Shorten its metadata.`,
-    { field: 'metadata', details: { size_bytes: sizeBytes, limit_bytes: maxRecordBytes } },
+    `The record has ${sizeBytes} bytes as JSON. The limit is ${limitBytes}. Shorten its metadata.`,
+    { field: 'metadata', details: { size_bytes: sizeBytes, limit_bytes: limitBytes } },
   );
 }
 
@@ -154,7 +184,7 @@ function readRegistrationBody(input: unknown): RegistrationBody {
   if (isPlainRegistration(input)) return input;
   // The schema finds all mistakes, not only the first: those of a long list took more than 100 ms. Records that were read
   // have more fields than the registry stores.
-  checkSize(JSON.stringify(input) ?? '', 2 * maxRecordBytes);
+  checkSize(JSON.stringify(input) ?? '', {}, 2);
   return parseWith(registrationBody, input, 'validation_error');
 }
 

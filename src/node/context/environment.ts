@@ -2,6 +2,7 @@ import type { Logger } from 'pino';
 import type { Clock, Random } from '../../base/clock.ts';
 import type { Scheduler } from '../../base/runtime/scheduler.ts';
 import type { EventArchive } from '../../history/archive/event-archive.ts';
+import type { Probes } from '../../model/checks/probes.ts';
 import type { Storage } from '../../storage/storage.ts';
 import type { Transport } from '../../transport/transport.ts';
 import type { MemberMetrics } from './member-metrics.ts';
@@ -16,6 +17,8 @@ export interface MemberEnvironment {
   readonly metrics: MemberMetrics;
   /** Shared with the APIs, which queue heartbeats before the member sees them. If absent, the member has its own. */
   readonly scheduler?: Scheduler | undefined;
+  /** Without it, no check has a result. */
+  readonly probes?: Probes | undefined;
   /** Events beyond those in memory; none if absent. */
   readonly archive?: EventArchive | undefined;
   /** Memory that this process uses; `null` if unknown. */

@@ -86,6 +86,8 @@ export interface MemberSettings {
   /** Shown to other members and to clients; empty when not served. */
   readonly restAddress: string;
   readonly grpcAddress: string;
+  /** That this member listens on. No probe may reach them. */
+  readonly ports?: readonly number[] | undefined;
 }
 
 export function ticksOf(durationMs: number, { tickMs }: MemberSettings): number {

@@ -17,6 +17,9 @@ export const sharedOptions = [
   'cluster-secret',
   'anonymous',
   'jwt-issuers',
+  'check-allow',
+  'consul-ids',
+  'datacenter',
 ] as const;
 
 /** What members tell each other instead of the values, which can be secret. */

@@ -37,6 +37,8 @@ export const shareOf: Readonly<Record<ClientCommand['type'], number>> = {
   heartbeats: 1,
   deregister: 0.9,
   'set-maintenance': 0.9,
+  'set-check': 0.9,
+  'report-checks': 0.9,
   'create-token': 0.9,
   'delete-token': 0.9,
   'note-token-use': 0.8,

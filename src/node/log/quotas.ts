@@ -91,7 +91,7 @@ export class Quotas {
    * @throws RegistryError when the write has to wait until earlier ones are forgotten
    */
   checkPace(command: Command, added: Amount): void {
-    if (command.type === 'heartbeats') return;
+    if (command.type === 'heartbeats' || command.type === 'report-checks') return;
     const state = this.#context.state;
     if (command.type === 'deregister') {
       // It frees more memory than it takes, and a stopped service must not stay listed.
@@ -185,6 +185,7 @@ export function sizeOfRegistration(registration: Registration): Amount {
 
 /** Estimated heap that a command takes before it is applied. */
 export function memoryOfCommand(command: Command): number {
+  if (command.type === 'report-checks') return bytesPerCommand * command.reports.length;
   const leaseBytes = command.type === 'heartbeats' ? 8 * command.leaseIds.length : 0;
   return bytesPerCommand + leaseBytes + (command.type === 'register' ? memoryOf(command.registration) : 0);
 }

@@ -29,6 +29,7 @@ import { makingOverview } from '../../views/overview-maker.ts';
 import { searching } from '../../views/search.ts';
 import type { MemberContext } from '../context/member-context.ts';
 import type { Quotas } from '../log/quotas.ts';
+import { Listings } from './listings.ts';
 import type { Readiness } from './readiness.ts';
 import {
   bytesPerSearchedService,
@@ -46,6 +47,7 @@ const overviewAgeMs = 1_000;
 
 /** Responds to reads and watches from this member's state, once it is as new as the client asks for. */
 export class LocalReads {
+  protected readonly listings: Listings;
   readonly #context: MemberContext;
   readonly #readiness: Readiness;
   readonly #quotas: Quotas;
@@ -78,6 +80,7 @@ export class LocalReads {
       overviewAgeMs,
     );
     this.#watching = new Watching(context, readiness, watches);
+    this.listings = new Listings(context, readiness, this.#watching, quotas);
     this.#history = watches.history;
   }
 

@@ -1,5 +1,8 @@
 import { createHash } from 'node:crypto';
+import { asOutput, isProbed } from '../../model/checks/checks.ts';
+import type { CheckUpdate, Compat, CompatService } from '../../model/compat.ts';
 import { RegistryError } from '../../model/errors.ts';
+import { longestTtlSeconds } from '../../model/lease-times.ts';
 import type {
   CommandResult,
   DeregisterCommand,
@@ -25,9 +28,12 @@ import {
   parseMaintenance,
   parseRegistration,
   parseUpdate,
+  sealed,
 } from '../../model/validation/validation.ts';
 import { formatTimestamp } from '../../registry/catalog/views.ts';
 import { maxActorCharacters } from '../../registry/commands.ts';
+import { levelOf } from '../../registry/levels.ts';
+import type { CheckKeeper } from '../checks/check-keeper.ts';
 import type { MemberContext } from '../context/member-context.ts';
 import type { WriteOptions } from '../context/members-service.ts';
 import type { PauseDetector } from '../leases/pause-detector.ts';
@@ -54,11 +60,22 @@ interface RegistryParts {
   readonly levels: Pick<LevelKeeper, 'check'>;
   readonly watches: WatchHub;
   readonly quotas: Quotas;
+  readonly checks: Pick<CheckKeeper, 'vet'>;
 }
 
 /** The registry as this member offers it: writes go through the log, and `LocalReads` reads its own state. */
 export class LocalRegistry extends LocalReads implements ServedRegistry {
   readonly tokens: LocalTokens;
+  readonly compat: CompatService = {
+    listing: (scope, view, options) => this.listings.read(scope, view, options),
+    find: (key, options) => this.listings.find(key, options),
+    register: (body, compat, options) => this.#registerCompat(body, compat, options),
+    setCheck: (update, options) => this.#setCheck(update, options),
+    drain: async ({ name, id }, reason, options) => {
+      const why = reason ? { reason: asOutput(reason) } : {};
+      await this.#setMaintenance({ type: 'set-maintenance', name, id, draining: reason !== null, ...why }, options);
+    },
+  };
   readonly #context: MemberContext;
   readonly #parts: RegistryParts;
   readonly #readiness: Readiness;
@@ -79,6 +96,37 @@ export class LocalRegistry extends LocalReads implements ServedRegistry {
 
   async register(input: unknown, options: WriteOptions = {}): Promise<RegistrationResult> {
     const registration = parseRegistration(input, this.#context.settings.ttlPolicy, (name) => this.#makeId(name));
+    const { lease_id } = input as RegistrationBody;
+    const isPlain = !registration.checks && !registration.permanent;
+    return await this.#register(isPlain ? registration : await this.#vetted(registration, options), lease_id, options);
+  }
+
+  async #registerCompat(body: RegistrationBody, compat: Compat, options: WriteOptions): Promise<void> {
+    const policy = this.#context.settings.ttlPolicy;
+    // A client gives only the time until it is unhealthy. The other two are half and twice that.
+    const maximumSeconds = Math.min(2 * policy.maximumSeconds, longestTtlSeconds);
+    const wider = { ...policy, minimumSeconds: policy.minimumSeconds / 2, maximumSeconds };
+    const registration = sealed({ ...parseRegistration(body, wider, (name) => this.#makeId(name)), compat });
+    await this.#register(await this.#vetted(registration, options), body.lease_id, options);
+  }
+
+  async #vetted(registration: Registration, options: WriteOptions): Promise<Registration> {
+    await this.#checkLevel({ type: 'register', registration, validateDependencies: false }, options);
+    return registration.checks?.some(isProbed) ? this.#parts.checks.vet(registration, options) : registration;
+  }
+
+  /** An older leader could not say which members to upgrade. */
+  async #checkLevel(command: RequestedCommand, options: WriteOptions): Promise<void> {
+    if (levelOf(command) <= this.#context.state.position.featureLevel) return;
+    await this.#readiness.catchUp(options);
+    this.#parts.levels.check(command);
+  }
+
+  async #register(
+    registration: Registration,
+    leaseId: number | undefined,
+    options: WriteOptions,
+  ): Promise<RegistrationResult> {
     let end: EndRegistration;
     try {
       end = this.#beginRegistration(registration, options);
@@ -90,12 +138,15 @@ export class LocalRegistry extends LocalReads implements ServedRegistry {
     }
     const endWithLease = () => end(this.#context.state.catalog.find(registration.name, registration.id));
     try {
-      const { lease_id: leaseId } = input as RegistrationBody;
       // After a loss of data, services that need each other could otherwise never register again.
       const validateDependencies = this.#context.settings.validateDependencies && leaseId === undefined;
       const command = { type: 'register', registration, validateDependencies, leaseId } as const;
       // Members can have another setting, and a repeated registration can have a lease.
-      const result = await this.#submit(command, options, { type: 'register', registration });
+      const result = await this.#submit(command, options, {
+        type: 'register',
+        // The origin depends on the member, too.
+        registration: registration.origin ? { ...registration, origin: undefined } : registration,
+      });
       if (result.type !== 'registered') throw refusal(result, registration);
       endWithLease();
       // A repeated registration is not carried out again, and the instance can have been removed since.
@@ -176,16 +227,21 @@ export class LocalRegistry extends LocalReads implements ServedRegistry {
   }
 
   async setMaintenance(input: unknown, options: WriteOptions = {}): Promise<MaintenanceResult> {
-    const update = parseMaintenance(input);
-    const { name, id } = update;
-    const command = { type: 'set-maintenance', ...update } as const;
-    // An older leader could not say which members to upgrade.
-    await this.#readiness.catchUp(options);
-    this.#parts.levels.check(command);
+    return this.#setMaintenance({ type: 'set-maintenance', ...parseMaintenance(input) }, options);
+  }
+
+  async #setMaintenance(command: SetMaintenanceCommand, options: WriteOptions): Promise<MaintenanceResult> {
+    await this.#checkLevel(command, options);
     const result = await this.#submit(command, options);
-    if (result.type !== 'maintenance') throw refusal(result, update);
+    if (result.type !== 'maintenance') throw refusal(result, command);
     const { draining, weight, revision } = result;
-    return { name, id, draining, weight, revision };
+    return { name: command.name, id: command.id, draining, weight, revision };
+  }
+
+  async #setCheck(update: CheckUpdate, options: WriteOptions): Promise<void> {
+    const command = { type: 'set-check', ...update, output: asOutput(update.output) } as const;
+    const result = await this.#parts.log.write(command, this.#readiness.timeoutMs(options));
+    if (result.type !== 'check-set') throw refusal(result, update);
   }
 
   heartbeat(input: unknown, options: WriteOptions = {}): Promise<HeartbeatResult> {

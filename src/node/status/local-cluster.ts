@@ -1,7 +1,9 @@
+import { isLoopback } from '../../base/loopback.ts';
 import { SharedWork } from '../../base/runtime/shared-work.ts';
 import { maxLag } from '../../model/advice/commit-ability.ts';
 import { adviceOf, type Finding } from '../../model/advice/findings.ts';
 import { finding } from '../../model/advice/sentences.ts';
+import { type Endpoint, endpointOf } from '../../model/endpoints.ts';
 import {
   type FigureHistory,
   type Load,
@@ -25,6 +27,7 @@ import { formatTimestamp } from '../../registry/catalog/views.ts';
 import { latestLevel } from '../../registry/levels.ts';
 import { hashInSlices } from '../../registry/snapshot.ts';
 import type { LeaseClockReport, MemberReport } from '../../transport/transport.ts';
+import type { WorkingMember } from '../checks/probers.ts';
 import type { MemberContext, Reports } from '../context/member-context.ts';
 import type { LeaseKeeper } from '../leases/lease-keeper.ts';
 import { normalLeaseClock } from '../leases/lease-pace.ts';
@@ -253,6 +256,36 @@ export class LocalCluster implements ClusterService, Reports {
     );
     const reported = others.map((id) => [id, this.#reports.of(id)?.report.restAddress ?? ''] as const);
     return new Map([[this.#context.settings.nodeId, this.#context.settings.restAddress], ...reported]);
+  }
+
+  /** Those that are up to date, by their own reports. None unless this member is one of them. */
+  get workingMembers(): readonly WorkingMember[] {
+    const { nodeId } = this.#context.settings;
+    if (!this.#parts.founding.isServing || !isUpToDate(this.#parts.replica.caughtUpAtMs, this.#context.nowMs()))
+      return [];
+    return memberIds(this.#context.standing.membership).flatMap((id) => {
+      if (id === nodeId) return { id, drained: this.drained };
+      const heard = this.#reports.of(id);
+      return heard?.reachable && !heard.report.cutOff ? { id, drained: heard.report.drained } : [];
+    });
+  }
+
+  /** Where members listen. The host is empty for this one. */
+  get memberPorts(): readonly Endpoint[] {
+    const { ports = [], peers, restAddress, grpcAddress } = this.#context.settings;
+    const peerAddresses = [
+      ...(peers?.values() ?? []),
+      ...this.#context.standing.membership.joined.map(({ address }) => address),
+    ];
+    const reported = this.#reports.others.flatMap(([, { report, machine }]) =>
+      [report.restAddress, report.grpcAddress].flatMap((address) => {
+        const endpoint = endpointOf(address);
+        // On all interfaces, a member advertises `localhost` by default.
+        return endpoint && isLoopback(endpoint.host) ? { ...endpoint, host: machine } : (endpoint ?? []);
+      }),
+    );
+    const configured = [restAddress, grpcAddress, ...peerAddresses].flatMap((address) => endpointOf(address) ?? []);
+    return [...ports.map((port) => ({ host: '', port })), ...configured, ...reported];
   }
 
   async status(options: StatusOptions = {}): Promise<ClusterStatus> {

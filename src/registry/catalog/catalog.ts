@@ -14,6 +14,7 @@ import type {
 } from '../../model/service.ts';
 import { memoryOf } from '../../model/stored/logged-registration.ts';
 import { estimateCatalogMemory } from '../../model/stored/memory-estimate.ts';
+import { CheckedInstances } from './checked-instances.ts';
 import { Dependents } from './dependents.ts';
 import { LeaseTable } from './lease-table.ts';
 import { type Entry, handOut, ListedService } from './listed-service.ts';
@@ -59,6 +60,7 @@ export class Catalog {
   /** Lists of the indexes whose members are to be found again. */
   readonly #incomplete = new Set<object>();
   readonly dependents = new Dependents((name) => this.has(name), this.#incomplete);
+  readonly checked = new CheckedInstances();
   readonly #unhealthy = new Set<ListedService>();
   /** Those whose lists may have to be put in order before they are read. */
   readonly #untidy = new Set<ListedService>();
@@ -226,6 +228,7 @@ export class Catalog {
     this.#byLease.add(instance.leaseId, entry);
     this.#byStatus[instance.status].add(instance.leaseId);
     this.#byValue.add(instance.registration, instance.leaseId);
+    this.checked.add(instance);
     this.#registrationBytes += memoryOf(instance.registration);
   }
 
@@ -241,6 +244,7 @@ export class Catalog {
     if (!entry) throw new Error(`Lease ${after.leaseId} is not listed.`);
     this.#byLease.beforeChange(after.leaseId);
     entry.service.replace(entry, after);
+    this.checked.replace(before, after);
     if (before.registration !== after.registration) {
       this.#untidy.add(entry.service);
       this.#byValue.remove(before.registration, after.leaseId);
@@ -264,6 +268,7 @@ export class Catalog {
     if (entry?.instance.leaseId !== leaseId) throw new Error(`Lease ${leaseId} is not listed.`);
     const { service } = entry;
     service.remove(entry);
+    this.checked.remove(entry.instance);
     this.#untidy.add(service);
     this.#noteHealth(service);
     if (service.size === 0) {

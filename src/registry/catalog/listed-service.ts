@@ -83,6 +83,7 @@ export class ListedService {
   readonly #total: { values: number };
   /** Wall clock of the leader; `null` until a change is applied here. */
   #changedMs: number | null = null;
+  #revision = 0;
   #node: ServiceNode | null = null;
   #summary: ServiceSummary | null = null;
   /** The result of `summaryIn` that was needed last. */
@@ -97,6 +98,11 @@ export class ListedService {
 
   get size(): number {
     return this.#entries.size;
+  }
+
+  /** The greatest that one of its instances has had in this process. */
+  get revision(): number {
+    return this.#revision;
   }
 
   /** Instances in each status. */
@@ -133,6 +139,7 @@ export class ListedService {
     const entry: Entry = { id, instance, madeAfter: isKept, service: this, position: isNew };
     this.#entries.set(id, entry);
     this.#added.push(id);
+    this.#revision = Math.max(this.#revision, instance.revision);
     this.#sorted = null;
     this.#count(instance, 1);
     this.#draining += drained(instance);
@@ -155,6 +162,7 @@ export class ListedService {
   replace(entry: Entry, after: Instance): void {
     const before = entry.instance;
     entry.instance = after;
+    this.#revision = Math.max(this.#revision, after.revision);
     entry.madeAfter = isKept;
     const draining = drained(after) - drained(before);
     this.#draining += draining;

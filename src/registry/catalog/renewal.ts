@@ -21,5 +21,6 @@ export function renewed(
     lastHeartbeatIndex,
     revision,
     maintenance: before.maintenance,
+    checks: before.checks,
   };
 }

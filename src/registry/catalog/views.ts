@@ -1,6 +1,7 @@
 import { getHeapStatistics } from 'node:v8';
 import { madeOnce } from '../../base/made-once.ts';
 import { RecentMap } from '../../base/recent-map.ts';
+import type { CheckRecord } from '../../model/checks/checks.ts';
 import type { Instance } from '../../model/machine.ts';
 import { shownOf } from '../../model/maintenance.ts';
 import type { InstanceRecord } from '../../model/records.ts';
@@ -45,5 +46,21 @@ export const toRecord = madeOnce(records, (instance: Instance) => {
     revision,
     lease_id: leaseId,
   };
-  return maintenance ? { ...record, ...shownOf(maintenance) } : record;
+  const { permanent, checks } = registration;
+  if (!maintenance && !permanent && !checks) return record;
+  return {
+    ...record,
+    ...(maintenance && shownOf(maintenance)),
+    ...(permanent && { permanent }),
+    ...(checks && { checks: checkRecordsOf(instance) }),
+  };
 });
+
+function checkRecordsOf({ registration, checks = [] }: Instance): CheckRecord[] {
+  return checks.flatMap(({ status, output, sinceMs }, position) => {
+    const check = registration.checks?.[position];
+    if (!check) return [];
+    const { headers: _headers, body: _body, ...shown } = check;
+    return { ...shown, status, output, since: formatTimestamp(sinceMs) };
+  });
+}

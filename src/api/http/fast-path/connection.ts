@@ -202,7 +202,7 @@ class FastConnection {
   async #respondWithError(current: Current, thrown: unknown): Promise<void> {
     const { call } = current.request;
     try {
-      sendError(call.explain(thrown), call.arrival.requestId, current.reply);
+      (current.head.target.route.sendError ?? sendError)(call.explain(thrown), call.arrival.requestId, current.reply);
       await this.#respond(current);
     } catch (error) {
       this.#giveUp(error);

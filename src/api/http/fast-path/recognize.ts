@@ -1,13 +1,12 @@
 import type { IncomingHttpHeaders } from 'node:http';
-import type { Endpoint } from '../../rest/contract/endpoint.ts';
-import type { RoutePath, RouteTable } from '../route.ts';
+import type { RoutePath, RouteTable, Served } from '../route.ts';
 
 const maxHeadBytes = 2_048;
 
 const requestLine = /^(GET|PUT|POST|DELETE) (([\w.:@~/-]+)(?:\?([\w.:,~*%=&-]+))?) HTTP\/1\.1\r\n/;
 
 /** Escapes only for ASCII, which has no invalid sequences. */
-const parameter = /^([a-z_]+)=((?:[^%=]|%[2-7][\dA-F])*)$/;
+const parameter = /^([a-z_]+)(?:=((?:[^%=]|%[2-7][\dA-F])*))?$/;
 
 /** One space, and a value of printable ASCII without spaces at its ends. */
 const headerLine = /([A-Za-z-]+): ([!-~](?:[ -~]*[!-~])?)\r\n/y;
@@ -29,6 +28,7 @@ const clientHeaders = [
   'traceparent',
   'tracestate',
   'user-agent',
+  'x-consul-token',
   'x-request-id',
 ];
 
@@ -111,7 +111,7 @@ function headersIn(text: string, start: number, end: number): IncomingHttpHeader
   return headers;
 }
 
-function queryIn(text: string | undefined, endpoint: Endpoint): Record<string, string> | null {
+function queryIn(text: string | undefined, endpoint: Served): Record<string, string> | null {
   const query: Record<string, string> = {};
   for (const pair of text?.split('&') ?? []) {
     const [, sent, value = ''] = parameter.exec(pair) ?? [];

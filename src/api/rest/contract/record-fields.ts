@@ -18,6 +18,8 @@ const fieldTable: Readonly<Record<Field, boolean>> = {
   lease_id: false,
   draining: false,
   weight: false,
+  permanent: false,
+  checks: false,
 };
 
 export const fieldNames = Object.keys(fieldTable) as readonly Field[];

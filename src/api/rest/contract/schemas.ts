@@ -1,4 +1,6 @@
 import { z } from 'zod';
+import { checkFields } from '../../../model/checks/check-schemas.ts';
+import { type CheckRecord, checkStatuses } from '../../../model/checks/checks.ts';
 import type { DependencyGraph, RelatedService } from '../../../model/dependencies.ts';
 import type { ErrorCode } from '../../../model/errors.ts';
 import type { HistoryPage, PastChange } from '../../../model/history.ts';
@@ -51,6 +53,18 @@ const ttl = fieldsOf<Ttl>()({
   remove_after: z.number().describe('Time without a heartbeat until the instance is removed.'),
 }).describe('Lease times in seconds.');
 
+const check = fieldsOf<CheckRecord>()({
+  ...checkFields,
+  method: checkFields.method.optional(),
+  tls: checkFields.tls.optional(),
+  tls_skip_verify: checkFields.tls_skip_verify.optional(),
+  tls_server_name: checkFields.tls_server_name.optional(),
+  remove_after: checkFields.remove_after.optional(),
+  status: z.enum(checkStatuses).describe('unknown: no member has a result.'),
+  output: z.string().describe('The status or error that the last probe got.'),
+  since: timestamp.describe('When the check got its status.'),
+}).describe('A health check and its result.');
+
 const record = {
   name,
   id,
@@ -71,6 +85,8 @@ const record = {
   weight: weight
     .optional()
     .describe('Share of the requests, relative to the other instances of the service. Absent if it is 100.'),
+  permanent: z.boolean().optional().describe('true: the instance stays until it is deregistered. Otherwise absent.'),
+  checks: z.array(check).optional().describe('Absent if the instance has none.'),
 };
 const instance = fieldsOf<InstanceRecord>()(record).describe('One instance.');
 const warnings = z
@@ -89,7 +105,9 @@ const watched = fieldsOf<WatchedRecord>()({
   changed: z
     .array(z.string())
     .optional()
-    .describe('Fields that have changed: status, lease_id, version, interfaces, metadata, ttl, draining, weight.'),
+    .describe(
+      'Fields that have changed: status, lease_id, version, interfaces, metadata, ttl, draining, weight, permanent, checks.',
+    ),
   matches: z.literal(false).optional().describe('false: the instance no longer meets the filter. Otherwise absent.'),
 }).describe('An instance after a change.');
 
@@ -192,6 +210,7 @@ export const schemas = {
   }),
   Metadata: metadata,
   Ttl: ttl,
+  Check: check,
   Lease: targetBody.partial().describe('If you send name and id, they must match the path.'),
   HeartbeatTarget: target,
   HeartbeatBatch: z.strictObject({ instances: z.array(target) }),

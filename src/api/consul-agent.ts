@@ -1,0 +1,146 @@
+import type { CheckResult } from '../model/checks/checks.ts';
+import { type CompatService, consulKey } from '../model/compat.ts';
+import type { CheckDefinition, ServiceDefinition } from '../model/consul/definitions.ts';
+import { toDefinition, toRegistration } from '../model/consul/mapping.ts';
+import { RegistryError } from '../model/errors.ts';
+import type { Instance } from '../model/machine.ts';
+import type { ServedOptions } from '../model/service.ts';
+import { renewOne } from './heartbeats.ts';
+import type { Permissions, Services } from './operations.ts';
+
+/** Of a change that others overtake. Each time, one of them has succeeded. */
+const maxAttempts = 10;
+
+/** The writes of one client of Consul's API. It finds its instances by its own ids, and never those of another agent. */
+export class ConsulAgent {
+  readonly #services: Services;
+  readonly #compat: CompatService;
+  readonly #agent: string;
+  readonly #options: ServedOptions;
+  readonly #caller: Permissions;
+
+  constructor(services: Services, compat: CompatService, agent: string, options: ServedOptions, caller: Permissions) {
+    this.#services = services;
+    this.#compat = compat;
+    this.#agent = agent;
+    this.#options = options;
+    this.#caller = caller;
+  }
+
+  /** @param keepsChecks those of an earlier registration that this one does not have */
+  register(service: ServiceDefinition, keepsChecks: boolean): Promise<void> {
+    return this.#change('service', service.id, (before) =>
+      keepsChecks && before ? withChecks({ ...service, checks: before.checks }, service.checks) : service,
+    );
+  }
+
+  async deregister(id: string): Promise<void> {
+    const instance = await this.#find('service', id);
+    if (instance) await this.#remove(instance);
+  }
+
+  addCheck(serviceId: string, check: CheckDefinition): Promise<void> {
+    return this.#change('service', serviceId, (before) => {
+      if (!before) throw unknown('service', serviceId);
+      return withChecks(before, [check]);
+    });
+  }
+
+  removeCheck(id: string): Promise<void> {
+    return this.#change('check', id, (before) => {
+      if (!before) throw unknown('check', id);
+      return { ...before, checks: before.checks.filter(({ check }) => check.id !== id) };
+    });
+  }
+
+  /** While a check passes, this is a heartbeat. */
+  async updateCheck(check: string, result: CheckResult): Promise<void> {
+    const instance = await this.#find('check', check, { ...this.#options, consistency: 'stale' });
+    if (!instance) throw unknown('check', check);
+    const { name, id, checks = [] } = instance.registration;
+    const position = checks.findIndex((each) => each.id === check);
+    if (checks[position]?.type !== 'ttl') {
+      throw new RegistryError('validation_error', `The check ${quoted(check)} has no TTL: its probes set its status.`);
+    }
+    const isHeartbeat = result.status === 'passing' && instance.checks?.[position]?.status === 'passing';
+    if (!isHeartbeat && this.#options.overLimit) throw this.#options.overLimit;
+    try {
+      if (isHeartbeat) await renewOne(this.#services, { name, id }, this.#options);
+      else await this.#compat.setCheck({ name, id, check, ...result }, this.#options);
+    } catch (error) {
+      throw hasCode(error, 'service_gone', 'service_not_found') ? unknown('check', check) : error;
+    }
+  }
+
+  /** @param reason `null` ends the maintenance */
+  async drain(id: string, reason: string | null): Promise<void> {
+    const instance = await this.#find('service', id);
+    if (!instance) throw unknown('service', id);
+    await this.#compat.drain(instance.registration, reason, this.#options);
+  }
+
+  /** Reads the service, and writes it if nobody has registered it in between. */
+  async #change(
+    kind: 'service' | 'check',
+    id: string,
+    change: (before: ServiceDefinition | null) => ServiceDefinition,
+  ): Promise<void> {
+    for (let attempt = 1; ; attempt++) {
+      const before = await this.#find(kind, id);
+      const { body, compat } = toRegistration(change(before ? toDefinition(before.registration) : null));
+      this.#checkRight(body);
+      const isRenamed = before !== undefined && before.registration.name !== body.name;
+      try {
+        await this.#compat.register(
+          before && !isRenamed ? { ...body, lease_id: before.leaseId } : body,
+          compat,
+          this.#options,
+        );
+        // Only now: the new one can be invalid.
+        if (isRenamed) await this.#remove(before);
+        return;
+      } catch (error) {
+        if (!hasCode(error, 'lease_mismatch') || attempt === maxAttempts) throw error;
+      }
+    }
+  }
+
+  async #remove({ registration: { name, id } }: Instance): Promise<void> {
+    try {
+      await this.#services.registry.deregister({ name, id }, this.#options);
+    } catch (error) {
+      if (!hasCode(error, 'service_not_found')) throw error;
+    }
+  }
+
+  /** @throws RegistryError if the caller must not change the instance */
+  async #find(kind: 'service' | 'check', id: string, options = this.#options): Promise<Instance | undefined> {
+    const instance = await this.#compat.find(consulKey(this.#agent, kind, id), options);
+    if (instance) this.#checkRight(instance.registration);
+    return instance;
+  }
+
+  #checkRight(target: { readonly name: string }): void {
+    const refusal = this.#caller.refusalToChange(target);
+    if (refusal) throw refusal;
+  }
+}
+
+/** A check replaces the one with its id, in its place. */
+function withChecks(service: ServiceDefinition, more: readonly CheckDefinition[]): ServiceDefinition {
+  const byId = new Map([...service.checks, ...more].map((each) => [each.check.id, each]));
+  return { ...service, checks: [...byId.values()] };
+}
+
+export function unknown(kind: 'service' | 'check', id: string): RegistryError {
+  const message = `Unknown ${kind} ID ${quoted(id)}. Ensure that the ${kind} ID is passed, not the ${kind} name.`;
+  return new RegistryError('service_not_found', message);
+}
+
+function quoted(id: string): string {
+  return JSON.stringify(id.slice(0, 600));
+}
+
+function hasCode(error: unknown, ...codes: readonly RegistryError['code'][]): boolean {
+  return error instanceof RegistryError && codes.includes(error.code);
+}

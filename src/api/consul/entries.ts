@@ -1,0 +1,95 @@
+import type { ConsulCheck } from '../../model/compat.ts';
+import { type ShownService, shownService } from '../../model/consul/shown-service.ts';
+import type { Instance } from '../../model/machine.ts';
+import { membersService } from '../../model/members-service.ts';
+import type { Status } from '../../model/records.ts';
+
+/** The objects of Consul's responses. An instance's address is also its node, so that all endpoints agree on it. */
+
+/** An instance with what Consul shows of it. */
+export interface Entry {
+  readonly instance: Instance;
+  readonly service: ShownService;
+  readonly datacenter: string;
+}
+
+/** `null` if clients do not see it. Traefik would publish the members of the cluster. */
+export function entryOf(instance: Instance, datacenter: string): Entry | null {
+  const service = instance.registration.name === membersService ? null : shownService(instance);
+  return service && { instance, service, datacenter };
+}
+
+/** Nodes and their checks never change. */
+const unchanged = { CreateIndex: 1, ModifyIndex: 1 };
+
+function indexesOf({ instance: { revision } }: Entry) {
+  return { CreateIndex: revision, ModifyIndex: revision };
+}
+
+export function toNode({ service: { address }, datacenter }: Entry) {
+  const TaggedAddresses = { lan: address, wan: address };
+  return { ID: '', Node: address, Address: address, Datacenter: datacenter, TaggedAddresses, Meta: {}, ...unchanged };
+}
+
+export function toService(entry: Entry) {
+  const { id, name, tags, address, port, meta, weights, others } = entry.service;
+  const Weights = { Passing: weights.passing, Warning: weights.warning };
+  const own = { ID: id, Service: name, Tags: tags, Address: address, Port: port, Meta: meta, Weights };
+  return { ...own, EnableTagOverride: false, ...others, Proxy: {}, Connect: {}, ...indexesOf(entry) };
+}
+
+export function toCatalogEntry(entry: Entry) {
+  const { Meta: NodeMeta, ...node } = toNode(entry);
+  const { Service: Name, CreateIndex, ModifyIndex, ...service } = toService(entry);
+  const prefixed = Object.entries({ Kind: '', Name, ...service }).map(([field, value]) => [`Service${field}`, value]);
+  return { ...node, NodeMeta, ...Object.fromEntries(prefixed), CreateIndex, ModifyIndex };
+}
+
+export function toNodeCheck({ service }: Entry): HealthCheck {
+  const own = { CheckID: 'serfHealth', Name: 'Serf Health Status', Status: 'passing', Notes: '' };
+  const ofService = { ServiceID: '', ServiceName: '', ServiceTags: [], Type: '', Definition: {} };
+  return { Node: service.address, ...own, Output: 'Agent alive and reachable', ...ofService, ...unchanged };
+}
+
+export interface HealthCheck {
+  readonly CheckID: string;
+  readonly Status: string;
+  readonly [field: string]: unknown;
+}
+
+const statusOfLease: Readonly<Record<Status, string>> = { up: 'passing', unknown: 'warning', unhealthy: 'critical' };
+
+/** A native instance without checks gets one for its lease: Fabio routes only instances that have a check. */
+export function toServiceChecks(entry: Entry): HealthCheck[] {
+  const { instance, service } = entry;
+  const { registration, checks: states = [], maintenance } = instance;
+  const { checks = [], compat } = registration;
+  const shown = (CheckID: string, Type: string, Status: string, Output: string, own?: Omit<ConsulCheck, 'status'>) => ({
+    Node: service.address,
+    CheckID,
+    Name: own?.name ?? `Service '${service.name}' check`,
+    Status,
+    Notes: own?.notes ?? '',
+    Output,
+    ServiceID: service.id,
+    ServiceName: service.name,
+    ServiceTags: service.tags,
+    Type,
+    Definition: {},
+    ...indexesOf(entry),
+  });
+  const all = checks.map(({ id, type }, position) => {
+    const { status = 'unknown', output = '' } = states[position] ?? {};
+    const nativeId = checks.length === 1 ? `service:${service.id}` : `service:${service.id}:${position + 1}`;
+    const own = compat?.consul.checks[position];
+    return shown(compat ? id : nativeId, type, status === 'unknown' ? 'warning' : status, output, own);
+  });
+  if (!compat && all.length === 0) all.push(shown(`service:${service.id}`, 'ttl', statusOfLease[instance.status], ''));
+  if (!maintenance?.draining) return all;
+  const own = { name: 'Service Maintenance Mode', notes: maintenance.reason ?? 'An operator drains this instance.' };
+  return [shown(`_service_maintenance:${service.id}`, 'maintenance', 'critical', '', own), ...all];
+}
+
+export function toHealthEntry(entry: Entry) {
+  return { Node: toNode(entry), Service: toService(entry), Checks: [toNodeCheck(entry), ...toServiceChecks(entry)] };
+}

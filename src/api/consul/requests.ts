@@ -1,0 +1,90 @@
+import { isLoopback } from '../../base/loopback.ts';
+import { secondsOf } from '../../model/consul/go-duration.ts';
+import { RegistryError } from '../../model/errors.ts';
+import type { CompatOptions } from '../api-options.ts';
+import { statusOf } from '../error-table.ts';
+import { queryOf } from '../http/requests.ts';
+import type { RestReply, RestRequest } from '../http/route.ts';
+import type { Freshness } from '../pipeline.ts';
+
+/** What all of Consul's requests and errors have in common. */
+
+const defaultWaitSeconds = 300;
+const maxWaitSeconds = 600;
+
+/** All values of a parameter. */
+export function valuesOf(request: RestRequest, name: string): readonly string[] {
+  const value = queryOf(request)[name] as string | readonly string[] | undefined;
+  return typeof value === 'string' ? [value] : (value ?? []);
+}
+
+/** Without a value, a flag is set. @throws RegistryError `invalid_parameter` */
+export function flagOf(request: RestRequest, name: string): boolean {
+  const [value = 'false'] = valuesOf(request, name);
+  if (/^(|1|t|true)$/i.test(value)) return true;
+  if (/^(0|f|false)$/i.test(value)) return false;
+  throw new RegistryError('invalid_parameter', `Invalid value for ?${name}. Use true or false.`);
+}
+
+/** The rest of the path. A name or id can contain slashes. @throws RegistryError `invalid_parameter` if it is empty */
+export function restOfPath({ params }: RestRequest, what: string): string {
+  const { name, '*': rest = name } = params as Readonly<Record<string, string | undefined>>;
+  if (rest) return rest;
+  throw new RegistryError('invalid_parameter', `Missing ${what}. Add it to the path.`);
+}
+
+/** The parameters `dc`, `stale`, `index` and `wait`. @throws RegistryError */
+export function freshnessOf(request: RestRequest, datacenter: string): Freshness {
+  const [[dc], [index], [wait]] = [valuesOf(request, 'dc'), valuesOf(request, 'index'), valuesOf(request, 'wait')];
+  if (dc && dc !== datacenter) {
+    throw new RegistryError(
+      'service_unavailable',
+      `No path to datacenter. This cluster is "${datacenter}", by its option datacenter.`,
+    );
+  }
+  const seconds = wait ? secondsOf(wait) : 0;
+  if (seconds === null) throw new RegistryError('invalid_parameter', 'Invalid wait time. Use a duration such as 30s.');
+  if (index && !/^\d{1,20}$/.test(index)) {
+    throw new RegistryError('invalid_parameter', 'Invalid index. Use X-Consul-Index of the last response.');
+  }
+  const waitMs = Math.min(seconds || defaultWaitSeconds, maxWaitSeconds) * 1_000;
+  return {
+    consistency: valuesOf(request, 'stale').length > 0 ? 'stale' : undefined,
+    hold: Number(index) > 0 ? { after: Number(index), waitMs } : undefined,
+  };
+}
+
+/** Whose ids a request means. Clients on the machine of a member have that member as their agent. */
+export function agentOf(request: RestRequest, { consulIds, nodeId }: CompatOptions): string {
+  if (consulIds === 'cluster') return '';
+  const [named] = valuesOf(request, 'agent');
+  if (named && !/^[\w.:-]{1,253}$/.test(named)) {
+    throw new RegistryError('invalid_parameter', 'Invalid value for ?agent. Use the address of the machine.');
+  }
+  const address = named || request.call.source.address;
+  return isLoopback(address) ? nodeId : address;
+}
+
+/** Consul takes JSON with any content type, and a token also in the URL. */
+export function prepare(request: RestRequest): void {
+  const { headers } = request;
+  if (headers['transfer-encoding'] !== undefined || Number(headers['content-length']) > 0) {
+    headers['content-type'] = 'application/json';
+  }
+  const [token] = valuesOf(request, 'token');
+  if (token) headers['x-consul-token'] = token;
+}
+
+const statuses: Readonly<Record<number, number>> = { 401: 403, 409: 500, 422: 400, 503: 500, 504: 500 };
+
+/** As plain text. What Manifest does not have is 501, because clients take 404 for an empty result. */
+export function sendError(error: RegistryError, requestId: string, reply: RestReply): RestReply {
+  const { http } = statusOf(error);
+  const status = error.code === 'not_found' ? 501 : (statuses[http] ?? http);
+  return reply
+    .status(status)
+    .header('x-request-id', requestId)
+    .header('x-content-type-options', 'nosniff')
+    .type('text/plain; charset=utf-8')
+    .send(status === 403 ? `Permission denied: ${error.message}` : error.message);
+}

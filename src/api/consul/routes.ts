@@ -1,0 +1,224 @@
+import { andThen, type Eventually } from '../../base/eventually.ts';
+import type { CheckResult } from '../../model/checks/checks.ts';
+import { consulKey, type ListingScope } from '../../model/compat.ts';
+import { parseCheck, parseCheckUpdate, parseService } from '../../model/consul/definitions.ts';
+import { nativeName } from '../../model/consul/mapping.ts';
+import { endpointOf, endpointText } from '../../model/endpoints.ts';
+import { RegistryError } from '../../model/errors.ts';
+import type { MemberStatus } from '../../model/service.ts';
+import type { CompatOptions } from '../api-options.ts';
+import { unknown } from '../consul-agent.ts';
+import type { RestReply, RestRequest, Served, ServedRoute } from '../http/route.ts';
+import { type Operation, operations } from '../operations.ts';
+import { agentOf, flagOf, freshnessOf, prepare, restOfPath, sendError, valuesOf } from './requests.ts';
+import { type Form, forms, type Selection, viewOf } from './views.ts';
+
+/** The first segments of Consul's paths. Manifest's `/v1/health` and `/v1/catalog` have no further one. */
+const areas = [
+  'acl',
+  'agent',
+  'catalog',
+  'config',
+  'connect',
+  'coordinate',
+  'discovery-chain',
+  'event',
+  'health',
+  'internal',
+  'kv',
+  'operator',
+  'peering',
+  'query',
+  'session',
+  'status',
+];
+
+const methods = ['GET', 'PUT', 'POST', 'DELETE'] as const;
+
+/** The release whose responses the tests compare with these. */
+const consulVersion = '1.7.3';
+
+const defaultReason =
+  'Maintenance mode is enabled for this service, but no reason was provided. This is a default message.';
+
+/** Those that the fast path accepts. */
+const readParameters = ['index', 'wait', 'passing', 'tag', 'stale', 'consistent', 'cached', 'near', 'dc', 'filter'];
+
+function route(
+  method: Served['method'],
+  path: string,
+  operation: Operation,
+  handle: ServedRoute['handle'],
+): ServedRoute {
+  const query = operation === operations.listing ? readParameters : [];
+  // A service whose name has a slash has the route with a wildcard.
+  const frequent = path.endsWith('{name}') ? { isFrequent: true as const } : {};
+  return { endpoint: { method, path, prefixes: ['/v1'], operation, query, ...frequent }, prepare, sendError, handle };
+}
+
+/** Consul's API for discovery (docs/consul.md). @param options absent in a gateway */
+export function consulRoutes(options: CompatOptions | undefined): ServedRoute[] {
+  const served = options ? [...readRoutes(options), ...agentRoutes(options), ...clusterRoutes(options)] : [];
+  const message = options
+    ? "Manifest has only Consul's API for services, their checks, the catalog and health. See docs/consul.md."
+    : "A gateway does not have Consul's API. Send the request to a member.";
+  const others = [
+    ...new Set([
+      ...areas.map((area) => `/${area}/*`),
+      '/txn',
+      '/query',
+      ...served.map(({ endpoint }) => endpoint.path),
+    ]),
+  ];
+  const refusals = others.flatMap((path) => {
+    const allowed = served.filter(({ endpoint }) => endpoint.path === path).map(({ endpoint }) => endpoint.method);
+    const isWrongMethod = allowed.length > 0 && path !== '/kv/*' && path !== '/query';
+    const refuse = ({ method }: RestRequest, reply: RestReply) => {
+      if (!isWrongMethod) throw new RegistryError('not_found', message);
+      reply.header('allow', allowed.join(', '));
+      throw new RegistryError('method_not_allowed', `method ${method} not allowed. Use ${allowed.join(' or ')}.`);
+    };
+    const unserved = path.endsWith('{name}') ? [] : methods.filter((method) => !allowed.includes(method));
+    // Before the body is read, which need not be JSON.
+    return unserved.map((method) => ({ ...route(method, path, operations.describe, refuse), prepare: refuse }));
+  });
+  return [...served, ...refusals];
+}
+
+function sendJson(reply: RestReply, body: unknown): void {
+  reply.type('application/json').send(Buffer.isBuffer(body) ? body : Buffer.from(JSON.stringify(body)));
+}
+
+function readRoutes(options: CompatOptions): ServedRoute[] {
+  const { datacenter } = options;
+  const list = <T>(
+    request: RestRequest,
+    reply: RestReply,
+    scope: ListingScope,
+    form: Form<T>,
+    own?: Partial<Selection>,
+  ): Eventually<Buffer> => {
+    const [filter = ''] = valuesOf(request, 'filter');
+    const view = viewOf(form, { datacenter, filter, hasNodeMeta: valuesOf(request, 'node-meta').length > 0, ...own });
+    // The reads of an agent do not block.
+    const freshness = scope.of === 'agent' ? undefined : freshnessOf(request, datacenter);
+    return andThen(
+      request.call.run(operations.listing, { scope, view }, freshness),
+      ({ value, index, stalenessMs }) => {
+        // A member confirms once a second that it is up to date.
+        const lastContactMs = (stalenessMs ?? 0) > 2_000 ? (stalenessMs ?? 0) : 0;
+        reply.header('x-consul-index', index).header('x-consul-lastcontact', lastContactMs);
+        reply.header('x-consul-knownleader', String(lastContactMs === 0));
+        return value as Buffer;
+      },
+    );
+  };
+  const read = (path: string, bodyOf: (request: RestRequest, reply: RestReply) => Eventually<Buffer>) =>
+    route('GET', path, operations.listing, (request, reply) =>
+      andThen(bodyOf(request, reply), (body) => sendJson(reply, body)),
+    );
+  const ofService = <T>(path: string, form: Form<T>, hasTags = true) =>
+    [`${path}/{name}`, `${path}/*`].map((each) =>
+      read(each, (request, reply) => {
+        const name = restOfPath(request, 'service name');
+        const own = { name, tags: hasTags ? valuesOf(request, 'tag') : [], isPassing: flagOf(request, 'passing') };
+        return list(request, reply, { of: 'service', name: nativeName(name) }, form, own);
+      }),
+    );
+  const ofAgent = (request: RestRequest, id?: string): ListingScope => ({
+    of: 'agent',
+    key: consulKey(agentOf(request, options), id === undefined ? undefined : 'service', id),
+  });
+  // They block as if somebody could write: Fabio asks again without a pause.
+  const nothing = (request: RestRequest, reply: RestReply) =>
+    list(request, reply, { of: 'service', name: '' }, forms.checks);
+  return [
+    ...ofService('/health/service', forms.health),
+    ...ofService('/health/checks', forms.checks, false),
+    ...ofService('/catalog/service', forms.catalog),
+    read('/health/state/*', (request, reply) =>
+      list(request, reply, { of: 'everything' }, forms.state, { state: restOfPath(request, 'check state') }),
+    ),
+    read('/catalog/services', (request, reply) => list(request, reply, { of: 'registrations' }, forms.names)),
+    read('/catalog/nodes', (request, reply) => list(request, reply, { of: 'registrations' }, forms.nodes)),
+    read('/agent/services', (request, reply) => list(request, reply, ofAgent(request), forms.agentServices)),
+    read('/agent/checks', (request, reply) => list(request, reply, ofAgent(request), forms.agentChecks)),
+    route('GET', '/agent/service/*', operations.listing, async (request, reply) => {
+      const id = restOfPath(request, 'service ID');
+      const [service] = Object.values(
+        JSON.parse(String(await list(request, reply, ofAgent(request, id), forms.agentServices))),
+      );
+      if (!service) throw unknown('service', id);
+      sendJson(reply, service);
+    }),
+    ...['/event/list', '/session/list', '/query'].map((path) => read(path, nothing)),
+    route('GET', '/kv/*', operations.listing, (request, reply) =>
+      andThen(nothing(request, reply), () => void reply.status(404).send()),
+    ),
+  ];
+}
+
+function agentRoutes(options: CompatOptions): ServedRoute[] {
+  const write = <In extends { readonly agent: string }>(
+    path: string,
+    operation: Operation<In, void>,
+    inputOf: (request: RestRequest, agent: string) => Omit<In, 'agent'>,
+  ) =>
+    route('PUT', `/agent/${path}`, operation, async (request, reply) => {
+      const agent = agentOf(request, options);
+      await request.call.run(operation, { ...inputOf(request, agent), agent } as In);
+      reply.send();
+    });
+  const update = (path: string, resultOf: (request: RestRequest) => CheckResult) =>
+    write(`check/${path}/*`, operations.updateConsulCheck, (request) => ({
+      id: restOfPath(request, 'check ID'),
+      result: resultOf(request),
+    }));
+  return [
+    write('service/register', operations.registerConsulService, (request, agent) => ({
+      service: parseService(request.body, agent, request.call.source.address),
+      keepsChecks: !flagOf(request, 'replace-existing-checks'),
+    })),
+    write('service/deregister/*', operations.deregisterConsulService, (request) => ({
+      id: restOfPath(request, 'service ID'),
+    })),
+    write('service/maintenance/*', operations.drainConsulService, (request) => {
+      if (!valuesOf(request, 'enable')[0])
+        throw new RegistryError('invalid_parameter', 'Missing value for enable. Use true or false.');
+      const reason = flagOf(request, 'enable') ? valuesOf(request, 'reason')[0] || defaultReason : null;
+      return { id: restOfPath(request, 'service ID'), reason };
+    }),
+    write('check/register', operations.registerConsulCheck, ({ body }) => parseCheck(body)),
+    write('check/deregister/*', operations.deregisterConsulCheck, (request) => ({
+      id: restOfPath(request, 'check ID'),
+    })),
+    update('update', ({ body }) => parseCheckUpdate(body)),
+    ...Object.entries({ pass: 'passing', warn: 'warning', fail: 'critical' } as const).map(([path, status]) =>
+      update(path, (request) => ({ status, output: valuesOf(request, 'note')[0] ?? '' })),
+    ),
+  ];
+}
+
+function clusterRoutes({ datacenter, nodeId }: CompatOptions): ServedRoute[] {
+  const ofMembers = (path: string, bodyOf: (members: readonly MemberStatus[], leader: string | null) => unknown) =>
+    route('GET', path, operations.status, async ({ call }, reply) => {
+      const { members, leader } = await call.run(operations.status, undefined);
+      sendJson(reply, bodyOf(members, leader));
+    });
+  const endpoint = (member?: MemberStatus) => endpointOf(member?.rest_address ?? '');
+  const addressOf = (member?: MemberStatus) => [endpoint(member) ?? []].flat().map(endpointText);
+  return [
+    ofMembers('/status/leader', (members, leader) => addressOf(members.find(({ id }) => id === leader))[0] ?? ''),
+    ofMembers('/status/peers', (members) => members.filter(({ voter }) => voter).flatMap(addressOf)),
+    ofMembers('/catalog/datacenters', () => [datacenter]),
+    ofMembers('/agent/self', (members) => {
+      const { host = '', port = 0 } = endpoint(members.find(({ id }) => id === nodeId)) ?? {};
+      return {
+        Config: { Datacenter: datacenter, NodeName: nodeId, NodeID: '', Server: true, Version: consulVersion },
+        DebugConfig: {},
+        Member: { Name: nodeId, Addr: host, Port: port, Status: 1, Tags: { dc: datacenter, role: 'consul' } },
+        Meta: {},
+      };
+    }),
+  ];
+}

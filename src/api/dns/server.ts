@@ -1,0 +1,157 @@
+import { createSocket, type Socket as UdpSocket } from 'node:dgram';
+import { once } from 'node:events';
+import { type AddressInfo, createServer, isIPv6, type Server, Socket } from 'node:net';
+import { andThen } from '../../base/eventually.ts';
+import { inNetworks } from '../../base/networks.ts';
+import { processScheduler } from '../../base/runtime/scheduler.ts';
+import { clientOf } from '../admission/client-address.ts';
+import type { ApiOptions, CompatOptions } from '../api-options.ts';
+import { operations } from '../operations.ts';
+import { Call, Pipeline } from '../pipeline.ts';
+import { encodeResponse, maxQueryBytes, type Response, readQuery, responseCodes } from './packets.ts';
+import { respond } from './responder.ts';
+
+export interface DnsOptions extends ApiOptions {
+  readonly compat: CompatOptions;
+  /** Networks of the clients; all if it is empty. */
+  readonly allowed: readonly string[];
+}
+
+const idleMs = 30_000;
+
+/** DNS over TCP has a few clients, and the other ports have most of the open files. */
+const maxConnections = 512;
+
+/** Queries that arrive during a long turn wait there. */
+const receiveBufferBytes = 1024 * 1024;
+
+const lengthBytes = 2;
+
+/** DNS over UDP and TCP (docs/dns.md). It has no tokens, so the network of a client decides whether it may read. */
+export class DnsServer {
+  readonly #pipeline: Pipeline;
+  readonly #datacenter: string;
+  readonly #isAllowed: (address: string) => boolean;
+  readonly #tcp: Server = createServer({ allowHalfOpen: true, noDelay: true }, (socket) => void this.#serveTcp(socket));
+  readonly #connections = new Set<Socket>();
+  #udp: UdpSocket | null = null;
+  /** For calls without a connection. */
+  readonly #unconnected = new Socket();
+
+  constructor(options: DnsOptions) {
+    const connections = Math.min(
+      maxConnections,
+      Math.ceil((options.limits?.connections ?? Number.POSITIVE_INFINITY) / 8),
+    );
+    this.#pipeline = new Pipeline({ ...options, anonymous: 'read', tls: undefined, limits: { connections } }, 'DNS');
+    this.#pipeline.watch(this.#tcp);
+    this.#datacenter = options.compat.datacenter;
+    this.#isAllowed = options.allowed.length > 0 ? inNetworks(options.allowed) : () => true;
+  }
+
+  /** @returns the port. @throws if it cannot be used */
+  async listen(host: string, wanted: number): Promise<number> {
+    await once(this.#tcp.listen(wanted, host), 'listening');
+    const { address, port } = this.#tcp.address() as AddressInfo;
+    const family = isIPv6(address) ? 6 : 4;
+    // Node.js would look up the address of each client, a tick later.
+    const udp = createSocket({
+      type: `udp${family}`,
+      recvBufferSize: receiveBufferBytes,
+      lookup: (to, _, found) => found(null, to, family),
+    });
+    this.#udp = udp;
+    udp.on('message', (packet, from) =>
+      this.#serve(packet, this.#unconnected, from.address, (response) => {
+        if (response && from.port > 0 && this.#udp) udp.send(response, from.port, from.address);
+      }),
+    );
+    const listening = once(udp, 'listening');
+    udp.bind(port, address);
+    await listening;
+    udp.on('error', (error) => this.#pipeline.services.logger.debug({ err: error }, 'a DNS packet was lost'));
+    return port;
+  }
+
+  /** One query at a time. The connection is not read while a response waits. */
+  async #serveTcp(socket: Socket): Promise<void> {
+    this.#connections.add(socket);
+    socket.on('error', () => {}).on('close', () => this.#connections.delete(socket));
+    socket.setTimeout(idleMs, () => socket.destroy());
+    const held = this.#pipeline.budget.held.of(socket);
+    const address = socket.remoteAddress ?? '';
+    let unread: Buffer = Buffer.alloc(0);
+    try {
+      for await (const bytes of socket) {
+        unread = Buffer.concat([unread, bytes]);
+        while (unread.length >= lengthBytes) {
+          const end = lengthBytes + unread.readUInt16BE();
+          if (end > lengthBytes + maxQueryBytes) return;
+          if (unread.length < end) break;
+          const query = unread.subarray(lengthBytes, end);
+          unread = unread.subarray(end);
+          const response = await new Promise<Buffer | null>((send) => this.#serve(query, socket, address, send));
+          if (!response) return;
+          const message = Buffer.concat([Buffer.of(response.length >> 8, response.length & 0xff), response]);
+          held.set(message.length + unread.length);
+          await new Promise((written) => socket.write(message, written));
+          if (!processScheduler.hasTime()) await processScheduler.turn('request', clientOf(address));
+        }
+        held.set(0);
+      }
+    } catch {
+      // The client is gone.
+    } finally {
+      held.set(0);
+    }
+  }
+
+  /** @param send is called once; with `null` if the packet gets no response */
+  #serve(packet: Buffer, socket: Socket, address: string, send: (response: Buffer | null) => void): void {
+    const query = readQuery(packet, socket !== this.#unconnected);
+    if (!query) {
+      send(null);
+      return;
+    }
+    const arrival = {
+      socket,
+      client: clientOf(address),
+      requestId: '',
+      arrivedMs: performance.now(),
+      headBytes: packet.length,
+      header: noHeader,
+    };
+    const call = new Call(this.#pipeline, arrival);
+    const end = (response: Response) => {
+      send(encodeResponse(query, response));
+      call.close({ endpoint: 'dns', method: '', status: responseCodes[response.code] });
+    };
+    const fail = (thrown: unknown) => {
+      call.explain(thrown);
+      end({ code: 'SERVFAIL' });
+    };
+    try {
+      call.admit(operations.listing);
+    } catch (thrown) {
+      fail(thrown);
+      return;
+    }
+    call.begin(
+      () =>
+        andThen(this.#isAllowed(address) ? respond(query, call, this.#datacenter) : { code: 'REFUSED' as const }, end),
+      fail,
+    );
+  }
+
+  async close(): Promise<void> {
+    this.#pipeline.close();
+    this.#udp?.close();
+    this.#udp = null;
+    for (const socket of this.#connections) socket.destroy();
+    await new Promise((closed) => this.#tcp.close(closed));
+  }
+}
+
+function noHeader(): undefined {
+  return undefined;
+}

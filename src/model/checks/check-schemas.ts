@@ -1,0 +1,154 @@
+import { z } from 'zod';
+import { endpointOf, endpointsOf, endpointText } from '../endpoints.ts';
+import { RegistryError } from '../errors.ts';
+import { longestTtlSeconds } from '../lease-times.ts';
+import type { Ttl } from '../records.ts';
+import {
+  type Check,
+  type CheckBody,
+  type CheckType,
+  checkStatuses,
+  checkTypes,
+  isProbed,
+  maxChecks,
+} from './checks.ts';
+
+const defaultIntervalSeconds = 10;
+const defaultTimeoutSeconds = 5;
+
+const text = z.string({ error: 'must be a string' });
+const flag = z.boolean({ error: 'must be true or false' });
+const seconds = z
+  .number({ error: 'must be a number of seconds' })
+  .positive('must be more than 0 seconds')
+  .max(longestTtlSeconds, `must be at most ${longestTtlSeconds} seconds`);
+const httpToken = /^[\w!#$%&'*+.^`|~-]+$/;
+
+export const checkFields = {
+  id: text
+    .min(1, 'must not be empty')
+    .max(512, 'must have at most 512 characters')
+    .describe('Unique in the instance. Default: the type, with a number from the second one on.'),
+  type: z
+    .enum(checkTypes, { error: `must be one of ${checkTypes.join(', ')}` })
+    .describe('ttl is not probed: it passes while heartbeats arrive.'),
+  target: text
+    .max(2_048, 'must have at most 2048 characters')
+    .describe('A URL or path for http and mcp, host:port for tcp, host:port/service for grpc. Default: the interface.'),
+  interval: seconds.describe(`Seconds between two probes, at least 1. Default: ${defaultIntervalSeconds}.`),
+  timeout: seconds.describe(`Seconds for one probe, at most the interval. Default: ${defaultTimeoutSeconds}.`),
+  method: text.regex(httpToken, 'must be an HTTP method such as "HEAD"').describe('For http. Default: GET.'),
+  tls: flag.describe('For grpc: use TLS.'),
+  tls_skip_verify: flag.describe('Accept any certificate.'),
+  tls_server_name: text.regex(/^[\w.-]{1,253}$/, 'must be a host name').describe('Name in the certificate.'),
+  remove_after: seconds.describe('Removes the instance when the check has been critical for so many seconds.'),
+};
+
+const secretFields = {
+  headers: z
+    .record(text.regex(httpToken), text.regex(/^[\t -~]*$/, 'must have only printable ASCII characters'), {
+      error: 'must be an object from the name of a header to its value',
+    })
+    .describe('For http and mcp. No read returns them.'),
+  body: text.describe('For http. No read returns it.'),
+};
+
+const readOnly = z.unknown().meta({ readOnly: true, description: 'Ignored.' });
+
+const checkBody = z
+  .strictObject(
+    { ...checkFields, ...secretFields, status: readOnly, output: readOnly, since: readOnly },
+    { error: ({ code }) => (code === 'unrecognized_keys' ? undefined : 'must be an object such as {"type": "tcp"}') },
+  )
+  .partial()
+  .extend({ type: checkFields.type });
+
+export const checkBodies = z
+  .array(checkBody, { error: 'must be an array such as [{"type": "http", "target": "/health"}]' })
+  .max(maxChecks, `must have at most ${maxChecks} checks`)
+  .describe('Health checks. An instance with checks needs no heartbeats, unless one has the type ttl.');
+
+const textMap = z.record(z.string(), z.string());
+
+/** What a member adds to a registration. The leader checks it, because any member may have sent it. */
+export const storedParts = z.object({
+  origin: z
+    .strictObject({ address: z.string(), member: z.string().optional(), hosts: z.array(z.string()).optional() })
+    .optional(),
+  compat: z
+    .strictObject({
+      consul: z.strictObject({
+        agent: z.string(),
+        id: z.string(),
+        name: z.string(),
+        address: z.string(),
+        port: z.int(),
+        tags: z.array(z.string()),
+        meta: textMap,
+        weights: z.strictObject({ passing: z.int().positive(), warning: z.int() }),
+        others: z.record(z.string(), z.unknown()),
+        checks: z.array(z.strictObject({ name: z.string(), notes: z.string(), status: z.enum(checkStatuses) })),
+      }),
+    })
+    .optional(),
+});
+
+type Interfaces = Readonly<Record<string, string>>;
+
+const optionsOf: Readonly<Record<CheckType, readonly (keyof Check)[]>> = {
+  http: ['method', 'headers', 'body', 'tls_skip_verify', 'tls_server_name', 'remove_after'],
+  mcp: ['headers', 'tls_skip_verify', 'tls_server_name', 'remove_after'],
+  grpc: ['tls', 'tls_skip_verify', 'tls_server_name', 'remove_after'],
+  tcp: ['remove_after'],
+  ttl: ['remove_after'],
+};
+
+const allOptions = [...new Set(Object.values(optionsOf).flat())];
+
+/** Adds the defaults. Complete checks stay as they are. @throws RegistryError `validation_error` with the field */
+export function completeChecks(bodies: readonly CheckBody[], interfaces: Interfaces, ttl: Ttl): Check[] {
+  const checks: Check[] = [];
+  for (const [position, body] of bodies.entries()) {
+    const wrong = (field: string, problem: string) =>
+      new RegistryError('validation_error', `checks.${position}.${field} ${problem}.`, {
+        field: `checks.${position}.${field}`,
+      });
+    const { type } = body;
+    const earlier = checks.filter((each) => each.type === type).length;
+    if (earlier > 0 && !isProbed(body)) throw wrong('type', 'can be ttl only once: an instance has one lease');
+    const id = body.id ?? (earlier === 0 ? type : `${type}-${earlier + 1}`);
+    if (checks.some((each) => each.id === id)) throw wrong('id', 'is that of an earlier check. Choose another one');
+    const options = allOptions.filter((option) => body[option]);
+    const foreign = options.find((option) => !optionsOf[type].includes(option));
+    if (foreign) throw wrong(foreign, `is not for checks of the type ${type}. Omit it`);
+    const probe = isProbed(body)
+      ? { target: targetOf(body, interfaces, wrong), ...timesOf(body, wrong) }
+      : { target: '', interval: ttl.heartbeat_interval, timeout: ttl.unhealthy_after };
+    checks.push({ id, type, ...probe, ...Object.fromEntries(options.map((option) => [option, body[option]])) });
+  }
+  return checks;
+}
+
+type Wrong = (field: keyof Check, problem: string) => RegistryError;
+
+function timesOf({ interval = defaultIntervalSeconds, timeout }: CheckBody, wrong: Wrong) {
+  if (interval < 1) throw wrong('interval', 'must be at least 1 second');
+  if ((timeout ?? 0) > interval) throw wrong('timeout', `must be at most the interval, which is ${interval} seconds`);
+  return { interval, timeout: timeout ?? Math.min(interval, defaultTimeoutSeconds) };
+}
+
+function targetOf({ type, target }: CheckBody, interfaces: Interfaces, wrong: Wrong): string {
+  if (type === 'http' || type === 'mcp') {
+    const base = interfaces[type === 'http' ? 'REST' : 'MCP'] ?? '';
+    const [given, relativeTo] = target?.startsWith('/') ? [target, base] : [target || base];
+    const url = URL.canParse(given, relativeTo) ? new URL(given, relativeTo) : null;
+    if (url?.username || url?.password) throw wrong('target', 'has a password, which reads would show. Use headers');
+    if (url && /^https?:$/.test(url.protocol) && endpointOf(url.href)) return url.href;
+    throw wrong('target', 'must be a URL such as "http://10.0.0.1:9000/health"');
+  }
+  const ofInterface = endpointsOf(interfaces).find((each) => type === 'tcp' || each.type === 'gRPC');
+  const given = target || (ofInterface ? endpointText(ofInterface) : '');
+  const form = type === 'tcp' ? /^[^/?#]+:\d+$/ : /^[^/?#]+:\d+(\/[!-~]*)?$/;
+  if (form.test(given) && endpointOf(given)) return given;
+  throw wrong('target', 'must be host:port such as "10.0.0.1:5432"');
+}

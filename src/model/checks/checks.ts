@@ -1,0 +1,86 @@
+import type { Status } from '../records.ts';
+
+/** `ttl` is not probed: it passes while heartbeats arrive. */
+export const checkTypes = ['http', 'tcp', 'grpc', 'mcp', 'ttl'] as const;
+
+export type CheckType = (typeof checkTypes)[number];
+
+/** `unknown`: no member has a result. */
+export const checkStatuses = ['passing', 'warning', 'critical', 'unknown'] as const;
+
+export type CheckStatus = (typeof checkStatuses)[number];
+
+export const maxChecks = 8;
+
+export const maxOutputBytes = 256;
+
+/** A health check that is validated and complete. Times are in seconds. */
+export interface Check {
+  /** Unique in its instance. */
+  readonly id: string;
+  readonly type: CheckType;
+  /** A URL for `http` and `mcp`, `host:port` for `tcp`, `host:port` or `host:port/service` for `grpc`, and empty for `ttl`. */
+  readonly target: string;
+  readonly interval: number;
+  readonly timeout: number;
+  readonly method?: string | undefined;
+  /** This and the body can be secret, so no read returns them. */
+  readonly headers?: Readonly<Record<string, string>> | undefined;
+  readonly body?: string | undefined;
+  /** For `grpc`. A URL has its scheme. */
+  readonly tls?: boolean | undefined;
+  readonly tls_skip_verify?: boolean | undefined;
+  readonly tls_server_name?: string | undefined;
+  /** Removes the instance when the check has been critical for this long, also a permanent one. */
+  readonly remove_after?: number | undefined;
+}
+
+/** A check as it was sent. Without a target, or with only a path, it is aimed at the interface of its type. */
+export type CheckBody = Pick<Check, 'type'> & { readonly [Field in keyof Check]?: Check[Field] | undefined };
+
+export interface CheckResult {
+  readonly status: CheckStatus;
+  /** The status or error that the probe got, and never a body. */
+  readonly output: string;
+}
+
+/** A check as reads show it. */
+export interface CheckRecord extends Omit<Check, 'headers' | 'body'>, CheckResult {
+  /** When it got its status. */
+  readonly since: string;
+}
+
+/** What the registry knows of one check. */
+export interface CheckState extends CheckResult {
+  /** When it got its status, by the wall clock and by the lease clock. */
+  readonly sinceMs: number;
+  readonly sinceLeaseMs: number;
+  /** Of its last change. A report names it, so that a late one has no effect. */
+  readonly revision: number;
+}
+
+/** Who registered the checks of an instance, which decides where their probes may go. */
+export interface CheckOrigin {
+  /** Source address of the registration. */
+  readonly address: string;
+  /** The member on whose machine the targets are, if other machines cannot probe them. */
+  readonly member?: string | undefined;
+  /** Hosts of the instance, if it was registered with a token. */
+  readonly hosts?: readonly string[] | undefined;
+}
+
+export function isProbed({ type }: Pick<Check, 'type'>): boolean {
+  return type !== 'ttl';
+}
+
+/** Of an instance with these checks. */
+export function statusOfChecks(checks: readonly CheckResult[]): Status {
+  if (checks.some(({ status }) => status === 'critical')) return 'unhealthy';
+  return checks.some(({ status }) => status === 'unknown') ? 'unknown' : 'up';
+}
+
+/** Cuts a text to `maxOutputBytes`, between two characters. */
+export function asOutput(text: string): string {
+  const bytes = new Uint8Array(maxOutputBytes);
+  return new TextDecoder().decode(bytes.subarray(0, new TextEncoder().encodeInto(text, bytes).written));
+}

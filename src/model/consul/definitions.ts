@@ -1,0 +1,172 @@
+import type { CheckBody, CheckStatus } from '../checks/checks.ts';
+import type { ConsulCheck, ConsulService } from '../compat.ts';
+import { RegistryError } from '../errors.ts';
+import { checkJson } from '../validation/json-values.ts';
+import { Fields, invalid } from './fields.ts';
+
+/** The bodies of Consul's writes. Where clients look for the text of an error, it begins with that of Consul. */
+
+export interface CheckDefinition extends ConsulCheck {
+  /** For the type `ttl`, the timeout is the TTL. */
+  readonly check: CheckBody & { readonly id: string };
+}
+
+export interface ServiceDefinition extends Omit<ConsulService, 'checks'> {
+  readonly checks: readonly CheckDefinition[];
+}
+
+const leastRemovalSeconds = 60;
+const defaultTimeoutSeconds = 10;
+const maxIdCharacters = 256;
+
+const unsupportedChecks = [
+  'Args',
+  'ScriptArgs',
+  'Script',
+  'DockerContainerID',
+  'AliasService',
+  'AliasNode',
+  'UDP',
+  'H2PING',
+  'OSService',
+];
+
+/**
+ * @param source address of the client
+ * @throws RegistryError `validation_error`, or `not_found` for what Manifest does not have
+ */
+export function parseService(body: unknown, agent: string, source: string): ServiceDefinition {
+  const fields = fieldsOfBody(body);
+  const name = fields.text('Name');
+  if (name === '') throw invalid('Missing service name. Set Name.');
+  const id = fields.text('ID') || name;
+  if (Math.max(id.length, name.length) > maxIdCharacters) {
+    throw invalid(`ID and Name must have at most ${maxIdCharacters} characters.`);
+  }
+  // An empty sidecar asks for one with the defaults.
+  const connect = fields.object('Connect');
+  if (fields.has('Kind') || connect.has('Native') || connect.isSet('SidecarService')) {
+    throw new RegistryError(
+      'not_found',
+      'Manifest has no service mesh. Register the service without Kind and Connect.',
+    );
+  }
+  const address = fields.text('Address') || source;
+  if (['0.0.0.0', '::', '[::]'].includes(address)) throw invalid('Invalid service address. Use that of the machine.');
+  const ports = fields
+    .objects('Ports')
+    .map((each) => ({ Name: each.text('Name'), Port: each.count('Port'), Default: each.flag('Default') }));
+  const tagged = fields
+    .objectMap('TaggedAddresses')
+    .map(([tag, each]) => [tag, { Address: each.text('Address'), Port: each.count('Port') }]);
+  const checks = [fields.object('Check'), ...fields.objects('Checks')].filter(({ isEmpty }) => !isEmpty);
+  return {
+    agent,
+    id,
+    name,
+    address,
+    port: fields.count('Port') || (ports.find((each) => each.Default)?.Port ?? 0),
+    tags: fields.texts('Tags'),
+    meta: metaIn(fields),
+    weights: weightsIn(fields),
+    others: {
+      ...(tagged.length > 0 && { TaggedAddresses: Object.fromEntries(tagged) }),
+      ...(ports.length > 0 && { Ports: ports }),
+      ...(fields.flag('EnableTagOverride') && { EnableTagOverride: true }),
+    },
+    checks: checks.map((check, position) => {
+      const defaultId = checks.length === 1 ? `service:${id}` : `service:${id}:${position + 1}`;
+      return checkIn(check, check.text('CheckID') || defaultId, check.text('Name') || `Service '${name}' check`);
+    }),
+  };
+}
+
+/** @throws RegistryError as `parseService` */
+export function parseCheck(body: unknown): { readonly serviceId: string; readonly definition: CheckDefinition } {
+  const fields = fieldsOfBody(body);
+  const [name, serviceId] = [fields.text('Name'), fields.text('ServiceID')];
+  if (name === '') throw invalid('Missing check name. Set Name.');
+  const definition = checkIn(fields, fields.text('ID') || fields.text('CheckID') || name, name);
+  if (serviceId !== '') return { serviceId, definition };
+  throw new RegistryError('not_found', 'Manifest has no checks of nodes. Set ServiceID.');
+}
+
+/** @throws RegistryError `validation_error` */
+export function parseCheckUpdate(body: unknown): { readonly status: CheckStatus; readonly output: string } {
+  const fields = fieldsOfBody(body);
+  return { status: statusIn(fields.text('Status')), output: fields.text('Output') };
+}
+
+function fieldsOfBody(body: unknown): Fields {
+  checkJson(body);
+  return new Fields(body);
+}
+
+function statusIn(text: string): CheckStatus {
+  if (text === 'passing' || text === 'warning' || text === 'critical') return text;
+  throw invalid('Invalid check status. Status must be "passing", "warning" or "critical".');
+}
+
+function metaIn(fields: Fields): ConsulService['meta'] {
+  const entries = Object.entries(fields.textMap('Meta'));
+  const isValid = ([key, value]: [string, string]) => /^(?!consul-)[\w-]{1,128}$/.test(key) && value.length <= 512;
+  // Sorted, so that equal registrations are equal bytes.
+  if (entries.length <= 64 && entries.every(isValid)) return Object.fromEntries(entries.sort());
+  throw invalid(
+    'Invalid Service Meta. It can have 64 keys of letters, digits, "_" and "-" that do not begin with "consul-". A key can have 128 characters, and a value 512.',
+  );
+}
+
+function weightsIn(fields: Fields): ConsulService['weights'] {
+  if (!fields.isSet('Weights')) return { passing: 1, warning: 1 };
+  const weights = fields.object('Weights');
+  if (weights.count('Passing') === 0) throw invalid('Invalid Weights. Passing must be at least 1.');
+  return { passing: weights.count('Passing'), warning: weights.count('Warning') };
+}
+
+function checkIn(fields: Fields, id: string, name: string): CheckDefinition {
+  const unsupported = unsupportedChecks.find((field) => fields.has(field));
+  if (unsupported) throw invalid(`Invalid check: ${unsupported} is not supported. Use HTTP, TCP, GRPC or TTL.`);
+  const removal = fields.seconds('DeregisterCriticalServiceAfter');
+  const check = { ...probeIn(fields), id, remove_after: removal ? Math.max(removal, leastRemovalSeconds) : undefined };
+  return { check, name, notes: fields.text('Notes'), status: statusIn(fields.text('Status') || 'critical') };
+}
+
+function probeIn(fields: Fields): CheckBody {
+  const [ttl, every] = [fields.seconds('TTL'), fields.seconds('Interval')];
+  const kind = (['HTTP', 'TCP', 'GRPC'] as const).find((field) => fields.has(field));
+  if (kind && every > 0 && ttl > 0) throw invalid('Invalid check: Interval and TTL cannot both be specified.');
+  if (ttl > 0) return { type: 'ttl', timeout: ttl };
+  if (!kind || every === 0) throw invalid('Invalid check: set TTL, or Interval with one of HTTP, TCP and GRPC.');
+  const interval = Math.max(1, every);
+  const timeout = Math.min(interval, fields.seconds('Timeout') || defaultTimeoutSeconds);
+  // Go connects to its own machine if the host is empty.
+  const probe = { target: fields.text(kind).replace(/^:/, 'localhost:'), interval, timeout };
+  if (kind === 'TCP') return { type: 'tcp', ...probe };
+  const tls = {
+    tls_skip_verify: fields.flag('TLSSkipVerify'),
+    tls_server_name: fields.text('TLSServerName') || undefined,
+  };
+  if (kind === 'GRPC') return { type: 'grpc', ...probe, tls: fields.flag('GRPCUseTLS'), ...tls };
+  const request = { method: fields.text('Method') || undefined, body: fields.text('Body') || undefined };
+  return { type: 'http', ...probe, ...withHeaders(probe.target, fields.textsMap('Header')), ...request, ...tls };
+}
+
+/** A password in the URL becomes a header, which no read shows. */
+function withHeaders(
+  target: string,
+  given: Readonly<Record<string, readonly string[]>>,
+): Pick<CheckBody, 'target' | 'headers'> {
+  const headers = Object.entries(given).map(([name, values]) => [name, values.join(', ')]);
+  const [, scheme, user, rest] = /^(https?:\/\/)([^/?#]*)@(.*)$/is.exec(target) ?? [];
+  if (user !== undefined) {
+    const bytes = Buffer.from(user)
+      .toString('latin1')
+      .replace(/%([\da-f]{2})/gi, (_, hex) => String.fromCharCode(Number.parseInt(hex, 16)));
+    headers.unshift(['Authorization', `Basic ${btoa(user.includes(':') ? bytes : `${bytes}:`)}`]);
+  }
+  return {
+    target: user === undefined ? target : `${scheme}${rest}`,
+    headers: headers.length > 0 ? Object.fromEntries(headers) : undefined,
+  };
+}

@@ -1,0 +1,109 @@
+import { RegistryError } from '../errors.ts';
+import { secondsOf } from './go-duration.ts';
+
+/**
+ * A JSON object as Consul reads it: the case of a key and its underscores do not matter, `null` is absent, and unknown keys are
+ * ignored. A field that is absent has Go's zero value. Each method throws `validation_error` for another type.
+ */
+export class Fields {
+  readonly #values = new Map<string, unknown>();
+  readonly #path: string;
+
+  /** @param path of the object in the body, with a dot at its end */
+  constructor(object: unknown, path = '') {
+    this.#path = path;
+    if (!isObject(object)) throw invalid(`${path.slice(0, -1) || 'The body'} must be a JSON object.`);
+    for (const [key, value] of Object.entries(object)) if (value !== null) this.#values.set(plain(key), value);
+  }
+
+  /** Whether it has another value than its zero value. */
+  has(name: string): boolean {
+    return !isZero(this.#values.get(plain(name)));
+  }
+
+  /** Whether it is there at all. */
+  isSet(name: string): boolean {
+    return this.#values.has(plain(name));
+  }
+
+  get isEmpty(): boolean {
+    return [...this.#values.values()].every(isZero);
+  }
+
+  text(name: string): string {
+    return this.#get(name, '', 'a string', isText);
+  }
+
+  flag(name: string): boolean {
+    return this.#get(name, false, 'true or false', (value) => typeof value === 'boolean');
+  }
+
+  /** From 0 to 65535, as ports and weights are. */
+  count(name: string): number {
+    return this.#get(name, 0, 'a whole number from 0 to 65535', (value) => value === (Number(value) & 0xffff));
+  }
+
+  /** A number is in nanoseconds. */
+  seconds(name: string): number {
+    const read = (value: unknown) => (isText(value) ? secondsOf(value || '0') : Number(value) / 1e9);
+    const isValid = (value: unknown) => (isText(value) || typeof value === 'number') && (read(value) ?? -1) >= 0;
+    return read(this.#get<unknown>(name, 0, 'a duration such as "10s" or "1m30s"', isValid)) ?? 0;
+  }
+
+  texts(name: string): readonly string[] {
+    return this.#get(name, [], 'an array of strings', isTexts);
+  }
+
+  textMap(name: string): Readonly<Record<string, string>> {
+    return this.#get(name, {}, 'an object of strings', (value) => isObject(value) && isTexts(Object.values(value)));
+  }
+
+  textsMap(name: string): Readonly<Record<string, readonly string[]>> {
+    const isValid = (value: unknown) => isObject(value) && Object.values(value).every(isTexts);
+    return this.#get(name, {}, 'an object of arrays of strings', isValid);
+  }
+
+  object(name: string): Fields {
+    return new Fields(this.#values.get(plain(name)) ?? {}, `${this.#path}${name}.`);
+  }
+
+  objects(name: string): readonly Fields[] {
+    const list = this.#get<readonly unknown[]>(name, [], 'an array of objects', Array.isArray);
+    return list.map((each, position) => new Fields(each ?? {}, `${this.#path}${name}.${position}.`));
+  }
+
+  objectMap(name: string): readonly (readonly [string, Fields])[] {
+    const entries = Object.entries(this.#get(name, {}, 'an object', isObject));
+    return entries.map(([key, each]) => [key, new Fields(each ?? {}, `${this.#path}${name}.*.`)]);
+  }
+
+  #get<T>(name: string, zero: T, type: string, isValid: (value: unknown) => boolean): T {
+    const value = this.#values.get(plain(name)) ?? zero;
+    if (isValid(value)) return value as T;
+    throw invalid(`${this.#path}${name} must be ${type}.`);
+  }
+}
+
+export function invalid(message: string): RegistryError {
+  return new RegistryError('validation_error', message);
+}
+
+function plain(key: string): string {
+  return key.toLowerCase().replaceAll('_', '');
+}
+
+function isZero(value: unknown): boolean {
+  return !value || (typeof value === 'object' && Object.values(value).every(isZero));
+}
+
+function isObject(value: unknown): value is object {
+  return typeof value === 'object' && value !== null && !Array.isArray(value);
+}
+
+function isText(value: unknown): value is string {
+  return typeof value === 'string';
+}
+
+function isTexts(value: unknown): boolean {
+  return Array.isArray(value) && value.every(isText);
+}

@@ -1,0 +1,22 @@
+const secondsPer: Readonly<Record<string, number>> = {
+  ns: 1e-9,
+  us: 1e-6,
+  µs: 1e-6,
+  μs: 1e-6,
+  ms: 1e-3,
+  s: 1,
+  m: 60,
+  h: 3_600,
+};
+
+const part = /(\d+\.?\d*|\.\d+)(ns|[uµμ]s|ms|s|m|h)/gy;
+
+/** @param text as Go writes a duration, such as `1m30s` @returns `null` for anything else, also for a negative one */
+export function secondsOf(text: string): number | null {
+  if (text === '0') return 0;
+  if (text === '' || text.length > 64) return null;
+  const parts = [...text.matchAll(part)];
+  if (parts.map(([whole]) => whole).join('') !== text) return null;
+  const seconds = parts.reduce((sum, [, amount, unit = '']) => sum + Number(amount) * (secondsPer[unit] ?? 0), 0);
+  return Math.round(seconds * 1e9) / 1e9;
+}

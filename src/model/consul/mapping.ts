@@ -1,0 +1,87 @@
+import { createHash } from 'node:crypto';
+import semver from 'semver';
+import type { Compat } from '../compat.ts';
+import { endpointText } from '../endpoints.ts';
+import { checkInterface } from '../interfaces.ts';
+import type { Metadata, Registration, RegistrationBody } from '../records.ts';
+import { isTag, maxNameCharacters, metadata as metadataSchema } from '../validation/registration-schemas.ts';
+import { maxIndexedValues } from '../validation/validation.ts';
+import type { ServiceDefinition } from './definitions.ts';
+
+/** Of Meta and of the tags, each, in the native metadata. The rest is only for Consul's clients. */
+const maxCopiedBytes = 3_000;
+
+/** The name under which native clients find a service of Consul. Several can have the same one. */
+export function nativeName(name: string): string {
+  const lower = name.toLowerCase();
+  const cleaned = lower.replace(/[^a-z0-9-]/g, '-');
+  return cleaned.length <= maxNameCharacters ? cleaned : `${cleaned.slice(0, maxNameCharacters - 13)}-${hashOf(lower)}`;
+}
+
+/** A service of Consul as an instance. Only its checks can remove it. */
+export function toRegistration(service: ServiceDefinition): {
+  readonly body: RegistrationBody;
+  readonly compat: Compat;
+} {
+  const { agent, id, name, tags, meta, checks } = service;
+  const versions = [meta.version, ...tags.map((tag) => /^version=(.*)/.exec(tag)?.[1])];
+  const ttl = checks.find(({ check }) => check.type === 'ttl')?.check.timeout;
+  const body = {
+    name: nativeName(name),
+    id: `${id.replace(/[^a-zA-Z0-9-]/g, '-').slice(0, 100)}-${hashOf(`${agent} ${id}`)}`,
+    version: versions.map((version) => semver.valid(version)).find((version) => version !== null) ?? '0.0.0',
+    interfaces: interfacesOf(service),
+    metadata: metadataOf(service),
+    ...(ttl && { ttl: { heartbeat_interval: ttl / 2, unhealthy_after: ttl, remove_after: 2 * ttl } }),
+    checks: checks.map(({ check }) => check),
+    permanent: true,
+  };
+  return {
+    body,
+    compat: { consul: { ...service, checks: checks.map(({ name, notes, status }) => ({ name, notes, status })) } },
+  };
+}
+
+/** The reverse of `toRegistration`; `null` for a native instance. */
+export function toDefinition({ compat, checks = [] }: Registration): ServiceDefinition | null {
+  if (!compat) return null;
+  const defined = compat.consul.checks.flatMap((own, position) => {
+    const check = checks[position];
+    return check ? { ...own, check } : [];
+  });
+  return { ...compat.consul, checks: defined };
+}
+
+function interfacesOf({ address, port, meta, checks, others }: ServiceDefinition): Record<string, string> {
+  const at = (to: number) => endpointText({ host: address.replace(/^\[(.*)\]$/, '$1'), port: to });
+  const checkOf = (type: string) => checks.find(({ check }) => check.type === type)?.check;
+  const isSecure = meta.secure === undefined ? /^https:/i.test(checkOf('http')?.target ?? '') : meta.secure === 'true';
+  const isRest = checkOf('http') || meta.secure !== undefined;
+  const [type, main] = isRest
+    ? ['REST', `${isSecure ? 'https' : 'http'}://${at(port)}`]
+    : [checkOf('grpc') ? 'gRPC' : 'TCP', at(port)];
+  const named = ((others.Ports ?? []) as readonly { Name: string; Port: number }[])
+    .map(({ Name, Port }) => [Name, at(Port)] as const)
+    .filter(([name, each]) => name !== '' && checkInterface(name, each) === null);
+  return { ...Object.fromEntries(named), [port > 0 && checkInterface(type, main) === null ? type : 'TCP']: main };
+}
+
+function metadataOf({ meta, tags }: ServiceDefinition): Metadata {
+  const entries = Object.entries(meta).filter(([key, value]) => metadataSchema.safeParse({ [key]: value }).success);
+  const valid = fitting([...new Set(tags.filter(isTag))]).slice(0, maxIndexedValues);
+  return { ...Object.fromEntries(fitting(entries)), ...(valid.length > 0 && { tags: valid }) };
+}
+
+function fitting<T>(values: readonly T[]): T[] {
+  let bytes = 0;
+  return values.filter((value) => {
+    const more = Buffer.byteLength(JSON.stringify(value)) + 1;
+    if (bytes + more > maxCopiedBytes) return false;
+    bytes += more;
+    return true;
+  });
+}
+
+function hashOf(text: string): string {
+  return createHash('sha256').update(text).digest('hex').slice(0, 12);
+}

@@ -1,0 +1,32 @@
+import type { ConsulService } from '../compat.ts';
+import { endpointsOf } from '../endpoints.ts';
+import type { Instance } from '../machine.ts';
+import { defaultWeight, inService, maxWeight } from '../maintenance.ts';
+
+export type ShownService = Omit<ConsulService, 'agent' | 'checks'>;
+
+/** An instance as Consul's API and DNS show it; `null` for a native one without a host and a port. */
+export function shownService({ registration, maintenance = inService }: Instance): ShownService | null {
+  const { name, id, version, interfaces, metadata, compat } = registration;
+  const passing = Math.ceil(maintenance.weight / defaultWeight);
+  if (compat) {
+    const { weights } = compat.consul;
+    // Unless an operator has set another one.
+    const isOwn = Math.min(weights.passing * defaultWeight, maxWeight) === maintenance.weight;
+    return isOwn ? compat.consul : { ...compat.consul, weights: { ...weights, passing } };
+  }
+  const [endpoint] = endpointsOf(interfaces);
+  if (!endpoint) return null;
+  const scalars = Object.entries(metadata).filter(([, value]) => value !== null && typeof value !== 'object');
+  const meta = Object.fromEntries(scalars.map(([key, value]) => [key, String(value)]));
+  return {
+    id,
+    name,
+    address: endpoint.host,
+    port: endpoint.port,
+    tags: metadata.tags ?? [],
+    meta: { ...meta, version, secure: String(endpoint.isSecure) },
+    weights: { passing, warning: 1 },
+    others: {},
+  };
+}

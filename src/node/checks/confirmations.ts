@@ -1,0 +1,70 @@
+import { asOutput, type CheckResult, checkStatuses } from '../../model/checks/checks.ts';
+import type { NodeId } from '../../raft/types.ts';
+import type { ChecksConfirmed, ConfirmChecks } from '../../transport/transport.ts';
+import type { MemberContext } from '../context/member-context.ts';
+
+/** Names a check by its place in the state, so that no member can tell another one where to connect. */
+export interface CheckPlace {
+  readonly leaseId: number;
+  readonly position: number;
+}
+
+/** For the messages there and back, and for the ticks that they wait for. */
+const travelMs = 2_000;
+
+/** Second opinions on failed probes: asks other members for theirs, and gives this member's. Messages leave once a tick. */
+export class Confirmations {
+  readonly #context: MemberContext;
+  readonly #probe: (place: CheckPlace) => Promise<CheckResult | null>;
+  readonly #waiting = new Map<number, { readonly untilMs: number; end(result: CheckResult | null): void }>();
+  readonly #questions = new Map<NodeId, ConfirmChecks['checks'][number][]>();
+  readonly #results = new Map<NodeId, ChecksConfirmed['results'][number][]>();
+  /** 0 until the first question. It then begins at random, so that no response to an earlier process can match. */
+  #nextId = 0;
+
+  constructor(context: MemberContext, probe: (place: CheckPlace) => Promise<CheckResult | null>) {
+    this.#context = context;
+    this.#probe = probe;
+  }
+
+  /** @returns `null` if the member has no result in time */
+  ask(member: NodeId, { leaseId, position }: CheckPlace, timeoutMs: number): Promise<CheckResult | null> {
+    this.#nextId ||= this.#context.environment.random.integer(2 ** 20) * 2 ** 32 + 1;
+    const id = this.#nextId++;
+    addTo(this.#questions, member, { id, leaseId, position });
+    return new Promise((end) => this.#waiting.set(id, { untilMs: this.#context.nowMs() + timeoutMs + travelMs, end }));
+  }
+
+  receive(from: NodeId, message: ConfirmChecks | ChecksConfirmed): void {
+    if (message.type === 'checks-confirmed') {
+      for (const { id, status: sent, output } of message.results) {
+        const status = checkStatuses.find((each) => each === sent);
+        this.#end(id, status ? { status, output: asOutput(output) } : null);
+      }
+      return;
+    }
+    for (const { id, ...place } of message.checks) {
+      void this.#probe(place).then((result) => result && addTo(this.#results, from, { id, ...result }));
+    }
+  }
+
+  tick(): void {
+    for (const [to, checks] of this.#questions) this.#context.send(to, { type: 'confirm-checks', checks });
+    for (const [to, results] of this.#results) this.#context.send(to, { type: 'checks-confirmed', results });
+    this.#questions.clear();
+    this.#results.clear();
+    const nowMs = this.#context.nowMs();
+    for (const [id, { untilMs }] of this.#waiting) if (nowMs >= untilMs) this.#end(id, null);
+  }
+
+  #end(id: number, result: CheckResult | null): void {
+    this.#waiting.get(id)?.end(result);
+    this.#waiting.delete(id);
+  }
+}
+
+function addTo<T>(lists: Map<NodeId, T[]>, member: NodeId, element: T): void {
+  const list = lists.get(member);
+  if (list) list.push(element);
+  else lists.set(member, [element]);
+}

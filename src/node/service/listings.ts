@@ -1,0 +1,125 @@
+import { andThen, type Eventually } from '../../base/eventually.ts';
+import { RecentMap } from '../../base/recent-map.ts';
+import type { Sliced } from '../../base/slices.ts';
+import type { Listing, ListingScope, ListingView } from '../../model/compat.ts';
+import type { Instance } from '../../model/machine.ts';
+import type { ChangeType } from '../../model/records.ts';
+import type { Hold, ServedOptions } from '../../model/service.ts';
+import type { MemberContext } from '../context/member-context.ts';
+import type { Quotas } from '../log/quotas.ts';
+import type { Readiness } from './readiness.ts';
+import { memoryOfRecords } from './response-memory.ts';
+import type { Watching } from './watching.ts';
+
+const withoutStatus: readonly ChangeType[] = ['registered', 'updated', 'deregistered', 'expired'];
+
+/** Of a kept response, besides its key and its value. */
+const bytesPerKept = 200;
+
+interface Made {
+  readonly index: number;
+  readonly value: unknown;
+  readonly bytes: number;
+}
+
+/** The reads of DNS and of Consul's API. Their clients ask the same again and again, so a response is made once for each index. */
+export class Listings {
+  readonly #context: MemberContext;
+  readonly #readiness: Readiness;
+  readonly #watching: Watching;
+  readonly #quotas: Quotas;
+  readonly #kept: RecentMap<string, Made>;
+  /** Those that take several slices. A change wakes thousands of queries at once. */
+  readonly #inProgress = new Map<string, { readonly index: number; readonly made: Promise<Made> }>();
+
+  constructor(context: MemberContext, readiness: Readiness, watching: Watching, quotas: Quotas) {
+    this.#context = context;
+    this.#readiness = readiness;
+    this.#watching = watching;
+    this.#quotas = quotas;
+    const maxBytes = context.settings.heapLimitBytes / 64;
+    this.#kept = new RecentMap(maxBytes, (key, { bytes }) => bytesPerKept + 2 * key.length + bytes);
+  }
+
+  read<T>(scope: ListingScope, view: ListingView<T>, options: ServedOptions): Eventually<Listing<T>> {
+    if (!options.hold && this.#readiness.isReady(options)) return this.#respond(scope, view, options);
+    return this.#wait(scope, options).then(() => this.#respond(scope, view, options));
+  }
+
+  async #wait(scope: ListingScope, options: ServedOptions): Promise<void> {
+    await this.#readiness.ready(options);
+    if (options.hold) await this.#hold(scope, options.hold, options);
+    await this.#context.scheduler.turn('request', options.client);
+  }
+
+  async #hold(scope: ListingScope, hold: Hold, options: ServedOptions): Promise<void> {
+    const { revision } = this.#context.state.position;
+    // An index from the future is that of another cluster.
+    if (hold.after < this.#indexOf(scope) || hold.after > revision) return;
+    const filter = scope.of === 'service' ? { services: [scope.name] } : {};
+    const types = scope.of === 'registrations' ? withoutStatus : undefined;
+    await this.#watching.hold(filter, { ...hold, after: revision }, options, types);
+  }
+
+  #indexOf(scope: ListingScope): number {
+    const { state } = this.#context;
+    if (scope.of === 'service') return state.lastChange(scope.name);
+    return scope.of === 'registrations' ? state.lastChange() : state.position.revision;
+  }
+
+  #respond<T>(scope: ListingScope, view: ListingView<T>, options: ServedOptions): Eventually<Listing<T>> {
+    const key = `${scope.of}\n${'name' in scope ? scope.name : 'key' in scope ? scope.key : ''}\n${view.key}`;
+    const stalenessMs = this.#readiness.stalenessMs(options);
+    const made = () => this.#made(key, scope, view);
+    const kept = this.#kept.get(key);
+    const isKept = kept?.index === this.#indexOf(scope);
+    const reserving = options.reserve?.(isKept ? kept.bytes : memoryOfRecords(this.#sizeOf(scope), this.#quotas.used));
+    return andThen(andThen(reserving, made), ({ value, index }) => ({
+      value: value as T,
+      index: Math.max(1, index),
+      stalenessMs,
+    }));
+  }
+
+  #made<T>(key: string, scope: ListingScope, view: ListingView<T>): Eventually<Made> {
+    const index = this.#indexOf(scope);
+    const [kept, inProgress] = [this.#kept.get(key), this.#inProgress.get(key)];
+    if (kept?.index === index) return kept;
+    if (inProgress?.index === index) return inProgress.made;
+    const made = andThen(this.#context.scheduler.inSlices(this.#making(scope, view)), (value) => {
+      const result = { index, value, bytes: view.bytesOf(value) };
+      this.#kept.set(key, result);
+      return result;
+    });
+    if (!(made instanceof Promise)) return made;
+    this.#inProgress.set(key, { index, made });
+    return made.finally(() => this.#inProgress.get(key)?.made === made && this.#inProgress.delete(key));
+  }
+
+  /** Its first step takes the instances. */
+  *#making<T>(scope: ListingScope, view: ListingView<T>): Sliced<T> {
+    const { catalog } = this.#context.state;
+    if (scope.of === 'service') return yield* view.make(catalog.service(scope.name)?.sorted() ?? []);
+    if (scope.of !== 'agent') return yield* view.make(yield* catalog.reading());
+    const leaseIds = [...catalog.checked.withConsulKey(scope.key)];
+    return yield* view.make(leaseIds.flatMap((leaseId): Instance | [] => catalog.byLease(leaseId) ?? []));
+  }
+
+  #sizeOf(scope: ListingScope): number {
+    const { catalog } = this.#context.state;
+    if (scope.of === 'service') return catalog.service(scope.name)?.size ?? 0;
+    return scope.of === 'agent' ? catalog.checked.withConsulKey(scope.key).size : catalog.size;
+  }
+
+  /** As `CompatService.find`. */
+  async find(key: string, options: ServedOptions): Promise<Instance | undefined> {
+    const look = () => {
+      const { catalog } = this.#context.state;
+      const leaseId = [...catalog.checked.withConsulKey(key)].at(-1);
+      return leaseId === undefined ? undefined : catalog.byLease(leaseId);
+    };
+    const known = options.consistency === 'stale' && this.#readiness.isUpToDate ? look() : undefined;
+    if (!known) await this.#readiness.catchUp(options);
+    return known ?? look();
+  }
+}

@@ -1,0 +1,59 @@
+import { connect, type IncomingHttpHeaders } from 'node:http2';
+import protobuf from 'protobufjs';
+import type { Check, CheckResult } from '../model/checks/checks.ts';
+import { endpointText } from '../model/endpoints.ts';
+import type { Attempt } from './attempt.ts';
+import { maxResponseBytes } from './http-probe.ts';
+
+/** The values of `grpc.health.v1.HealthCheckResponse.status`. */
+const servingStatuses = ['UNKNOWN', 'SERVING', 'NOT_SERVING', 'SERVICE_UNKNOWN'];
+
+const failures: Readonly<Record<string, string>> = {
+  5: 'NOT_FOUND: the target does not know this service',
+  12: 'UNIMPLEMENTED: the target has no health service',
+};
+
+/** Before each message: whether it is compressed, and its length. */
+const prefixBytes = 5;
+
+/** One call of `grpc.health.v1.Health/Check`. A channel of grpc-js would resolve the name again, and retry. */
+export function probeGrpc({ target, tls = false }: Check, attempt: Attempt): Promise<CheckResult> {
+  return new Promise((resolve, fail) => {
+    const origin = `${tls ? 'https' : 'http'}://${endpointText(attempt.endpoint)}`;
+    const session = connect(origin, { createConnection: () => attempt.connect(tls, 'h2') }).on('error', fail);
+    const call = session.request({
+      ':method': 'POST',
+      ':path': '/grpc.health.v1.Health/Check',
+      'content-type': 'application/grpc',
+      te: 'trailers',
+    });
+    let headers: IncomingHttpHeaders = {};
+    let response = Buffer.alloc(0);
+    const note = (more: IncomingHttpHeaders) => {
+      headers = { ...headers, ...more };
+    };
+    call.on('response', note).on('trailers', note);
+    call.on('data', (bytes: Buffer) => {
+      response = Buffer.concat([response, bytes]);
+      if (response.length > maxResponseBytes) call.destroy();
+    });
+    call.on('error', (error: Error) => fail(error.cause ?? error));
+    call.on('close', () => {
+      resolve(resultOf(String(headers['grpc-status']), response));
+      session.destroy();
+    });
+    const service = target.replace(/^[^/]*\/?/, '');
+    const message = protobuf.Writer.create().uint32(0x0a).string(service).finish();
+    const prefix = Buffer.alloc(prefixBytes);
+    prefix.writeUInt32BE(message.length, 1);
+    call.end(Buffer.concat([prefix, message]));
+  });
+}
+
+function resultOf(code: string, response: Buffer): CheckResult {
+  if (!/^\d{1,2}$/.test(code)) return { status: 'critical', output: 'The response is not gRPC' };
+  if (code !== '0') return { status: 'critical', output: failures[code] ?? `gRPC status ${code}` };
+  // The status is the only field, and absent if it is 0.
+  const serving = response[prefixBytes] === 0x08 ? servingStatuses[response[prefixBytes + 1] ?? 0] : undefined;
+  return { status: serving === 'SERVING' ? 'passing' : 'critical', output: serving ?? 'UNKNOWN' };
+}

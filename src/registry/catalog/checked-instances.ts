@@ -1,0 +1,62 @@
+import { isProbed } from '../../model/checks/checks.ts';
+import { consulKey } from '../../model/compat.ts';
+import type { Instance } from '../../model/machine.ts';
+import type { Registration } from '../../model/records.ts';
+
+const none: ReadonlySet<number> = new Set();
+
+/** The leases of the instances that members probe, and of those that clients of Consul's API have registered. */
+export class CheckedInstances {
+  readonly #probed = new Set<number>();
+  #failing = 0;
+  readonly #byConsulKey = new Map<string, Set<number>>();
+
+  get probed(): ReadonlySet<number> {
+    return this.#probed;
+  }
+
+  /** Number of instances of which a probe fails. */
+  get failing(): number {
+    return this.#failing;
+  }
+
+  /** @param key from `consulKey` */
+  withConsulKey(key: string): ReadonlySet<number> {
+    return this.#byConsulKey.get(key) ?? none;
+  }
+
+  add(instance: Instance): void {
+    const { leaseId, registration } = instance;
+    if (registration.origin) this.#probed.add(leaseId);
+    this.#failing += failing(instance);
+    for (const key of keysOf(registration)) {
+      this.#byConsulKey.set(key, (this.#byConsulKey.get(key) ?? new Set<number>()).add(leaseId));
+    }
+  }
+
+  /** Under one lease, only the states of the checks change. */
+  replace(before: Instance, after: Instance): void {
+    if (before.checks !== after.checks) this.#failing += failing(after) - failing(before);
+  }
+
+  remove(instance: Instance): void {
+    const { leaseId, registration } = instance;
+    this.#probed.delete(leaseId);
+    this.#failing -= failing(instance);
+    for (const key of keysOf(registration)) {
+      const leases = this.#byConsulKey.get(key);
+      if (leases?.delete(leaseId) && leases.size === 0) this.#byConsulKey.delete(key);
+    }
+  }
+}
+
+function failing({ registration, checks }: Instance): number {
+  return registration.checks?.some((check, at) => isProbed(check) && checks?.[at]?.status === 'critical') ? 1 : 0;
+}
+
+function keysOf({ compat, checks }: Registration): readonly string[] {
+  if (!compat) return [];
+  const { agent, id } = compat.consul;
+  const ofChecks = checks?.map((check) => consulKey(agent, 'check', check.id)) ?? [];
+  return [consulKey(agent), consulKey(agent, 'service', id), ...ofChecks];
+}
