@@ -38,6 +38,18 @@ async function write(name: string): Promise<void> {
   }
   await client.heartbeat({ name, id: 'plain' }, { authToken: tokens[name] });
   await call(cluster.url(0), 'DELETE', '/v1/tokens/deleted', undefined, asAdmin);
+  const consul = (path: string, body?: object) => call(cluster.url(0), 'PUT', `/v1/agent/${path}`, body);
+  // No test listens on this port.
+  const Checks = [{ TTL: '1h' }, { TCP: '127.0.0.1:19499', Interval: '1h' }];
+  await consul('service/register', {
+    Name: `Consul_${name}`,
+    Port: 19_499,
+    Tags: ['a=b'],
+    Weights: { Passing: 2 },
+    Checks,
+  });
+  await consul(`check/warn/service:Consul_${name}:1?note=slow`);
+  await consul(`service/maintenance/Consul_${name}?enable=true&reason=repair`);
   const short = { heartbeat_interval: 1, unhealthy_after: 1.1, remove_after: 1.2 };
   await client.register(registration(name, 'expired', { ttl: short }));
   await until('an expiry', async () => (await client.list({ name })).length === 3);

@@ -8,7 +8,7 @@ import { ManifestClient } from '../../src/client/index.ts';
 import type { HistoryPage } from '../../src/model/history.ts';
 import { restoreBackup } from '../../src/node/backup/backup-files.ts';
 import { latestLevel } from '../../src/registry/levels.ts';
-import { Cluster, clusterSecret, patientRequests } from './cluster.ts';
+import { Cluster, clusterSecret, freePorts, patientRequests } from './cluster.ts';
 import { contentOf, currentArchive, releasedData } from './released-data.ts';
 import { buildRelease, releasedCommits } from './released-programs.ts';
 import { call, registration } from './rest.ts';
@@ -32,7 +32,8 @@ test.each(archives)('members continue with the data directories and the backup i
   const at = (name: string) => join(cluster.directory, name);
   execFileSync('tar', ['-xzf', join(releasedData, archive), '--no-same-owner', '-C', cluster.directory]);
   const expected = JSON.parse(readFileSync(at('expected.json'), 'utf8'));
-  expect(expected).toHaveLength(6);
+  // From feature level 8 on, there are two of Consul's API.
+  expect(expected).toHaveLength(Number(/level-(\d+)/.exec(archive)?.[1]) >= 8 ? 8 : 6);
   const tokens = existsSync(at('tokens.json')) ? JSON.parse(readFileSync(at('tokens.json'), 'utf8')) : {};
   const continues = async () => {
     for (const [name, token] of Object.entries(tokens)) {
@@ -67,7 +68,7 @@ test.each(archives)('members continue with the data directories and the backup i
 
 // If this fails, the members of this build cannot run together with those of a release.
 test.each(Object.entries(releasedCommits))(
-  'a cluster of %s is upgraded member by member under load, and has tokens afterwards',
+  'a cluster of %s is upgraded member by member under load, and has tokens and checks afterwards',
   async (_, commit) => {
     const released = await buildRelease(commit);
     const cluster = await Cluster.start({ manual: true, env: patientRequests });
@@ -91,8 +92,16 @@ test.each(Object.entries(releasedCommits))(
     loaded.catch(() => {});
     const createToken = () =>
       call(cluster.url(0), 'POST', '/v1/tokens', { name: 'web' }, bearing(adminTokenOf(clusterSecret)));
+    const [closed] = await freePorts(1);
+    const checked = registration('db', 'db-1', {
+      permanent: true,
+      checks: [{ type: 'tcp', target: `127.0.0.1:${closed}` }],
+    });
+    const registerChecked = () => call(cluster.url(0), 'POST', '/v1/services', checked);
     for (const upgraded of members) {
-      if (upgraded === 2) expect((await createToken()).body.message).toMatch(/Upgrade and start .*node-3/);
+      for (const write of upgraded === 2 ? [createToken, registerChecked] : []) {
+        expect((await write()).body.message).toMatch(/Upgrade and start .*node-3/);
+      }
       expect(await cluster.kill(upgraded, 'SIGTERM')).toBe(0);
       cluster.startMember(upgraded);
       await cluster.ready();
@@ -103,9 +112,13 @@ test.each(Object.entries(releasedCommits))(
     }
     const token = await waitFor(async () => (await createToken()).body.token, { timeoutMs: 60_000, what: 'a token' });
     expect((await call(cluster.url(2), 'GET', '/v1/whoami', undefined, bearing(token))).body.name).toBe('web');
+    expect((await registerChecked()).status).toBe(201);
+    await expect
+      .poll(async () => (await call(cluster.url(1), 'GET', '/v1/health/state/critical')).body)
+      .toMatchObject([{ ServiceID: 'db-1' }]);
     isLoading = false;
     await loaded;
     await cluster.sameState();
-    expect(await contentOf(cluster.url(0))).toHaveLength(10);
+    expect(await contentOf(cluster.url(0))).toHaveLength(11);
   },
 );

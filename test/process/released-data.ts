@@ -18,5 +18,8 @@ export async function contentOf(url: string): Promise<readonly object[]> {
   const { body } = await call(url, 'GET', '/v1/services');
   return (body as Record<string, unknown>[])
     .filter(({ name }) => name !== 'manifest')
-    .map(({ status: _status, revision: _revision, last_heartbeat: _heartbeat, ...kept }) => kept);
+    .map(({ status: _status, revision: _revision, last_heartbeat: _heartbeat, checks, ...kept }) => ({
+      ...kept,
+      ...(Array.isArray(checks) && { checks: checks.map(({ id, type, target }) => ({ id, type, target })) }),
+    }));
 }

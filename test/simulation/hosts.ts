@@ -1,6 +1,7 @@
 import { pino } from 'pino';
 import { Backlog } from '../../src/base/runtime/backlog.ts';
 import { Scheduler } from '../../src/base/runtime/scheduler.ts';
+import type { Probes } from '../../src/model/checks/probes.ts';
 import { RegistryError } from '../../src/model/errors.ts';
 import type { MemberRole } from '../../src/model/member-role.ts';
 import type { Registration } from '../../src/model/records.ts';
@@ -36,6 +37,7 @@ export interface Host {
   member: Member | null;
   /** Of its current process. */
   backlog: Backlog;
+  probes?: Probes;
 }
 
 /** A registration that was acknowledged by a member of this cluster. */
@@ -162,6 +164,7 @@ export class Hosts {
           random: this.#random.fork(`life ${this.#lives++} of ${id}`),
           storage: new DurableStorage(host.disk.files(process), segmentBytes),
           transport: this.network.transport(host.address, process, () => {}, initialVoters),
+          probes: host.probes,
           logger: silent,
           metrics: silentMetrics,
         },

@@ -2,6 +2,7 @@ import type { RegistryInput, RegistryOutput } from '../linearizability/models/re
 import type { HistoryRecorder } from '../linearizability/recorder.ts';
 import { ClientNetwork } from './calls.ts';
 import { CatchUp } from './catch-up.ts';
+import { ChecksRun } from './checks-run.ts';
 import { Clients, probeName } from './clients.ts';
 import { type Machine, SimulatedCluster } from './cluster.ts';
 import { Faults } from './faults.ts';
@@ -51,6 +52,7 @@ const operatorRuns = {
   'slow-link': SlowLinkRun,
   healing: HealingRun,
   overload: OverloadRun,
+  checks: ChecksRun,
 } as const;
 
 /** Below these a run has shown nothing, and fails. */

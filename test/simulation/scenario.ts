@@ -125,13 +125,14 @@ export const worldKinds = [
   'catch-up',
   'overload',
   'tokens',
+  'checks',
 ] as const;
 
 export type WorldKind = (typeof worldKinds)[number];
 
-/** Worlds with faults have the most checks, so they get more turns. `tokens` shares the turn of `levels`. */
+/** Worlds with faults have the most checks, so they get more turns. `tokens` and `checks` share the turn of `levels`. */
 export const turns: readonly WorldKind[] = [
-  ...worldKinds.filter((kind) => kind !== 'tokens'),
+  ...worldKinds.filter((kind) => kind !== 'tokens' && kind !== 'checks'),
   'faults',
   'faults',
   'faults',
@@ -141,7 +142,7 @@ export const turns: readonly WorldKind[] = [
 function worldsOf(seed: number): readonly WorldKind[] {
   if (seed >= oneWorldFrom) {
     const kind = turns[(seed - oneWorldFrom) % turns.length] as WorldKind;
-    return kind === 'levels' ? [kind, 'tokens'] : [kind];
+    return kind === 'levels' ? [kind, 'tokens', 'checks'] : [kind];
   }
   const worlds: WorldKind[] = ['founding'];
   if (seed >= membershipFrom) worlds.push('membership');
