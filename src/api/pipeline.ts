@@ -2,7 +2,7 @@ import type { Server, Socket } from 'node:net';
 import { andThen, type Eventually } from '../base/eventually.ts';
 import { processScheduler } from '../base/runtime/scheduler.ts';
 import { RegistryError } from '../model/errors.ts';
-import type { Consistency, Hold, ServedOptions } from '../model/service.ts';
+import type { Consistency, Hold, ServedOptions, Source } from '../model/service.ts';
 import { Access } from './access/access.ts';
 import { type Caller, tokenOf } from './access/credentials.ts';
 import { actorOf, type Identity } from './access/identity.ts';
@@ -260,11 +260,8 @@ export class Call implements Permissions {
     return this.#identity;
   }
 
-  get source(): NonNullable<ServedOptions['source']> {
-    return {
-      address: this.#pipeline.services.access.sourceOf(this.arrival),
-      hasToken: this.#identity.kind !== 'anonymous',
-    };
+  get source(): Source {
+    return this.#pipeline.services.access.sourceOf(this.arrival, this.#identity);
   }
 
   refusalToChange(target: unknown): RegistryError | null {

@@ -47,12 +47,20 @@ export interface ReadOptions extends CallOptions {
   readonly hold?: Hold | undefined;
 }
 
+/** Where a request came from. */
+export interface Source {
+  readonly address: string;
+  /** The address is that of a proxy which is not trusted to name its client. */
+  readonly isProxy: boolean;
+  readonly hasToken: boolean;
+}
+
 /** Options that the APIs of a member add for its own registry. Other implementations ignore them. */
 export interface ServedOptions extends ReadOptions {
   /** Address of the client, for limits that apply to each client. */
   readonly client?: string | undefined;
-  /** Of a write: where it came from, and whether it had a token. This limits the targets of its checks. */
-  readonly source?: { readonly address: string; readonly hasToken: boolean } | undefined;
+  /** Of a write. It limits the targets of its checks. */
+  readonly source?: Source | undefined;
   /** Of a write: who asks, for the history. By default the address. */
   readonly actor?: string | undefined;
   /** When the request was read from its socket, on the monotonic clock of the process. */

@@ -2,7 +2,9 @@ import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { createServer } from 'node:http';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { pino } from 'pino';
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
+import { serveGateway } from '../../src/server/serve-gateway.ts';
 import { Cluster, freePorts, patientRequests } from './cluster.ts';
 import { call, registration } from './rest.ts';
 
@@ -49,6 +51,17 @@ test('a port of a member is refused as a target', async () => {
     field: 'checks.0.target',
     message: expect.stringMatching(/port of a member/),
   });
+});
+
+test("a gateway on a member's machine does not give its clients that machine as a target", async () => {
+  const [port = 0] = await freePorts(1);
+  const options = { endpoints: cluster.grpcAddresses, host: '127.0.0.1', port, allowedHosts: [] };
+  const gateway = await serveGateway(options, pino({ level: 'silent' }));
+  onTestFinished(() => gateway.stop());
+  const record = registration('web', 'refused', { checks: [{ type: 'http', target: url }] });
+  expect((await call(`http://127.0.0.1:${port}`, 'POST', '/v1/services', record)).body.message).toMatch(
+    /trusted-proxies/,
+  );
 });
 
 test('checks keep an instance up without heartbeats, say why it fails, and remove it unless it is permanent', async () => {

@@ -4,6 +4,7 @@ import { isLoopback } from '../../base/loopback.ts';
 import { inNetworks, plainAddress } from '../../base/networks.ts';
 import { RegistryError } from '../../model/errors.ts';
 import { membersService } from '../../model/members-service.ts';
+import type { Source } from '../../model/service.ts';
 import { type AnonymousRight, matchesPattern, rightsText } from '../../model/tokens.ts';
 import type { ApiOptions } from '../api-options.ts';
 import { type Caller, type CredentialOptions, Credentials, deletedToken, tokenOf } from './credentials.ts';
@@ -50,16 +51,15 @@ export class Access {
     return identity.then((found) => this.#checkRight(right, found, caller, isRenewal));
   }
 
-  /** The address from which a request came. Each proxy appends that of its client, and only the trusted ones count. */
-  sourceOf(caller: Caller): string {
+  /** Each proxy appends the address of its client, and only the trusted ones count. */
+  sourceOf(caller: Caller, { kind }: Identity): Source {
     const forwarded = caller.header('x-forwarded-for')?.split(',') ?? [];
     let source = caller.socket.remoteAddress ?? '';
     while (forwarded.length > 0 && this.#isProxy(source)) {
-      const earlier = forwarded.pop()?.trim() ?? '';
-      if (isIP(earlier) === 0) break;
-      source = earlier;
+      if (isIP(forwarded.at(-1)?.trim() ?? '') === 0) break;
+      source = forwarded.pop()?.trim() ?? '';
     }
-    return plainAddress(source);
+    return { address: plainAddress(source), isProxy: forwarded.length > 0, hasToken: kind !== 'anonymous' };
   }
 
   /** Why an identity has ended; `null` while it holds, which counts as a use of its token. */

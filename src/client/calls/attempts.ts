@@ -1,5 +1,5 @@
 import { RegistryError } from '../../model/errors.ts';
-import type { CallOptions } from '../../model/service.ts';
+import type { CallOptions, ServedOptions } from '../../model/service.ts';
 import { atLeast, checkOptionNames } from './arguments.ts';
 import { asRegistryError, busyError, closedError, isForeign, isWorthAnother, verdict } from './call-errors.ts';
 import { allowManyListeners, Ending, onAbort } from './ending.ts';
@@ -154,7 +154,9 @@ export class Attempts {
     const tokenMs = rules.isWrite ? timeoutMs : this.attemptMs(timeoutMs);
     const authToken = await this.tokenFor(options, rules, tokenMs, stop);
     if (stop.aborted) throw closedError();
-    const common = { requestId: sendable(options.requestId), authToken, signal: stop };
+    // A gateway says for whom it calls.
+    const { source } = options as ServedOptions;
+    const common = { requestId: sendable(options.requestId), authToken, signal: stop, ...(source && { source }) };
     let mayHaveHappened = false;
     let last: RegistryError | null = null;
     let refusal: RegistryError | null = null;

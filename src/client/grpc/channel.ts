@@ -3,7 +3,7 @@ import { checkServerIdentity } from 'node:tls';
 import { Client, type ClientOptions, credentials, Metadata, type MethodDefinition } from '@grpc/grpc-js';
 import { RegistryError } from '../../model/errors.ts';
 import type { WatchEvent } from '../../model/records.ts';
-import type { CallOptions } from '../../model/service.ts';
+import type { CallOptions, ServedOptions } from '../../model/service.ts';
 import { clusterServiceName, registryServiceName, serviceOf } from '../../wire/protocol.ts';
 import { fromWatchResponse, type WatchRequest, type WatchResponse } from '../../wire/watch-messages.ts';
 import { longestTimerMs } from '../calls/environment.ts';
@@ -144,10 +144,11 @@ function clientOf(address: string, ca: string | undefined): Client {
   return new Client(address, secure, { ...channelOptions, 'grpc.ssl_target_name_override': 'manifest' });
 }
 
-function metadataOf({ requestId, idempotencyKey, authToken }: CallOptions): Metadata {
+function metadataOf({ requestId, idempotencyKey, authToken, source }: ServedOptions): Metadata {
   const metadata = new Metadata();
   if (requestId !== undefined) metadata.set('x-request-id', requestId);
   if (idempotencyKey !== undefined) metadata.set('idempotency-key', idempotencyKey);
+  if (source) metadata.set('x-forwarded-for', `${source.isProxy ? 'unknown, ' : ''}${source.address}`);
   if (authToken !== undefined) metadata.set('authorization', `Bearer ${authToken}`);
   return metadata;
 }

@@ -66,6 +66,8 @@ export class CheckKeeper {
   /** Pauses of this process do not count. */
   #nowMs = 0;
   #nextLookMs = 0;
+  /** When most instances last failed. Then the members have probably lost their network, and the instances still run. */
+  #outageMs = Number.NEGATIVE_INFINITY;
 
   constructor(context: MemberContext, log: Pick<ReplicatedLog, 'write'>, cluster: ClusterView) {
     this.#context = context;
@@ -99,7 +101,9 @@ export class CheckKeeper {
   tick(elapsedMs: number): void {
     this.#nowMs += Math.min(elapsedMs, maxTickCreditMs);
     this.confirmations.tick();
-    if (this.#context.state.catalog.checked.probed.size === 0 && this.#duties.size === 0) return;
+    const { probed, failing } = this.#context.state.catalog.checked;
+    if (probed.size === 0 && this.#duties.size === 0) return;
+    if (probed.size >= manyInstances && failing > probed.size / 2) this.#outageMs = this.#nowMs;
     if (this.#nowMs >= this.#nextLookMs) this.#lookAtMembers();
     let left = maxProbesPerTick;
     for (const duties of this.#duties.values()) {
@@ -188,17 +192,13 @@ export class CheckKeeper {
     const state = instance?.checks?.[position];
     if (!instance || !state || revision === undefined || !this.#duties.get(leaseId)?.includes(duty)) return;
     const isDue = removalByCheck(instance, position) <= this.#context.state.position.leaseMs;
-    const removes = result.status === 'critical' && isDue && !this.#doMostFail;
+    // A network does not return for all instances at once.
+    const isHeld = this.#nowMs < this.#outageMs + instance.registration.ttl.remove_after * 1_000;
+    const removes = result.status === 'critical' && isDue && !isHeld;
     if (!removes && state.status === result.status && state.output === result.output) return;
     // A change since the probe began makes its result void.
     if (state.revision === revision) this.#reports.set(duty, { leaseId, position, revision, ...result, removes });
     else this.#retry(duty);
-  }
-
-  /** Then the members have probably lost their network, and the instances still run. */
-  get #doMostFail(): boolean {
-    const { probed, failing } = this.#context.state.catalog.checked;
-    return probed.size >= manyInstances && failing > probed.size / 2;
   }
 
   async #report(): Promise<void> {

@@ -8,7 +8,7 @@ import { sealed } from '../../model/validation/validation.ts';
 import type { MemberContext } from '../context/member-context.ts';
 
 /** Of a call that came through no API. */
-const ownProcess = { address: '127.0.0.1', hasToken: false };
+const ownProcess = { address: '127.0.0.1', isProxy: false, hasToken: false };
 
 /**
  * Adds who registers the checks, so that every member restricts their probes in the same way.
@@ -17,10 +17,13 @@ const ownProcess = { address: '127.0.0.1', hasToken: false };
 export async function withOrigin(
   { environment, settings }: MemberContext,
   registration: Registration,
-  { source: { address, hasToken } = ownProcess }: ServedOptions,
+  { source = ownProcess }: ServedOptions,
 ): Promise<Registration> {
+  const { isProxy, hasToken } = source;
+  // The clients of a proxy must not have its machine probed, which can be that of this member.
+  const address = isProxy ? '' : source.address;
   const isLocal = isLoopback(address);
-  const checks = (registration.checks ?? []).map((check) => (isLocal ? check : aimedAt(address, check)));
+  const checks = (registration.checks ?? []).map((check) => (isLocal || isProxy ? check : aimedAt(address, check)));
   const hosts = hasToken ? [...new Set(endpointsOf(registration.interfaces).map(({ host }) => host))] : undefined;
   const verdicts = await Promise.all(
     checks.map((check) => (isProbed(check) ? environment.probes?.vet(check, { address, hosts, isLocal }) : 'allowed')),
@@ -32,7 +35,8 @@ export async function withOrigin(
     }
     if (typeof verdict === 'string') continue;
     const field = `checks.${position}.target`;
-    throw new RegistryError('validation_error', `${field} is not allowed. ${verdict.refusal}`, { field });
+    const advice = isProxy ? ` The request came through the proxy ${source.address}: add it to trusted-proxies.` : '';
+    throw new RegistryError('validation_error', `${field} is not allowed. ${verdict.refusal}${advice}`, { field });
   }
   const member = verdicts.includes('local') ? settings.nodeId : undefined;
   return sealed({ ...registration, checks, origin: { address, member, hosts } });

@@ -162,8 +162,8 @@ export class ListedService {
   replace(entry: Entry, after: Instance): void {
     const before = entry.instance;
     entry.instance = after;
-    this.#revision = Math.max(this.#revision, after.revision);
     entry.madeAfter = isKept;
+    this.#revision = Math.max(this.#revision, after.revision);
     const draining = drained(after) - drained(before);
     this.#draining += draining;
     if (draining !== 0) this.#summary = null;

@@ -1,4 +1,5 @@
 import type { Mutation } from '../mutation.ts';
+import { checkMutations } from './checks.ts';
 import { healingMutations } from './healing.ts';
 import { limitMutations } from './limits.ts';
 import { membershipMutations } from './membership.ts';
@@ -19,6 +20,7 @@ const layers = [
   membershipMutations,
   limitMutations,
   overloadMutations,
+  checkMutations,
   registryMutations,
   storageMutations,
   typescriptClientMutations,

@@ -274,7 +274,7 @@ export const registryMutations: readonly Mutation[] = [
     problem: null,
     title: 'All heartbeats of an entry hear the lease times of the first',
     file: 'src/registry/command-executor.ts',
-    search: 'if (lease?.ttl !== ttl) lease = {',
+    search: 'if (lease?.ttl !== ttl || lease.status !== status) lease = {',
     replacement: 'lease ??= {',
     caughtBy: [{ test: 'test/registry/registry-state.test.ts', named: 'answer each lease with its own times' }],
   },

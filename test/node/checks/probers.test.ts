@@ -45,15 +45,16 @@ test('loopback means the machine that registers', async () => {
     { type: 'grpc', target: '127.0.0.1:9/billing' },
   ];
   const body = { name: 'web', version: '1.0.0', interfaces: { REST: 'http://web' }, checks };
-  const from = (address: string) =>
+  const from = (address: string, isProxy = false) =>
     withOrigin(
       context,
       parseRegistration(body, defaultTtlPolicy, () => 'id'),
-      { source: { address, hasToken: false } },
+      { source: { address, isProxy, hasToken: false } },
     );
   expect(await from('fd00::5')).toMatchObject({
     checks: [{ target: 'http://[fd00::5]/health' }, { target: '[fd00::5]:9/billing' }],
     origin: { address: 'fd00::5', member: undefined },
   });
   expect(await from('127.0.0.1')).toMatchObject({ checks, origin: { member: context.settings.nodeId } });
+  await expect(from('127.0.0.1', true)).rejects.toThrow(/loopback of a member.*trusted-proxies/);
 });

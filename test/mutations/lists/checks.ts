@@ -1,0 +1,40 @@
+import type { Mutation } from '../mutation.ts';
+
+const file = 'src/node/checks/check-keeper.ts';
+const simulator = { simulatorSeeds: 20, world: 'checks' } as const;
+
+/** Probes of health checks. */
+export const checkMutations: readonly Mutation[] = [
+  {
+    problem: null,
+    title: 'A member that is cut off from a target makes its instance unhealthy',
+    file,
+    search: "return second?.status === 'critical' ? failure : second;",
+    replacement: 'return second && failure;',
+    caughtBy: [simulator],
+  },
+  {
+    problem: null,
+    title: 'A failed probe counts if its confirmation is lost',
+    file,
+    search: "return second?.status === 'critical' ? failure : second;",
+    replacement: 'return second ?? failure;',
+    caughtBy: [simulator],
+  },
+  {
+    problem: null,
+    title: 'Members that reach no target remove all instances',
+    file,
+    search: 'isDue && !isHeld;',
+    replacement: 'isDue;',
+    caughtBy: [simulator],
+  },
+  {
+    problem: null,
+    title: 'A check keeps its last result while nobody probes it',
+    file,
+    search: 'if (this.#nowMs >= duty.silentMs)',
+    replacement: 'if (duty.silentMs < 0)',
+    caughtBy: [simulator],
+  },
+];
