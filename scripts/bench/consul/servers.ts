@@ -1,0 +1,94 @@
+import { type ChildProcess, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { Cluster, freePorts } from '../../../test/process/cluster.ts';
+import { call } from '../../../test/process/rest.ts';
+import { waitFor } from '../../../test/process/wait-for.ts';
+
+export const host = '127.0.0.1';
+
+/** Three processes that serve Consul's API and DNS. */
+export interface Servers {
+  readonly httpPorts: readonly number[];
+  readonly dnsPorts: readonly number[];
+  readonly pids: readonly number[];
+}
+
+/** Takes what has to be done at the end, also if the start fails. */
+export type AtEnd = (stop: () => unknown) => void;
+
+/** All load comes from one address, which may use only half of a quota. */
+const quotas = { MANIFEST_MAX_INSTANCES: '100000000', MANIFEST_MAX_STATE_BYTES: '100000000000' };
+
+export async function startManifest(atEnd: AtEnd): Promise<Servers & { readonly cluster: Cluster }> {
+  const cluster = await Cluster.start({ manual: true, env: quotas });
+  atEnd(() => cluster.stop());
+  const dnsPorts = await freePorts(3);
+  const pids = dnsPorts.map((port, i) => cluster.startMember(i, { MANIFEST_DNS_PORT: String(port) }).pid ?? 0);
+  await cluster.ready();
+  return { cluster, httpPorts: cluster.members.map(({ rest }) => rest), dnsPorts, pids };
+}
+
+/** With the timing that Consul's manual recommends for production, and without its limit of 200 connections for an address. */
+export async function startConsul(program: string, atEnd: AtEnd): Promise<Servers> {
+  const directory = mkdtempSync(join(tmpdir(), 'manifest-consul-'));
+  const children: ChildProcess[] = [];
+  atEnd(async () => {
+    for (const child of children) if (child.kill('SIGKILL')) await once(child, 'exit');
+    rmSync(directory, { recursive: true, force: true });
+  });
+  const ports = await freePorts(12);
+  const [httpPorts = [], dnsPorts = [], serfPorts = [], rpcPorts = []] = [0, 3, 6, 9].map((i) => ports.slice(i, i + 3));
+  for (const [i, http] of httpPorts.entries()) {
+    const file = join(directory, `${i}.json`);
+    const config = {
+      server: true,
+      bootstrap_expect: 3,
+      node_name: `server-${i}`,
+      data_dir: join(directory, String(i)),
+      bind_addr: host,
+      client_addr: host,
+      ports: { http, dns: dnsPorts[i], serf_lan: serfPorts[i], serf_wan: -1, server: rpcPorts[i] },
+      retry_join: serfPorts.map((port) => `${host}:${port}`),
+      retry_interval: '200ms',
+      disable_update_check: true,
+      log_level: 'err',
+      performance: { raft_multiplier: 1 },
+      limits: { http_max_conns_per_client: 100_000 },
+    };
+    writeFileSync(file, JSON.stringify(config));
+    children.push(spawn(program, ['agent', '-config-file', file], { stdio: 'ignore', env: {} }));
+  }
+  for (const port of httpPorts) {
+    const look = async () => (await call(`http://${host}:${port}`, 'GET', '/v1/catalog/nodes')).body.length === 3;
+    await waitFor(async () => (await look()) || undefined, { timeoutMs: 40_000, what: 'three servers of Consul' });
+  }
+  return { httpPorts, dnsPorts, pids: children.map(({ pid }) => pid ?? 0) };
+}
+
+export const service = 'bench';
+export const instances = 10;
+export const healthPath = `/v1/health/service/${service}?passing`;
+
+/** @param mark is in the responses from then on */
+export async function registerInstance({ httpPorts }: Servers, number: number, mark = 'first'): Promise<void> {
+  const { status, body } = await call(`http://${host}:${httpPorts[0]}`, 'PUT', '/v1/agent/service/register', {
+    ID: `${service}-${number}`,
+    Name: service,
+    Address: `127.0.1.${number + 1}`,
+    Port: 9_000,
+    Meta: { mark },
+    Check: { TTL: '1h', Status: 'passing' },
+  });
+  if (status !== 200) throw new Error(`A registration got the status ${status}: ${body}`);
+}
+
+export async function registerService(servers: Servers): Promise<void> {
+  for (let number = 0; number < instances; number++) await registerInstance(servers, number);
+  for (const port of servers.httpPorts) {
+    const count = async () => (await call(`http://${host}:${port}`, 'GET', `${healthPath}&stale`)).body.length;
+    await waitFor(async () => (await count()) === instances || undefined, { timeoutMs: 20_000, what: 'all instances' });
+  }
+}
