@@ -4,7 +4,7 @@ import { Catalog, type ReadonlyCatalog } from './catalog/catalog.ts';
 import { CommandExecutor, type Position } from './command-executor.ts';
 import { type DecodedCommand, decodeCommand } from './commands.ts';
 import { LastChanges } from './last-changes.ts';
-import { checksLevel, latestLevel } from './levels.ts';
+import { latestLevel } from './levels.ts';
 import { LogFingerprint } from './log-fingerprint.ts';
 import { defaultRegistryLimits, type RegistryLimits, RequestMemory, Tombstones } from './memories.ts';
 import type { RegistryCapture } from './snapshot.ts';
@@ -56,8 +56,7 @@ export class RegistryState {
     state.#executor.nextLeaseId = header.nextLeaseId;
     state.#executor.wallMs = header.wallMs;
     state.#executor.leaseMs = header.leaseMs;
-    if (header.format >= checksLevel)
-      state.#executor.changes = new LastChanges(header.changes ?? { since: header.revision });
+    state.#executor.changes = header.changes ? new LastChanges(header.changes) : null;
     state.#fingerprint = new LogFingerprint(header.appliedIndex, header.fingerprint);
     yield* takingEach(capture.instances, (instance) => state.#catalog.add(instance));
     yield* takingEach(capture.tombstones, (tombstone) => state.#tombstones.add(tombstone));

@@ -7,7 +7,7 @@ import type { Status } from '../model/records.ts';
 import { registrationFromJson, registrationToJson } from '../model/stored/logged-registration.ts';
 import type { StoredToken } from '../model/tokens.ts';
 import type { StoredChanges } from './last-changes.ts';
-import { checkLevel, firstLevel, latestLevel } from './levels.ts';
+import { checkLevel, checksLevel, firstLevel, latestLevel } from './levels.ts';
 import type { RememberedRequest } from './memories.ts';
 import type { TokenChange } from './token-table.ts';
 
@@ -246,6 +246,10 @@ function headerIn(line: string, supported: number): SnapshotHeader {
   const { format, appliedIndex, term, revision, foundingRevision, nextLeaseId, wallMs, leaseMs, fingerprint } = header;
   checkCounts(format, appliedIndex, term, revision, foundingRevision, nextLeaseId, wallMs, leaseMs, fingerprint);
   checkCounts(header.instances, header.tombstones, header.requests, header.tokens ?? 0, header.tokenChanges ?? 0);
+  if (format >= checksLevel) {
+    const { since, registrations, extinction, removals } = header.changes ?? {};
+    checkCounts(since, registrations, extinction, removals?.length);
+  }
   return header;
 }
 

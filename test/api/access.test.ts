@@ -57,14 +57,15 @@ test.each<{ right: Right; names: string; rest: string; grpc: string }>([
   },
   {
     right: 'write',
-    names: 'deregister heartbeat heartbeats register setMaintenance update',
+    names:
+      'deregister deregisterConsulCheck deregisterConsulService drainConsulService heartbeat heartbeats register registerConsulCheck registerConsulService setMaintenance update updateConsulCheck',
     rest: 'deregisterInstance heartbeat heartbeatInstance heartbeats registerInstance setMaintenance updateInstance',
     grpc: 'Deregister Heartbeat HeartbeatStream Heartbeats Register SetMaintenance Update',
   },
   {
     right: 'read',
     names:
-      'catalog dependencies figures health history instances list metrics overview search stateHash status watch watchers whoAmI',
+      'catalog dependencies figures health history instances list listing metrics overview search stateHash status watch watchers whoAmI',
     rest:
       'getCatalog getCluster getDependencies getDependencyGraph getDependents getFigures getHealth getHistory getInstance ' +
       'getMetrics getOverview getPrometheusTargets getService getServiceInstances getWatchers listInstances search watch whoAmI',

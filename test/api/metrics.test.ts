@@ -69,6 +69,7 @@ describe('the metrics', () => {
     const { types, samples } = parse(await metrics.render());
     expect(Object.fromEntries(types)).toEqual({
       manifest_services_total: 'gauge',
+      manifest_dns_queries_total: 'counter',
       manifest_http_requests_total: 'counter',
       manifest_http_request_duration_seconds: 'histogram',
       manifest_grpc_requests_total: 'counter',

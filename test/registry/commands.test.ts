@@ -147,8 +147,10 @@ describe('bytes are refused', () => {
 
   test('with a field that this version does not know, wherever it stands', () => {
     const bytes = encodeCommand('r', { type: 'deregister', name: 'a', id: 'b', leaseId: 1 }, stamp);
-    // Field 13 of the command, a varint; then field 9 of the deregistration, whose length grows by the two bytes.
-    expect(() => decodeCommand(Uint8Array.of(...bytes, 13 << 3, 1))).toThrow('a field that this version does not know');
+    // Field 20 of the command, a varint; then field 9 of the deregistration, whose length grows by the two bytes.
+    expect(() => decodeCommand(Uint8Array.of(...bytes, 0xa0, 0x01, 1))).toThrow(
+      'a field that this version does not know',
+    );
     const at = bytes.indexOf((4 << 3) | 2);
     const inner = [bytes[at] ?? 0, (bytes[at + 1] ?? 0) + 2, 9 << 3, 1];
     const nested = Uint8Array.of(...bytes.subarray(0, at), ...inner, ...bytes.subarray(at + 2));

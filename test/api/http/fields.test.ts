@@ -6,7 +6,7 @@ test('thousands of unknown fields are rejected without a check of each', () => {
   const check = vi.spyOn(fieldsSchema, 'safeParse');
   const fields = Array.from({ length: 5_000 }, (_, i) => `x${i}`).join();
   expect(() => parseFields({ fields })).toThrow('must be a field of a record');
-  expect(check.mock.calls[0]?.[0]).toHaveLength(14);
+  expect(check.mock.calls[0]?.[0]).toHaveLength(16);
 });
 
 test('a field can be repeated', () => {

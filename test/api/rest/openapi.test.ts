@@ -83,7 +83,9 @@ test('has every route of the server, and the server every operation of it', asyn
   const app = createRestGateway({ registry: fake, cluster: fake, authToken: null, passTokenOn: false, logger });
   await app.ready();
   const isOfWebUi = (route: string) => / \/(ui.*)?$/.test(route);
-  const routes = routesIn(app.printRoutes({ commonPrefix: false })).filter((route) => !isOfWebUi(route));
+  const isOfConsul = (route: string) => /(\*|\/v1\/query|\/v1\/txn)$/.test(route);
+  const all = routesIn(app.printRoutes({ commonPrefix: false }));
+  const routes = all.filter((route) => !isOfWebUi(route) && !isOfConsul(route));
   await app.close();
   const described = documented.operations.flatMap(({ method, path }) => {
     const route = path.replace(/\{(\w+)\}/g, ':$1');

@@ -7,6 +7,7 @@ import { status as grpcStatus } from '@grpc/grpc-js';
 import { pino } from 'pino';
 import { beforeAll, describe, expect, test } from 'vitest';
 import type { Right } from '../../../src/api/access/access.ts';
+import { consulRoutes } from '../../../src/api/consul/routes.ts';
 import { withPrefix } from '../../../src/api/grpc/protocol/message-reader.ts';
 import { operations } from '../../../src/api/operations.ts';
 import type { Endpoint } from '../../../src/api/rest/contract/endpoint.ts';
@@ -76,8 +77,17 @@ async function outcomesOf(call: (token: string | null) => Promise<Outcome>): Pro
   return Object.fromEntries(await Promise.all(outcomes));
 }
 
-test('REST and gRPC together have every operation', () => {
-  const served = new Set([...endpoints, ...methods].map(({ operation }) => operation));
+const ofConsul = consulRoutes({ nodeId: '', datacenter: 'dc1', consulIds: 'agent', service: null as never })
+  .map(({ endpoint }) => endpoint)
+  .filter(({ operation }) => operation.right !== 'none');
+
+test.each(ofConsul)("Consul's $method $path needs a token", async ({ method, path }) => {
+  const { status, body } = await member.ask(null, method, `/v1${path.replace(/\*|\{name\}/, 'billing')}`);
+  expect([status, body]).toEqual([403, expect.stringMatching(/^Permission denied/)]);
+});
+
+test("REST, gRPC and Consul's API together have every operation", () => {
+  const served = new Set([...endpoints, ...methods, ...ofConsul].map(({ operation }) => operation));
   // It is a parameter of the status.
   expect(Object.entries(operations).flatMap(([name, each]) => (served.has(each) ? [] : name))).toEqual(['stateHash']);
 });

@@ -134,8 +134,10 @@ test('a request that is complete after its token was deleted changes nothing', a
 });
 
 test('a member that is behind asks the leader before it believes what it knows of a token', async () => {
+  // Clients of other tests still try their deleted tokens, and would use up the mocks.
+  const member = await startSecured();
+  onTestFinished(() => member.stop());
   const { tokens } = member.member.registry;
-  onTestFinished(() => void vi.restoreAllMocks());
   const catchUp = vi.spyOn(tokens, 'catchUp');
   const token = newToken();
   catchUp.mockImplementationOnce(
