@@ -65,9 +65,9 @@ function endpointFor(
   if (!shown || shown.name.toLowerCase() !== service) return undefined;
   if (id !== undefined && registration.id.toLowerCase() !== id) return undefined;
   const hasTag = (tag: string) => shown.tags.some((own) => own.toLowerCase() === tag);
-  // `v2` and `v2-1` are the versions 2.x and 2.1.x.
+  // `v2` and `v2-1` are the versions 2.x and 2.1.x. For Consul's clients they are tags, whatever the version is.
   const hasVersion = (label: string) =>
-    `v${registration.version.toLowerCase().replace(/[.+]/g, '-')}-`.startsWith(`${label}-`);
+    !registration.compat && `v${registration.version.toLowerCase().replace(/[.+]/g, '-')}-`.startsWith(`${label}-`);
   const isMet =
     conditions === undefined ||
     hasTag(conditions) ||

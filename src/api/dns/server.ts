@@ -25,6 +25,9 @@ const maxConnections = 512;
 /** Queries that arrive during a long turn wait there. */
 const receiveBufferBytes = 1024 * 1024;
 
+/** For a cluster that is being founded. After SERVFAIL a client asks the next member at once; without it, after seconds. */
+const waitMs = 100;
+
 const lengthBytes = 2;
 
 /** DNS over UDP and TCP (docs/dns.md). It has no tokens, so the network of a client decides whether it may read. */
@@ -118,6 +121,7 @@ export class DnsServer {
       client: clientOf(address),
       requestId: '',
       arrivedMs: performance.now(),
+      deadlineMs: Date.now() + waitMs,
       headBytes: packet.length,
       header: noHeader,
     };
