@@ -134,10 +134,11 @@ test('a request that is complete after its token was deleted changes nothing', a
 });
 
 test('a member that is behind asks the leader before it believes what it knows of a token', async () => {
-  // Clients of other tests still try their deleted tokens, and would use up the mocks.
   const member = await startSecured();
   onTestFinished(() => member.stop());
   const { tokens } = member.member.registry;
+  // To note the use of a token, a member catches up a moment later, which would use up a mock.
+  vi.spyOn(tokens, 'noteUse').mockReturnValue();
   const catchUp = vi.spyOn(tokens, 'catchUp');
   const token = newToken();
   catchUp.mockImplementationOnce(
