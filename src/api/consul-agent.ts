@@ -1,4 +1,4 @@
-import type { CheckResult } from '../model/checks/checks.ts';
+import { type CheckResult, maxChecks } from '../model/checks/checks.ts';
 import { type CompatService, consulKey } from '../model/compat.ts';
 import type { CheckDefinition, ServiceDefinition } from '../model/consul/definitions.ts';
 import { toDefinition, toRegistration } from '../model/consul/mapping.ts';
@@ -29,9 +29,13 @@ export class ConsulAgent {
 
   /** @param keepsChecks those of an earlier registration that this one does not have */
   register(service: ServiceDefinition, keepsChecks: boolean): Promise<void> {
-    return this.#change('service', service.id, (before) =>
-      keepsChecks && before ? withChecks({ ...service, checks: before.checks }, service.checks) : service,
-    );
+    // An instance has one TTL check. An earlier one with another id would block the registration for ever.
+    const isReplaced = ({ check }: CheckDefinition) =>
+      check.type === 'ttl' && service.checks.some((each) => each.check.type === 'ttl' && each.check.id !== check.id);
+    return this.#change('service', service.id, (before) => {
+      const kept = keepsChecks ? (before?.checks.filter((each) => !isReplaced(each)) ?? []) : [];
+      return withChecks({ ...service, checks: kept }, service.checks);
+    });
   }
 
   async deregister(id: string): Promise<void> {
@@ -87,8 +91,10 @@ export class ConsulAgent {
   ): Promise<void> {
     for (let attempt = 1; ; attempt++) {
       const before = await this.#find(kind, id);
-      const { body, compat } = toRegistration(change(before ? toDefinition(before.registration) : null));
+      const service = change(before ? toDefinition(before.registration) : null);
+      const { body, compat } = toRegistration(service);
       this.#checkRight(body);
+      await this.#refuseTakenIds(service, before);
       const isRenamed = before !== undefined && before.registration.name !== body.name;
       try {
         await this.#compat.register(
@@ -100,9 +106,23 @@ export class ConsulAgent {
         if (isRenamed) await this.#remove(before);
         return;
       } catch (error) {
+        if (error instanceof RegistryError && error.field?.startsWith('ttl')) throw ttlOutOfRange();
         if (!hasCode(error, 'lease_mismatch') || attempt === maxAttempts) throw error;
       }
     }
+  }
+
+  /** The updates of a check must not begin to reach another instance. */
+  async #refuseTakenIds({ id: serviceId, checks }: ServiceDefinition, before: Instance | undefined): Promise<void> {
+    const added = checks.filter(({ check }) => !before?.registration.checks?.some(({ id }) => id === check.id));
+    const refuse = async ({ check: { id } }: CheckDefinition) => {
+      const owner = (await this.#find('check', id))?.registration.compat?.consul.id;
+      if (owner === undefined || owner === serviceId) return;
+      const message = `The service ${quoted(owner)} has a check with the ID ${quoted(id)}. Choose another CheckID.`;
+      throw new RegistryError('validation_error', message);
+    };
+    // More are refused in any case.
+    await Promise.all(added.slice(0, maxChecks).map(refuse));
   }
 
   async #remove({ registration: { name, id } }: Instance): Promise<void> {
@@ -135,6 +155,12 @@ function withChecks(service: ServiceDefinition, more: readonly CheckDefinition[]
 export function unknown(kind: 'service' | 'check', id: string): RegistryError {
   const message = `Unknown ${kind} ID ${quoted(id)}. Ensure that the ${kind} ID is passed, not the ${kind} name.`;
   return new RegistryError('service_not_found', message);
+}
+
+/** The registry's own message names the three lease times, which these clients do not know. */
+function ttlOutOfRange(): RegistryError {
+  const message = "Invalid check: TTL must be between the cluster's ttl-min and ttl-max, by default 1s and 24h.";
+  return new RegistryError('validation_error', message);
 }
 
 function quoted(id: string): string {

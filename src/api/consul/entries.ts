@@ -1,3 +1,4 @@
+import { createHash } from 'node:crypto';
 import type { ConsulCheck } from '../../model/compat.ts';
 import { type ShownService, shownService } from '../../model/consul/shown-service.ts';
 import type { Instance } from '../../model/machine.ts';
@@ -28,7 +29,10 @@ function indexesOf({ instance: { revision } }: Entry) {
 
 export function toNode({ service: { address }, datacenter }: Entry) {
   const TaggedAddresses = { lan: address, wan: address };
-  return { ID: '', Node: address, Address: address, Datacenter: datacenter, TaggedAddresses, Meta: {}, ...unchanged };
+  // Traefik tells instances with the same id apart by the id of their node.
+  const hash = createHash('sha256').update(address).digest('hex');
+  const ID = hash.replace(/^(.{8})(.{4})(.{4})(.{4})(.{12}).*/, '$1-$2-$3-$4-$5');
+  return { ID, Node: address, Address: address, Datacenter: datacenter, TaggedAddresses, Meta: {}, ...unchanged };
 }
 
 export function toService(entry: Entry) {

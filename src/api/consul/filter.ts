@@ -150,6 +150,8 @@ function comparing(shape: Shape, path: readonly string[], comparison: Comparison
     throw invalid(`The selector ${JSON.stringify(selector.join('.'))} is not supported.${hint}`);
   }
   const filter = comparing(inner, rest, comparison);
+  // Responses omit an empty `Kind`.
+  if (shape !== 'map') return (object) => filter((object as Fields)[field] ?? '');
   const ifAbsent = (operator === 'is empty') !== isNegated;
   return (object) => (Object.hasOwn(object as Fields, field) ? filter((object as Fields)[field]) : ifAbsent);
 }

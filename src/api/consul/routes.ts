@@ -72,7 +72,7 @@ export function consulRoutes(options: CompatOptions | undefined): ServedRoute[] 
   ];
   const refusals = others.flatMap((path) => {
     const allowed = served.filter(({ endpoint }) => endpoint.path === path).map(({ endpoint }) => endpoint.method);
-    const isWrongMethod = allowed.length > 0 && path !== '/kv/*' && path !== '/query';
+    const isWrongMethod = allowed.length > 0 && !path.startsWith('/kv') && path !== '/query';
     const refuse = ({ method }: RestRequest, reply: RestReply) => {
       if (!isWrongMethod) throw new RegistryError('not_found', message);
       reply.header('allow', allowed.join(', '));
@@ -152,8 +152,10 @@ function readRoutes(options: CompatOptions): ServedRoute[] {
       sendJson(reply, service);
     }),
     ...['/event/list', '/session/list', '/query'].map((path) => read(path, nothing)),
-    route('GET', '/kv/*', operations.listing, (request, reply) =>
-      andThen(nothing(request, reply), () => void reply.status(404).send()),
+    ...['/kv', '/kv/*'].map((path) =>
+      route('GET', path, operations.listing, (request, reply) =>
+        andThen(nothing(request, reply), () => void reply.status(404).send()),
+      ),
     ),
   ];
 }

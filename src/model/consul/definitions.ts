@@ -135,8 +135,8 @@ function checkIn(fields: Fields, id: string, name: string): CheckDefinition {
 function probeIn(fields: Fields): CheckBody {
   const [ttl, every] = [fields.seconds('TTL'), fields.seconds('Interval')];
   const kind = (['HTTP', 'TCP', 'GRPC'] as const).find((field) => fields.has(field));
-  if (kind && every > 0 && ttl > 0) throw invalid('Invalid check: Interval and TTL cannot both be specified.');
-  if (ttl > 0) return { type: 'ttl', timeout: ttl };
+  if (every > 0 && ttl > 0) throw invalid('Invalid check: Interval and TTL cannot both be specified.');
+  if (ttl > 0 && !kind) return { type: 'ttl', timeout: ttl };
   if (!kind || every === 0) throw invalid('Invalid check: set TTL, or Interval with one of HTTP, TCP and GRPC.');
   const interval = Math.max(1, every);
   const timeout = Math.min(interval, fields.seconds('Timeout') || defaultTimeoutSeconds);

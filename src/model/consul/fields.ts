@@ -40,7 +40,8 @@ export class Fields {
 
   /** From 0 to 65535, as ports and weights are. */
   count(name: string): number {
-    return this.#get(name, 0, 'a whole number from 0 to 65535', (value) => value === (Number(value) & 0xffff));
+    const isValid = (value: unknown) => typeof value === 'number' && value === (value & 0xffff);
+    return this.#get(name, 0, 'a whole number from 0 to 65535', isValid);
   }
 
   /** A number is in nanoseconds. */
@@ -55,12 +56,11 @@ export class Fields {
   }
 
   textMap(name: string): Readonly<Record<string, string>> {
-    return this.#get(name, {}, 'an object of strings', (value) => isObject(value) && isTexts(Object.values(value)));
+    return this.#map(name, 'an object of strings', isText);
   }
 
   textsMap(name: string): Readonly<Record<string, readonly string[]>> {
-    const isValid = (value: unknown) => isObject(value) && Object.values(value).every(isTexts);
-    return this.#get(name, {}, 'an object of arrays of strings', isValid);
+    return this.#map(name, 'an object of arrays of strings', isTexts);
   }
 
   object(name: string): Fields {
@@ -75,6 +75,12 @@ export class Fields {
   objectMap(name: string): readonly (readonly [string, Fields])[] {
     const entries = Object.entries(this.#get(name, {}, 'an object', isObject));
     return entries.map(([key, each]) => [key, new Fields(each ?? {}, `${this.#path}${name}.*.`)]);
+  }
+
+  #map<T>(name: string, type: string, isValid: (value: unknown) => boolean): Readonly<Record<string, T>> {
+    const isMap = (map: unknown) => isObject(map) && Object.values(map).every((each) => each === null || isValid(each));
+    const entries = Object.entries(this.#get<Record<string, T>>(name, {}, type, isMap));
+    return Object.fromEntries(entries.filter(([, value]) => value !== null));
   }
 
   #get<T>(name: string, zero: T, type: string, isValid: (value: unknown) => boolean): T {

@@ -1,0 +1,118 @@
+import { expect, test } from 'vitest';
+import { parseCheck, parseCheckUpdate, parseService } from '../../../src/model/consul/definitions.ts';
+import { nativeName, toDefinition, toRegistration } from '../../../src/model/consul/mapping.ts';
+import { RegistryError } from '../../../src/model/errors.ts';
+import { defaultTtlPolicy } from '../../../src/model/lease-times.ts';
+import { parseRegistration } from '../../../src/model/validation/validation.ts';
+import { SimulatedRandom } from '../../simulation/random.ts';
+
+const parse = (body: unknown) => parseService(body, '10.0.0.7', '10.0.0.7');
+
+function registered(body: unknown) {
+  const { body: native, compat } = toRegistration(parse(body));
+  return { ...parseRegistration(native, defaultTtlPolicy, () => ''), compat };
+}
+
+const http = { HTTP: 'https://u:p%40@web/health', Interval: '5s', Timeout: '1m', Header: { Accept: ['a', 'b'] } };
+
+const complete = {
+  ID: 'web:1',
+  Name: 'My_Web',
+  Address: 'web',
+  Port: 443,
+  Tags: ['blue', 'rule=Host(`a`)', 'version=1.2.3'],
+  Meta: { environment: 'qa', team: 'shop' },
+  Weights: { Passing: 3, Warning: 1 },
+  EnableTagOverride: true,
+  TaggedAddresses: { grpc: { Address: 'grpc://web:9001', Port: 9_001 } },
+  Ports: [{ Name: 'admin', Port: 9_002, Default: false }],
+  Check: { TTL: '30s', Status: 'passing', DeregisterCriticalServiceAfter: '1s' },
+  Checks: [http, { GRPC: ':9001/web', GRPCUseTLS: true, Interval: 2e8 }],
+};
+
+test('a service becomes a permanent instance, with what is valid there', () => {
+  const registration = registered(complete);
+  expect(registration).toMatchObject({
+    name: 'my-web',
+    id: expect.stringMatching(/^web-1-[\da-f]{12}$/),
+    version: '1.2.3',
+    interfaces: { REST: 'https://web:443', admin: 'web:9002' },
+    permanent: true,
+    ttl: { unhealthy_after: 30 },
+    checks: [
+      { id: 'service:web:1:1', type: 'ttl', remove_after: 60 },
+      { target: 'https://web/health', timeout: 5, headers: { Authorization: `Basic ${btoa('u:p@')}`, Accept: 'a, b' } },
+      { type: 'grpc', target: 'localhost:9001/web', tls: true, interval: 1 },
+    ],
+  });
+  expect(registration.metadata).toEqual({ team: 'shop', tags: expect.not.arrayContaining(['rule=Host(`a`)']) });
+});
+
+test('null is absent, and keys have any case', () => {
+  const body = { name: 'web', ID: null, META: { a: null }, check: null, Checks: [null, {}], enable_tag_override: true };
+  expect(parse(body)).toEqual(parse({ Name: 'web', EnableTagOverride: true }));
+});
+
+test('long names stay apart', () => {
+  const names = ['a', 'b'].map((end) => nativeName('x'.repeat(100) + end));
+  expect(new Set(names).size).toBe(2);
+  expect(names.map(({ length }) => length)).toEqual([64, 64]);
+});
+
+const texts = ['', ' ', '-', '1', 'Ü', '😀', 'a/b', '[::1]', 'fd00::1', 'x'.repeat(200), 'constructor', '1s', 'true'];
+const values: unknown[] = [
+  ...texts,
+  null,
+  true,
+  0,
+  -1,
+  1.5,
+  70_000,
+  1e300,
+  [],
+  [null],
+  [[]],
+  {},
+  { toString: 1 },
+  '\ud800',
+];
+
+function mutated(value: unknown, random: SimulatedRandom): unknown {
+  if (random.chance(0.03)) return values[random.integer(values.length)];
+  if (Array.isArray(value)) return value.map((each) => mutated(each, random));
+  if (typeof value !== 'object' || value === null) return value;
+  const entries = Object.entries(value).filter(() => random.chance(0.95));
+  return Object.fromEntries(entries.map(([key, each]) => [key, mutated(each, random)]));
+}
+
+test.each([
+  ['service', complete, registered],
+  ['check', { ...http, Name: 'a', ServiceID: 'web' }, parseCheck],
+  ['update', { Status: 'warning', Output: 'a' }, parseCheckUpdate],
+])('any body of a %s is accepted, or refused with a reason', (name, valid, parser) => {
+  const random = new SimulatedRandom(name);
+  const outcomes = new Set<unknown>();
+  for (let round = 0; round < 1_000; round++) {
+    const body = mutated(valid, random);
+    try {
+      parser(body);
+      outcomes.add('accepted');
+    } catch (error) {
+      outcomes.add(error instanceof RegistryError ? 'refused' : `${error} for ${JSON.stringify(body)}`);
+    }
+  }
+  expect(outcomes).toEqual(new Set(['accepted', 'refused']));
+});
+
+test('any name, address, tag and meta makes a valid instance, from which the service comes back', () => {
+  const random = new SimulatedRandom('texts');
+  const text = () => random.pick(texts);
+  const keys = ['version', 'secure', 'environment', 'tags', 'dependencies', 'description', 'constructor'];
+  for (let round = 0; round < 300; round++) {
+    const own = { Name: text() || 'web', ID: text(), Address: text(), Port: random.pick([0, 80]), Tags: [text()] };
+    const body = { ...complete, ...own, Meta: { [random.pick(keys)]: text() } };
+    const registration = registered(body);
+    const { checks, ...service } = parse(body);
+    expect(toDefinition(registration)).toMatchObject({ ...service, checks: checks.map(({ name }) => ({ name })) });
+  }
+});

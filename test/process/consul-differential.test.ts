@@ -1,0 +1,106 @@
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { sortedJson } from '../../src/model/validation/json-values.ts';
+import { SimulatedRandom } from '../simulation/random.ts';
+import { Cluster, freePorts, patientRequests } from './cluster.ts';
+import { type ConsulCall, randomCall, serviceIds, type Targets } from './consul-calls.ts';
+import { consulProgram, type RealConsul, startConsul } from './real-consul.ts';
+import { call, type RestAnswer } from './rest.ts';
+
+/** `CONSUL_SEEDS=100` searches for longer. */
+const seeds = Array.from({ length: Number(process.env.CONSUL_SEEDS ?? 4) }, (_, seed) => seed);
+const callsPerSeed = 300;
+
+/** Of nodes, of the service mesh, and numbers that each cluster counts by itself. */
+const ignored = /^(Node|NodeMeta|Datacenter|(Service)?(Proxy|Connect)|(Create|Modify)Index|ContentHash)$/;
+
+/** Without the differences that docs/consul.md lists. An empty list, map or text counts as absent. */
+function normalised(value: unknown): unknown {
+  if (Array.isArray(value)) {
+    const ofServices = value.filter((each) => each?.CheckID !== 'serfHealth');
+    return ofServices.map(normalised).sort((a, b) => (sortedJson(a) < sortedJson(b) ? -1 : 1));
+  }
+  if (typeof value !== 'object' || value === null) return value;
+  const fields: Record<string, unknown> = { ...value };
+  if ('ServiceAddress' in fields) {
+    fields.ServiceAddress ||= fields.Address;
+    for (const ofNode of ['ID', 'Address', 'TaggedAddresses']) delete fields[ofNode];
+  }
+  if ('Weights' in fields) fields.Address ||= '127.0.0.1';
+  // Consul keeps the tags that the service had when the check was registered.
+  if ('CheckID' in fields) delete fields.ServiceTags;
+  if ('CheckID' in fields && (fields.Type !== 'ttl' || fields.Status === 'passing')) delete fields.Output;
+  for (const added of ['consul', 'lan_ipv4', 'wan_ipv4']) delete fields[added];
+  const entries = Object.entries(fields).flatMap(([key, each]) => {
+    // The order of tags is the client's.
+    const inner = /Tags$/.test(key) ? each : normalised(each);
+    return ignored.test(key) || /^(null|""|\[]|{})$/.test(JSON.stringify(inner)) ? [] : [[key, inner]];
+  });
+  return Object.fromEntries(entries);
+}
+
+/** Consul 1.7.3 responds with 500 or 200 where later releases and their manual have 400 or 404. */
+function statusOfManual({ path }: ConsulCall, { status, body }: RestAnswer, knownChecks: object): number {
+  const checkId = decodeURIComponent(/check\/(?:pass|warn|fail|update|deregister)\/([^?]*)/.exec(path)?.[1] ?? '');
+  if (checkId && [200, 500].includes(status) && !(checkId in knownChecks)) return 404;
+  if (status !== 500) return status;
+  if (/ServiceID .* does not exist/.test(body)) return 404;
+  return /does not have associated TTL|Failed to create boolean expression|Selector .* is not valid/.test(body)
+    ? 400
+    : status;
+}
+
+describe.skipIf(!consulProgram)('Manifest responds as the real Consul does', () => {
+  let consul: RealConsul;
+  let cluster: Cluster;
+  let targets: Targets;
+  const target = createServer(({ url }, response) => response.writeHead(url === '/passing' ? 200 : 503).end());
+
+  beforeAll(async () => {
+    const [port] = await freePorts(1);
+    await once(target.listen(port, '127.0.0.1'), 'listening');
+    const tcp = `127.0.0.1:${port}`;
+    targets = { tcp, passing: `http://${tcp}/passing`, failing: `http://${tcp}/failing` };
+    consul = await startConsul();
+    cluster = await Cluster.start({ nodes: 1, env: patientRequests });
+  });
+
+  afterAll(async () => {
+    await Promise.all([consul?.stop(), cluster?.stop()]);
+    target.close();
+  });
+
+  async function compare(sent: ConsulCall, earlier: readonly ConsulCall[]): Promise<RestAnswer> {
+    const knownChecks = sent.method === 'PUT' ? (await call(consul.url, 'GET', '/v1/agent/checks')).body : {};
+    const send = (url: string) => call(url, sent.method, sent.path, sent.body);
+    const [real, own] = await Promise.all([send(consul.url), send(cluster.url(0))]);
+    const seen = (status: number, { body, headers }: RestAnswer) => ({
+      status,
+      body: status === 200 ? normalised(body) : null,
+      hasIndex:
+        status === 200 && /^\/v1\/(health|catalog\/service)/.test(sent.path) && Number(headers['x-consul-index']) > 0,
+    });
+    const story = [...earlier.slice(-3), sent, real.body, own.body].map((each) => JSON.stringify(each)).join('\n');
+    expect(seen(own.status, own), story).toEqual(seen(statusOfManual(sent, real, knownChecks), real));
+    return own;
+  }
+
+  test.each(seeds)('to the calls of seed %i', async (seed) => {
+    for (const id of serviceIds) {
+      await compare({ method: 'PUT', path: `/v1/agent/service/deregister/${encodeURIComponent(id)}` }, []);
+    }
+    const random = new SimulatedRandom(`consul ${seed}`);
+    const writes: ConsulCall[] = [];
+    const outcomes = new Set<string>();
+    for (let count = 0; count < callsPerSeed; count++) {
+      const sent = randomCall(random, targets);
+      const { status, body } = await compare(sent, writes);
+      outcomes.add(`${sent.method} ${status}${Array.isArray(body) && body.length > 0 ? ' with entries' : ''}`);
+      if (sent.method !== 'PUT') continue;
+      writes.push(sent);
+      for (const path of ['/v1/agent/services', '/v1/health/state/any']) await compare({ method: 'GET', path }, writes);
+    }
+    expect([...outcomes]).toEqual(expect.arrayContaining(['GET 200 with entries', 'PUT 200', 'PUT 400', 'PUT 404']));
+  });
+});
