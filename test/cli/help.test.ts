@@ -31,6 +31,7 @@ describe('help', () => {
       'history',
       'wait',
       'graph',
+      'import',
       'status',
       'doctor',
       'serve',

@@ -1,0 +1,122 @@
+import { Argument, type Command } from 'commander';
+import { z } from 'zod';
+import { type HealthEntry, healthEntries } from '../../../model/consul/imported.ts';
+import { ConsulApi } from '../../consul/consul-api.ts';
+import { type Copy, copyInstance } from '../../consul/copy-instance.ts';
+import {
+  addConnectionOptions,
+  type ConnectionFlags,
+  caOf,
+  membersIn,
+  tokenOf,
+} from '../../options/connection-options.ts';
+import { durationMsOf } from '../../options/flag-values.ts';
+import type { CommandIo } from '../../terminal/command-io.ts';
+import { CommandError, exitCodes, exitCodesHelp } from '../../terminal/exit-codes.ts';
+import { type Column, printable, renderData, renderTable } from '../../terminal/output.ts';
+
+interface ImportFlags extends ConnectionFlags {
+  readonly dryRun?: boolean;
+  readonly validFor: string;
+}
+
+const example = 'http://consul.internal:8500';
+
+export function addImportCommand(program: Command, io: CommandIo): void {
+  addConnectionOptions(program.command('import'))
+    .addArgument(new Argument('<SOURCE>', 'kind of the other registry').choices(['consul']))
+    .argument('<URL>', 'address of its HTTP API; its token is read from CONSUL_HTTP_TOKEN')
+    .summary('copy the services and checks of a running Consul')
+    .description(
+      'Copies the services of a running Consul, and changes nothing there. Members probe the HTTP, TCP and gRPC checks ' +
+        'whose targets Consul shows. Of other checks, only the status is copied: repeat the command to keep it current.',
+    )
+    .option('--dry-run', 'show what would be copied, and change nothing')
+    .option('--valid-for <TIME>', 'time after which a copied status becomes critical', '1h')
+    .addHelpText(
+      'after',
+      `
+Examples:
+  $ chora-manifest import consul ${example} --dry-run
+  $ chora-manifest import consul ${example}
+${exitCodesHelp}`,
+    )
+    .action((_source: string, url: string, flags: ImportFlags) => importConsul(url, flags, io));
+}
+
+async function importConsul(url: string, flags: ImportFlags, io: CommandIo): Promise<void> {
+  const timeoutMs = durationMsOf(flags.timeout, '--timeout');
+  const validSeconds = durationMsOf(flags.validFor, '--valid-for') / 1_000;
+  const options = { timeoutMs, authToken: (await tokenOf(flags)) ?? undefined, ca: caOf(flags) };
+  const members = [...membersIn(flags).keys()];
+  const manifest = new ConsulApi(members, options, 'set the token with MANIFEST_AUTH_TOKEN or --token-file');
+  const entries = await entriesOf(consulAt(url, timeoutMs), url);
+  // Consul would take the writes, if it has the default address of --url.
+  if (!flags.dryRun && (await manifest.call({ method: 'GET', path: '/v1/services?limit=1' })).status !== 200) {
+    const hint = 'set --url to the REST address of a member, and not to that of Consul';
+    throw new CommandError(`${flags.url} does not respond as a member does`, exitCodes.usage, hint);
+  }
+  const copies: Copy[] = [];
+  for (const entry of entries) copies.push(await copyInstance(entry, flags.dryRun ? null : manifest, validSeconds));
+  io.write((await renderData(copies, flags.output)) ?? `${renderTable(columns(flags), copies, io.colour)}\n`);
+  for (const warning of warningsAbout(copies, flags)) io.writeError(`warning: ${printable(warning)}\n`);
+  const failed = copies.filter(({ result }) => result === 'failed').length;
+  if (failed > 0) throw new CommandError(`${failed} of ${copies.length} instances could not be copied`);
+}
+
+function consulAt(url: string, timeoutMs: number): ConsulApi {
+  // Neither is quoted: both can be secret.
+  if (!/^https?:\/\/[^@?#]+$/i.test(url) || !URL.canParse(url)) {
+    throw new CommandError(`URL must be an address such as ${example}, without a password or token`, exitCodes.usage);
+  }
+  const authToken = process.env.CONSUL_HTTP_TOKEN?.trim() || undefined;
+  if (/[^!-~]/.test(authToken ?? '')) {
+    throw new CommandError('CONSUL_HTTP_TOKEN must be one word of ASCII characters', exitCodes.usage);
+  }
+  return new ConsulApi(
+    [url],
+    { timeoutMs, authToken },
+    'set CONSUL_HTTP_TOKEN to a token that reads services and nodes',
+  );
+}
+
+async function entriesOf(consul: ConsulApi, url: string): Promise<HealthEntry[]> {
+  const read = async <T>(path: string, schema: z.ZodType<T>): Promise<T> => {
+    const { status, text } = await consul.call({ method: 'GET', path });
+    try {
+      if (status === 200) return schema.parse(JSON.parse(text));
+    } catch {
+      // As for another status.
+    }
+    const message = `${url} responded to ${path} with status ${status}, but not as Consul does`;
+    throw new CommandError(message, exitCodes.failure, `give the address of its HTTP API, such as ${example}`);
+  };
+  const names = Object.keys(await read('/v1/catalog/services', z.record(z.string(), z.array(z.string()).nullable())));
+  const entries: HealthEntry[] = [];
+  for (const name of names.filter((each) => each !== 'consul').sort()) {
+    const found = await read(`/v1/health/service/${encodeURIComponent(name)}`, healthEntries);
+    // Consul finds a name in any case.
+    entries.push(...found.filter(({ Service }) => Service.Service === name));
+  }
+  return entries;
+}
+
+const columns = ({ dryRun }: ImportFlags): readonly Column<Copy>[] => [
+  { title: 'SERVICE', value: ({ service }) => service },
+  { title: 'ID', value: ({ id }) => id },
+  { title: 'NODE', value: ({ node }) => node },
+  { title: 'PROBED', value: ({ probed }) => String(probed.length) },
+  { title: 'STATUS ONLY', value: ({ status_only }) => String(status_only.length) },
+  { title: 'RESULT', value: ({ result }) => (dryRun ? `would be ${result}` : result) },
+];
+
+function* warningsAbout(copies: readonly Copy[], { validFor, dryRun }: ImportFlags): Generator<string> {
+  if (copies.length === 0) yield 'Consul shows no services. It hides those that CONSUL_HTTP_TOKEN must not read.';
+  for (const { id, node, warnings } of copies) yield* warnings.map((warning) => `${id} on ${node}: ${warning}`);
+  if (copies.some(({ status_only }) => status_only.length > 0)) {
+    yield `A copied status becomes critical after ${validFor}, unless you repeat the import.`;
+  }
+  if (!copies.some(({ probed }) => probed.length > 0)) return;
+  yield "Consul does not show the headers, TLS options and removal times of an agent's checks, so they are not copied. Where it shows no interval, it is 10 s.";
+  if (dryRun) yield 'A dry run does not find out whether members may probe the targets: see docs/checks.md#targets.';
+}

@@ -1,0 +1,114 @@
+import {
+  type CopiedCheck,
+  type HealthEntry,
+  probeOf,
+  registrationOf,
+  type ShownCheck,
+  standInFor,
+} from '../../model/consul/imported.ts';
+import { nativeName } from '../../model/consul/mapping.ts';
+import { membersService } from '../../model/members-service.ts';
+import type { ConsulApi, ConsulResponse } from './consul-api.ts';
+
+/** What the import did with one instance of Consul. */
+export interface Copy {
+  readonly service: string;
+  readonly id: string;
+  readonly node: string;
+  readonly result: 'copied' | 'skipped' | 'failed';
+  /** Ids of the checks that members probe, and of those of which only the status is copied. */
+  readonly probed: readonly string[];
+  readonly status_only: readonly string[];
+  readonly warnings: readonly string[];
+}
+
+type Put = (path: string, query?: Readonly<Record<string, string>>, body?: unknown) => Promise<ConsulResponse>;
+
+/**
+ * Registers the instance as its agent would, so that the service finds it by its own id later.
+ * @param manifest `null` changes nothing
+ * @throws CommandError as `ConsulApi`
+ */
+export async function copyInstance(
+  entry: HealthEntry,
+  manifest: ConsulApi | null,
+  validSeconds: number,
+): Promise<Copy> {
+  const { Node, Service, Checks } = entry;
+  const names = { service: Service.Service, id: Service.ID, node: Node.Address };
+  const without = (result: Copy['result'], why: string): Copy => {
+    return { ...names, result, probed: [], status_only: [], warnings: [why] };
+  };
+  const put: Put = async (path, query, body) => {
+    const parameters = new URLSearchParams({ ...query, agent: Node.Address });
+    const response = await manifest?.call({ method: 'PUT', path: `/v1/agent/${path}`, query: parameters, body });
+    return response ?? { status: 200, text: '' };
+  };
+  if (Service.Kind !== '') return without('skipped', 'It is part of the service mesh, which Manifest does not have.');
+  if (nativeName(Service.Service) === membersService) return without('skipped', 'Members have this name.');
+  try {
+    const ofNode = Checks.find(({ ServiceID, Status }) => ServiceID === '' && Status === 'critical');
+    if (!ofNode) return { ...names, result: 'copied', ...(await register(entry, put, validSeconds)) };
+    succeeded(await put(`service/deregister/${encodeURIComponent(Service.ID)}`));
+    return without('skipped', `The check ${ofNode.CheckID} of its node fails. An earlier copy does not stay.`);
+  } catch (error) {
+    if (error instanceof Refusal) return without('failed', error.message);
+    throw error;
+  }
+}
+
+async function register(entry: HealthEntry, put: Put, validSeconds: number) {
+  const { Node, Service, Checks } = entry;
+  const own = Checks.filter(({ ServiceID }) => ServiceID !== '');
+  const maintenance = own.find(({ CheckID }) => CheckID.startsWith('_service_maintenance:'));
+  const checks = own.filter((check) => check !== maintenance);
+  const write = (copies: readonly CopiedCheck[]) =>
+    put('service/register', { 'replace-existing-checks': 'true' }, registrationOf(entry, copies));
+  const setMaintenance = () =>
+    put(`service/maintenance/${encodeURIComponent(Service.ID)}`, {
+      enable: String(maintenance !== undefined),
+      reason: maintenance?.Notes ?? '',
+    });
+  if (maintenance && (await setMaintenance()).status === 404) {
+    // Clients must not use it until its maintenance begins.
+    succeeded(await write([{ CheckID: `import:${Service.ID}`, Status: 'critical', TTL: `${validSeconds}s` }]));
+    succeeded(await setMaintenance());
+  }
+
+  let probes = checks.flatMap((check) => probeOf(check, Node.Address) ?? []);
+  const unprobed = () => checks.filter(({ CheckID }) => !probes.some((probe) => probe.CheckID === CheckID));
+  const warnings = unprobed().map((check) => `Only the status of ${check.CheckID} is copied. ${whyUnprobed(check)}`);
+  for (;;) {
+    const standIn = standInFor(unprobed(), validSeconds);
+    const response = await write(standIn ? [...probes, standIn] : probes);
+    const refused = probes[Number(/^checks\.(\d+)\./.exec(response.text)?.[1])];
+    if (refused) {
+      const why = response.text.replace(/^checks\.\d+\./, 'Its ');
+      warnings.push(`Only the status of ${refused.CheckID} is copied. ${why}`);
+      probes = probes.filter((probe) => probe !== refused);
+      continue;
+    }
+    succeeded(response);
+    // A registration does not change the status of a check that was there before.
+    if (standIn) succeeded(await put(`check/update/${encodeURIComponent(standIn.CheckID)}`, {}, standIn));
+    if (!maintenance) succeeded(await setMaintenance());
+    return { probed: probes.map(idOf), status_only: unprobed().map(idOf), warnings };
+  }
+}
+
+function idOf({ CheckID }: { readonly CheckID: string }): string {
+  return CheckID;
+}
+
+function whyUnprobed({ Type }: ShownCheck): string {
+  if (Type === 'ttl') return 'Its client sends the updates to Consul.';
+  const isKnown = ['http', 'tcp', 'grpc', ''].includes(Type);
+  return isKnown ? 'Consul does not show enough of its probe.' : `Manifest has no checks of the type ${Type}.`;
+}
+
+/** Of this instance only. */
+class Refusal extends Error {}
+
+function succeeded({ status, text }: ConsulResponse): void {
+  if (status !== 200) throw new Refusal(`The registry responded with status ${status}: ${text.slice(0, 300)}`);
+}

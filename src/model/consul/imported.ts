@@ -1,0 +1,96 @@
+import { z } from 'zod';
+import { isLoopback } from '../../base/loopback.ts';
+import { endpointOf, endpointText } from '../endpoints.ts';
+
+/** Turns what a running Consul shows of an instance back into a registration. */
+
+const text = z.string().default('');
+
+const healthCheck = z.object({
+  CheckID: z.string(),
+  Name: text,
+  Status: z.string(),
+  Notes: text,
+  Output: text,
+  ServiceID: text,
+  Type: text,
+  /** Only in later releases. */
+  Interval: text,
+  Timeout: text,
+  /** Empty unless the check was registered in the catalog, without an agent. */
+  Definition: z.record(z.string(), z.unknown()).nullish(),
+});
+
+/** The response of `/v1/health/service/NAME`. */
+export const healthEntries = z.array(
+  z.object({
+    Node: z.object({ Address: z.string() }),
+    Service: z.looseObject({ ID: z.string(), Service: z.string(), Address: text, Kind: text }),
+    Checks: z.array(healthCheck),
+  }),
+);
+
+export type HealthEntry = z.infer<typeof healthEntries>[number];
+
+export type ShownCheck = z.infer<typeof healthCheck>;
+
+/** A check as its registration has it. */
+export interface CopiedCheck {
+  readonly CheckID: string;
+  readonly Status: string;
+  readonly [field: string]: unknown;
+}
+
+const defaultInterval = '10s';
+
+/**
+ * Where the output of a probe begins with its target. Methods other than GET and HEAD would need their body, and Go replaces the
+ * password of a URL with stars.
+ */
+const outputs: Readonly<Record<string, RegExp>> = {
+  HTTP: /^(?:HTTP )?(?<method>GET|HEAD) "?(?!\S*:\*\*\*@)(?<target>https?:\/\/[^\s"]+)"?: /i,
+  TCP: /^(?:TCP connect|dial tcp) (?<target>\S*:\d+): /,
+  GRPC: /^gRPC check (?<target>\S+): success/,
+};
+
+/** The check for members to probe; `null` if Consul does not show where its probes go. @param node its address */
+export function probeOf(check: ShownCheck, node: string): CopiedCheck | null {
+  const { CheckID, Name, Notes, Status, Type, Output, Definition } = check;
+  for (const [kind, output] of Object.entries(outputs)) {
+    // The output of another type is any text of a client.
+    const shown = Type.toUpperCase() === kind ? output.exec(Output)?.groups : undefined;
+    const target = Definition?.[kind] || shown?.target;
+    if (typeof target !== 'string') continue;
+    const times = { Interval: check.Interval || defaultInterval, Timeout: check.Timeout };
+    const defined = Object.entries(Definition ?? {}).filter(([, value]) => value && value !== '0s');
+    const probe = { ...times, Method: shown?.method?.toUpperCase(), ...Object.fromEntries(defined) };
+    return { ...probe, [kind]: aimedAt(node, target), CheckID, Name, Notes, Status };
+  }
+  return null;
+}
+
+/** For an agent, loopback is its node. */
+function aimedAt(node: string, target: string): string {
+  const endpoint = endpointOf(target.replace(/^:/, 'localhost:'));
+  if (!endpoint || !(isLoopback(endpoint.host) || ['0.0.0.0', '::'].includes(endpoint.host))) return target;
+  const authority = endpointText({ host: node, port: endpoint.port });
+  return target.replace(/^(https?:\/\/(?:[^/?#]*@)?)?[^/?#]*/i, (_, start = '') => start + authority);
+}
+
+/**
+ * One TTL check with the worst status of the checks that cannot be copied; `null` without any. It has the id of one of them, so
+ * that the service replaces it when it registers itself.
+ */
+export function standInFor(checks: readonly ShownCheck[], validSeconds: number): CopiedCheck | null {
+  const own = checks.find(({ Type }) => Type === 'ttl') ?? checks[0];
+  if (!own) return null;
+  const areAll = (...statuses: string[]) => checks.every(({ Status }) => statuses.includes(Status));
+  const Status = areAll('passing') ? 'passing' : areAll('passing', 'warning') ? 'warning' : 'critical';
+  const Notes = `The status that Consul had at the last import, for ${checks.map(({ CheckID }) => CheckID).join(', ')}.`;
+  return { CheckID: own.CheckID, Name: own.Name, Notes, Status, TTL: `${validSeconds}s` };
+}
+
+/** The body for `/v1/agent/service/register`, which ignores the fields that only reads have. */
+export function registrationOf({ Node, Service }: HealthEntry, Checks: readonly CopiedCheck[]): object {
+  return { ...Service, Name: Service.Service, Address: Service.Address || Node.Address, Connect: null, Checks };
+}
