@@ -18,11 +18,13 @@ test.concurrent.each(['test_[a-q]*.py', 'test_[r-z]*.py'])(
   },
 );
 
-test('the Python client writes through one member and reads through the others', async () => {
+test('the Python client writes through one member, reads through the others, and is probed', async () => {
   cluster = await startCluster();
-  await runPython(['-m', 'unittest', 'discover', '-s', liveTests, '-p', 'test_live.py'], {
-    MANIFEST_TEST_URLS: cluster.urls.join(','),
-  });
+  for (const file of ['test_live.py', 'test_live_checks.py']) {
+    await runPython(['-m', 'unittest', 'discover', '-s', liveTests, '-p', file], {
+      MANIFEST_TEST_URLS: cluster.urls.join(','),
+    });
+  }
 });
 
 test('the Python client shows its token where the cluster wants one', async () => {

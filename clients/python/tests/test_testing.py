@@ -17,6 +17,7 @@ import support
 
 from chora_manifest_client import (
     CachedRegistry,
+    Check,
     LeaseMismatchError,
     ManifestClient,
     ServiceGoneError,
@@ -45,6 +46,57 @@ class Registry(unittest.TestCase):
         registry.stop()
         with self.assertRaises(UnavailableError):
             client.list_services()
+
+    def test_probes_nothing_and_keeps_instances_that_need_no_heartbeats(self) -> None:
+        check: Check = {"type": "http", "target": "/health", "headers": {"Authorization": "secret"}}
+        self.client.register("probed", "1.0.0", {"REST": "http://localhost:9000"}, checks=[check])
+        self.client.register("permanent", "1.0.0", {"CLI": "x"}, permanent=True)
+        self.registry.advance(3_600)
+        permanent, probed = self.client.list_services()
+        self.assertEqual((permanent["status"], permanent["permanent"], probed["status"]), ("up", True, "up"))
+        (shown,) = probed["checks"]
+        self.assertEqual((shown["id"], shown["status"], shown["interval"], shown["timeout"]), ("http", "passing", 10, 5))
+        self.assertIn("Not probed", shown["output"])
+        self.assertNotIn("headers", shown)
+
+    def test_a_ttl_check_follows_the_heartbeats(self) -> None:
+        def states() -> List[Any]:
+            return [(each["id"], each["status"], each["checks"][0]["status"]) for each in self.client.list_services()]
+
+        self.client.register("s", "1.0.0", {"CLI": "x"}, instance_id="a", checks=[{"type": "ttl"}])
+        self.client.register("s", "1.0.0", {"CLI": "x"}, instance_id="b", checks=[{"type": "ttl"}], permanent=True)
+        limited: Check = {"type": "ttl", "remove_after": 100}
+        self.client.register("s", "1.0.0", {"CLI": "x"}, instance_id="c", checks=[limited], permanent=True)
+        self.registry.advance(61)
+        self.assertEqual(states(), [("b", "unhealthy", "critical"), ("c", "unhealthy", "critical")])
+        self.registry.advance(70)
+        self.client.heartbeat("s", "b")
+        self.assertEqual(states(), [("b", "up", "passing")])
+
+    def test_an_unchanged_permanent_instance_keeps_its_revision(self) -> None:
+        revisions = []
+        for interval in (5, 5, 6):
+            check: Check = {"type": "tcp", "interval": interval}
+            self.client.register("db", "1.0.0", {"SQL": "localhost:5432"}, instance_id="a", checks=[check], permanent=True)
+            revisions.append(self.client.get_service("db")["revision"])
+        self.assertEqual([each - revisions[0] for each in revisions], [0, 0, 1])
+
+    def test_names_what_is_wrong_with_checks(self) -> None:
+        cases: List[Any] = [
+            ({"type": "tcp"}, "checks"),
+            (["tcp"], "checks"),
+            ([{"type": "tcp"}] * 9, "checks"),
+            ([{"type": "script"}], "checks.0.type"),
+            ([{"type": "ttl"}, {"type": "ttl"}], "checks.1.type"),
+            ([{"type": "tcp", "every": 1}], "checks.0.every"),
+            ([{"type": "tcp", "interval": "5s"}], "checks.0.interval"),
+            ([{"type": "tcp", "timeout": 11}], "checks.0.timeout"),
+            ([{"type": "tcp"}, {"type": "http", "id": "tcp"}], "checks.1.id"),
+        ]
+        for checks, field in cases:
+            with self.subTest(checks), self.assertRaises(ValidationError) as caught:
+                self.client.register("s", "1.0.0", {"REST": "http://localhost:9000"}, checks=checks)
+            self.assertEqual(caught.exception.field, field)
 
     def test_changes_and_removes_an_instance_whose_id_is_also_a_path(self) -> None:
         self.client.register("billing", "1.0.0", {"CLI": "billing"}, instance_id="instances")

@@ -26,6 +26,8 @@ from .heartbeats import HeartbeatManager
 from .heartbeats_async import AsyncHeartbeatManager
 from .records import (
     ChangesInInterval,
+    Check,
+    CheckRecord,
     DependencyGraph,
     FailedRegion,
     FigureHistory,
@@ -58,6 +60,8 @@ __all__ = [
     "AsyncWatch",
     "CachedRegistry",
     "ChangesInInterval",
+    "Check",
+    "CheckRecord",
     "DependenciesNotReadyError",
     "DependencyGraph",
     "DependencyNotFoundError",

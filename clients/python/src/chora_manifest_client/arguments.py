@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import re
-from typing import Any, Iterable, Mapping, Optional, Union
+from typing import Any, Dict, Iterable, List, Mapping, Optional, Union
 
 from .errors import ValidationError
 from .suggestions import question_for
@@ -95,6 +95,19 @@ def whole_number(value: Any, field: str, least: int) -> int:
         field=field,
         value=value,
     )
+
+
+def checks(value: Any) -> List[Dict[str, Any]]:
+    """Health checks as a list, which is empty for ``None``. The registry validates their fields."""
+    if value is None:
+        return []
+    if isinstance(value, Iterable) and not isinstance(value, (str, Mapping)):
+        values = list(value)
+        if all(isinstance(each, Mapping) for each in values):
+            return [dict(each) for each in values]
+    # Without the value, because headers can be secret.
+    message = 'checks must be a list of dicts, such as [{"type": "http", "target": "/health"}].'
+    raise ValidationError("validation_error", message, field="checks")
 
 
 def json_body(fields: Mapping[str, Any]) -> bytes:

@@ -28,6 +28,7 @@ from .filters import Filters, InstanceFilters
 from .heartbeat_schedule import HookResult
 from .heartbeats_async import AsyncHeartbeatManager
 from .records import (
+    Check,
     DependencyGraph,
     FigureHistory,
     HealthReport,
@@ -112,11 +113,12 @@ class ManifestClient(SyncManifestClient):
         *,
         instance_id: Optional[str] = None,
         ttl: Optional[Mapping[str, float]] = None,
+        checks: Optional[Iterable[Check]] = None,
+        permanent: bool = False,
     ) -> str:
         """See ``register``."""
-        return await self._in_thread(
-            functools.partial(self.register, name, version, interfaces, metadata, instance_id=instance_id, ttl=ttl)
-        )
+        register = functools.partial(self.register, name, version, interfaces, metadata, instance_id=instance_id)
+        return await self._in_thread(functools.partial(register, ttl=ttl, checks=checks, permanent=permanent))
 
     def registered_async(
         self,
@@ -127,6 +129,8 @@ class ManifestClient(SyncManifestClient):
         *,
         instance_id: Optional[str] = None,
         ttl: Optional[Mapping[str, float]] = None,
+        checks: Optional[Iterable[Check]] = None,
+        permanent: bool = False,
         interval: Optional[float] = None,
         on_failure: Optional[Callable[[Exception, int], HookResult]] = None,
         on_recovered: Optional[Callable[[int], HookResult]] = None,
@@ -135,7 +139,7 @@ class ManifestClient(SyncManifestClient):
         keep_trying: bool = False,
     ) -> AsyncRegisteredInstance:
         """See ``registered``; for ``async with``. Hooks may be coroutine functions."""
-        own_id, body = registration_body(name, version, interfaces, metadata, instance_id, ttl)
+        own_id, body = registration_body(name, version, interfaces, metadata, instance_id, ttl, checks, permanent)
         manager = AsyncHeartbeatManager(
             self,
             name,

@@ -174,7 +174,7 @@ class HeartbeatManager(HeartbeatManagerBase):
         """Ends the heartbeats at once and deregisters. May be called from any thread, and more than once.
 
         If the instance is being registered again at this moment, it waits for that, at most as long as one call may take.
-        It raises nothing: if the deregistration fails, that is logged, and the lease expires.
+        It raises nothing: if the deregistration fails, that is logged, and the instance stays until it expires.
         """
         if not self.is_owner:
             return

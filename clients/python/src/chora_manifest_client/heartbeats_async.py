@@ -71,7 +71,7 @@ class AsyncHeartbeatManager(HeartbeatManagerBase):
         """Ends the heartbeats at once and deregisters. May be called more than once, in the loop that called ``start``.
 
         If the instance is being registered again at this moment, it waits for that, at most as long as one call may take.
-        It raises nothing: if the deregistration fails, that is logged, and the lease expires.
+        It raises nothing: if the deregistration fails, that is logged, and the instance stays until it expires.
         """
         task = self._task
         if not self.is_owner or task is None:
@@ -94,7 +94,7 @@ class AsyncHeartbeatManager(HeartbeatManagerBase):
         try:
             return self._threads.submit(self._kept.release)
         except (ManifestError, RuntimeError):
-            # No thread can start, or the client is closed. Then this sends nothing, and logs that the lease expires.
+            # No thread can start, or the client is closed. Then this sends nothing, and logs that.
             released: "Future[bool]" = Future()
             released.set_result(self._kept.release())
             return released

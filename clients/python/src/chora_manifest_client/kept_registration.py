@@ -123,7 +123,7 @@ class KeptRegistration:
     def release(self) -> bool:
         """Deregisters the instance, unless it was registered again since, by another process or for another manager.
 
-        Returns whether it did. A failure is logged: the lease expires.
+        Returns whether it did. A failure is logged.
         """
         self._is_ending = True
         with self._leases.turn(self.name, self.instance_id):
@@ -142,7 +142,7 @@ class KeptRegistration:
         except ServiceNotFoundError:
             pass
         except Exception as error:
-            _logger.warning("%s could not be deregistered, its lease expires: %s", self, error)
+            _logger.warning("%s could not be deregistered and may still be listed: %s", self, error)
         return False
 
     def _is_over(self) -> bool:

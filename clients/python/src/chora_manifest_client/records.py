@@ -15,6 +15,50 @@ else:
         from typing import TypedDict
 
 
+class _CheckBase(TypedDict):
+    #: ``http``, ``tcp``, ``grpc``, ``mcp`` or ``ttl``. The last one is not probed: it passes while heartbeats arrive.
+    type: str
+
+
+class _CheckOptions(_CheckBase, total=False):
+    #: For ``http``.
+    method: str
+    #: For ``grpc``. A URL has its scheme.
+    tls: bool
+    tls_skip_verify: bool
+    tls_server_name: str
+    #: Removes the instance when the check has been critical for so many seconds, also a permanent one.
+    remove_after: float
+
+
+class Check(_CheckOptions, total=False):
+    """A health check of a registration, such as ``{"type": "http", "target": "/health"}``. Times are in seconds."""
+
+    #: Unique in the instance. Default: the type.
+    id: str
+    #: A URL or a path for ``http`` and ``mcp``, ``host:port`` for ``tcp`` and ``grpc``. Default: the interface of its type.
+    target: str
+    interval: float
+    timeout: float
+    #: No read returns these two.
+    headers: Dict[str, str]
+    body: str
+
+
+class CheckRecord(_CheckOptions):
+    """A health check and its result. ``status`` is ``passing``, ``warning``, ``critical`` or ``unknown``."""
+
+    id: str
+    target: str
+    interval: float
+    timeout: float
+    status: str
+    #: The status or error that the probe got.
+    output: str
+    #: When it got its status.
+    since: str
+
+
 class _ServiceRecordBase(TypedDict):
     name: str
     id: str
@@ -36,6 +80,10 @@ class ServiceRecord(_ServiceRecordBase, total=False):
     draining: bool
     #: Share of the requests, relative to the other instances of the service. Absent if it is 100.
     weight: int
+    #: They decide the status. Absent if it has none.
+    checks: List[CheckRecord]
+    #: It stays until it is deregistered. Absent otherwise.
+    permanent: bool
 
 
 class Maintenance(TypedDict):
@@ -99,7 +147,7 @@ class Problem(TypedDict):
     kind: str
     instances: int
     instances_up: int
-    #: Removed in the last hour because they sent no heartbeat, and not replaced.
+    #: Removed in the last hour for missing heartbeats or a failing check, and not replaced.
     instances_expired: int
     #: The same numbers for each environment, production first.
     environments: List[EnvironmentCounts]
@@ -108,7 +156,7 @@ class Problem(TypedDict):
     affected_total: int
     #: When it began. ``None`` if it is not known.
     since: Optional[str]
-    #: When the next unhealthy instance will be removed unless it sends a heartbeat.
+    #: When the next unhealthy instance will be removed unless it sends a heartbeat. Removals by probes are not foreseen.
     removal_at: Optional[str]
     #: Services that depend on it directly. At most 10.
     dependents: List[str]
@@ -123,7 +171,7 @@ class FailedRegion(TypedDict):
     """A region of which most instances failed, those of at least three services, while the other regions are better."""
 
     region: str
-    #: Unhealthy, or removed in the last hour because they sent no heartbeat, and not replaced.
+    #: Unhealthy, or removed in the last hour for missing heartbeats or a failing check, and not replaced.
     instances: int
     #: Instances that have not failed.
     instances_left: int
@@ -220,7 +268,7 @@ class WatchedRecord(ServiceRecord, total=False):
     """A record in an event of a watch. ``status`` is ``down`` if the instance is no longer registered."""
 
     #: Which parts differ from before: ``status``, ``lease_id``, ``version``, ``interfaces``, ``metadata``, ``ttl``,
-    #: ``draining``, ``weight``.
+    #: ``draining``, ``weight``, ``permanent``, ``checks``.
     changed: List[str]
     #: ``False`` if the instance no longer meets the filter of the watch.
     matches: bool

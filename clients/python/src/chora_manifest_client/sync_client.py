@@ -19,6 +19,7 @@ from .heartbeats import HeartbeatManager
 from .leases import Leases
 from .member import Query, Request, Response, not_a_registry
 from .records import (
+    Check,
     DependencyGraph,
     FigureHistory,
     HealthReport,
@@ -112,10 +113,13 @@ class SyncManifestClient:
         *,
         instance_id: Optional[str] = None,
         ttl: Optional[Mapping[str, float]] = None,
+        checks: Optional[Iterable[Check]] = None,
+        permanent: bool = False,
     ) -> str:
         """Registers an instance of a service. It stays registered while it sends heartbeats, every 10 seconds by default.
 
-        Registering the same ``name`` and ``instance_id`` again replaces the record and begins a new lease.
+        Registering the same ``name`` and ``instance_id`` again replaces the record and begins a new lease. A permanent
+        instance keeps its lease if nothing changes.
 
         Args:
             name: lowercase letters, digits and hyphens, at most 64.
@@ -127,6 +131,10 @@ class SyncManifestClient:
             instance_id: an id of your own, such as the name of a pod. By default the client generates one, such as
                 ``my-service-a1b2c3d4``.
             ttl: lease times of this instance in seconds: ``heartbeat_interval``, ``unhealthy_after``, ``remove_after``.
+            checks: health checks that the members probe, such as ``[{"type": "http", "target": "/health"}]``. They decide the
+                status, which is ``unknown`` until the first probe: this call does not wait for that. The instance needs no
+                heartbeats, unless a check has the type ``ttl``.
+            permanent: the instance stays until it is deregistered, also without heartbeats.
 
         Returns:
             The id of the instance, for ``heartbeat`` and ``deregister``.
@@ -136,7 +144,7 @@ class SyncManifestClient:
             OutcomeUnknownError: it was not confirmed. Register again with ``details["instance_id"]`` as ``instance_id``.
             UnavailableError: no member could be reached.
         """
-        own_id, body = registration_body(name, version, interfaces, metadata, instance_id, ttl)
+        own_id, body = registration_body(name, version, interfaces, metadata, instance_id, ttl, checks, permanent)
         self._leases.register(name, own_id, body)
         return own_id
 
@@ -149,6 +157,8 @@ class SyncManifestClient:
         *,
         instance_id: Optional[str] = None,
         ttl: Optional[Mapping[str, float]] = None,
+        checks: Optional[Iterable[Check]] = None,
+        permanent: bool = False,
         interval: Optional[float] = None,
         on_failure: Optional[Callable[[Exception, int], HookResult]] = None,
         on_recovered: Optional[Callable[[int], HookResult]] = None,
@@ -164,6 +174,9 @@ class SyncManifestClient:
         The instance is also deregistered if the interpreter exits inside the block. A forked child neither sends heartbeats
         nor deregisters: the instance belongs to its parent.
 
+        With ``checks``, the block begins whatever their results are, so it can start the server that they probe. Heartbeats
+        are sent all the same: they keep an instance whose check fails listed, and notice if the registry has lost it.
+
         Args:
             interval, on_failure, on_recovered, on_reregistered: see ``HeartbeatManager``.
             handle_signals: also deregister on SIGTERM and SIGINT. 0.2 s later, the earlier handler runs, or the process ends
@@ -173,7 +186,7 @@ class SyncManifestClient:
 
         For the other arguments and the errors see ``register``.
         """
-        own_id, body = registration_body(name, version, interfaces, metadata, instance_id, ttl)
+        own_id, body = registration_body(name, version, interfaces, metadata, instance_id, ttl, checks, permanent)
         manager = HeartbeatManager(
             self,
             name,
@@ -186,7 +199,7 @@ class SyncManifestClient:
         return RegisteredInstance(self, manager, body, handle_signals, keep_trying)
 
     def heartbeat(self, name: str, instance_id: str, lease_id: Optional[int] = None) -> None:
-        """Renews the lease of an instance, which is ``up`` then.
+        """Renews the lease of an instance, which is ``up`` then, unless its checks say otherwise.
 
         Args:
             lease_id: optional; must be the lease of the latest registration.
@@ -266,7 +279,7 @@ class SyncManifestClient:
         Raises:
             ServiceNotFoundError: the instance is not registered.
             LeaseMismatchError: another process registered the same instance.
-            UnavailableError: no member could be reached; the lease expires.
+            UnavailableError: no member could be reached; the instance stays until it expires, if it can.
         """
         self._leases.remove(name, instance_id, lease_id)
 
@@ -636,6 +649,8 @@ def registration_body(
     metadata: Optional[Mapping[str, Any]],
     instance_id: Optional[str],
     ttl: Optional[Mapping[str, float]],
+    checks: Optional[Iterable[Check]] = None,
+    permanent: bool = False,
 ) -> Tuple[str, bytes]:
     """The id of the instance, and the request body. The arguments are those of ``register``."""
     name = arguments.service_name(name)
@@ -645,6 +660,11 @@ def registration_body(
     # An id that exists before the request is sent makes it safe to repeat.
     own_id = arguments.instance_id(f"{name}-{secrets.token_hex(4)}" if instance_id is None else instance_id)
     fields = _given(version=version, interfaces=interfaces, metadata=metadata, ttl=ttl)
+    # Both are omitted by default, because older registries reject them.
+    if listed := arguments.checks(checks):
+        fields["checks"] = listed
+    if permanent:
+        fields["permanent"] = permanent
     return own_id, arguments.json_body({"name": name, "id": own_id, **fields})
 
 

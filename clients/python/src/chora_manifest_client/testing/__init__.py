@@ -34,6 +34,8 @@ _FIRST_REVISION = 2**47
 class TestRegistry:
     """A registry with one member and the REST API of a real one. It begins without any instance, not even its own.
 
+    It probes nothing: every check passes, except for one of the type ``ttl`` without heartbeats.
+
     Attributes:
         url: for ``ManifestClient``, or for the variable ``MANIFEST_URL`` of the program under test.
     """

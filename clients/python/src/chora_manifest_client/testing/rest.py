@@ -37,7 +37,7 @@ _READ = ("consistency", "fields")
 _POLL = ("index", "wait")
 _FIELDS = (
     "name", "id", "version", "interfaces", "metadata", "ttl", "status", "last_heartbeat", "registered_at", "revision",
-    "lease_id", "draining", "weight",
+    "lease_id", "draining", "weight", "permanent", "checks",
 )  # fmt: skip
 _CHANGE_TYPES = ("registered", "updated", "status", "deregistered", "expired")
 _READS = ("health", "cluster", "watch", "dependencies", "catalog", "overview", "history", "search")
@@ -237,8 +237,8 @@ class RestApi:
 
     def _update(self, call: Call, key: Record) -> Reply:
         fields = ("version", "interfaces", "metadata")
-        target = self._target(call, key, (*fields, "ttl", *READ_ONLY))
-        for name in ("ttl", "draining", "weight"):
+        target = self._target(call, key, (*fields, "ttl", "checks", "permanent", *READ_ONLY))
+        for name in ("ttl", "checks", "permanent", "draining", "weight"):
             if name in target and "revision" not in target:
                 raise invalid(name, "cannot be updated")
         record = self.state.update(target["name"], target["id"], _only(target, fields), _lease_of(target))

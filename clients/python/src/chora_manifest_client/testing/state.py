@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import math
 import re
 import secrets
 import threading
@@ -33,6 +34,16 @@ READ_ONLY = (
 _MAX_RECORD_BYTES = 10 * 1024
 #: Of interfaces, tags and dependencies.
 _MAX_ITEMS = 256
+_MAX_CHECKS = 8
+_CHECK_TYPES = ("http", "tcp", "grpc", "mcp", "ttl")
+_CHECK_FIELDS = (
+    "id", "type", "target", "interval", "timeout", "method", "tls", "tls_skip_verify", "tls_server_name", "remove_after",
+)  # fmt: skip
+#: Reads do not return the first two, and registrations do not set the others.
+_IGNORED_CHECK_FIELDS = ("headers", "body", "status", "output", "since")
+_NOT_PROBED = ("passing", "Not probed: this is a registry for tests.")
+#: Status and output of a check of the type ``ttl``, by the status of its instance.
+_TTL_RESULTS = {"up": ("passing", ""), "unhealthy": ("critical", "TTL expired"), "unknown": ("unknown", "")}
 
 #: Members send an event at least this often.
 _PROGRESS_SECONDS = 15.0
@@ -125,6 +136,7 @@ class State:
         self.history: List[Event] = []
         #: Time of the last change of each service.
         self.changed_at: Dict[str, str] = {}
+        #: Only of the instances that need heartbeats.
         self._beats: Dict[Key, float] = {}
         self._tombstones: Dict[Key, Tuple[str, str]] = {}
         self._founding_revision = revision
@@ -154,13 +166,13 @@ class State:
         for key, beat_at in sorted(self._beats.items(), key=lambda item: item[1]):
             record = self.instances[key]
             silence_seconds = self.now() - beat_at
-            if silence_seconds >= record["ttl"]["unhealthy_after"] and record["status"] == "up":
+            if silence_seconds >= _seconds_to_unhealthy(record):
                 record = self._change("status", {**record, "status": "unhealthy"})
-            if silence_seconds >= record["ttl"]["remove_after"]:
+            if silence_seconds >= _seconds_to_removal(record):
                 self._remove(key, "expired")
                 continue
-            limit = "unhealthy_after" if record["status"] == "up" else "remove_after"
-            next_seconds = min(next_seconds, max(0.01, record["ttl"][limit] - silence_seconds))
+            limit_seconds = min(_seconds_to_unhealthy(record), _seconds_to_removal(record))
+            next_seconds = min(next_seconds, max(0.01, limit_seconds - silence_seconds))
         return next_seconds
 
     def register(self, body: Any) -> Tuple[Record, bool]:
@@ -174,6 +186,8 @@ class State:
                 _check_lease_value(body["lease_id"])
                 if previous and body["lease_id"] < previous["lease_id"]:
                     _check_lease(previous, body["lease_id"])
+            if previous and "permanent" in fields and _registration_of(previous) == fields:
+                return self.renew(*key), False
             now = time_text(self.now())
             record = {
                 **fields,
@@ -183,7 +197,7 @@ class State:
                 "lease_id": self.revision + 1,
                 **{name: value for name, value in (previous or {}).items() if name in _MAINTENANCE},
             }
-            self._beats[key] = self.now()
+            self._note_heartbeat(key, record)
             self._tombstones.pop(key, None)
             return self._change("updated" if previous else "registered", record), previous is None
 
@@ -192,12 +206,18 @@ class State:
         with self.changed:
             self.expire()
             record = self._listed(key, lease_id)
-            self._beats[key] = self.now()
+            self._note_heartbeat(key, record)
             renewed = {**record, "last_heartbeat": time_text(self.now())}
             if record["status"] == "up":
                 self.instances[key] = renewed
                 return renewed
             return self._change("status", {**renewed, "status": "up"})
+
+    def _note_heartbeat(self, key: Key, record: Record) -> None:
+        if _ttl_check(record) or not ("checks" in record or "permanent" in record):
+            self._beats[key] = self.now()
+        else:
+            self._beats.pop(key, None)
 
     def _listed(self, key: Key, lease_id: Any) -> Record:
         """The instance, if it is listed and has this lease."""
@@ -331,6 +351,8 @@ class State:
         previous = self.instances.get(key)
         self.revision += 1
         changed = {name: record[name] for name in _FIELDS if name in record}
+        if "checks" in record and record["status"] != "down":
+            changed["checks"] = [_with_result(check, record["status"], self.now()) for check in record["checks"]]
         changed["revision"] = self.revision
         changed["lease_id"] = record["lease_id"]
         changed.update({name: record[name] for name in _MAINTENANCE if name in record})
@@ -400,10 +422,43 @@ class State:
 
 _FIELDS = (
     "name", "id", "version", "interfaces", "metadata", "ttl", "status", "last_heartbeat", "registered_at",
+    "permanent", "checks",
 )  # fmt: skip
 
 #: What an operator sets, with its default.
 _MAINTENANCE: Record = {"draining": False, "weight": 100}
+
+
+def _ttl_check(record: Record) -> Record:
+    """Empty if the instance has none."""
+    return next((check for check in record.get("checks", ()) if check["type"] == "ttl"), {})
+
+
+def _seconds_to_unhealthy(record: Record) -> float:
+    """From the last heartbeat."""
+    can_fail = record["status"] == "up" or (record["status"] == "unknown" and "checks" in record)
+    return float(record["ttl"]["unhealthy_after"]) if can_fail else math.inf
+
+
+def _seconds_to_removal(record: Record) -> float:
+    """From the last heartbeat."""
+    by_check = record["ttl"]["unhealthy_after"] + _ttl_check(record).get("remove_after", math.inf)
+    return float(min(by_check, math.inf if "permanent" in record else record["ttl"]["remove_after"]))
+
+
+def _with_result(check: Record, instance_status: str, seconds: float) -> Record:
+    status, output = _TTL_RESULTS[instance_status] if check["type"] == "ttl" else _NOT_PROBED
+    if check.get("status") == status:
+        return check
+    return {**check, "status": status, "output": output, "since": time_text(seconds)}
+
+
+def _registration_of(record: Record) -> Record:
+    """The fields that ``_validated`` returned for it."""
+    fields = {name: value for name, value in record.items() if name not in READ_ONLY}
+    if "checks" in record:
+        fields["checks"] = [{name: check[name] for name in _CHECK_FIELDS if name in check} for check in record["checks"]]
+    return fields
 
 
 def concerns(event: Event, conditions: Filter) -> bool:
@@ -413,7 +468,7 @@ def concerns(event: Event, conditions: Filter) -> bool:
 def shown(event: Event, conditions: Filter) -> Tuple[str, int, Record]:
     record, previous = dict(event.record), event.previous
     if previous is not None:
-        names = ("status", "lease_id", "version", "interfaces", "metadata", "ttl", *_MAINTENANCE)
+        names = ("status", "lease_id", "version", "interfaces", "metadata", "ttl", *_MAINTENANCE, "permanent", "checks")
         record["changed"] = [name for name in names if record.get(name) != previous.get(name)]
     if record["status"] != "down" and not conditions.matches(event.record):
         record["matches"] = False
@@ -460,7 +515,7 @@ def _validated(body: Any, default_ttl: Mapping[str, float]) -> Record:
     if not isinstance(body, dict):
         raise Rejection(400, "validation_error", "The request body must be a JSON object.")
     for name in body:
-        if name not in ("name", "id", "version", "interfaces", "metadata", "ttl", *READ_ONLY):
+        if name not in ("name", "id", "version", "interfaces", "metadata", "ttl", "checks", "permanent", *READ_ONLY):
             raise invalid(name, "is not a known field; omit it, or put it under metadata")
     service = valid_name(body.get("name"))
     version = body.get("version")
@@ -475,6 +530,12 @@ def _validated(body: Any, default_ttl: Mapping[str, float]) -> Record:
         "metadata": _valid_metadata(body.get("metadata", {})),
         "ttl": _valid_ttl(body.get("ttl", {}), default_ttl),
     }
+    if not isinstance(body.get("permanent", False), bool):
+        raise invalid("permanent", "must be true or false", body["permanent"])
+    if body.get("permanent"):
+        fields["permanent"] = True
+    if checks := _valid_checks(body.get("checks", []), fields["ttl"]):
+        fields["checks"] = checks
     size_bytes = len(json.dumps(fields, separators=(",", ":"), ensure_ascii=False).encode())
     if size_bytes > _MAX_RECORD_BYTES:
         message = f"The record has {size_bytes} bytes as JSON; at most {_MAX_RECORD_BYTES} are allowed. Shorten its metadata."
@@ -549,6 +610,41 @@ def _valid_metadata(value: Any) -> Record:
         if key in metadata:
             metadata[key] = list(dict.fromkeys(items))
     return metadata
+
+
+def _valid_checks(value: Any, ttl: Record) -> List[Record]:
+    """With their ids and times. Targets and options stay as they are: nothing uses them."""
+    if not isinstance(value, list) or len(value) > _MAX_CHECKS:
+        raise invalid("checks", f'must be an array of at most {_MAX_CHECKS} checks, such as [{{"type": "tcp"}}]')
+    checks: List[Record] = []
+    for number, body in enumerate(value):
+        path = f"checks.{number}"
+        if not isinstance(body, dict):
+            raise invalid(path, 'must be an object such as {"type": "tcp"}')
+        kind = body.get("type")
+        if kind not in _CHECK_TYPES:
+            raise invalid(f"{path}.type", f"must be one of {', '.join(_CHECK_TYPES)}", kind)
+        for name, given in body.items():
+            if name not in (*_CHECK_FIELDS, *_IGNORED_CHECK_FIELDS):
+                raise invalid(f"{path}.{name}", "is not a known field")
+            if name in ("interval", "timeout", "remove_after") and not (type(given) in (int, float) and 0 < given <= 86_400):
+                raise invalid(f"{path}.{name}", "must be more than 0 and at most 86400 seconds", given)
+        earlier = sum(check["type"] == kind for check in checks)
+        if earlier and kind == "ttl":
+            raise invalid(f"{path}.type", "can be ttl only once: an instance has one lease")
+        check: Record = {"id": f"{kind}-{earlier + 1}" if earlier else kind, "target": "", "interval": 10}
+        check.update({name: body[name] for name in _CHECK_FIELDS if name in body})
+        check.setdefault("timeout", min(body.get("interval", 10), 5))
+        if kind == "ttl":
+            check.update(target="", interval=ttl["heartbeat_interval"], timeout=ttl["unhealthy_after"])
+        elif check["interval"] < 1:
+            raise invalid(f"{path}.interval", "must be at least 1 second")
+        elif check["timeout"] > check["interval"]:
+            raise invalid(f"{path}.timeout", f"must be at most the interval, which is {check['interval']} seconds")
+        if any(each["id"] == check["id"] for each in checks):
+            raise invalid(f"{path}.id", "is that of an earlier check. Choose another one")
+        checks.append(check)
+    return checks
 
 
 def _valid_ttl(value: Any, defaults: Mapping[str, float]) -> Record:
