@@ -149,7 +149,9 @@ export function* makingOverview(
       if (instance.status !== 'unhealthy') continue;
       ids.take(instance.registration.id);
       unhealthyMs = Math.min(unhealthyMs, unhealthySince(instance));
-      removalMs = Math.min(removalMs, wallMs + deadline(instance).atLeaseMs - leaseMs);
+      // If only a probe fails, the end of the lease removes nothing.
+      const { to, atLeaseMs } = deadline(instance);
+      if (to === 'removed') removalMs = Math.min(removalMs, wallMs + atLeaseMs - leaseMs);
     }
     const up_history = yield* findingUpHistory(
       problem.service,

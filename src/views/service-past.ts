@@ -27,7 +27,7 @@ const mostAddresses = 8;
 
 /** What went wrong with a service recently. */
 export interface RecentFailures {
-  /** Expired instances that no other instance replaced. Latest heartbeat first. */
+  /** Expired instances that no other instance replaced. Latest failure first. */
   readonly expired: readonly RegistryEvent[];
   /** Ids of the instances that stop again and again. */
   readonly flapping: ReadonlySet<string>;
@@ -108,7 +108,9 @@ function isStop(event: RegistryEvent): boolean {
   // A member deregisters only when an operator stops or drains it.
   if (type === 'deregistered') return instance.registration.name !== membersService && isShortLife(event);
   const isSameVersion = instance.registration.version === previous.registration.version;
-  return instance.status === 'unhealthy' || (instance.leaseId !== previous.leaseId && isSameVersion);
+  // A permanent instance gets a new lease only when somebody changes its registration.
+  const isRestart = instance.leaseId !== previous.leaseId && isSameVersion && !instance.registration.permanent;
+  return instance.status === 'unhealthy' || isRestart;
 }
 
 function isShortLife(event: RegistryEvent): boolean {

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { usedSeconds } from '../../src/ui/pages/services/lease.ts';
+import { endsWithLease, usedSeconds } from '../../src/ui/pages/services/lease.ts';
 
 const ttl = { heartbeat_interval: 10, unhealthy_after: 30, remove_after: 60 };
 const last_heartbeat = '2026-01-01T12:00:00.000Z';
@@ -16,4 +16,15 @@ it('takes the rest of a lease from the registry after an outage, during which le
 
 it('shows no instance as due that is still up', () => {
   expect(usedSeconds({ status: 'up', ttl, last_heartbeat }, atMs, null)).toBe(30);
+});
+
+it('counts down only for an instance that is removed at the end of its lease', () => {
+  const check = { id: 'c', target: '', interval: 1, timeout: 1, status: 'passing', output: '', since: '' } as const;
+  const [probed, beating] = [
+    { ...check, type: 'tcp' },
+    { ...check, type: 'ttl' },
+  ] as const;
+  expect([{}, { checks: [probed, beating] }].map(endsWithLease)).toEqual([true, true]);
+  const others = [{ permanent: true }, { checks: [probed] }, { checks: [{ ...beating, remove_after: 5 }] }];
+  expect(others.map(endsWithLease)).toEqual([false, false, false]);
 });

@@ -157,16 +157,16 @@ describeInBrowser('the overview', () => {
     await client.register({ name: 'web', id: 'web-2', version: '1.0.0', interfaces, ttl: short });
     await registry.advance(60_000);
     await using page = await openUi(registry.url);
-    await page.getByText('1 instance removed without a heartbeat, 1 up').waitFor();
+    await page.getByText('1 instance removed after a failure, 1 up').waitFor();
     expect(await page.locator('.strip a').getAttribute('title')).toBe('web: 1 of 2 up');
     expect(await page.locator('.strip .missing').count()).toBe(1);
     await page.getByRole('link', { name: 'Services' }).click();
     await page.locator('table.services').getByRole('img', { name: 'degraded' }).waitFor();
     await page.locator('table.services').getByRole('link', { name: 'web' }).click();
-    await page.getByRole('heading', { name: 'web 1.0.0, 1 instance removed without a heartbeat, 1 up' }).waitFor();
+    await page.getByRole('heading', { name: 'web 1.0.0, 1 instance removed after a failure, 1 up' }).waitFor();
     // The removed one is still missing when another one fails.
     await registry.advance(2_940_000);
-    await page.getByText('down: its only instance is unhealthy, 1 instance removed without a heartbeat').waitFor();
+    await page.getByText('down: its only instance is unhealthy, 1 instance removed after a failure').waitFor();
   });
 
   it('still marks services of a large registry after their failed instances are removed', async () => {
@@ -177,7 +177,7 @@ describeInBrowser('the overview', () => {
     ]);
     await registry.advance(60_000);
     await using page = await openUi(registry.url);
-    await page.getByText('1 instance removed without a heartbeat, 201 up').waitFor();
+    await page.getByText('1 instance removed after a failure, 201 up').waitFor();
     expect(await page.locator('.strip span.warn').allTextContents()).toEqual(['web']);
   });
 
@@ -260,7 +260,7 @@ describeInBrowser('the overview', () => {
     await using registry = await startWith(instancesOf('web', 2).map((web, i) => ({ ...web, ttl: i ? ttl : patient })));
     await registry.advance(60_000);
     await using page = await openUi(registry.url);
-    await page.getByText('1 instance removed without a heartbeat, 1 up').waitFor();
+    await page.getByText('1 instance removed after a failure, 1 up').waitFor();
     for (let i = 0; i < 2; i++) {
       await registry.advance(2_000_000);
       await registry.heartbeat({ name: 'web', id: 'web-1' });
@@ -282,7 +282,7 @@ describeInBrowser('the overview', () => {
       await registry.advance(10_000);
     }
     await using page = await openUi(registry.url);
-    await page.getByText('1 instance removed without a heartbeat, 1 up').waitFor();
+    await page.getByText('1 instance removed after a failure, 1 up').waitFor();
     await page.getByText('The next one is removed in 50 min.').waitFor();
   });
 
@@ -320,7 +320,7 @@ describeInBrowser('the overview', () => {
     });
     await page.goto(`${registry.url}/ui/#/`);
     await page.reload();
-    await page.getByText('removed without a heartbeat, 0 up').first().waitFor();
+    await page.getByText('removed after a failure, 0 up').first().waitFor();
     await page.getByText('At risk: web.').waitFor();
   });
 

@@ -2,6 +2,8 @@ import { beforeEach, expect, test, vi } from 'vitest';
 import { inOneGo } from '../../src/base/slices.ts';
 import { EventHistory } from '../../src/history/event-history.ts';
 import type { Overview } from '../../src/model/overview.ts';
+import type { Registration } from '../../src/model/records.ts';
+import { checksLevel } from '../../src/registry/levels.ts';
 import { makingOverview } from '../../src/views/overview-maker.ts';
 import { registration } from '../registry/machine-driver.ts';
 import { RecordedMachine } from '../registry/recorded-machine.ts';
@@ -795,4 +797,36 @@ test('does not blame the region if a service and one that needs it failed there'
   machine.pass(30_000);
   for (const leaseId of leases) machine.expire(leaseId, 'unhealthy');
   expect(overview()).toMatchObject({ instances_unhealthy: 2, failed_regions: [] });
+});
+
+function registerWith(more: Partial<Registration>): number {
+  machine.apply({ type: 'raise-level', featureLevel: checksLevel }, '');
+  const own = { ...registration('db', 'a'), ...more };
+  const { result } = machine.apply({ type: 'register', registration: own, validateDependencies: false });
+  if (result.type !== 'registered') throw new Error(result.type);
+  return result.result.lease_id;
+}
+
+test('names a removal only when the heartbeats of an instance with a failing probe have stopped, too', () => {
+  const times = { interval: 10, timeout: 5 };
+  const checks = [
+    { id: 'tcp', type: 'tcp', target: '10.0.0.1:5432', ...times },
+    { id: 'ttl', type: 'ttl', target: '', ...times },
+  ] as const;
+  const leaseId = registerWith({ checks, origin: { address: '10.0.0.1' } });
+  const { revision } = machine.lease(leaseId);
+  const report = { leaseId, position: 0, revision, status: 'critical', output: '', removes: false } as const;
+  machine.apply({ type: 'report-checks', reports: [report] });
+  expect(overview().problems).toMatchObject([{ kind: 'down', removal_at: null }]);
+  machine.pass(30_000);
+  machine.expire(leaseId, 'unhealthy');
+  expect(overview().problems).toMatchObject([{ removal_at: '2023-11-14T22:14:20.000Z' }]);
+});
+
+test('does not take changes of a permanent instance for restarts', () => {
+  for (const owner of ['a', 'b', 'c', 'd']) {
+    registerWith({ permanent: true, metadata: { owner } });
+    machine.pass(5_000);
+  }
+  expect(problems()).toEqual([]);
 });

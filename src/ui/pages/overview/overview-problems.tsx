@@ -25,6 +25,7 @@ import {
 } from '../../parts/time.tsx';
 import { linkTo } from '../../route.ts';
 import { ActionCommands, actionFor } from './overview-action.tsx';
+import { Reason } from './overview-reason.tsx';
 import { Unreported } from './overview-unreported.tsx';
 
 const maxShown = 12;
@@ -213,6 +214,7 @@ function ProblemText({ problem }: { readonly problem: Problem }) {
           <span class={kind === 'down' ? 'bad' : ''}>{summaryOf(problem)}</span>
         </p>
         <Environments problem={problem} />
+        {service !== 'manifest' && <Reason problem={problem} />}
         <p class="soft links">
           {service === 'manifest' ? (
             // They stay members of the cluster when they are removed from the list of instances.
@@ -257,10 +259,10 @@ export function summaryOf({
   ...problem
 }: Problem): string {
   if (kind === 'missing') {
-    return `no instances registered${expired > 0 ? `, ${count(expired)} removed without a heartbeat` : ''}`;
+    return `no instances registered${expired > 0 ? `, ${count(expired)} removed after a failure` : ''}`;
   }
   if (isDownInProduction({ kind, instances_up: up })) return 'down in production';
-  const removed = `${counted(expired, 'instance')} removed without a heartbeat`;
+  const removed = `${counted(expired, 'instance')} removed after a failure`;
   if (kind === 'expired') return `${removed}, ${count(up)} up`;
   if (kind === 'flapping') {
     const { affected_total: failing } = problem;

@@ -1,5 +1,7 @@
 import { Fragment } from 'preact';
+import { isProbed } from '../../../model/checks/checks.ts';
 import { useView } from '../../live/use-view.ts';
+import { needsHeartbeats } from '../../parts/checks.tsx';
 import { Icon } from '../../parts/icon.tsx';
 import { InstanceId } from '../../parts/instance-id.tsx';
 import { count } from '../../parts/time.tsx';
@@ -7,17 +9,20 @@ import { linkTo } from '../../route.ts';
 
 const maxNames = 10;
 
-/** The instances that have sent no heartbeat since a restart of all members or a long time without a leader. */
+/** The instances whose status is unknown: they wait for a heartbeat, or for the result of a probe. */
 export function Unreported() {
   const { value: unreported } = useView('list', [{ status: 'unknown', limit: maxNames }]);
   const { instances = [], total = 0 } = unreported ?? {};
   const others = total - instances.length;
+  const hasProbes = instances.some(({ checks }) => checks?.some(isProbed));
+  const hasHeartbeats = !hasProbes || instances.some(needsHeartbeats);
+  const awaited = [hasHeartbeats && 'heartbeats', hasProbes && 'check results'].filter(Boolean).join(' or ');
   return (
     <>
       <Icon name="unknown" isNamed={false} />
       <div>
         <p>
-          <b>Waiting for heartbeats</b>
+          <b>Waiting for {awaited}</b>
           {instances.length > 0 && ' from '}
           {instances.map(({ name, id }, i) => (
             <Fragment key={`${name} ${id}`}>
@@ -37,8 +42,11 @@ export function Unreported() {
           )}
         </p>
         <p class="soft">
-          After a restart of all members or a minute without a leader, an instance is unknown until its next heartbeat.
-          Clients can still discover it. It is removed if it sends none.
+          {hasHeartbeats &&
+            'After a restart of all members or a minute without a leader, an instance is unknown until its next heartbeat. Unless it is permanent, it is removed if it sends none. '}
+          {hasProbes &&
+            'A check has no result until its next probe, or while no member can probe it. That removes no instance. '}
+          Clients can still discover unknown instances.
         </p>
       </div>
     </>

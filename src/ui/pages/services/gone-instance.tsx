@@ -1,4 +1,5 @@
 import { useView } from '../../live/use-view.ts';
+import { CheckText, worstCheck } from '../../parts/checks.tsx';
 import { Icon } from '../../parts/icon.tsx';
 import { InstanceId } from '../../parts/instance-id.tsx';
 import { Since } from '../../parts/time.tsx';
@@ -20,6 +21,7 @@ export function GoneInstance({ service, id }: GoneInstanceProps) {
   const isExpired = last?.type === 'expired';
   // It registered again, and the list of instances shows it in a moment.
   if (last && !isExpired && last.type !== 'deregistered') return null;
+  const check = isExpired && worstCheck(last.record);
   return (
     <p class="gone links">
       <Icon name={last ? (isExpired ? 'expired' : 'deregistered') : 'unknown'} isNamed={false} />
@@ -33,8 +35,14 @@ export function GoneInstance({ service, id }: GoneInstanceProps) {
       {last ? (
         <>
           It was {isExpired ? 'removed' : 'deregistered'} <Since time={last.at} suffix=" ago" />
-          {isExpired && `, after ${last.record.ttl.remove_after} s without a heartbeat`}.{' '}
-          <a href={linkTo('timeline', last.revision, { service })}>Last change</a>
+          {check ? (
+            <>
+              , because the <CheckText check={check} isPast />
+            </>
+          ) : (
+            isExpired && `, after ${last.record.ttl.remove_after} s without a heartbeat`
+          )}
+          . <a href={linkTo('timeline', last.revision, { service })}>Last change</a>
         </>
       ) : (
         <>

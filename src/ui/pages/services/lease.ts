@@ -1,4 +1,16 @@
+import { isProbed, statusOfChecks } from '../../../model/checks/checks.ts';
 import type { InstanceRecord } from '../../../model/records.ts';
+
+/** Whether it is removed after `ttl.remove_after` without a heartbeat. */
+export function endsWithLease({ checks, permanent }: Pick<InstanceRecord, 'checks' | 'permanent'>): boolean {
+  return !permanent && (checks?.some((check) => !isProbed(check) && check.remove_after === undefined) ?? true);
+}
+
+/** With the status that its heartbeats alone would give it. */
+export function withoutProbes(instance: InstanceRecord): InstanceRecord {
+  const { checks } = instance;
+  return checks ? { ...instance, status: statusOfChecks(checks.filter((check) => !isProbed(check))) } : instance;
+}
 
 /**
  * How much of its lease an instance has used, in seconds. Leases stand still without a leader, so after an outage, the last

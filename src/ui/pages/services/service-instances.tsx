@@ -6,6 +6,7 @@ import type { InstanceRecord, Ttl } from '../../../model/records.ts';
 import type { ServiceSummary } from '../../../model/service.ts';
 import { nowMs } from '../../live/clock.ts';
 import { hasLeader, isLost, knownAtMs, shownAtMs } from '../../live/freshness.ts';
+import { CheckText, fieldsOfChecks, needsHeartbeats, worstCheck } from '../../parts/checks.tsx';
 import { CopyButton } from '../../parts/copy.tsx';
 import { FieldName } from '../../parts/field-name.tsx';
 import { Icon } from '../../parts/icon.tsx';
@@ -15,7 +16,7 @@ import { useHeldOrder } from '../../parts/lists/held-order.ts';
 import { useNaturalOrder } from '../../parts/lists/natural-order.ts';
 import { clockOffsetMs, count, duration, exactDuration, exactTime, inSeconds, Since } from '../../parts/time.tsx';
 import { linkTo, replaceRoute } from '../../route.ts';
-import { usedSeconds } from './lease.ts';
+import { endsWithLease, usedSeconds, withoutProbes } from './lease.ts';
 
 const shownFirst = 12;
 const shownMore = 200;
@@ -33,7 +34,7 @@ interface InstancesProps {
   readonly instances: readonly InstanceRecord[];
   /** How many of them have each version. The fewest come first: those that a deployment began with, or that it left behind. */
   readonly versionCounts: ServiceSummary['version_counts'];
-  /** When the next of them is removed, as the registry says; `null` if none is unhealthy. */
+  /** When the next of them is removed, as the registry says; `null` if no lease is running out. */
   readonly nextRemovalAt: string | null;
   /** Ids of those that fail again and again, although they are up now. */
   readonly failing: readonly string[];
@@ -64,7 +65,10 @@ export function Instances({ service, instances, versionCounts, nextRemovalAt, fa
   const hasRegions = instances.some(({ metadata }) => metadata.region !== undefined);
   const hasEnvironments = new Set(instances.map(({ metadata }) => metadata.environment)).size > 1;
   const hasWeights = instances.some(({ weight }) => weight !== undefined);
-  const common = ttl && instances.every((each) => isEqual(each.ttl, ttl)) ? ttl : null;
+  const common = ttl && instances.every((each) => endsWithLease(each) && isEqual(each.ttl, ttl)) ? ttl : null;
+  const leases = instances.filter(endsWithLease).length;
+  const leaseTitle = leases === instances.length ? 'Lease' : leases > 0 ? 'Lease or checks' : 'Checks';
+  const columns = 7 + Number(hasEnvironments) + Number(hasWeights);
   return (
     <section class="service-instances">
       <div class="heading">
@@ -101,8 +105,8 @@ export function Instances({ service, instances, versionCounts, nextRemovalAt, fa
             <th class="version">Version</th>
             {hasWeights && <th class="number wide">Weight</th>}
             <th class="number wide registered">Registered</th>
-            <th class="wide remaining">{common ? <Scale ttl={common} /> : 'Lease'}</th>
-            <th class="number">Heartbeat</th>
+            <th class="wide remaining">{common ? <Scale ttl={common} /> : leaseTitle}</th>
+            <th class="number">{instances.every(needsHeartbeats) ? 'Heartbeat' : 'Health'}</th>
           </tr>
         </thead>
         <tbody {...events}>
@@ -118,9 +122,8 @@ export function Instances({ service, instances, versionCounts, nextRemovalAt, fa
                 isOpen={instance.id === open}
                 isRemoved={removed.has(instance)}
               />
-              {instance.id === open && (
-                <Details instance={instance} columns={7 + Number(hasEnvironments) + Number(hasWeights)} />
-              )}
+              <Reasons instance={instance} columns={columns} />
+              {instance.id === open && <Details instance={instance} columns={columns} />}
             </Fragment>
           ))}
         </tbody>
@@ -153,10 +156,10 @@ function Row({ service, instance, nextRemovalAt, isFailing, hasEnvironment, hasW
   const { id, status, draining, version, interfaces, metadata, registered_at } = instance;
   const address = addressOf(interfaces) ?? Object.values(interfaces)[0];
   const toggle = () => replaceRoute(linkTo('services', service, { instance: isOpen ? undefined : id }));
+  const lease = { instance: withoutProbes(instance), nextRemovalAt };
   // Only the registry knows how long leases stood still, and it says so only for the worst problems.
-  const removal = status === 'unhealthy' && hasLeader.value && nextRemovalAt !== null && (
-    <Removal instance={instance} nextRemovalAt={nextRemovalAt} />
-  );
+  const isRunningOut = endsWithLease(instance) && lease.instance.status === 'unhealthy' && nextRemovalAt !== null;
+  const removal = isRunningOut && hasLeader.value && <Removal {...lease} />;
   return (
     <tr class={isRemoved ? 'removed' : ''}>
       <td>
@@ -181,10 +184,54 @@ function Row({ service, instance, nextRemovalAt, isFailing, hasEnvironment, hasW
       <td class="number wide soft registered">
         <Since time={registered_at} suffix=" ago" />
       </td>
-      <td class="wide remaining">{removal || <Lease instance={instance} nextRemovalAt={nextRemovalAt} />}</td>
+      <td class="wide remaining">
+        {removal || (endsWithLease(instance) ? <Lease {...lease} /> : <CheckTypes instance={instance} />)}
+      </td>
       <td class="number">
-        {isFailing && status === 'up' ? <span class="warn">keeps failing</span> : <Heartbeat instance={instance} />}
+        {isFailing && status === 'up' ? (
+          <span class="warn">keeps failing</span>
+        ) : needsHeartbeats(instance) ? (
+          <Heartbeat instance={lease.instance} />
+        ) : (
+          <Health instance={instance} />
+        )}
         {removal && <div class="without-lease">{removal}</div>}
+      </td>
+    </tr>
+  );
+}
+
+function CheckTypes({ instance: { checks } }: Pick<RowProps, 'instance'>) {
+  return <span class="soft">{[...new Set(checks?.map(({ type }) => type))].join(', ') || 'none'}</span>;
+}
+
+/** Of an instance that needs no heartbeats. */
+function Health({ instance }: Pick<RowProps, 'instance'>) {
+  const status = worstCheck(instance)?.status ?? 'permanent';
+  return <span class={status === 'critical' || status === 'warning' ? 'warn' : ''}>{status}</span>;
+}
+
+interface WideRowProps {
+  readonly instance: InstanceRecord;
+  readonly columns: number;
+}
+
+/** Why checks do not pass. No column has room for their outputs. */
+function Reasons({ instance: { checks = [] }, columns }: WideRowProps) {
+  // A new check has no result for a moment. The rows below must not jump because of that.
+  const shown = checks.filter(({ status, output }) => (status === 'unknown' ? output : status !== 'passing'));
+  if (shown.length === 0) return null;
+  return (
+    <tr class="reasons">
+      <td colSpan={columns}>
+        {shown.map((check) => (
+          <p key={check.id}>
+            <CheckText check={check} />{' '}
+            <span class="soft">
+              for <Since time={check.since} />
+            </span>
+          </p>
+        ))}
       </td>
     </tr>
   );
@@ -256,17 +303,14 @@ function percent(share: number): string {
 }
 
 /** Everything else that the record of an instance says. */
-function Details({
-  instance: { id, version, interfaces, metadata, ttl, lease_id, registered_at, revision, draining, weight },
-  columns,
-}: {
-  readonly instance: InstanceRecord;
-  readonly columns: number;
-}) {
+function Details({ instance, columns }: WideRowProps) {
+  const { id, version, interfaces, metadata, ttl, lease_id, registered_at, revision, draining, weight } = instance;
   const facts = [
     ['version', version],
     ...fieldsOf('interfaces', interfaces),
     ...fieldsOf('metadata', metadata),
+    ...fieldsOfChecks(instance),
+    ...(instance.permanent ? [['permanent', 'true'] as const] : []),
     ...fieldsOf('ttl', ttl),
     ['lease_id', String(lease_id)],
     ['registered_at', registered_at],

@@ -8,6 +8,7 @@ import type { ServiceSummary } from '../../../model/service.ts';
 import { useShownGraph } from '../../graph/use-shown-graph.ts';
 import { respondingUrl } from '../../live/freshness.ts';
 import { useView } from '../../live/use-view.ts';
+import { needsHeartbeats, worstCheck } from '../../parts/checks.tsx';
 import { Commands } from '../../parts/commands.tsx';
 import { Loading } from '../../parts/frame/loading.tsx';
 import { LostSince } from '../../parts/frame/lost-bar.tsx';
@@ -257,9 +258,10 @@ function Unregistered({ name, problem, history }: UnregisteredProps) {
   );
 }
 
-/** An instance that expired was silent for a while before. */
+/** An instance that expired was silent, or failed its check, for a while before. */
 function lastSignOf({ type, at, record }: PastChange): string {
-  return type === 'expired' ? record.last_heartbeat : at;
+  if (type !== 'expired') return at;
+  return needsHeartbeats(record) ? record.last_heartbeat : (worstCheck(record)?.since ?? at);
 }
 
 interface DependenciesProps {

@@ -1,6 +1,7 @@
 import { Fragment } from 'preact';
 import { differences, fieldsOf } from '../../../model/differences.ts';
 import type { PastChange } from '../../../model/history.ts';
+import { fieldsOfChecks } from '../../parts/checks.tsx';
 import { FieldName } from '../../parts/field-name.tsx';
 import { counted, Since } from '../../parts/time.tsx';
 import { linkTo } from '../../route.ts';
@@ -18,13 +19,17 @@ const fields = [
   'registered_at',
   'draining',
   'weight',
+  'permanent',
 ] as const;
 
 /** An instance after a change, with the values that the change replaced. */
 export function ChangeDetails({ change }: { readonly change: PastChange }) {
   const { record, revision, at } = change;
   const present = fields.filter((field) => record[field] !== undefined);
-  const values = new Map(present.flatMap((field) => [...fieldsOf(field, record[field])]));
+  const values = new Map([
+    ...present.flatMap((field) => [...fieldsOf(field, record[field])]),
+    ...fieldsOfChecks(record),
+  ]);
   const replaced = new Map<string, string | null>();
   for (const { field, before, after } of differences(change)) {
     replaced.set(field, before);

@@ -45,7 +45,7 @@ const types = [
   ['updated', 'Updated'],
   ['status', 'Status changed'],
   ['deregistered', 'Deregistered'],
-  ['expired', 'Removed without heartbeats'],
+  ['expired', 'Removed after a failure'],
 ] as const;
 
 const statuses = [

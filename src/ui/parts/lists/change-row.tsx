@@ -1,7 +1,8 @@
 import { useState } from 'preact/hooks';
-import { commonDifferences, differences } from '../../../model/differences.ts';
+import { commonDifferences, type Difference, differences } from '../../../model/differences.ts';
 import type { PastChange } from '../../../model/history.ts';
 import { linkTo } from '../../route.ts';
+import { CheckText, worstCheck } from '../checks.tsx';
 import { Icon, type IconName } from '../icon.tsx';
 import { InstanceId } from '../instance-id.tsx';
 import { clockTime, count, counted, exactTime } from '../time.tsx';
@@ -95,25 +96,40 @@ function What({ change }: { readonly change: PastChange }) {
     return <>{`registered ${record.version}${address ? ` at ${address}` : ''}`}</>;
   }
   if (type === 'deregistered') return <>{`deregistered ${record.version}`}</>;
-  if (type === 'expired') return <>{`removed, no heartbeat for ${record.ttl.remove_after} s`}</>;
-  const visible = commonDifferences(change).filter(({ field }) => field !== 'lease_id');
-  if (visible.length === 0) return <>{record.changed?.includes('lease_id') ? 'registered again' : 'new addresses'}</>;
-  return visible.map(({ field, before, after }, i) => (
+  const check = worstCheck(record);
+  // Each instance of a group has its own output.
+  const result = check && [change.instances > 1 && 'latest: ', <CheckText key="check" check={check} isPast />];
+  if (type === 'expired') return <>removed, {result ?? `no heartbeat for ${record.ttl.remove_after} s`}</>;
+  const visible = commonDifferences(change).filter(({ field }) => field !== 'lease_id' && !field.startsWith('checks'));
+  const hasResult = result && record.changed?.includes('checks');
+  if (visible.length === 0) {
+    return <>{record.changed?.includes('lease_id') ? 'registered again' : hasResult ? result : 'new addresses'}</>;
+  }
+  return (
+    <>
+      <Differences of={visible} />
+      {hasResult && check.status !== 'passing' && <>; {result}</>}
+    </>
+  );
+}
+
+function Differences({ of }: { readonly of: readonly Difference[] }) {
+  return of.map(({ field, before, after }, i) => (
     <span key={field}>
       {/* Lists, such as tags, have commas. */}
       {i > 0 && '; '}
       {isNamed(field) && `${field.slice(field.indexOf('.') + 1)} `}
       <span class="soft">
-        <bdi>{before ?? 'none'}</bdi> →
+        <bdi>{before || 'none'}</bdi> →
       </span>{' '}
-      <bdi>{after ?? 'none'}</bdi>
+      <bdi>{after || 'none'}</bdi>
     </span>
   ));
 }
 
 /** Other values, such as versions, say what they are. */
 function isNamed(field: string): boolean {
-  return field.includes('.') || field === 'draining' || field === 'weight';
+  return field.includes('.') || ['draining', 'weight', 'permanent'].includes(field);
 }
 
 function iconOf(change: PastChange): IconName {

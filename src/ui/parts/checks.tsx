@@ -1,0 +1,47 @@
+import { type CheckRecord, type CheckStatus, isProbed } from '../../model/checks/checks.ts';
+import type { InstanceRecord } from '../../model/records.ts';
+import { exactDuration } from './time.tsx';
+
+type Checked = Pick<InstanceRecord, 'checks' | 'permanent'>;
+
+const ranks: Readonly<Record<CheckStatus, number>> = { critical: 0, unknown: 1, warning: 2, passing: 3 };
+
+const verbs: Readonly<Record<CheckStatus, string>> = {
+  critical: 'fails',
+  unknown: 'has no result',
+  warning: 'warns',
+  passing: 'passes',
+};
+
+export function worstCheck({ checks }: Checked): CheckRecord | undefined {
+  return checks?.toSorted((one, other) => ranks[one.status] - ranks[other.status])[0];
+}
+
+/** Otherwise, `last_heartbeat` says nothing about the instance. */
+export function needsHeartbeats({ checks, permanent }: Checked): boolean {
+  return checks ? !checks.every(isProbed) : !permanent;
+}
+
+/** Such as "check http fails: HTTP 503". Its id and output can contain a character that reverses all text after it. */
+export function CheckText({ check, isPast = false }: { readonly check: CheckRecord; readonly isPast?: boolean }) {
+  const { id, status, output } = check;
+  return (
+    <>
+      check <bdi>{id}</bdi> {isPast && status === 'critical' ? 'failed' : verbs[status]}
+      {output && ': '}
+      <bdi>{output}</bdi>
+    </>
+  );
+}
+
+/** For the details of a record: the result of each check, and what it probes. */
+export function fieldsOfChecks({ checks = [] }: Checked): readonly (readonly [string, string])[] {
+  return checks.flatMap(({ id, type, target, interval, timeout, status, output, since, ...options }) => {
+    const probe = `${type} ${target} every ${exactDuration(interval)}, timeout ${exactDuration(timeout)}`;
+    const fields = { since, ...(isProbed({ type }) && { probe }), ...options };
+    return [
+      [`checks.${id}`, output ? `${status}: ${output}` : status] as const,
+      ...Object.entries(fields).map(([name, value]) => [`checks.${id}.${name}`, String(value)] as const),
+    ];
+  });
+}
