@@ -4,7 +4,7 @@ import type { Environment, Status } from './records.ts';
  * - `missing`: other services depend on it, or did until they expired, and it has no instance
  * - `down`: it has instances, and none is up, or none in production although it runs there, did so lately, or is needed there
  * - `unhealthy`: some instances are unhealthy
- * - `expired`: in the last hour, instances were removed because they sent no heartbeat, and were not replaced
+ * - `expired`: in the last hour, instances were removed for missing heartbeats or a failing check, and were not replaced
  * - `flapping`: in the last 10 minutes, an instance became unhealthy or was registered again with the same version at least 3 times,
  *   or 3 instances, one after another, stopped within a minute of their registration: probably, they crash.
  *   The problem ends when no other one followed the latest three for twice the time between them, at least a minute
@@ -22,7 +22,7 @@ export interface Problem {
   readonly kind: ProblemKind;
   readonly instances: number;
   readonly instances_up: number;
-  /** Instances that were removed in the last hour because they sent no heartbeat, and were not replaced. */
+  /** Instances that were removed in the last hour for missing heartbeats or a failing check, and were not replaced. */
   readonly instances_expired: number;
   /** The same numbers for each environment, production first. Instances without an environment are in none of them. */
   readonly environments: readonly EnvironmentCounts[];
@@ -49,7 +49,7 @@ export interface Problem {
 export interface FailedRegion {
   /** `metadata.region` of the instances. */
   readonly region: string;
-  /** Instances that are unhealthy, or were removed in the last hour because they sent no heartbeat, and were not replaced. */
+  /** Instances that are unhealthy, or were removed in the last hour for missing heartbeats or a failing check, and were not replaced. */
   readonly instances: number;
   /** Instances that have not failed. */
   readonly instances_left: number;

@@ -125,12 +125,12 @@ const problem = fieldsOf<Problem>()({
   kind: z
     .enum(['missing', 'down', 'unhealthy', 'expired', 'flapping'])
     .describe(
-      'missing: others depend on it, and it has no instance. down: no instance is up, or none in production. unhealthy: some instances are unhealthy. expired: in the last hour, instances were removed because they sent no heartbeat, and were not replaced. flapping: in the last 10 minutes, an instance became unhealthy or was registered again with the same version at least 3 times, or 3 instances, one after another, stopped within a minute of their registration. The problem ends when no other one followed the latest three for twice the time between them, at least a minute.',
+      'missing: others depend on it, and it has no instance. down: no instance is up, or none in production. unhealthy: some instances are unhealthy. expired: in the last hour, instances were removed for missing heartbeats or a failing check, and were not replaced. flapping: in the last 10 minutes, an instance became unhealthy or was registered again with the same version at least 3 times, or 3 instances, one after another, stopped within a minute of their registration. The problem ends when no other one followed the latest three for twice the time between them, at least a minute.',
     ),
   instances: count,
   instances_up: count,
   instances_expired: count.describe(
-    'Instances that were removed in the last hour because they sent no heartbeat, and were not replaced.',
+    'Instances that were removed in the last hour for missing heartbeats or a failing check, and were not replaced.',
   ),
   environments: z
     .array(
@@ -376,7 +376,7 @@ export const schemas = {
         fieldsOf<FailedRegion>()({
           region: z.string().describe('metadata.region of the instances.'),
           instances: count.describe(
-            'Number of instances that are unhealthy, or were removed in the last hour because they sent no heartbeat, and were not replaced.',
+            'Number of instances that are unhealthy, or were removed in the last hour for missing heartbeats or a failing check, and were not replaced.',
           ),
           instances_left: count.describe('Number of instances that have not failed.'),
           services: count.describe('Number of services that the failed instances belong to.'),
