@@ -45,8 +45,8 @@ RUN ln -s /app/bin/chora-manifest.js /usr/local/bin/chora-manifest
 RUN install -d -o node -g node -m 700 /var/lib/manifest /run/manifest
 USER node
 VOLUME /var/lib/manifest
-# REST and gRPC for clients, and the port for other members.
-EXPOSE 8500 8502 8503
+# REST and gRPC for clients, the port for other members, and DNS with MANIFEST_DNS_PORT=8600.
+EXPOSE 8500 8502 8503 8600 8600/udp
 # Alive, not ready: a member that waits for a majority must not be restarted for it. /livez needs no TLS and no token.
 # On a busy machine it takes seconds to start Node.js. With `fetch`, each check would take four times the CPU time.
 HEALTHCHECK --interval=5s --timeout=20s --start-period=30s --retries=3 \

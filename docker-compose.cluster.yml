@@ -1,4 +1,5 @@
-# A cluster of three on one machine. REST is published on loopback, at 8500, 8510 and 8520; see docs/containers.md.
+# A cluster of three on one machine. REST is published on loopback, at 8500, 8510 and 8520, and DNS at 8600, 8610 and
+# 8620; see docs/containers.md.
 #
 #   docker compose -f docker-compose.cluster.yml up --build
 #
@@ -19,6 +20,15 @@ x-image: &image
 
 x-member: &member
   <<: *image
+  # DNS has no tokens. So a secure cluster serves it only if MANIFEST_DNS_ALLOW names the networks that may read.
+  entrypoint:
+    - sh
+    - -c
+    - |
+      if [ "$$MANIFEST_SECURE" = false ] || [ -n "$$MANIFEST_DNS_ALLOW" ]; then export MANIFEST_DNS_PORT=8600; fi
+      exec chora-manifest "$$@"
+    - sh
+  command: ["serve"]
   restart: unless-stopped
   stop_grace_period: 15s
   depends_on:
@@ -30,6 +40,8 @@ x-environment: &environment
   MANIFEST_PEERS: node-1=node-1:8503,node-2=node-2:8503,node-3=node-3:8503
   MANIFEST_SECURE: ${MANIFEST_SECURE:-false}
   MANIFEST_AUTH_TOKEN: ${MANIFEST_AUTH_TOKEN:-}
+  MANIFEST_DNS_ALLOW: ${MANIFEST_DNS_ALLOW:-}
+  MANIFEST_CHECK_ALLOW: ${MANIFEST_CHECK_ALLOW:-}
   MANIFEST_CLUSTER_SECRET_FILE: /run/manifest/cluster-secret
 
 services:
@@ -51,6 +63,8 @@ services:
     ports:
       - "127.0.0.1:${MANIFEST_REST_PORT_1:-8500}:8500"
       - "127.0.0.1:${MANIFEST_GRPC_PORT_1:-8502}:8502"
+      - "127.0.0.1:${MANIFEST_DNS_PORT_1:-8600}:8600/udp"
+      - "127.0.0.1:${MANIFEST_DNS_PORT_1:-8600}:8600/tcp"
 
   node-2:
     <<: *member
@@ -63,6 +77,8 @@ services:
     ports:
       - "127.0.0.1:${MANIFEST_REST_PORT_2:-8510}:8500"
       - "127.0.0.1:${MANIFEST_GRPC_PORT_2:-8512}:8502"
+      - "127.0.0.1:${MANIFEST_DNS_PORT_2:-8610}:8600/udp"
+      - "127.0.0.1:${MANIFEST_DNS_PORT_2:-8610}:8600/tcp"
 
   node-3:
     <<: *member
@@ -75,6 +91,8 @@ services:
     ports:
       - "127.0.0.1:${MANIFEST_REST_PORT_3:-8520}:8500"
       - "127.0.0.1:${MANIFEST_GRPC_PORT_3:-8522}:8502"
+      - "127.0.0.1:${MANIFEST_DNS_PORT_3:-8620}:8600/udp"
+      - "127.0.0.1:${MANIFEST_DNS_PORT_3:-8620}:8600/tcp"
 
 volumes:
   secret:

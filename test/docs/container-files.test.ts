@@ -1,5 +1,8 @@
-import { existsSync, readFileSync } from 'node:fs';
-import { expect, test } from 'vitest';
+import { execFileSync } from 'node:child_process';
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, onTestFinished, test } from 'vitest';
 import { parse, parseAllDocuments } from 'yaml';
 import { hostNamesOf } from '../../src/config/addresses.ts';
 import { readOptions } from '../../src/config/options.ts';
@@ -29,6 +32,32 @@ test.each(['node-1', 'node-2', 'node-3'])('%s accepts its variables in the Compo
   const secured = readOptions({ flags: {}, environment: { ...environment, MANIFEST_SECURE: 'true' } });
   expect(secured.restAddress).toMatch(/^https:\/\/localhost:/);
   expect(hostNamesOf(secured)).toContain(id);
+});
+
+test.each([
+  [{}, 8600],
+  [{ MANIFEST_SECURE: 'true' }, null],
+  [{ MANIFEST_SECURE: 'true', MANIFEST_DNS_ALLOW: '172.16.0.0/12' }, 8600],
+])('with %j, the members of the Compose file start with the DNS port %s', (given: Record<string, string>, dnsPort) => {
+  const bin = mkdtempSync(join(tmpdir(), 'manifest-compose-'));
+  onTestFinished(() => rmSync(bin, { recursive: true }));
+  writeFileSync(join(bin, 'chora-manifest'), '#!/bin/sh\necho "$* $MANIFEST_DNS_PORT"\n', { mode: 0o755 });
+  const { services } = parse(read('docker-compose.cluster.yml'), { merge: true });
+  const filled = (text: string) =>
+    text.replaceAll(/\$\$|\$\{(\w+):-(.*?)\}/g, (_, name, fallback) => (name ? (given[name] ?? fallback) : '$'));
+  for (const i of [0, 1, 2]) {
+    const { entrypoint, command, environment, ports } = services[`node-${i + 1}`];
+    const { MANIFEST_CLUSTER_SECRET_FILE: _file, ...variables } = JSON.parse(filled(JSON.stringify(environment)));
+    const [program, ...args] = [...entrypoint, ...command].map(filled);
+    const env = { ...variables, PATH: `${bin}:${process.env.PATH}` };
+    const [started, MANIFEST_DNS_PORT] = execFileSync(program ?? '', args, { env, encoding: 'utf8' }).split(/\s/);
+    expect(started).toBe('serve');
+    expect(readOptions({ flags: {}, environment: { ...variables, ...secret, MANIFEST_DNS_PORT } }).dnsPort).toBe(
+      dnsPort,
+    );
+    const published = ['udp', 'tcp'].map((protocol) => `127.0.0.1:${8600 + 10 * i}:8600/${protocol}`);
+    expect(ports.map(filled)).toEqual(expect.arrayContaining(published));
+  }
 });
 
 test('a secured pod has its own name and those of the Service for its certificate', () => {

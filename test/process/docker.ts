@@ -19,7 +19,7 @@ export class ComposeCluster {
   readonly #env: NodeJS.ProcessEnv;
 
   private constructor(docker: Docker, ports: readonly number[], npmrc: string) {
-    const [rest, grpc] = [ports.slice(0, 3), ports.slice(3)];
+    const [rest, grpc, dns] = [ports.slice(0, 3), ports.slice(3, 6), ports.slice(6)];
     this.urls = rest.map((port) => `http://127.0.0.1:${port}`);
     this.#compose = docker.compose;
     this.#env = {
@@ -29,6 +29,7 @@ export class ComposeCluster {
       MANIFEST_AUTH_TOKEN: this.token,
       ...Object.fromEntries(rest.map((port, i) => [`MANIFEST_REST_PORT_${i + 1}`, String(port)])),
       ...Object.fromEntries(grpc.map((port, i) => [`MANIFEST_GRPC_PORT_${i + 1}`, String(port)])),
+      ...Object.fromEntries(dns.map((port, i) => [`MANIFEST_DNS_PORT_${i + 1}`, String(port)])),
     };
     // Builds reach packages as this machine does: over its network, through its proxy.
     const build = { network: 'host', args: Object.fromEntries(proxyVariables().map((name) => [name, null])) };
@@ -37,7 +38,7 @@ export class ComposeCluster {
   }
 
   static async create(docker: Docker): Promise<ComposeCluster> {
-    return new ComposeCluster(docker, await freePorts(6), await packageSources());
+    return new ComposeCluster(docker, await freePorts(9), await packageSources());
   }
 
   /** Runs a subcommand of compose on this cluster. @returns what it printed */

@@ -10,6 +10,8 @@ export interface PlannedMember {
   readonly restPort: number;
   readonly grpcPort: number;
   readonly peerPort: number;
+  /** Absent without DNS. */
+  readonly dnsPort?: number;
   readonly dataDirectory: string;
   readonly logFile: string;
   /** Arguments of `chora-manifest serve`. */
@@ -23,7 +25,7 @@ const portStep = 10;
 const grpcAbove = 2;
 const peersAbove = 3;
 
-const highestPort = 65_535;
+export const highestPort = 65_535;
 
 export const restUrlOf = ({ restPort }: PlannedMember) => `http://localhost:${restPort}`;
 
@@ -74,7 +76,7 @@ export function planCluster(memberCount: number, basePort: number, dataDirectory
 }
 
 const ownVariables: ReadonlySet<string> = new Set(
-  ['NODE_ID', 'CLUSTER_ID', 'PEERS', 'HOST', 'DATA_DIR', 'STORAGE', 'REST_PORT', 'GRPC_PORT', 'PEER_PORT']
+  ['NODE_ID', 'CLUSTER_ID', 'PEERS', 'HOST', 'DATA_DIR', 'STORAGE', 'REST_PORT', 'GRPC_PORT', 'PEER_PORT', 'DNS_PORT']
     .concat(['REST_ADDRESS', 'GRPC_ADDRESS', 'PEER_HOST', 'CLUSTER_SECRET', 'CLUSTER_SECRET_FILE', 'CONFIG'])
     .map((name) => `MANIFEST_${name}`),
 );

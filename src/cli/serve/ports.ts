@@ -1,4 +1,5 @@
-import { createServer } from 'node:net';
+import { createSocket } from 'node:dgram';
+import { type AddressInfo, createServer, isIPv6 } from 'node:net';
 import type { MemberOptions } from '../../config/options.ts';
 import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
 
@@ -8,6 +9,8 @@ export interface ListeningPort {
   readonly option: string;
   /** If it differs from the address of the other ports. */
   readonly host?: string;
+  /** Beside TCP. */
+  readonly hasUdp?: boolean;
 }
 
 export function portsOf(
@@ -17,7 +20,7 @@ export function portsOf(
   return [
     { port: restPort, option: '--rest-port' },
     { port: grpcPort, option: '--grpc-port' },
-    ...(dnsPort === null ? [] : [{ port: dnsPort, option: '--dns-port' }]),
+    ...(dnsPort === null ? [] : [{ port: dnsPort, option: '--dns-port', hasUdp: true }]),
     ...(hasPeers ? [{ port: peerPort, option: '--peer-port', host: peerHost }] : []),
   ];
 }
@@ -25,7 +28,7 @@ export function portsOf(
 /** Checks all ports before anything is started. @throws CommandError that lists all ports that are not available */
 export async function checkPorts(ports: readonly ListeningPort[], host: string): Promise<void> {
   const looks = await Promise.all(
-    ports.map(async (each) => ({ host, ...each, code: await tryToListen(each.port, each.host ?? host) })),
+    ports.map(async (each) => ({ host, ...each, code: await tryToListen(each.port, each.host ?? host, each.hasUdp) })),
   );
   const taken = looks.filter(({ code }) => code === 'EADDRINUSE');
   if (taken.length > 0) throw portsInUse(taken);
@@ -69,10 +72,21 @@ function options(ports: readonly ListeningPort[]): string {
 }
 
 /** @returns the code of the error; `null` if the port is available */
-export function tryToListen(port: number, host: string): Promise<string | null> {
+export function tryToListen(port: number, host: string, hasUdp = false): Promise<string | null> {
   return new Promise((resolve) => {
     const server = createServer();
     server.once('error', (error: NodeJS.ErrnoException) => resolve(error.code ?? error.message));
-    server.listen(port, host, () => server.close(() => resolve(null)));
+    server.listen(port, host, () => {
+      const address = server.address() as AddressInfo;
+      server.close(() => resolve(hasUdp ? tryToBind(address) : null));
+    });
+  });
+}
+
+function tryToBind({ address, port }: AddressInfo): Promise<string | null> {
+  return new Promise((resolve) => {
+    const socket = createSocket(isIPv6(address) ? 'udp6' : 'udp4');
+    socket.once('error', (error: NodeJS.ErrnoException) => socket.close(() => resolve(error.code ?? error.message)));
+    socket.bind(port, address, () => socket.close(() => resolve(null)));
   });
 }

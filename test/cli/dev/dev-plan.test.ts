@@ -82,6 +82,7 @@ describe('the environment of the members', () => {
       MANIFEST_PEERS: 'x=h:1',
       MANIFEST_DATA_DIR: '/d',
       MANIFEST_REST_PORT: '1',
+      MANIFEST_DNS_PORT: '2',
       MANIFEST_CONFIG: 'f',
       MANIFEST_STORAGE: 'memory',
       MANIFEST_AUTH_TOKEN: 't',

@@ -1,7 +1,10 @@
+import { createSocket } from 'node:dgram';
 import { createServer, type Server } from 'node:net';
-import { afterEach, describe, expect, it } from 'vitest';
-import { checkPorts } from '../../../src/cli/serve/ports.ts';
+import { afterEach, describe, expect, it, onTestFinished } from 'vitest';
+import { memberOptionsFrom } from '../../../src/cli/options/member-flags.ts';
+import { checkPorts, portsOf } from '../../../src/cli/serve/ports.ts';
 import { CommandError } from '../../../src/cli/terminal/exit-codes.ts';
+import { freePorts } from '../../process/cluster.ts';
 
 const servers: Server[] = [];
 const release = () => Promise.all(servers.splice(0).map((each) => new Promise((resolve) => each.close(resolve))));
@@ -32,6 +35,18 @@ describe('the ports of a process that is about to begin', () => {
       hint: 'stop the process that uses them, or choose other ports with --first, --other',
     });
     await expect(look('127.0.0.1', free, other)).rejects.toThrow(`port ${other} is in use`);
+  });
+
+  it('name --dns-port if only its UDP port is taken', async () => {
+    const [restPort, grpcPort, dnsPort] = (await freePorts(3)).map(String);
+    const socket = createSocket('udp4');
+    onTestFinished(() => void socket.close());
+    await new Promise<void>((bound) => socket.bind(Number(dnsPort), '127.0.0.1', bound));
+    const ports = portsOf(memberOptionsFrom({ restPort, grpcPort, dnsPort }, {}), false);
+    await expect(checkPorts(ports, '127.0.0.1')).rejects.toMatchObject({
+      message: `port ${dnsPort} is in use`,
+      hint: expect.stringMatching(/with --dns-port$/),
+    });
   });
 
   it('are free again after they were looked at', async () => {

@@ -3,6 +3,7 @@ import { version } from '../../../base/runtime/version.ts';
 import { privateUmask } from '../../../storage/make-directory.ts';
 import { DevCluster } from '../../dev/dev-cluster.ts';
 import { prepareData } from '../../dev/dev-data.ts';
+import { withDns } from '../../dev/dev-dns.ts';
 import type { JournalLine } from '../../dev/dev-journal.ts';
 import { hasTerminal, listenForKeys } from '../../dev/dev-keys.ts';
 import type { DevMember } from '../../dev/dev-member.ts';
@@ -64,20 +65,23 @@ Keys, in a terminal:
   k       kill the leader: another member takes over, and the killed member restarts
   q       stop the cluster and keep its data (also Ctrl+C); press it again to stop at once
 
-The gRPC port of each member is its REST port + 2. Only this machine can connect: MANIFEST_HOST has no effect here.`,
+The gRPC port of each member is its REST port + 2, and its DNS port is its REST port + 100.
+Only this machine can connect: MANIFEST_HOST has no effect here.`,
     )
     .action((flags: DevFlags) => dev(flags, io));
 }
 
 async function dev(flags: DevFlags, io: CommandIo): Promise<void> {
   const memberCount = parseMemberCount(flags.nodes);
-  const plan = planCluster(memberCount, parseBasePort(flags.basePort, memberCount), flags.data);
+  const members = planCluster(memberCount, parseBasePort(flags.basePort, memberCount), flags.data);
   // The members write their warnings only to their log files.
-  const { inputWarnings = [] } = memberOptionsFrom({}, environmentOfMembers(process.env));
-  for (const warning of inputWarnings) io.writeError(`warning: ${warning}\n`);
-  const ports = plan.flatMap(({ restPort, grpcPort, peerPort }) => [restPort, grpcPort, peerPort]);
+  const shared = memberOptionsFrom({}, environmentOfMembers(process.env));
+  const warn = (warning: string) => io.writeError(`warning: ${warning}\n`);
+  for (const warning of shared.inputWarnings ?? []) warn(warning);
+  const ports = members.flatMap(({ restPort, grpcPort, peerPort }) => [restPort, grpcPort, peerPort]);
   const options = ports.map((port) => ({ port, option: '--base-port' }));
   await checkPorts(options, '127.0.0.1');
+  const plan = await withDns(members, shared, warn);
   process.umask(privateUmask);
   await prepareData(flags.data, plan, flags.fresh === true);
 
@@ -107,6 +111,7 @@ function renderHeading(members: readonly DevMember[], data: string, colour: bool
     { title: 'MEMBER', value: ({ plan }: DevMember) => plan.id },
     { title: 'REST', value: ({ plan }: DevMember) => restUrlOf(plan) },
     { title: 'GRPC', value: ({ plan }: DevMember) => `localhost:${plan.grpcPort}` },
+    { title: 'DNS', value: ({ plan }: DevMember) => (plan.dnsPort ? `127.0.0.1:${plan.dnsPort}` : '-') },
     { title: 'PROCESS', value: ({ processId }: DevMember) => String(processId ?? '') },
     { title: 'LOG', value: ({ plan }: DevMember) => plan.logFile },
   ];
@@ -123,6 +128,8 @@ export function renderFirstSteps(plan: readonly PlannedMember[], leaderProcessId
     plan.length > 1 && leaderProcessId
       ? `  kill -9 ${leaderProcessId}      # the leader: another member takes over\n`
       : '';
+  const dnsPort = plan.find((member) => member.dnsPort)?.dnsPort;
+  const dig = dnsPort ? `  dig @127.0.0.1 -p ${dnsPort} hello.service.manifest SRV\n` : '';
   const killKey = plan.length > 1 ? 'k to kill the leader, ' : '';
   const stop = leaderProcessId === null ? `Press ${killKey}q to stop.` : 'Press Ctrl+C to stop.';
   return `
@@ -130,7 +137,7 @@ Open ${url} in a browser, or try in another terminal:
   curl -s ${url}/v1/services
   npx chora-manifest status${at}
   npx chora-manifest register hello --version 1.0.0 --interface REST=http://localhost:9000${at}
-${kill}
+${dig}${kill}
 ${stop} The data is kept.
 
 `;
