@@ -8,6 +8,7 @@ import type { RegistryError } from '../model/errors.ts';
 export type ErrorCode = RegistryError['code'];
 
 export type { Finding } from '../model/advice/findings.ts';
+export type { Check, CheckBody, CheckRecord, CheckStatus, CheckType } from '../model/checks/checks.ts';
 export type {
   DependencyEdge,
   DependencyGraph,

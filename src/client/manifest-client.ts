@@ -99,8 +99,8 @@ export class ManifestClient {
   }
 
   /**
-   * Registers an instance once. Send heartbeats yourself, or use `keepRegistered`. If this client keeps the instance registered,
-   * its heartbeats continue.
+   * Registers an instance once. Unless it has checks or is permanent, send heartbeats yourself, or use `keepRegistered`. If this
+   * client keeps the instance registered, its heartbeats continue.
    */
   async register(registration: RegistrationBody, options?: RequestOptions): Promise<RegistrationResult> {
     checkObject('registration', registration);
@@ -233,7 +233,7 @@ export class ManifestClient {
     return waitForServices(this.calls, this.#rotation, names, options);
   }
 
-  /** Ends the connections; calls in progress fail. Instances that it keeps stay listed until their leases end. */
+  /** Ends the connections; calls in progress fail. Instances that it keeps are not deregistered. */
   close(): void {
     for (const kept of this.#kept.values()) void kept.stop({ deregister: false });
     this.calls.close();

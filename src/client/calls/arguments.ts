@@ -52,7 +52,9 @@ export function checkOptionNames(options: object): void {
 /** In Python, these parts of a registration are keyword arguments. @throws RegistryError `invalid_parameter` */
 export function checkRegistrationOptions(options: object = {}): void {
   checkOptionNames(options);
-  const field = ['id', 'instance_id', 'metadata', 'ttl'].find((each) => Object.hasOwn(options, each));
+  const field = ['id', 'instance_id', 'metadata', 'ttl', 'checks', 'permanent'].find((each) =>
+    Object.hasOwn(options, each),
+  );
   if (field === undefined) return;
   const message = `"${field}" is not an option. Put "${field === 'instance_id' ? 'id' : field}" in the registration.`;
   throw new RegistryError('invalid_parameter', message, { field });

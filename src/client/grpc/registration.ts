@@ -57,10 +57,13 @@ export function checkRegistration(registration: unknown): RegistrationBody {
   }
   const { interfaces = {}, ttl = {}, checks = [] } = registration as Partial<RegistrationBody>;
   for (const [position, check] of checks.entries()) {
-    for (const [key, value] of Object.entries(check ?? {})) {
+    if (kindOf(check) !== 'object') {
+      throw wrong(`checks.${position}`, `checks.${position} must be an object such as {"type": "tcp"}.`);
+    }
+    for (const [key, value] of Object.entries(check)) {
       const [field, type] = [`checks.${position}.${key}`, typeInCheck.get(key)];
       if (!type) throw wrong(field, `${field} is not a known field; omit it, or check its spelling.`);
-      if (value !== undefined && typeof value !== type) throw wrong(field, `${field} must be of the type ${type}.`);
+      if (value !== undefined && kindOf(value) !== type) throw wrong(field, `${field} must be of the type ${type}.`);
     }
   }
   for (const [type, address] of Object.entries(interfaces)) {
@@ -77,8 +80,13 @@ function checkType(field: Field, value: unknown): void {
   const type = typeOf[field];
   if (value === undefined || type === 'ignored') return;
   if (hasLoneSurrogate(value)) throw wrong(field, `${field} must be valid Unicode, without unpaired surrogates.`);
-  if (value !== null && (Array.isArray(value) ? 'array' : typeof value) === type) return;
+  if (kindOf(value) === type) return;
   throw wrong(field, `${field} must be ${/^[ao]/.test(type) ? 'an' : 'a'} ${type}.`);
+}
+
+function kindOf(value: unknown): string {
+  if (value === null) return 'null';
+  return Array.isArray(value) ? 'array' : typeof value;
 }
 
 /** Such as half of an emoji in a text that was shortened. Protobuf would send other characters. */

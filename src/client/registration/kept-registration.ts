@@ -40,8 +40,8 @@ export type KeptState = 'kept' | 'superseded' | 'stopped';
 
 /**
  * How it ended: `not_listed` when the registry had lost the instance anyhow, `superseded` when it is another process's,
- * `left` when it was to stay or its client was closed first, `failed` when no member could be told, so that the lease runs out
- * by itself.
+ * `left` when it was to stay or its client was closed first, `failed` when no member could be told, so that it stays
+ * until it expires.
  */
 export interface StopReport {
   readonly outcome: 'deregistered' | 'not_listed' | 'superseded' | 'left' | 'failed';
@@ -62,6 +62,9 @@ export interface Keeping {
 /**
  * One instance that is registered and stays so, whatever happens to the registry, until `stop`. Nothing that goes wrong
  * in the background is thrown: it is counted, and told to the hooks.
+ *
+ * An instance with checks gets heartbeats, too: they show when the registry has lost it. Its checks decide its status, so
+ * `unknown` and `unhealthy` are no failures here.
  *
  * Its timers and its stream keep the process alive, as a server does: end it with `stop`, or declare it with `await using`.
  */
@@ -181,7 +184,10 @@ export class KeptRegistration implements AsyncDisposable {
       const { version, interfaces, metadata } = jsonCopy(record);
       // With the lease of another process, the record has the addresses of that process.
       if (record.lease_id !== this.leaseId) return record;
-      this.#body = { ...this.#body, version, interfaces, metadata };
+      // An update does not move checks. The next registration must not either, and their interface may be gone.
+      const checks =
+        given.interfaces && this.#body.checks?.map((check, at) => ({ ...check, target: record.checks?.[at]?.target }));
+      this.#body = { ...this.#body, version, interfaces, metadata, ...(checks && { checks }) };
       this.#updatedIn ??= clusterChanges;
       // The lease is unchanged, so a registration without response had no effect. It must not undo this update.
       this.#unconfirmed = null;
@@ -244,7 +250,7 @@ export class KeptRegistration implements AsyncDisposable {
   /**
    * Ends the heartbeats and deregisters. It does not throw, may be called more than once, and takes at most 3 s after
    * the registrations and updates that are in progress. An instance that belongs to somebody else by now is left alone.
-   * @param options.deregister false to leave the instance listed until its lease runs out
+   * @param options.deregister false to leave the instance listed until it expires. With passing checks, or if it is permanent, it does not
    */
   stop({ deregister = true }: { readonly deregister?: boolean } = {}): Promise<StopReport> {
     this.#stopping ??= this.#stop(deregister);
