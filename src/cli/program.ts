@@ -13,6 +13,7 @@ type AddCommand = (program: Command, io: CommandIo, trailing: readonly string[])
 const commands: ReadonlyMap<string, () => Promise<AddCommand>> = new Map([
   ['dev', async () => (await import('./commands/cluster/dev.ts')).addDevCommand],
   ['register', async () => (await import('./commands/instances/register.ts')).addRegisterCommand],
+  ['apply', async () => (await import('./commands/instances/apply.ts')).addApplyCommand],
   ['update', async () => (await import('./commands/instances/update.ts')).addUpdateCommand],
   ['drain', async () => (await import('./commands/instances/drain.ts')).addDrainCommand],
   ['deregister', async () => (await import('./commands/instances/deregister.ts')).addDeregisterCommand],

@@ -21,6 +21,7 @@ describe('help', () => {
     expect(commands).toEqual([
       'dev',
       'register',
+      'apply',
       'update',
       'drain',
       'deregister',
@@ -64,7 +65,7 @@ describe('help', () => {
     expect(examples.length).toBeGreaterThanOrEqual(2);
   });
 
-  it.each(commands.slice(1, 12))('of %s names the exit codes', async (command) => {
+  it.each(commands.slice(1, commands.indexOf('status')))('of %s names the exit codes', async (command) => {
     expect((await run([command, '--help'])).out).toMatch(
       /Exit codes:\n.*0 success.*2 invalid options.*3 not found\n.*4 registry unavailable/,
     );

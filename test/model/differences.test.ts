@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
-import { differences } from '../../src/model/differences.ts';
+import type { CheckRecord } from '../../src/model/checks/checks.ts';
+import { commonDifferences, differences } from '../../src/model/differences.ts';
 import type { PastChange } from '../../src/model/history.ts';
 import type { WatchedRecord } from '../../src/model/records.ts';
 
@@ -47,6 +48,35 @@ it('lists each replaced value', () => {
     { field: 'metadata.region', before: 'eu-2', after: 'eu-1' },
     { field: 'metadata.weight', before: '50', after: null },
   ]);
+});
+
+it('lists the results and settings of checks one by one, but not for a group', () => {
+  const since = record.last_heartbeat;
+  const tcp: CheckRecord = {
+    id: 'tcp',
+    type: 'tcp',
+    target: 'db:1',
+    interval: 10,
+    timeout: 5,
+    status: 'passing',
+    output: '',
+    since,
+  };
+  const checks: CheckRecord[] = [
+    { ...tcp, interval: 20, status: 'critical', output: 'Refused', since: '2026-01-02T00:00:00.000Z' },
+    { ...tcp, id: 'new', status: 'unknown' },
+  ];
+  const plain = changeOf(['permanent', 'checks'], { checks: [tcp] });
+  const change = { ...plain, record: { ...plain.record, permanent: true, checks } };
+  const permanent = { field: 'permanent', before: 'false', after: 'true' };
+  expect(commonDifferences(change)).toEqual([
+    permanent,
+    { field: 'checks.tcp', before: 'passing', after: 'critical (Refused)' },
+    { field: 'checks.tcp.interval', before: '10', after: '20' },
+    { field: 'checks.new', before: null, after: 'unknown' },
+    { field: 'checks.new.target', before: null, after: 'db:1' },
+  ]);
+  expect(commonDifferences({ ...change, count: 2 })).toEqual([permanent]);
 });
 
 it('finds no differences in a new instance', () => {

@@ -5,6 +5,7 @@ import { parseJsonText } from '../../base/text/json-text.ts';
 import { decodeSavedText } from '../../base/text/saved-text.ts';
 import { warnFirst } from '../../client/calls/warnings.ts';
 import { readSavedFile } from '../../config/saved-file.ts';
+import { checkTypes, isProbed } from '../../model/checks/checks.ts';
 import type { CommandIo } from '../terminal/command-io.ts';
 import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
 import { collect, once, pairOf, withoutCommas } from './flag-values.ts';
@@ -29,6 +30,10 @@ export interface RecordFlags extends PropertyFlags {
   readonly heartbeatInterval?: string;
   readonly unhealthyAfter?: string;
   readonly removeAfter?: string;
+  readonly check?: readonly string[];
+  readonly checkInterval?: string;
+  readonly checkTimeout?: string;
+  readonly permanent?: boolean;
 }
 
 export function addMetadataOptions(command: Command): Command {
@@ -53,11 +58,43 @@ export function recordFrom(
     unhealthy_after: seconds(flags.unhealthyAfter, '--unhealthy-after'),
     remove_after: seconds(flags.removeAfter, '--remove-after'),
   });
-  const given = compact({ id: flags.id, ...propertiesFrom(flags), ttl: unlessEmpty(ttl) });
-  if (flags.file !== undefined) return mergePatch(recordIn(flags.file, name, io), given) as Record<string, unknown>;
+  const { id, permanent, file } = flags;
+  const checks = flags.check?.map(checkFrom);
+  const given = compact({ id, ...propertiesFrom(flags), ttl: unlessEmpty(ttl), checks, permanent });
+  if (file !== undefined) {
+    return withCheckTimes(mergePatch(recordIn(file, name, io), given) as Record<string, unknown>, flags);
+  }
   if (name === undefined)
     throw new CommandError('NAME is missing; or use --file for a registration in a JSON file', exitCodes.usage);
-  return { name, interfaces: {}, ...given };
+  return withCheckTimes({ name, interfaces: {}, ...given }, flags);
+}
+
+/** @param text `TYPE` or `TYPE=TARGET` */
+function checkFrom(text: string): Record<string, unknown> {
+  const [, given, target] = /^(\w+)(?:=(.+))?$/.exec(text) ?? [];
+  const type = checkTypes.find((each) => each === given?.toLowerCase());
+  if (type === undefined) {
+    const message = `--check must be TYPE or TYPE=TARGET, such as tcp or http=/health, not "${text}"`;
+    throw new CommandError(message, exitCodes.usage, `the types are ${checkTypes.join(', ')}`);
+  }
+  if (isProbed({ type }) || target === undefined) return compact({ type, target });
+  throw new CommandError('--check ttl has no target; set its time with --unhealthy-after', exitCodes.usage);
+}
+
+/** The times apply to all probed checks, also to those of a file. */
+function withCheckTimes(record: Record<string, unknown>, flags: RecordFlags): Record<string, unknown> {
+  const times = compact({
+    interval: seconds(flags.checkInterval, '--check-interval'),
+    timeout: seconds(flags.checkTimeout, '--check-timeout'),
+  });
+  const [given] = Object.keys(times);
+  if (given === undefined) return record;
+  const { checks } = record;
+  const takesTimes = (check: unknown) => Object(check).type && isProbed(Object(check));
+  if (!Array.isArray(checks) || !checks.some(takesTimes)) {
+    throw new CommandError(`--check-${given} needs a check that is probed, such as --check tcp`, exitCodes.usage);
+  }
+  return { ...record, checks: checks.map((check) => (takesTimes(check) ? { ...check, ...times } : check)) };
 }
 
 /** `version`, `interfaces` and `metadata`, if they are given. @throws CommandError */
@@ -112,23 +149,31 @@ function compact(object: Readonly<Record<string, unknown>>): Record<string, unkn
 function recordIn(file: string, name: string | undefined, io: CommandIo): Record<string, unknown> {
   if (name !== undefined)
     throw new CommandError('use either NAME or --file: the file contains the name', exitCodes.usage);
-  let text: string;
-  try {
-    text = file === '-' ? decodeSavedText(io.readInput()) : readSavedFile(file);
-  } catch (error) {
-    throw new CommandError(`--file ${file} ${errorText(error).replace(/^the file /, '')}`, exitCodes.usage);
-  }
+  const text = textIn(file, `--file ${file}`, io);
   if (text.trim() === '') throw new CommandError(`--file ${file} is empty; it must be a JSON object`, exitCodes.usage);
   return parseObject(text, `--file ${file}`);
 }
 
-function parseObject(text: string, source: string): Record<string, unknown> {
-  let value: unknown;
+/** @param file `-` for standard input @param source its name in messages @throws CommandError */
+export function textIn(file: string, source: string, io: CommandIo): string {
   try {
-    value = parseJsonText(text, (problem) => warnFirst(`${source}: ${problem}`, 'ManifestSettingsWarning'));
+    return file === '-' ? decodeSavedText(io.readInput()) : readSavedFile(file);
+  } catch (error) {
+    throw new CommandError(`${source} ${errorText(error).replace(/^the file /, '')}`, exitCodes.usage);
+  }
+}
+
+/** @throws CommandError that names `source` and the place */
+export function parseJson(text: string, source: string): unknown {
+  try {
+    return parseJsonText(text, (problem) => warnFirst(`${source}: ${problem}`, 'ManifestSettingsWarning'));
   } catch (error) {
     throw new CommandError(`${source} is ${errorText(error)}`, exitCodes.usage);
   }
+}
+
+function parseObject(text: string, source: string): Record<string, unknown> {
+  const value = parseJson(text, source);
   if (typeof value === 'object' && value !== null && !Array.isArray(value)) return { ...value };
   throw new CommandError(`${source} must be a JSON object`, exitCodes.usage);
 }

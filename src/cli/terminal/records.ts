@@ -1,5 +1,6 @@
 import { defaultWeight } from '../../model/maintenance.ts';
 import type { InstanceRecord } from '../../model/records.ts';
+import { checkProblem, needsHeartbeats } from './checks.ts';
 import { type Colour, type Column, type OutputFormat, printable, renderData, renderTable } from './output.ts';
 
 /** The first one is the default. */
@@ -38,11 +39,30 @@ const wideColumns: readonly Column<InstanceRecord>[] = [
   { title: 'OWNER', value: ({ metadata }) => metadata?.owner ?? '' },
   { title: 'DEPENDENCIES', value: ({ metadata }) => listed(metadata?.dependencies) },
   { title: 'REGISTERED', value: ({ registered_at }) => registered_at },
-  { title: 'HEARTBEAT', value: ({ last_heartbeat }) => last_heartbeat },
+  { title: 'HEARTBEAT', value: (record) => (needsHeartbeats(record) ? record.last_heartbeat : '-') },
   { title: 'LEASE', value: ({ lease_id }) => String(lease_id) },
   { title: 'WEIGHT', value: ({ weight = defaultWeight }) => String(weight) },
   { title: 'REVISION', value: ({ revision }) => String(revision) },
 ];
+
+const permanentColumn: Column<InstanceRecord> = {
+  title: 'PERMANENT',
+  value: ({ permanent }) => (permanent ? 'yes' : 'no'),
+};
+
+const checksColumn: Column<InstanceRecord> = {
+  title: 'CHECKS',
+  value: (record) => checkProblem(record) || (record.checks ? 'passing' : ''),
+};
+
+/** The last two only if an instance has a value for them. */
+function columnsFor(records: readonly InstanceRecord[], isWide: boolean): readonly Column<InstanceRecord>[] {
+  return [
+    ...(isWide ? wideColumns : columns),
+    ...(isWide && records.some(({ permanent }) => permanent) ? [permanentColumn] : []),
+    ...(records.some(({ checks }) => checks) ? [checksColumn] : []),
+  ];
+}
 
 export function interfacesIn(interfaces: InstanceRecord['interfaces']): string {
   return Object.entries(interfaces)
@@ -65,5 +85,5 @@ export async function renderRecords(
   if (rendered !== null) return rendered;
   if (records.length === 0) return '';
   if (format === 'name') return records.map(({ name, id }) => `${printable(`${name}/${id}`)}\n`).join('');
-  return `${renderTable(format === 'wide' ? wideColumns : columns, records, colour)}\n`;
+  return `${renderTable(columnsFor(records, format === 'wide'), records, colour)}\n`;
 }

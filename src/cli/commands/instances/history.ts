@@ -6,6 +6,7 @@ import type { ChangeType } from '../../../model/records.ts';
 import { addConnectionOptions, type ConnectionFlags, clientFor } from '../../options/connection-options.ts';
 import { addFilterOptions, type FilterFlags, filterFrom } from '../../options/filter-options.ts';
 import { collect, durationMsOf, wholeNumberOf } from '../../options/flag-values.ts';
+import { checkProblem } from '../../terminal/checks.ts';
 import { type CommandIo, hint } from '../../terminal/command-io.ts';
 import { CommandError, exitCodes, exitCodesHelp } from '../../terminal/exit-codes.ts';
 import { type Column, renderData, renderTable } from '../../terminal/output.ts';
@@ -135,7 +136,13 @@ function whatChanged({ count, instances, record }: PastChange): string {
 function changesIn(change: PastChange): string {
   const { version, interfaces } = change.record;
   if (change.before === null) return change.count === 1 ? `${version} ${interfacesIn(interfaces)}` : version;
-  return commonDifferences(change)
-    .map(({ field, before, after }) => `${field}: ${before ?? '-'} → ${after ?? '-'}`)
-    .join(', ');
+  const parts = commonDifferences(change).map(
+    ({ field, before, after }) => `${field}: ${before ?? '-'} → ${after ?? '-'}`,
+  );
+  // The differences lack the reason for an expiry, and the checks of a group.
+  const isGroup = change.count > 1;
+  const lacksReason = change.type === 'expired' || (isGroup && change.record.changed?.includes('checks'));
+  const problem = lacksReason ? checkProblem(change.record) : '';
+  if (problem) parts.push(`${isGroup ? 'latest: ' : ''}check ${problem}`);
+  return parts.join(', ');
 }

@@ -16,6 +16,7 @@ import {
 } from '../../options/connection-options.ts';
 import { collect } from '../../options/flag-values.ts';
 import { addMetadataOptions, type RecordFlags, recordFrom } from '../../options/record-flags.ts';
+import { needsHeartbeats } from '../../terminal/checks.ts';
 import { type CommandIo, hint } from '../../terminal/command-io.ts';
 import { CommandEnded, CommandError, exitCodes, exitCodesHelp } from '../../terminal/exit-codes.ts';
 import { renderData } from '../../terminal/output.ts';
@@ -70,8 +71,8 @@ export function addRegisterCommand(program: Command, io: CommandIo, trailing: re
     .summary('register an instance of a service')
     .description(
       'Registers an instance of a service and prints its id. The registry removes an instance after 60 seconds without a ' +
-        'heartbeat. With --keep-alive, this command starts your service, sends the heartbeats while it runs, and deregisters it ' +
-        'when it ends.',
+        'heartbeat, unless it has checks that pass, or is permanent. With --keep-alive, this command starts your service, ' +
+        'sends the heartbeats while it runs, and deregisters it when it ends.',
     )
     .option('--version <VERSION>', 'version of the service, such as 2.1.0 (required)')
     .option(
@@ -95,8 +96,22 @@ export function addRegisterCommand(program: Command, io: CommandIo, trailing: re
   }
   addMetadataOptions(command)
     .option('--heartbeat-interval <SECONDS>', 'time between heartbeats (default: 10)')
-    .option('--unhealthy-after <SECONDS>', 'unhealthy after this time without a heartbeat (default: 30)')
-    .option('--remove-after <SECONDS>', 'removed after this time without a heartbeat (default: 60)')
+    .option(
+      '--unhealthy-after <SECONDS>',
+      'unhealthy after this time without a heartbeat; with checks, only if one is ttl (default: 30)',
+    )
+    .option(
+      '--remove-after <SECONDS>',
+      'removed after this time without a heartbeat; with checks, only if one failed for as long (default: 60)',
+    )
+    .option(
+      '--check <TYPE[=TARGET]>',
+      'let the members probe it: http, tcp, grpc or mcp, by default at its interface; add ttl if it must also send heartbeats (can be repeated)',
+      collect,
+    )
+    .option('--check-interval <SECONDS>', 'time between two probes (default: 10)')
+    .option('--check-timeout <SECONDS>', 'time for one probe (default: 5, or the interval if that is less)')
+    .option('--permanent', 'keep it until it is deregistered, also without heartbeats and while a check fails')
     .option(
       '--file <FILE>',
       'read the registration from a JSON file (- for standard input); other options replace its values',
@@ -116,6 +131,9 @@ Examples:
 
   Register once:
   $ chora-manifest register billing --version 2.1.0 --interface REST=http://10.0.0.7:9000 --tag core
+
+  Let the members probe a service that sends no heartbeats:
+  $ chora-manifest register billing --version 2.1.0 --interface REST=http://localhost:9000 --check http=/health
 
   Use a file:
   $ echo '{"name": "billing", "version": "2.1.0", "interfaces": {"REST": "http://10.0.0.7:9000"}}' > billing.json
@@ -160,10 +178,19 @@ async function register(
   const client = await clientFor(flags);
   const result = await client.register(registration);
   io.write((await renderData(result, flags.output)) ?? `${result.id}\n`);
-  hint(
-    io,
-    'This command sends no heartbeats, so the registry soon removes the instance. To keep it while your service runs, use --keep-alive.\n',
-  );
+  hint(io, `${outlookFor(registration, `${result.name}/${result.id}`)}\n`);
+}
+
+/** What happens to an instance that gets no heartbeats. */
+function outlookFor(registration: RegistrationBody, instance: string): string {
+  const { permanent, checks = [] } = registration;
+  if (needsHeartbeats(registration)) {
+    const result = permanent ? 'the instance is soon unhealthy' : 'the registry soon removes the instance';
+    return `This command sends no heartbeats, so ${result}. To keep it while your service runs, use --keep-alive.`;
+  }
+  const stays = permanent && !checks.some(({ remove_after }) => remove_after);
+  const end = stays ? `It stays until you deregister ${instance}.` : 'It is removed if a check keeps failing.';
+  return `${checks.length > 0 ? 'The members probe the instance, so it' : 'The instance'} needs no heartbeats. ${end}`;
 }
 
 function readyAddressOf(text: string, keepAlive = false): Address {
@@ -195,7 +222,7 @@ async function runRegistered(
     throw new CommandEnded(obstacle.exitCode);
   }
   // The registry may see it only after the service has started. Loaded here, because other commands need no schemas.
-  (await import('../../../model/validation/validation.ts')).parseRegistrationBody(registration);
+  (await import('../../options/valid-registration.ts')).validRegistration(registration);
   const client = await lastingClientFor(flags);
   const child = new ChildCommand(io.signals, process.stdin.isTTY === true, stopSignal);
   try {
@@ -212,7 +239,7 @@ async function runRegistered(
     let ending: Promise<void> | undefined;
     const deregister = () => {
       stopping.abort();
-      ending ??= endRegistration(registering, report);
+      ending ??= endRegistration(registering, registration, report);
       return ending;
     };
     // A service that finishes its requests accepts no new ones, so clients must not find it any more.
@@ -315,6 +342,7 @@ async function startRegistration(
 
 async function endRegistration(
   { kept }: { readonly kept: Promise<KeptRegistration> },
+  { permanent, checks = [] }: RegistrationBody,
   report: (text: string) => void,
 ): Promise<void> {
   const result = await kept.then(
@@ -325,5 +353,6 @@ async function endRegistration(
   if (result?.outcome !== 'failed') return;
   const isLate = result.error instanceof RegistryError && result.error.code === 'client_closed';
   const reason = isLate ? 'the registry did not respond' : errorText(result.error);
-  report(`could not deregister; the instance may stay listed until its lease ends: ${reason}`);
+  const end = permanent ? 'you deregister it' : checks.length > 0 ? 'a check keeps failing' : 'its lease ends';
+  report(`could not deregister; the instance may stay listed until ${end}: ${reason}`);
 }

@@ -5,8 +5,10 @@ import { instanceFilters } from '../../../model/queries/query-parameters.ts';
 import { type AddressFlags, addAddressOptions, lastingClientFor } from '../../options/connection-options.ts';
 import { addFilterOptions, type FilterFlags, filterFrom } from '../../options/filter-options.ts';
 import { durationMsOf, wholeNumberOf } from '../../options/flag-values.ts';
+import { checkProblem } from '../../terminal/checks.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';
 import { CommandError, exitCodes, exitCodesHelp } from '../../terminal/exit-codes.ts';
+import { printable } from '../../terminal/output.ts';
 import { type Exclusions, exclusionsOf } from './excluded-instances.ts';
 
 /** The services and their status are given. */
@@ -97,7 +99,10 @@ function timedOut(
     const instances = view.get(name);
     if (instances.length === 0) return `  ${name}: no matching instance is registered`;
     const others = instances.filter(({ status }) => status !== 'up');
-    const named = others.slice(0, maxNamed).map(({ id, status }) => `, ${id} is ${status}`);
+    const named = others.slice(0, maxNamed).map((record) => {
+      const problem = checkProblem(record);
+      return `, ${record.id} is ${record.status}${problem && ` because check ${printable(problem)}`}`;
+    });
     const more = others.length > maxNamed ? `, and ${others.length - maxNamed} more` : '';
     return `  ${name}: ${instances.length - others.length} up${named.join('')}${more}`;
   };
@@ -108,7 +113,7 @@ function timedOut(
     const reason = lastError instanceof Error ? `: ${lastError.message}` : '';
     return new CommandError(`${summary}\n  the registry is not available${reason}`, exitCodes.timedOut);
   }
-  const isSilent = missing.some((name) => view.get(name).some(({ status }) => status !== 'up'));
+  const isSilent = missing.some((name) => view.get(name).some(({ status, checks }) => status !== 'up' && !checks));
   const hint = isSilent ? 'an instance is up while it sends heartbeats: see "register --keep-alive"' : null;
   const lines = [summary, ...missing.map(describe), ...(excluded?.lines ?? []).map((line) => `  ${line}`)];
   return new CommandError(lines.join('\n'), exitCodes.timedOut, excluded?.preReleaseHint ?? hint);

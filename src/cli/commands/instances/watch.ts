@@ -3,6 +3,7 @@ import type { WatchEvent, WatchedRecord } from '../../../model/records.ts';
 import { addConnectionOptions, type ConnectionFlags, lastingClientFor } from '../../options/connection-options.ts';
 import { addFilterOptions, type FilterFlags, filterFrom } from '../../options/filter-options.ts';
 import { wholeNumberOf } from '../../options/flag-values.ts';
+import { checkProblem } from '../../terminal/checks.ts';
 import { type CommandIo, hint } from '../../terminal/command-io.ts';
 import { exitCodesHelp } from '../../terminal/exit-codes.ts';
 import { type Colour, paint, printable, toJson } from '../../terminal/output.ts';
@@ -42,6 +43,7 @@ Examples:
 
 Output for scripts (not a terminal):
   REVISION EVENT NAME/ID STATUS VERSION CHANGED-FIELDS
+  If a check does not pass, # and the reason follow.
   With -o json, each line is an object: {"event", "revision", "record"}
 
 Events:
@@ -94,7 +96,16 @@ function plainLine(event: WatchEvent): string {
   if (!('record' in event)) return `${revision} ${event.type} - - - -\n`;
   const { name, id, status, version, changed, matches }: WatchedRecord = event.record;
   const parts = [revision, event.type, `${name}/${id}`, status, version, changed?.join(',') || '-'];
-  return `${printable([...parts, ...(matches === false ? ['no-longer-matches'] : [])].join(' '))}\n`;
+  if (matches === false) parts.push('no-longer-matches');
+  const reason = reasonIn(event);
+  if (reason) parts.push('#', reason);
+  return `${printable(parts.join(' '))}\n`;
+}
+
+/** Empty if all checks pass, and for a deregistration, which no check causes. */
+function reasonIn({ type, record }: Extract<WatchEvent, { record: unknown }>): string {
+  const problem = type === 'deregistered' ? '' : checkProblem(record);
+  return problem && `check ${problem}`;
 }
 
 const eventColours: Readonly<Record<WatchEvent['type'], Colour | null>> = {
@@ -131,5 +142,7 @@ function describe(event: WatchEvent, colour: boolean): string {
     parts.push(printable(version), printable(interfacesIn(record.interfaces)));
   }
   if (matches === false) parts.push('(no longer matches)');
+  const reason = reasonIn(event);
+  if (reason) parts.push(printable(reason));
   return parts.join('  ');
 }

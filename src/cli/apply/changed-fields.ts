@@ -1,0 +1,43 @@
+import { isLoopback } from '../../base/loopback.ts';
+import { type Check, type CheckRecord, isProbed } from '../../model/checks/checks.ts';
+import { endpointOf } from '../../model/endpoints.ts';
+import type { InstanceRecord } from '../../model/records.ts';
+import { sortedJson } from '../../model/validation/json-values.ts';
+import type { FileEntry } from './services-file.ts';
+
+/** The fields in which a record differs from an entry, as far as a read shows it. */
+export function changedFields({ body, complete }: FileEntry, record: InstanceRecord): readonly string[] {
+  const [checks, listed] = [complete.checks ?? [], record.checks ?? []];
+  const isSame = {
+    version: complete.version === record.version,
+    interfaces: sortedJson(complete.interfaces) === sortedJson(record.interfaces),
+    // For the registry, another order of its keys is a change.
+    metadata: JSON.stringify(complete.metadata) === JSON.stringify(record.metadata),
+    ttl: sortedJson({ ...record.ttl, ...body.ttl }) === sortedJson(record.ttl),
+    permanent: record.permanent === true,
+    checks: checks.length === listed.length && checks.every((check, at) => isSameCheck(check, listed[at])),
+  };
+  return Object.entries(isSame).flatMap(([field, same]) => (same ? [] : field));
+}
+
+/** Whether a check can have headers or a body, which no read returns. */
+export function hasHiddenParts({ complete }: FileEntry): boolean {
+  return complete.checks?.some(({ type }) => type === 'http' || type === 'mcp') ?? false;
+}
+
+function isSameCheck({ headers: _headers, body: _body, ...check }: Check, record: CheckRecord | undefined): boolean {
+  if (!record) return false;
+  const { status, output, since, interval, timeout } = record;
+  // The times of a ttl check are those of the lease.
+  const times = isProbed(check) ? {} : { interval, timeout };
+  const target = isSameTarget(check.target, record.target) ? record.target : check.target;
+  return sortedJson({ ...check, ...times, target, status, output, since }) === sortedJson(record);
+}
+
+/** A member replaces a loopback host by the address of a sender on another machine. */
+function isSameTarget(given: string, listed: string): boolean {
+  const [from, to] = [endpointOf(given), endpointOf(listed)];
+  if (!from || !to || !isLoopback(from.host) || isLoopback(to.host)) return given === listed;
+  const withoutHost = (target: string) => target.replace(/^(https?:\/\/)?[^/]*/, '$1');
+  return from.port === to.port && withoutHost(given) === withoutHost(listed);
+}

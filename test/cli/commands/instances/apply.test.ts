@@ -1,0 +1,170 @@
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, afterEach, beforeAll, expect, it, onTestFinished } from 'vitest';
+import { ManifestClient } from '../../../../src/client/index.ts';
+import { startTestRegistry, type TestRegistry } from '../../../../src/testing/index.ts';
+import { run } from '../../command-line.ts';
+import { recordOf, ScriptedMember } from '../../scripted-member.ts';
+
+const directory = mkdtempSync(join(tmpdir(), 'manifest-apply-'));
+const address = 'db.example:5432';
+let registry: TestRegistry;
+let client: ManifestClient;
+
+beforeAll(async () => {
+  registry = await startTestRegistry();
+  client = new ManifestClient(registry.url);
+});
+
+afterEach(async () => {
+  for (const record of await client.list()) await client.deregister(record);
+});
+
+afterAll(async () => {
+  client.close();
+  await registry.close();
+  rmSync(directory, { recursive: true });
+});
+
+const apply = (input: string, ...args: readonly string[]) =>
+  run(['apply', '-', ...args, '--url', registry.url], { input });
+const ids = async () => (await client.list()).map(({ name, id }) => `${name}/${id}`);
+const service = (name: string, more = '') => `name: ${name}\ninterfaces: { SQL: "${address}" }\n${more}`;
+const json = (name: string) => ({ name, interfaces: { SQL: address } });
+
+it('registers permanent instances, changes nothing when it is repeated, and removes nothing', async () => {
+  const db = service('db', 'checks: [{ type: ttl }]\nmetadata: { zone: b, tags: [a, a] }\n');
+  const file = `${db}---\n${service('cache')}`;
+  expect(await apply(file)).toEqual({ code: 0, out: 'created db/db\ncreated cache/cache\n', err: '' });
+  const leases = async () => (await client.list()).map(({ lease_id }) => lease_id);
+  const before = await leases();
+  expect((await apply(file, '--dry-run')).out).toBe('unchanged db/db (dry run)\nunchanged cache/cache (dry run)\n');
+  expect((await apply(file)).out).toBe('unchanged db/db\nunchanged cache/cache\n');
+  expect(await leases()).toEqual(before);
+  expect((await apply(service('db', 'version: 1.0.0'))).out).toBe('changed db/db: version, metadata, checks\n');
+  await registry.advance(61_000);
+  expect(await client.list()).toMatchObject([
+    { id: 'cache', version: '0.0.0', permanent: true, status: 'up' },
+    { id: 'db', version: '1.0.0', permanent: true, status: 'up' },
+  ]);
+});
+
+it('writes nothing in a dry run', async () => {
+  await client.register({ ...json('db'), id: 'db', version: '0.0.0' });
+  const { out } = await apply(
+    `${service('db', 'ttl: { remove_after: 90 }')}\n---\n${service('new')}`,
+    '--dry-run',
+    '-o',
+    'json',
+  );
+  expect(JSON.parse(out)).toEqual([
+    { name: 'db', id: 'db', result: 'changed', changed: ['ttl', 'permanent'] },
+    { name: 'new', id: 'new', result: 'created' },
+  ]);
+  expect((await client.list()).map(({ id, permanent }) => [id, permanent])).toEqual([['db', undefined]]);
+});
+
+it('sees no change in a loopback target that a member has aimed at the sender', async () => {
+  const checks = [{ id: 'tcp', type: 'tcp', target: '192.0.2.1:5432', interval: 10, timeout: 5, status: 'passing' }];
+  const record = recordOf('db', 'db', {
+    version: '0.0.0',
+    interfaces: { SQL: address },
+    metadata: {},
+    permanent: true,
+    checks,
+  });
+  const member = await ScriptedMember.start(() => ({ body: [record] }));
+  onTestFinished(() => member.stop());
+  const dryRun = async (port: number) => {
+    const input = service('db', `checks: [{ type: tcp, target: "localhost:${port}" }]`);
+    return (await run(['apply', '-', '--dry-run', '--url', member.url], { input })).out;
+  };
+  expect(await dryRun(5432)).toBe('unchanged db/db (dry run)\n');
+  expect(await dryRun(5433)).toBe('changed db/db: checks (dry run)\n');
+});
+
+it.each<[string, () => Buffer | string]>([
+  ['list.json', () => `\uFEFF${JSON.stringify([json('db'), json('db')], null, '\t')}`],
+  ['services.json', () => Buffer.from(`\uFEFF${JSON.stringify({ services: [json('db'), json('db')] })}`, 'utf16le')],
+  [
+    'windows.yaml',
+    () => Buffer.from(`\uFEFF---\n${service('db')}---\n${service('db')}---\n`.replaceAll('\n', '\r\n'), 'utf16le'),
+  ],
+  ['flow.yml', () => `[{name: db, interfaces: {CLI: a}}, {name: db, interfaces: {CLI: b}}] # two`],
+  [
+    'anchors',
+    () => 'x-db: &db { name: db, interfaces: { CLI: a } }\nservices:\n  - *db\n  - <<: *db\n    version: 1.0.0',
+  ],
+])('reads %s, and numbers the entries without an id', async (name, content) => {
+  writeFileSync(join(directory, name), content());
+  const outcome = await run(['apply', join(directory, name), '--url', registry.url]);
+  expect(outcome).toEqual({ code: 0, out: 'created db/db\ncreated db/db-2\n', err: '' });
+});
+
+it('takes the output of "list", also after a change', async () => {
+  await apply(service('db', 'checks: [{ type: ttl }]'));
+  const { out } = await run(['list', '-o', 'yaml', '--url', registry.url]);
+  expect((await apply(out)).out).toBe('unchanged db/db\n');
+  await apply(service('db'));
+  expect((await apply(out)).out).toBe('changed db/db: checks\n');
+});
+
+it('lists all mistakes, and writes nothing', async () => {
+  const entries = [
+    service('good'),
+    service('a', 'checks: [{ type: http }]'),
+    service('b', 'version: 1.0'),
+    service('c', 'permanent: false'),
+    service('d', 'weight: 5'),
+    service('e', 'ttl: { heartbeat_interval: 3, unhealthy_after: 2, remove_after: 1 }'),
+    service('good', 'id: good'),
+    service('f', '"a\\nb\\e": 1'),
+    'text\n',
+    '&self { name: g, metadata: *self }',
+  ];
+  const { code, out, err } = await apply(entries.join('\n---\n'));
+  expect({ code, out }).toEqual({ code: 2, out: '' });
+  expect(err.trimEnd().split('\n')).toEqual(
+    [
+      'standard input has mistakes, so nothing was applied',
+      'entry 2 (a): checks.0.target must be a URL',
+      'entry 3 (b): version must be a string',
+      'entry 4 (c): permanent cannot be false',
+      'entry 5 (d): weight is no part of a registration',
+      'entry 6 (e): ttl must satisfy',
+      'entry 7 (good): An earlier entry is also good/good',
+      'entry 8 (f): a\uFFFDb\uFFFD is not a known field',
+      'entry 9: It must be an object',
+      'entry 10 (g): metadata is nested too deeply',
+    ].map((text) => expect.stringContaining(text)),
+  );
+  expect(await ids()).toEqual([]);
+});
+
+it.each([
+  ['', 'is empty'],
+  ['# nothing\n---\n', 'is empty'],
+  ['{"name": "a-secret",}', 'not valid JSON; remove the comma'],
+  ['name: a\nname: a-secret', 'line 2, column 1: this key occurs twice'],
+  ['name: a\nchecks:\n\t- a-secret', 'indent with spaces'],
+  ['name: !a-secret', 'not valid YAML at line 1'],
+  ['name: *a-secret', 'begins with * in single quotes'],
+  ['services:\n  db: {}', '"services" must be a list'],
+  ['version: 3\nservices: []', '"version" cannot stand beside "services"'],
+])('explains the file %j without quoting it', async (input, message) => {
+  const { code, err } = await apply(input);
+  expect([code, err]).toEqual([2, expect.stringContaining(message)]);
+  expect(err).not.toContain('a-secret');
+});
+
+it('names a file that does not exist', async () => {
+  const { code, err } = await run(['apply', join(directory, 'absent.yaml')]);
+  expect([code, err]).toEqual([2, expect.stringContaining('absent.yaml cannot be read')]);
+});
+
+it('continues after an entry that only the cluster rejects, and then fails', async () => {
+  const { code, out, err } = await apply(`${service('a', 'ttl: { remove_after: 5 }')}\n---\n${service('b')}`);
+  expect({ code, out }).toEqual({ code: 2, out: 'rejected a/a\ncreated b/b\n' });
+  expect(err).toMatch(/^error: a\/a: ttl must satisfy.*\nerror: the registry rejected 1 of 2 entries\n$/);
+});
