@@ -44,6 +44,8 @@ function normalised(value: unknown): unknown {
 function statusOfManual({ path }: ConsulCall, { status, body }: RestAnswer, knownChecks: object): number {
   const checkId = decodeURIComponent(/check\/(?:pass|warn|fail|update|deregister)\/([^?]*)/.exec(path)?.[1] ?? '');
   if (checkId && [200, 500].includes(status) && !(checkId in knownChecks)) return 404;
+  // An agent looks at a selector only if it has something to filter.
+  if (status === 200 && path.includes('filter=Nothing')) return 400;
   if (status !== 500) return status;
   if (/ServiceID .* does not exist/.test(body)) return 404;
   return /does not have associated TTL|Failed to create boolean expression|Selector .* is not valid/.test(body)
