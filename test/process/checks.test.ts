@@ -29,14 +29,9 @@ afterAll(async () => {
 const running = () => cluster.url([...cluster.members.keys()].find((i) => cluster.isRunning(i)) ?? 0);
 const read = async (id: string) => (await call(running(), 'GET', `/v1/services/web/${id}`)).body;
 
-function register(id: string, more: object) {
+function register(id: string, more: object, member = running()) {
   const checks = [{ type: 'http', target: '/health', interval: 2, headers: { authorization: 'a-secret' } }];
-  return call(
-    running(),
-    'POST',
-    '/v1/services',
-    registration('web', id, { interfaces: { REST: url }, checks, ...more }),
-  );
+  return call(member, 'POST', '/v1/services', registration('web', id, { interfaces: { REST: url }, checks, ...more }));
 }
 
 const childrenOf = (pid?: number) =>
@@ -69,6 +64,8 @@ test('checks keep an instance up without heartbeats, say why it fails, and remov
   expect((await register('passing', { ttl })).body.status).toBe('unknown');
   await register('permanent', { ttl, permanent: true });
   for (const id of ['passing', 'permanent']) await expect.poll(() => read(id)).toMatchObject({ status: 'up' });
+  const { revision } = await read('permanent');
+  expect((await register('permanent', { ttl, permanent: true }, cluster.url(1))).body.revision).toBe(revision);
   const [before, probesBefore] = [await read('passing'), probes];
   await expect.poll(() => probes).toBeGreaterThan(probesBefore + 5);
   expect(await read('passing')).toEqual(before);

@@ -27,6 +27,9 @@ const leastSilenceMs = 10_000;
 /** With fewer instances, it is no sign of a broken network that most of them fail. */
 const manyInstances = 10;
 
+/** Of the failures that would change nothing. This member may be unable to see that the check passes again. */
+const confirmEvery = 5;
+
 const nobodyProbes: CheckResult = { status: 'unknown', output: 'No member can probe this check.' };
 
 /** A check that this member is in charge of. Times are on the keeper's clock. */
@@ -37,8 +40,9 @@ interface Duty extends CheckPlace {
   dueMs: number;
   /** From then on, it has had no result for too long. */
   silentMs: number;
-  /** Each failure is confirmed by the next member. */
   failures: number;
+  /** Each goes to the next member. */
+  confirmations: number;
   isFirst: boolean;
 }
 
@@ -143,8 +147,9 @@ export class CheckKeeper {
     if (this.#duties.has(leaseId)) return;
     const duties = checks.flatMap((check, position) => {
       const dueMs = this.#nowMs + this.#upTo(Math.min(withinMs, check.interval * 1_000));
-      const duty = { leaseId, position, check, origin, dueMs, silentMs: dueMs + silenceOf(check) };
-      return isProbed(check) ? { ...duty, failures: 0, isFirst: true } : [];
+      const silentMs = dueMs + silenceOf(check);
+      const duty = { leaseId, position, check, origin, dueMs, silentMs, failures: 0, confirmations: 0, isFirst: true };
+      return isProbed(check) ? duty : [];
     });
     this.#duties.set(leaseId, duties);
   }
@@ -161,7 +166,8 @@ export class CheckKeeper {
     duty.isFirst = false;
     duty.dueMs = Number.POSITIVE_INFINITY;
     const own = await this.#probe(duty);
-    const result = own?.status === 'critical' ? await this.#confirmed(duty, own) : own;
+    const isDoubted = own?.status === 'critical' && (++duty.failures % confirmEvery === 0 || this.#reportOf(duty, own));
+    const result = isDoubted ? await this.#confirmed(duty, own) : own;
     duty.dueMs = result ? nextMs : this.#nowMs + retryMs;
     if (result) this.#found(duty, result, revision);
   }
@@ -174,31 +180,36 @@ export class CheckKeeper {
     return (await this.#context.environment.probes?.probe(check, { address, hosts, isLocal: !!member })) ?? null;
   }
 
-  /** Also of a check that is critical already: this member may be unable to see that it passes again. */
   async #confirmed(duty: Duty, failure: CheckResult): Promise<CheckResult | null> {
     if (this.#probers.isAlone(duty.origin, memberIds(this.#context.standing.membership).length)) return failure;
     const others = this.#probers.confirmersOf(duty.origin);
-    const other = others[(duty.leaseId + duty.failures++) % others.length];
+    const other = others[(duty.leaseId + duty.confirmations++) % others.length];
     const second = other ? await this.confirmations.ask(other, duty, duty.check.timeout * 1_000) : null;
     return second?.status === 'critical' ? failure : second;
   }
 
   /** @param revision of the check when the probe began */
   #found(duty: Duty, result: CheckResult, revision: number | undefined): void {
-    const { leaseId, position, check } = duty;
-    duty.silentMs = this.#nowMs + silenceOf(check);
+    duty.silentMs = this.#nowMs + silenceOf(duty.check);
     this.#reports.delete(duty);
+    const report = this.#reportOf(duty, result);
+    if (!report || !this.#duties.get(duty.leaseId)?.includes(duty)) return;
+    // A change since the probe began makes its result void.
+    if (report.revision === revision) this.#reports.set(duty, report);
+    else this.#retry(duty);
+  }
+
+  /** `null` if the result changes nothing. */
+  #reportOf({ leaseId, position }: CheckPlace, result: CheckResult): CheckReport | null {
     const instance = this.#instanceOf(leaseId);
     const state = instance?.checks?.[position];
-    if (!instance || !state || revision === undefined || !this.#duties.get(leaseId)?.includes(duty)) return;
+    if (!instance || !state) return null;
     const isDue = removalByCheck(instance, position) <= this.#context.state.position.leaseMs;
     // A network does not return for all instances at once.
     const isHeld = this.#nowMs < this.#outageMs + instance.registration.ttl.remove_after * 1_000;
     const removes = result.status === 'critical' && isDue && !isHeld;
-    if (!removes && state.status === result.status && state.output === result.output) return;
-    // A change since the probe began makes its result void.
-    if (state.revision === revision) this.#reports.set(duty, { leaseId, position, revision, ...result, removes });
-    else this.#retry(duty);
+    if (!removes && state.status === result.status && state.output === result.output) return null;
+    return { leaseId, position, revision: state.revision, ...result, removes };
   }
 
   async #report(): Promise<void> {

@@ -6,6 +6,7 @@ import type { Registration } from '../../model/records.ts';
 import type { ServedOptions } from '../../model/service.ts';
 import { sealed } from '../../model/validation/validation.ts';
 import type { MemberContext } from '../context/member-context.ts';
+import { isOnOneMachine } from './probers.ts';
 
 /** Of a call that came through no API. */
 const ownProcess = { address: '127.0.0.1', isProxy: false, hasToken: false };
@@ -38,7 +39,9 @@ export async function withOrigin(
     const advice = isProxy ? ` The request came through the proxy ${source.address}: add it to trusted-proxies.` : '';
     throw new RegistryError('validation_error', `${field} is not allowed. ${verdict.refusal}${advice}`, { field });
   }
-  const member = verdicts.includes('local') ? settings.nodeId : undefined;
+  // Members on one machine name the same one, so that a registration is the same through each.
+  const own = isOnOneMachine(settings.peerAddress) ? settings.initialVoters[0] : settings.nodeId;
+  const member = verdicts.includes('local') ? own : undefined;
   return sealed({ ...registration, checks, origin: { address, member, hosts } });
 }
 

@@ -19,7 +19,6 @@ export class Probers {
   readonly #self: NodeId;
   readonly #working: readonly NodeId[];
   readonly #sharing: readonly { readonly id: NodeId; readonly seed: number }[];
-  /** Then the loopback of one member is that of all. */
   readonly #isOnOneMachine: boolean;
 
   constructor(self: NodeId, peerAddress: string, working: readonly WorkingMember[]) {
@@ -28,7 +27,7 @@ export class Probers {
     this.#working = working.map(({ id }) => id);
     const undrained = working.filter(({ drained }) => !drained);
     this.#sharing = (undrained.length > 0 ? undrained : working).map(({ id }) => ({ id, seed: seedOf(id) }));
-    this.#isOnOneMachine = isLoopback(endpointOf(peerAddress)?.host ?? '');
+    this.#isOnOneMachine = isOnOneMachine(peerAddress);
   }
 
   /** Whether this member is in charge. It may be unable to probe, and then reports that nobody has a result. */
@@ -60,6 +59,11 @@ export class Probers {
   #onlyMemberFor({ member }: CheckOrigin): NodeId | undefined {
     return this.#isOnOneMachine ? undefined : member;
   }
+}
+
+/** Whether all members are. Then the loopback of one is that of all. */
+export function isOnOneMachine(peerAddress: string): boolean {
+  return isLoopback(endpointOf(peerAddress)?.host ?? '');
 }
 
 function seedOf(id: NodeId): number {
