@@ -4,7 +4,7 @@ import { Prober } from './prober.ts';
 /** The program that `ProbeProcess` starts. Its arguments are the networks of `check-allow`. */
 
 /** Results wait for others this long, so that they wake the member less often. */
-const gatherMs = 25;
+const gatherMs = 100;
 
 const prober = new Prober(process.argv.slice(2));
 const outcomes: Outcome[] = [];

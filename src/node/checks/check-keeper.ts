@@ -13,7 +13,10 @@ import { withOrigin } from './check-origin.ts';
 import { type CheckPlace, Confirmations } from './confirmations.ts';
 import { Probers, type WorkingMember } from './probers.ts';
 
-const maxProbesPerTick = 500;
+/** Probes that are due begin together: to wake the processes for each would cost more than the probes. */
+const roundMs = 500;
+
+const maxProbesPerRound = 2_500;
 
 /** After a probe without a result, or a report that was not committed. */
 const retryMs = 1_000;
@@ -69,7 +72,7 @@ export class CheckKeeper {
   #isReporting = false;
   /** Pauses of this process do not count. */
   #nowMs = 0;
-  #nextLookMs = 0;
+  #nextRoundMs = 0;
   /** When most instances last failed. Then the members have probably lost their network, and the instances still run. */
   #outageMs = Number.NEGATIVE_INFINITY;
 
@@ -90,7 +93,9 @@ export class CheckKeeper {
   /** A new lease was applied. */
   registered({ leaseId, registration }: Instance): void {
     if (!registration.origin) return;
-    if (this.#nowMs >= this.#nextLookMs) this.#lookAtMembers();
+    // Without checks, there are no rounds.
+    if (this.#context.state.catalog.checked.probed.size === 1) this.#lookAtMembers();
+    this.#nextRoundMs = this.#nowMs;
     // The look can have taken it for an instance of another member.
     this.#duties.delete(leaseId);
     this.#assign(leaseId, 0);
@@ -99,7 +104,6 @@ export class CheckKeeper {
   /** A snapshot has replaced the state. */
   restored(): void {
     this.#probers = this.#probersOf([]);
-    this.#nextLookMs = 0;
   }
 
   tick(elapsedMs: number): void {
@@ -108,15 +112,20 @@ export class CheckKeeper {
     const { probed, failing } = this.#context.state.catalog.checked;
     if (probed.size === 0 && this.#duties.size === 0) return;
     if (probed.size >= manyInstances && failing > probed.size / 2) this.#outageMs = this.#nowMs;
-    if (this.#nowMs >= this.#nextLookMs) this.#lookAtMembers();
-    let left = maxProbesPerTick;
+    if (this.#nowMs >= this.#nextRoundMs) this.#beginRound();
+    if (this.#reports.size > 0 && !this.#isReporting) void this.#report();
+  }
+
+  #beginRound(): void {
+    this.#nextRoundMs = this.#nowMs + roundMs;
+    this.#lookAtMembers();
+    let left = maxProbesPerRound;
     for (const duties of this.#duties.values()) {
       for (const duty of duties) {
         if (this.#nowMs >= duty.silentMs) this.#found(duty, nobodyProbes, this.#revisionOf(duty));
         if (this.#nowMs >= duty.dueMs && left-- > 0) void this.#carryOut(duty);
       }
     }
-    if (this.#reports.size > 0 && !this.#isReporting) void this.#report();
   }
 
   #probersOf(working: readonly WorkingMember[]): Probers {
@@ -124,7 +133,6 @@ export class CheckKeeper {
   }
 
   #lookAtMembers(): void {
-    this.#nextLookMs = this.#nowMs + retryMs / 4;
     this.#context.environment.probes?.avoid(this.#cluster.memberPorts);
     const probers = this.#probersOf(this.#cluster.workingMembers);
     if (probers.key !== this.#probers.key) this.#share(probers);
@@ -162,7 +170,7 @@ export class CheckKeeper {
     }
     const intervalMs = duty.check.interval * 1_000;
     // Instances that register together are not probed together from then on.
-    const nextMs = this.#nowMs + (duty.isFirst ? this.#upTo(intervalMs) : intervalMs);
+    const nextMs = Math.max(duty.dueMs, this.#nowMs - roundMs) + (duty.isFirst ? this.#upTo(intervalMs) : intervalMs);
     duty.isFirst = false;
     duty.dueMs = Number.POSITIVE_INFINITY;
     const own = await this.#probe(duty);
