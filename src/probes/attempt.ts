@@ -1,6 +1,6 @@
 import { connect, isIP, type LookupFunction, type Socket } from 'node:net';
 import { connect as connectTls, createSecureContext, type SecureContext } from 'node:tls';
-import type { Check } from '../model/checks/checks.ts';
+import type { Check, CheckResult } from '../model/checks/checks.ts';
 import { type Endpoint, endpointOf } from '../model/endpoints.ts';
 
 /** To make one takes longer than a probe. */
@@ -20,11 +20,11 @@ export class Attempt {
     this.endpoint = endpointOf(check.target) as Endpoint;
   }
 
-  /** What did not happen in time. */
-  get timeoutText(): string {
+  /** The result if the time is over now; `null` while the name server has not responded. */
+  get timedOut(): CheckResult | null {
     const socket = this.#sockets.at(-1);
-    const missing = !socket ? 'No address for the name' : socket.connecting ? 'No connection' : 'No response';
-    return `${missing} within ${this.#check.timeout} s`;
+    const output = `No ${socket?.connecting ? 'connection' : 'response'} within ${this.#check.timeout} s`;
+    return socket ? { status: 'critical', output } : null;
   }
 
   /** @param protocol to offer in the handshake @throws Error after the end of the probe */

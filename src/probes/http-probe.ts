@@ -8,6 +8,9 @@ const maxRedirects = 3;
 /** Of a body. Node.js accepts 16 KiB of headers. */
 export const maxResponseBytes = 64 * 1024;
 
+/** Only the status counts, and a body can be a stream that never ends. */
+const bodyMs = 50;
+
 export type HttpRequest = Pick<Check, 'method' | 'headers' | 'body'>;
 
 /** Resolves with the headers of the last response. Follows only redirects to the same scheme, host and port. */
@@ -48,6 +51,7 @@ export async function probeHttp(check: Check, attempt: Attempt): Promise<CheckRe
   // A target whose short response is not read may log a broken connection each time.
   await new Promise((resolve) => {
     let bytes = 0;
+    if (!response.complete) setTimeout(resolve, bodyMs);
     response.once('close', resolve).on('data', ({ length }: Buffer) => {
       bytes += length;
       if (bytes >= maxResponseBytes) response.destroy();

@@ -23,7 +23,14 @@ const lateMs = 1_000;
 const vetMs = 2_000;
 
 /** These say nothing about the target. */
-const ownErrors: ReadonlySet<unknown> = new Set(['EMFILE', 'ENFILE', 'ENOBUFS', 'ENOMEM', 'EADDRNOTAVAIL']);
+const ownErrors: ReadonlySet<unknown> = new Set([
+  'EMFILE',
+  'ENFILE',
+  'ENOBUFS',
+  'ENOMEM',
+  'EADDRNOTAVAIL',
+  'EAI_AGAIN',
+]);
 
 const protocols: Readonly<Record<string, (check: Check, attempt: Attempt) => Promise<CheckResult>>> = {
   http: probeHttp,
@@ -70,7 +77,7 @@ export class Prober implements Probes {
     const untilMs = performance.now() + timeoutMs;
     let timer: NodeJS.Timeout | undefined;
     const timeout = new Promise<CheckResult | null>((resolve) => {
-      const end = () => resolve(performance.now() > untilMs + lateMs ? null : failure(attempt.timeoutText));
+      const end = () => resolve(performance.now() > untilMs + lateMs ? null : attempt.timedOut);
       // Timers run before sockets are read.
       timer = setTimeout(setImmediate, timeoutMs, end);
     });
@@ -90,7 +97,9 @@ export class Prober implements Probes {
 
   async #try(check: Check, registrant: Registrant, attempt: Attempt): Promise<CheckResult | null> {
     const { verdict, addresses } = await this.#judge(attempt.endpoint, registrant);
-    if (typeof verdict === 'object') return failure(`The target is not allowed. ${verdict.refusal}`);
+    // The rule can have changed, which says nothing about the instance.
+    if (typeof verdict === 'object')
+      return { status: 'unknown', output: asOutput(`The target is not allowed. ${verdict.refusal}`) };
     if (!this.#mayProbe({ ...attempt.endpoint, host: addresses[0] ?? '' })) return null;
     attempt.addresses = addresses;
     return (await protocols[check.type]?.(check, attempt)) ?? null;
@@ -143,7 +152,6 @@ const sentences: Readonly<Record<string, string>> = {
   EHOSTUNREACH: 'No route to the host',
   ENETUNREACH: 'No route to the network',
   ENOTFOUND: 'The name has no address',
-  EAI_AGAIN: 'The name server did not respond',
   EPROTO: 'The target does not speak TLS',
   ERR_SSL_WRONG_VERSION_NUMBER: 'The target does not speak TLS',
 };

@@ -23,7 +23,7 @@ export function withResult(before: CheckState | undefined, { status, output }: C
   return before.output === output ? before : { ...before, output, revision: now.revision };
 }
 
-/** The checks of a new registration. Those that the instance had before keep their state. */
+/** The checks of a new registration. Those that the instance had before keep their result. */
 export function firstStates(
   { checks, compat }: Registration,
   before: Instance | undefined,
@@ -33,8 +33,15 @@ export function firstStates(
     const given = compat?.consul.checks[position]?.status;
     if (!given && !isProbed(check)) return withResult(undefined, heartbeatArrived, now);
     const earlier = before?.checks?.[before.registration.checks?.findIndex((each) => isSame(each, check)) ?? -1];
-    return earlier ?? withResult(undefined, given ? { status: given, output: '' } : noResult, now);
+    return earlier
+      ? registeredAgain(earlier, now)
+      : withResult(undefined, given ? { status: given, output: '' } : noResult, now);
   });
+}
+
+/** A process that has started again gets the whole time until its removal. */
+export function registeredAgain(state: CheckState, { leaseMs }: Pick<Stamp, 'leaseMs'>): CheckState {
+  return { ...state, sinceLeaseMs: leaseMs };
 }
 
 function isSame(one: Check, other: Check): boolean {

@@ -30,6 +30,7 @@ import {
   type Moment,
   noResult,
   positionOfTtl,
+  registeredAgain,
   removalByCheck,
   withResult,
 } from './check-states.ts';
@@ -153,10 +154,7 @@ export class CommandExecutor {
     }
     if (before && updatesRevision !== undefined) return this.#update(before, registration);
     // A permanent instance stands for no process that could have started again.
-    if (before && registration.permanent && isSame(registration, before)) {
-      this.#catalog.replace(before, renewed(before, this.#renewal(this.wallMs)));
-      return registered(before, false);
-    }
+    if (before && registration.permanent && isSame(registration, before)) return this.#registerUnchanged(before);
     if (before) this.#catalog.remove(before);
     if (leaseId !== undefined) this.#continueAfter(leaseId);
     const checks = registration.checks && firstStates(registration, before, this.#nextMoment());
@@ -188,6 +186,16 @@ export class CommandExecutor {
     if (leaseId <= revisionAtFounding(this.wallMs + maxClockDifferenceMs)) {
       this.nextLeaseId = Math.max(this.nextLeaseId, leaseId + 1);
     }
+  }
+
+  #registerUnchanged(before: Instance): CommandResult {
+    const { registration, leaseId } = before;
+    const checks = before.checks?.map((state) => registeredAgain(state, this));
+    const instance = { ...renewed(before, this.#renewal(this.wallMs)), checks };
+    this.#catalog.replace(before, instance);
+    // For Consul's clients, a registration is no heartbeat.
+    if (!registration.compat) this.#setResult(instance, positionOfTtl(registration), heartbeatArrived);
+    return registered(this.#catalog.byLease(leaseId) ?? instance, false);
   }
 
   #update(previous: Instance, registration: Registration): CommandResult {

@@ -74,7 +74,7 @@ test('a target that is not allowed gets no connection', async () => {
   const address = await listen(createTcpServer(() => connections++));
   const prober = new Prober([]);
   expect(await probe('tcp', address, {}, prober, { address: '10.0.0.5', isLocal: false })).toMatch(
-    /^critical: The target is not allowed/,
+    /^unknown: The target is not allowed/,
   );
   prober.avoid([{ host: '', port: Number(address.split(':')[1]) }]);
   expect(await probe('tcp', address, {}, prober)).toMatch(/port of a member/);
@@ -116,8 +116,8 @@ describe('an HTTP check', () => {
     expect(strays).toBe(0);
   });
 
-  test('stops reading an endless body', async () => {
-    const url = await serve((_, response) => response.write(Buffer.alloc(100_000)));
+  test.each([3, 100_000])('passes although a body of %i bytes never ends', async (bytes) => {
+    const url = await serve((_, response) => response.write(Buffer.alloc(bytes)));
     expect(await probe('http', url)).toBe('passing: HTTP 200');
   });
 

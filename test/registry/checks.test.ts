@@ -141,6 +141,25 @@ describe('a check of the type ttl', () => {
   });
 });
 
+test.each([{}, { Port: 81 }])(
+  'a failed service that registers again with %j gets the whole time until its removal',
+  (changes) => {
+    const machine = new Machine();
+    const service = { Check: { TTL: '30s', DeregisterCriticalServiceAfter: '1m' } };
+    machine.add(ofConsul(service));
+    machine.pass(56_000);
+    const { lease_id, status } = machine.add(ofConsul({ ...service, ...changes }));
+    expect([status, deadline(machine.lease(lease_id)).atLeaseMs]).toEqual(['unhealthy', machine.leaseMs + 60_000]);
+  },
+);
+
+test('an unchanged native registration passes its check of the type ttl', () => {
+  const machine = new Machine();
+  const registration = stored({ permanent: true, checks: [{ type: 'ttl' }] });
+  machine.expire(machine.add(registration).lease_id, 'unhealthy');
+  expect(machine.add(registration).status).toBe('up');
+});
+
 test('a permanent instance never expires, and registering it again changes nothing', () => {
   const machine = new Machine();
   const first = machine.add(stored({ permanent: true }));

@@ -52,8 +52,9 @@ export interface CheckRecord extends Omit<Check, 'headers' | 'body'>, CheckResul
 
 /** What the registry knows of one check. */
 export interface CheckState extends CheckResult {
-  /** When it got its status, by the wall clock and by the lease clock. */
+  /** When it got its status, by the wall clock. */
   readonly sinceMs: number;
+  /** The same by the lease clock, or when its instance registered again. A removal is counted from it. */
   readonly sinceLeaseMs: number;
   /** Of its last change. A report names it, so that a late one has no effect. */
   readonly revision: number;

@@ -12,7 +12,7 @@ export type Verdict = 'allowed' | 'local' | { readonly refusal: string };
 
 /** Connects to the targets of checks. The simulator has its own. A result is `null` if this machine cannot find out. */
 export interface Probes {
-  /** Never rejects. A target that is not allowed is critical. */
+  /** Never rejects. A target that is not allowed is `unknown`. */
   probe(check: Check, registrant: Registrant): Promise<CheckResult | null>;
   /** Says whether a probe may go to the target, without connecting to it. */
   vet(check: Check, registrant: Registrant): Promise<Verdict | null>;
