@@ -74,16 +74,21 @@ export class Prober implements Probes {
     if (this.#atOnce >= maxAtOnce) return null;
     const timeoutMs = check.timeout * 1_000;
     const attempt = new Attempt(check);
-    const untilMs = performance.now() + timeoutMs;
+    let untilMs = performance.now() + timeoutMs;
     let timer: NodeJS.Timeout | undefined;
     const timeout = new Promise<CheckResult | null>((resolve) => {
       const end = () => resolve(performance.now() > untilMs + lateMs ? null : attempt.timedOut);
       // Timers run before sockets are read.
       timer = setTimeout(setImmediate, timeoutMs, end);
     });
+    // The time of a lookup is not that of the target.
+    const restart = () => {
+      untilMs = performance.now() + timeoutMs;
+      timer?.refresh();
+    };
     this.#atOnce++;
     try {
-      return await Promise.race([this.#try(check, registrant, attempt), timeout]);
+      return await Promise.race([this.#try(check, registrant, attempt, restart), timeout]);
     } catch (error) {
       // A name with several addresses has an error for each.
       const cause = (error instanceof AggregateError ? error.errors[0] : error) as NodeJS.ErrnoException;
@@ -95,13 +100,14 @@ export class Prober implements Probes {
     }
   }
 
-  async #try(check: Check, registrant: Registrant, attempt: Attempt): Promise<CheckResult | null> {
+  async #try(check: Check, registrant: Registrant, attempt: Attempt, judged: () => void): Promise<CheckResult | null> {
     const { verdict, addresses } = await this.#judge(attempt.endpoint, registrant);
     // The rule can have changed, which says nothing about the instance.
     if (typeof verdict === 'object')
       return { status: 'unknown', output: asOutput(`The target is not allowed. ${verdict.refusal}`) };
     if (!this.#mayProbe({ ...attempt.endpoint, host: addresses[0] ?? '' })) return null;
     attempt.addresses = addresses;
+    judged();
     return (await protocols[check.type]?.(check, attempt)) ?? null;
   }
 

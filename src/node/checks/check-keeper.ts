@@ -33,6 +33,9 @@ const manyInstances = 10;
 /** Of the failures that would change nothing. This member may be unable to see that the check passes again. */
 const confirmEvery = 5;
 
+/** After most instances have failed. */
+const maxHoldMs = 60_000;
+
 const nobodyProbes: CheckResult = { status: 'unknown', output: 'No member can probe this check.' };
 
 /** A check that this member is in charge of. Times are on the keeper's clock. */
@@ -73,8 +76,8 @@ export class CheckKeeper {
   /** Pauses of this process do not count. */
   #nowMs = 0;
   #nextRoundMs = 0;
-  /** When most instances last failed. Then the members have probably lost their network, and the instances still run. */
-  #outageMs = Number.NEGATIVE_INFINITY;
+  /** When most instances last failed. Then the members have probably lost their network, and the instances still run. A new process does not know. */
+  #outageMs = 0;
 
   constructor(context: MemberContext, log: Pick<ReplicatedLog, 'write'>, cluster: ClusterView) {
     this.#context = context;
@@ -119,13 +122,15 @@ export class CheckKeeper {
   #beginRound(): void {
     this.#nextRoundMs = this.#nowMs + roundMs;
     this.#lookAtMembers();
-    let left = maxProbesPerRound;
+    const due: Duty[] = [];
     for (const duties of this.#duties.values()) {
       for (const duty of duties) {
         if (this.#nowMs >= duty.silentMs) this.#found(duty, nobodyProbes, this.#revisionOf(duty));
-        if (this.#nowMs >= duty.dueMs && left-- > 0) void this.#carryOut(duty);
+        if (this.#nowMs >= duty.dueMs) due.push(duty);
       }
     }
+    if (due.length > maxProbesPerRound) due.sort((one, other) => one.dueMs - other.dueMs);
+    for (const duty of due.slice(0, maxProbesPerRound)) void this.#carryOut(duty);
   }
 
   #probersOf(working: readonly WorkingMember[]): Probers {
@@ -176,6 +181,8 @@ export class CheckKeeper {
     const own = await this.#probe(duty);
     const isDoubted = own?.status === 'critical' && (++duty.failures % confirmEvery === 0 || this.#reportOf(duty, own));
     const result = isDoubted ? await this.#confirmed(duty, own) : own;
+    // Until the state has it, the next failure must not replace what the other member has found.
+    if (isDoubted && result?.status !== 'critical') duty.failures = confirmEvery - 1;
     duty.dueMs = result ? nextMs : this.#nowMs + retryMs;
     if (result) this.#found(duty, result, revision);
   }
@@ -214,7 +221,7 @@ export class CheckKeeper {
     if (!instance || !state) return null;
     const isDue = removalByCheck(instance, position) <= this.#context.state.position.leaseMs;
     // A network does not return for all instances at once.
-    const isHeld = this.#nowMs < this.#outageMs + instance.registration.ttl.remove_after * 1_000;
+    const isHeld = this.#nowMs < this.#outageMs + Math.min(maxHoldMs, instance.registration.ttl.remove_after * 1_000);
     const removes = result.status === 'critical' && isDue && !isHeld;
     if (!removes && state.status === result.status && state.output === result.output) return null;
     return { leaseId, position, revision: state.revision, ...result, removes };
