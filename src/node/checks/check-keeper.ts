@@ -114,7 +114,8 @@ export class CheckKeeper {
     this.confirmations.tick();
     const { probed, failing } = this.#context.state.catalog.checked;
     if (probed.size === 0 && this.#duties.size === 0) return;
-    if (probed.size >= manyInstances && failing > probed.size / 2) this.#outageMs = this.#nowMs;
+    if (probed.size < manyInstances) this.#outageMs = Number.NEGATIVE_INFINITY;
+    else if (failing > probed.size / 2) this.#outageMs = this.#nowMs;
     if (this.#nowMs >= this.#nextRoundMs) this.#beginRound();
     if (this.#reports.size > 0 && !this.#isReporting) void this.#report();
   }
