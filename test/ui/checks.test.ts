@@ -40,7 +40,7 @@ describeInBrowser('an instance with checks', () => {
 
     target.status = 503;
     await list.getByText(`check ${id} fails: HTTP 503`).waitFor();
-    await list.locator('.details').getByText('critical: HTTP 503').waitFor();
+    await list.locator('.details').getByText('critical (HTTP 503)').waitFor();
     await list.locator('.details').getByText(`http ${target.url}/health every 1 s`).waitFor();
     expect(await list.textContent()).not.toMatch(/Heartbeat|Lease|removed/);
     expect(await list.locator('.lease').count()).toBe(0);
@@ -49,7 +49,7 @@ describeInBrowser('an instance with checks', () => {
     await expectAccessible(page);
 
     await change.first().getByRole('link', { name: 'Revision' }).click();
-    await page.locator('.change-details').getByText('critical: HTTP 503').first().waitFor();
+    await page.locator('.change-details').getByText('critical (HTTP 503)').first().waitFor();
 
     await page.getByRole('link', { name: 'Overview' }).click();
     const problems = page.locator('.problems');

@@ -1,4 +1,5 @@
 import { type CheckRecord, type CheckStatus, isProbed } from '../../model/checks/checks.ts';
+import { resultText } from '../../model/differences.ts';
 import type { InstanceRecord } from '../../model/records.ts';
 import { exactDuration } from './time.tsx';
 
@@ -40,7 +41,7 @@ export function fieldsOfChecks({ checks = [] }: Checked): readonly (readonly [st
     const probe = `${type} ${target} every ${exactDuration(interval)}, timeout ${exactDuration(timeout)}`;
     const fields = { since, ...(isProbed({ type }) && { probe }), ...options };
     return [
-      [`checks.${id}`, output ? `${status}: ${output}` : status] as const,
+      [`checks.${id}`, resultText({ status, output })] as const,
       ...Object.entries(fields).map(([name, value]) => [`checks.${id}.${name}`, String(value)] as const),
     ];
   });
