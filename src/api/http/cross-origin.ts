@@ -6,6 +6,24 @@ const allowedHeaders = 'authorization, if-none-match, last-event-id, x-request-i
 
 const maxAgeSeconds = 600;
 
+/** Of the window of VS Code. No web page can have it. */
+const editorOrigin = 'vscode-file://vscode-app';
+
+/** Lets editors read the paths below `prefix` (CORS). With `*`, every web page could read internal addresses. */
+export function allowEditors(app: FastifyInstance, prefix: string): void {
+  app.addHook('onRequest', ({ method, url, headers }, reply, done) => {
+    if (headers.origin !== editorOrigin || !url.startsWith(`${prefix}/`)) return done();
+    reply.header('vary', 'origin').header('access-control-allow-origin', editorOrigin);
+    if (method !== 'OPTIONS') return done();
+    reply
+      .status(204)
+      .header('access-control-allow-methods', 'GET, OPTIONS')
+      .header('access-control-allow-headers', 'authorization, content-type')
+      .header('access-control-max-age', maxAgeSeconds)
+      .send();
+  });
+}
+
 /**
  * Lets web pages that another member of the cluster served read from this one (CORS), so that a page can go on when its
  * member fails. No page of another origin gets permission to write.

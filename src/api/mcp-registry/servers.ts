@@ -1,0 +1,100 @@
+import semver from 'semver';
+import { cursorAfter } from '../../model/queries/cursor.ts';
+import { maxLimit } from '../../model/queries/query-parameters.ts';
+import type { InstanceRecord } from '../../model/records.ts';
+import type { ListQuery } from '../../model/service.ts';
+import { operations } from '../operations.ts';
+import type { Call } from '../pipeline.ts';
+
+/** The API requires a namespace in each name. */
+export const namePrefix = 'manifest/';
+
+const maxDescriptionCharacters = 100;
+const maxVersionCharacters = 255;
+const maxUrlCharacters = 500;
+
+/** One version of a service, with the instance that editors should use. It keeps no record, which can be large. */
+export interface Server extends Pick<InstanceRecord, 'name' | 'version' | 'lease_id' | 'registered_at'> {
+  readonly description: string;
+  readonly url: string;
+  readonly isDraining: boolean;
+  readonly isLatest?: true;
+}
+
+/**
+ * The servers of each service, by name and with the highest version first. A list uses the index of interfaces, while a
+ * listing would read all instances after each change.
+ * @param from name of the first service
+ */
+export async function* serversByService(call: Call, from?: string, services?: string[]): AsyncGenerator<Server[]> {
+  const versions = new Map<string, Server>();
+  let name = '';
+  for (let cursor: string | null = from ? cursorAfter({ name: from, id: '' }) : ''; cursor !== null; ) {
+    // With the status as a second condition, each page would count all matches.
+    const query: ListQuery = { interface: 'MCP', services, cursor, limit: maxLimit };
+    const { instances, next } = (await call.run(operations.list, query)).value;
+    for (const server of instances.flatMap(serverOf)) {
+      if (server.name !== name && versions.size > 0) {
+        yield inOrder(versions);
+        versions.clear();
+      }
+      name = server.name;
+      const chosen = versions.get(server.version);
+      if (!chosen || isBetter(server, chosen)) versions.set(server.version, server);
+    }
+    cursor = next;
+  }
+  if (versions.size > 0) yield inOrder(versions);
+}
+
+function serverOf(record: InstanceRecord): Server | [] {
+  const { name, version, lease_id, registered_at, status, draining, interfaces, metadata } = record;
+  const address = interfaces.MCP ?? '';
+  if (status !== 'up' || version.length > maxVersionCharacters || address.length > maxUrlCharacters) return [];
+  // Editors replace variables in braces, which could send a user's secrets to the server.
+  if (!/^https?:\/\/[^\s{}\p{C}]+$/iu.test(address) || !URL.canParse(address)) return [];
+  const url = address.replace(/^https?/i, (scheme) => scheme.toLowerCase());
+  const { description = '' } = metadata;
+  return { name, version, lease_id, registered_at, description, url, isDraining: draining === true };
+}
+
+/** The oldest lease wins, so that a new instance does not change the URL. */
+function isBetter(one: Server, other: Server): boolean {
+  return one.isDraining === other.isDraining ? one.lease_id < other.lease_id : other.isDraining;
+}
+
+function inOrder(versions: ReadonlyMap<string, Server>): Server[] {
+  const servers = [...versions.values()].sort((a, b) => semver.compareBuild(b.version, a.version));
+  const latest = servers.find(({ isDraining }) => !isDraining) ?? servers[0];
+  return servers.map((server) => (server === latest ? { ...server, isLatest: true } : server));
+}
+
+/** `ServerResponse` of the API. */
+export function responseOf({ name, version, description, url, registered_at, isLatest }: Server): object {
+  return {
+    server: {
+      $schema: 'https://static.modelcontextprotocol.io/schemas/2025-12-11/server.schema.json',
+      name: namePrefix + name,
+      title: name,
+      description: shortLine(description) || `MCP server of the service ${name}`,
+      version,
+      remotes: [{ type: /^[^?#]*[^/]\/sse\/?([?#]|$)/.test(url) ? 'sse' : 'streamable-http', url }],
+    },
+    _meta: {
+      'io.modelcontextprotocol.registry/official': {
+        status: 'active',
+        publishedAt: registered_at,
+        updatedAt: registered_at,
+        isLatest: isLatest === true,
+      },
+    },
+  };
+}
+
+/** Without invisible characters. */
+function shortLine(text: string): string {
+  const line = text.replace(/\s+/g, ' ').replace(/[\p{C}\p{Default_Ignorable_Code_Point}]/gu, '');
+  const characters = [...line.trim()];
+  if (characters.length <= maxDescriptionCharacters) return characters.join('');
+  return `${characters.slice(0, maxDescriptionCharacters - 1).join('')}…`;
+}
