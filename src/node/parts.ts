@@ -80,7 +80,9 @@ export class Parts implements StateMachine {
     this.history = new History(context.state.position, context.scheduler, limits, archive);
     this.watches = new WatchHub(this.history, context.scheduler, limits.queuedEvents);
     this.historyCopier = archive && new HistoryCopier(archive, context);
-    this.checks = new CheckKeeper(context, this.replica, this.localCluster);
+    this.checks = new CheckKeeper(context, this.replica, this.localCluster, (update) =>
+      this.local.update(update, { isMember: true }),
+    );
     const { replica: log, watches, checks } = this;
     this.local = new LocalRegistry(context, { log, founding, pauses, levels, watches, quotas, checks });
     this.operators = new OperatorRequests(context, { founding, registry: this.local, cluster: this.localCluster });

@@ -11,6 +11,8 @@ export class Attempt {
   readonly endpoint: Endpoint;
   /** Empty until they are judged. */
   addresses: readonly string[] = [];
+  /** Set once the check has passed, so that later requests cannot fail it by a timeout. */
+  passed: CheckResult | undefined;
   readonly #check: Check;
   readonly #sockets: Socket[] = [];
   #hasEnded = false;
@@ -22,6 +24,7 @@ export class Attempt {
 
   /** The result if the time is over now; `null` while the name server has not responded. */
   get timedOut(): CheckResult | null {
+    if (this.passed) return this.passed;
     const socket = this.#sockets.at(-1);
     const output = `No ${socket?.connecting ? 'connection' : 'response'} within ${this.#check.timeout} s`;
     return socket ? { status: 'critical', output } : null;

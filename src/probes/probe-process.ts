@@ -1,7 +1,7 @@
 import { type ChildProcess, fork } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import type { Logger } from 'pino';
-import type { Check, CheckResult } from '../model/checks/checks.ts';
+import type { Check, ProbeResult } from '../model/checks/checks.ts';
 import type { Probes, Registrant, Verdict } from '../model/checks/probes.ts';
 import type { Endpoint } from '../model/endpoints.ts';
 
@@ -12,7 +12,7 @@ export interface Jobs {
   readonly jobs: readonly Job[];
 }
 
-export type Outcome = readonly [id: number, value: CheckResult | Verdict | null];
+export type Outcome = readonly [id: number, value: ProbeResult | Verdict | null];
 
 const restartMs = 1_000;
 
@@ -42,8 +42,8 @@ export class ProbeProcess implements Probes {
     this.#logger = logger;
   }
 
-  probe(check: Check, registrant: Registrant): Promise<CheckResult | null> {
-    return this.#run('probe', check, registrant) as Promise<CheckResult | null>;
+  probe(check: Check, registrant: Registrant): Promise<ProbeResult | null> {
+    return this.#run('probe', check, registrant) as Promise<ProbeResult | null>;
   }
 
   vet(check: Check, registrant: Registrant): Promise<Verdict | null> {

@@ -1,7 +1,7 @@
 import { lookup } from 'node:dns/promises';
 import { isIP } from 'node:net';
 import { isLoopback } from '../base/loopback.ts';
-import { asOutput, type Check, type CheckResult } from '../model/checks/checks.ts';
+import { asOutput, type Check, type ProbeResult } from '../model/checks/checks.ts';
 import type { Probes, Registrant, Verdict } from '../model/checks/probes.ts';
 import { type Endpoint, endpointOf, endpointText } from '../model/endpoints.ts';
 import { Attempt } from './attempt.ts';
@@ -32,7 +32,7 @@ const ownErrors: ReadonlySet<unknown> = new Set([
   'EAI_AGAIN',
 ]);
 
-const protocols: Readonly<Record<string, (check: Check, attempt: Attempt) => Promise<CheckResult>>> = {
+const protocols: Readonly<Record<string, (check: Check, attempt: Attempt) => Promise<ProbeResult>>> = {
   http: probeHttp,
   mcp: probeMcp,
   grpc: probeGrpc,
@@ -70,13 +70,13 @@ export class Prober implements Probes {
     return Promise.race([judging.catch(() => unresolved as Verdict), timeout]);
   }
 
-  async probe(check: Check, registrant: Registrant): Promise<CheckResult | null> {
+  async probe(check: Check, registrant: Registrant): Promise<ProbeResult | null> {
     if (this.#atOnce >= maxAtOnce) return null;
     const timeoutMs = check.timeout * 1_000;
     const attempt = new Attempt(check);
     let untilMs = performance.now() + timeoutMs;
     let timer: NodeJS.Timeout | undefined;
-    const timeout = new Promise<CheckResult | null>((resolve) => {
+    const timeout = new Promise<ProbeResult | null>((resolve) => {
       const end = () => resolve(performance.now() > untilMs + lateMs ? null : attempt.timedOut);
       // Timers run before sockets are read.
       timer = setTimeout(setImmediate, timeoutMs, end);
@@ -100,7 +100,7 @@ export class Prober implements Probes {
     }
   }
 
-  async #try(check: Check, registrant: Registrant, attempt: Attempt, judged: () => void): Promise<CheckResult | null> {
+  async #try(check: Check, registrant: Registrant, attempt: Attempt, judged: () => void): Promise<ProbeResult | null> {
     const { verdict, addresses } = await this.#judge(attempt.endpoint, registrant);
     // The rule can have changed, which says nothing about the instance.
     if (typeof verdict === 'object')
@@ -148,7 +148,7 @@ export class Prober implements Probes {
   close(): void {}
 }
 
-function failure(text: string): CheckResult {
+function failure(text: string): ProbeResult {
   return { status: 'critical', output: asOutput(text) };
 }
 

@@ -180,6 +180,36 @@ describe('an MCP check', () => {
     ]);
   });
 
+  test.each([
+    [
+      'arrives',
+      [
+        { name: 'a', description: '' },
+        { name: 'b', description: 'Two lines' },
+      ],
+    ],
+    ['fails', undefined],
+    ['breaks', undefined],
+    ['hangs', undefined],
+  ])('passes and ends its session if the second page of tools %s', async (kind, tools) => {
+    let last = '';
+    const url = await serve(async (request, response) => {
+      const { id, method = request.method, params } = JSON.parse((await text(request)) || '{}');
+      const reply = (result?: object) =>
+        void response.setHeader('mcp-session-id', 's').end(JSON.stringify({ id, result }));
+      last = method;
+      if (method !== 'initialize' && !request.headers['mcp-session-id']) reply();
+      else if (method !== 'tools/list') reply({ capabilities: { tools: {} } });
+      else if (!params.cursor) reply({ tools: [{ name: 'b', description: 'Two\n lines' }], nextCursor: 'next' });
+      else if (kind === 'arrives') reply({ tools: [null, { name: 1 }, { name: 'a' }], nextCursor: 'endless' });
+      else if (kind === 'fails') reply();
+      else if (kind === 'breaks') response.destroy();
+    });
+    const check = { id: 'mcp', type: 'mcp', target: url, interval: 30, timeout: kind === 'hangs' ? 4 : 30 } as const;
+    expect(await new Prober([]).probe(check, local)).toEqual({ status: 'passing', output: 'Responded to ping', tools });
+    expect(last).toBe('DELETE');
+  });
+
   test('fails for any other web server', async () => {
     expect(await probe('mcp', await serve((_, response) => response.end('<html>')))).toBe(
       'critical: No result for initialize: HTTP 200',

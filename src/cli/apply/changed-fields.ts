@@ -1,5 +1,6 @@
 import { isLoopback } from '../../base/loopback.ts';
 import { type Check, type CheckRecord, isProbed } from '../../model/checks/checks.ts';
+import { positionOfMcp } from '../../model/checks/mcp-tools.ts';
 import { endpointOf } from '../../model/endpoints.ts';
 import type { InstanceRecord } from '../../model/records.ts';
 import { sortedJson } from '../../model/validation/json-values.ts';
@@ -8,16 +9,23 @@ import type { FileEntry } from './services-file.ts';
 /** The fields in which a record differs from an entry, as far as a read shows it. */
 export function changedFields({ body, complete }: FileEntry, record: InstanceRecord): readonly string[] {
   const [checks, listed] = [complete.checks ?? [], record.checks ?? []];
+  const probed = positionOfMcp(checks) < 0 ? {} : { mcp_tools: undefined };
   const isSame = {
     version: complete.version === record.version,
     interfaces: sortedJson(complete.interfaces) === sortedJson(record.interfaces),
     // For the registry, another order of its keys is a change.
-    metadata: JSON.stringify(complete.metadata) === JSON.stringify(record.metadata),
+    metadata: JSON.stringify({ ...complete.metadata, ...probed }) === JSON.stringify({ ...record.metadata, ...probed }),
     ttl: sortedJson({ ...record.ttl, ...body.ttl }) === sortedJson(record.ttl),
     permanent: record.permanent === true,
     checks: checks.length === listed.length && checks.every((check, at) => isSameCheck(check, listed[at])),
   };
   return Object.entries(isSame).flatMap(([field, same]) => (same ? [] : field));
+}
+
+/** An unchanged entry keeps the tools that its MCP check has found. Without them, the registry would see a change. */
+export function bodyToSend(entry: FileEntry, record: InstanceRecord | undefined): FileEntry['body'] {
+  const keepsTools = record?.metadata.mcp_tools && changedFields(entry, record).length === 0;
+  return keepsTools ? { ...entry.body, metadata: record.metadata } : entry.body;
 }
 
 /** Whether a check can have headers or a body, which no read returns. */

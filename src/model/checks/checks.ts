@@ -44,6 +44,16 @@ export interface CheckResult {
   readonly output: string;
 }
 
+export interface McpTool {
+  readonly name: string;
+  readonly description: string;
+}
+
+export interface ProbeResult extends CheckResult {
+  /** Of an MCP server. Absent if they are not known. */
+  readonly tools?: readonly McpTool[] | undefined;
+}
+
 /** A check as reads show it. */
 export interface CheckRecord extends Omit<Check, 'headers' | 'body'>, CheckResult {
   /** When it got its status. */

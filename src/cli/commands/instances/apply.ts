@@ -2,7 +2,7 @@ import type { Command } from 'commander';
 import type { ManifestClient } from '../../../client/index.ts';
 import { RegistryError } from '../../../model/errors.ts';
 import type { InstanceRecord } from '../../../model/records.ts';
-import { changedFields, hasHiddenParts } from '../../apply/changed-fields.ts';
+import { bodyToSend, changedFields, hasHiddenParts } from '../../apply/changed-fields.ts';
 import { entriesIn, type FileEntry } from '../../apply/services-file.ts';
 import { addConnectionOptions, type ConnectionFlags, clientFor, membersIn } from '../../options/connection-options.ts';
 import { textIn } from '../../options/record-flags.ts';
@@ -138,7 +138,7 @@ function predicted(entry: FileEntry, before: InstanceRecord | undefined): Outcom
 
 /** Also sends an entry that looks the same. Only the registry can tell, and then the instance keeps its lease. */
 async function written(client: ManifestClient, entry: FileEntry, before: InstanceRecord | undefined): Promise<Outcome> {
-  const { created, lease_id } = await client.register(entry.body);
+  const { created, lease_id } = await client.register(bodyToSend(entry, before));
   if (created) return { result: 'created' };
   if (lease_id === before?.lease_id) return { result: 'unchanged' };
   return { result: 'changed', changed: before ? changedFields(entry, before) : [] };
