@@ -486,7 +486,11 @@ describeInBrowser('the page of a service', () => {
   });
 
   it('shows commands and programs that work', async () => {
-    await using registry = await startWith([...instancesOf('billing', 1), late]);
+    const interfaces = { REST: 'http://10.0.0.1:9000', MCP: 'http://10.0.0.1:9000/mcp' };
+    await using registry = await startWith([
+      ...instancesOf('billing', 1).map((each) => ({ ...each, interfaces })),
+      late,
+    ]);
     await using page = await openUi(registry.url, { path: '/services/billing' });
     const programOf = async (language: string) => {
       await page.getByRole('tab', { name: language }).click();
@@ -519,6 +523,8 @@ describeInBrowser('the page of a service', () => {
     });
     expect(await outputOf(node, 'the program')).toContain(`REST: 'http://10.0.0.1:9000'`);
 
-    expect(JSON.parse(await programOf('MCP'))).toEqual({ mcpServers: { billing: { url: late.interfaces.MCP } } });
+    expect(JSON.parse(await programOf('MCP'))).toEqual({
+      mcpServers: { billing: { type: 'http', url: interfaces.MCP } },
+    });
   });
 });

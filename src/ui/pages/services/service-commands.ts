@@ -20,7 +20,9 @@ export function commandsFor(
   service: string,
   instances: readonly InstanceRecord[],
 ): Readonly<Record<string, string>> {
-  const servers = instances.filter(({ interfaces }) => /^https?:/.test(interfaces.MCP ?? ''));
+  const servers = instances.filter(
+    ({ status, interfaces }) => status === 'up' && /^https?:/.test(interfaces.MCP ?? ''),
+  );
   // The configuration keeps this one address, so it must not be that of staging by chance.
   const server = servers.find(({ metadata }) => (metadata.environment ?? 'production') === 'production') ?? servers[0];
   const mcp = server?.interfaces.MCP;
@@ -41,6 +43,6 @@ const client = new ManifestClient('${url}');
 const { interfaces } = await client.getService('${service}');
 console.log(interfaces);
 client.close();`,
-    ...(mcp && { MCP: JSON.stringify({ mcpServers: { [service]: { url: mcp } } }, null, 2) }),
+    ...(mcp && { MCP: JSON.stringify({ mcpServers: { [service]: { type: 'http', url: mcp } } }, null, 2) }),
   };
 }
