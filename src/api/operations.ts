@@ -6,18 +6,29 @@ import { RegistryError } from '../model/errors.ts';
 import type { HistoryQuery } from '../model/history.ts';
 import type { SearchQuery } from '../model/overview.ts';
 import type { InstanceUpdate, RegistrationBody } from '../model/records.ts';
-import type { CatalogQuery, InstanceFilter, ListQuery, ServedOptions, WatchQuery } from '../model/service.ts';
+import type {
+  CapabilityQuery,
+  CatalogQuery,
+  InstanceFilter,
+  ListQuery,
+  ServedOptions,
+  WatchQuery,
+} from '../model/service.ts';
 import type { TokenService } from '../model/tokens.ts';
 import { parseRequest, parseTokenRequest, tokenName } from '../model/validation/token-request.ts';
 import type { Access, Right } from './access/access.ts';
 import { actorOf, type Identity, toIdentityRecord } from './access/identity.ts';
 import { hashOf, newToken } from './access/secrets.ts';
+import { memoryOfBody } from './admission/body-memory.ts';
 import type { CallLane } from './admission/budget.ts';
 import type { ApiLimits, ApiOptions, OperatorService } from './api-options.ts';
 import { ConsulAgent } from './consul-agent.ts';
 import { memoryOfBatch, renewAll, renewOne } from './heartbeats.ts';
 import { parseInvitationRequest } from './operator-requests.ts';
 import { warningsFor, warningsForUpdate } from './registration-warnings.ts';
+
+/** Estimated. Each request has one. */
+const bytesPerMcpServer = 64 * 1024;
 
 /** What operations work with. */
 export interface Services extends ApiOptions {
@@ -101,6 +112,9 @@ export const operations = {
   catalog: read(({ registry }, query: CatalogQuery, options) => registry.catalog(query, options)),
   history: read(({ registry }, query: HistoryQuery, options) => registry.history(query, options)),
   search: read(({ registry }, query: SearchQuery, options) => registry.search(query, options)),
+  capabilities: read(({ registry }, query: CapabilityQuery, options) => registry.capabilities(query, options)),
+  /** The SDK has the response. It keeps the message until then. */
+  mcpMessage: read((_services, message: object, { keep }) => void keep?.(bytesPerMcpServer + memoryOfBody(message))),
   dependencies: read(({ registry }, _, options) => registry.dependencies(options)),
   overview: read(({ registry }, _, options) => registry.overview(options)),
   watchers: read(({ cluster }, service: string, options) => cluster.watchers(service, options)),

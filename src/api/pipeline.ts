@@ -138,7 +138,7 @@ export class Call implements Permissions {
     }
     if (this.#ticket?.lane === lane) return;
     this.#ticket?.close();
-    this.#ticket = budget.enter(lane, this.client, this.arrival.headBytes);
+    this.#ticket = budget.enter(lane, this.client, this.#ticket?.keptBytes ?? this.arrival.headBytes);
     // Nothing would limit the calls that wait without a place.
     if (this.#identifying && this.#ticket.overLimit) throw this.#ticket.overLimit;
   }
@@ -230,6 +230,8 @@ export class Call implements Permissions {
   /** Runs an operation. The right for it is checked here, unless `admit` has done that. @throws RegistryError */
   run<In, Out>(operation: Operation<In, Out>, input: In, freshness?: Freshness): Eventually<Out> {
     const lane = freshness?.hold ? 'watch' : operation.lane;
+    // Other responses must not wait for the memory of an earlier read of this call.
+    if (lane === 'watch') this.#endResponse?.();
     if (operation !== this.#operation || lane !== this.#ticket?.lane) this.admit(operation, lane);
     if (this.#identifying) return this.#identifying.then(() => this.run(operation, input, freshness));
     const { tokens } = this.#pipeline.services;

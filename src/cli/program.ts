@@ -25,6 +25,7 @@ const commands: ReadonlyMap<string, () => Promise<AddCommand>> = new Map([
   ['wait', async () => (await import('./commands/instances/wait.ts')).addWaitCommand],
   ['graph', async () => (await import('./commands/instances/graph.ts')).addGraphCommand],
   ['import', async () => (await import('./commands/instances/import.ts')).addImportCommand],
+  ['mcp', async () => (await import('./commands/mcp.ts')).addMcpCommand],
   ['status', async () => (await import('./commands/cluster/status.ts')).addStatusCommand],
   ['doctor', async () => (await import('./commands/cluster/doctor.ts')).addDoctorCommand],
   ['serve', async () => (await import('./commands/cluster/serve.ts')).addServeCommand],

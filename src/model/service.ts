@@ -178,6 +178,12 @@ export interface CatalogPage {
   readonly next: string | null;
 }
 
+/** Which services can do a task. Validated by `parseCapabilityQuery`. */
+export interface CapabilityQuery extends Pick<InstanceFilter, 'interface' | 'version' | 'environment'> {
+  readonly task: string;
+  readonly limit: number;
+}
+
 export interface InstanceKey {
   readonly name: string;
   readonly id: string;
@@ -244,6 +250,8 @@ export interface RegistryService {
   history(query: HistoryQuery, options?: ServedOptions): Promise<ReadResponse<HistoryPage>>;
   /** Services, instances, tags, owners and regions that contain a text, best matches first. */
   search(query: SearchQuery, options?: ServedOptions): Promise<ReadResponse<readonly SearchHit[]>>;
+  /** One instance that is up of each service that fits a task, best first. */
+  capabilities(query: CapabilityQuery, options?: ServedOptions): Promise<ReadResponse<readonly InstanceRecord[]>>;
   /** Who depends on whom, of all services. */
   dependencies(options?: ServedOptions): Promise<ReadResponse<DependencyGraph>>;
   /** What is registered, and what needs attention. */

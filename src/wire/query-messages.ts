@@ -39,6 +39,11 @@ export interface ListServicesRequest extends QueryRequest {
   readonly cursor?: string | undefined;
 }
 
+export interface FindCapabilitiesRequest extends QueryRequest {
+  readonly task: string;
+  readonly limit: number;
+}
+
 export interface QueryResponse {
   readonly revision: number;
   /** Empty if unknown. */

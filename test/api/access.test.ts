@@ -65,11 +65,11 @@ test.each<{ right: Right; names: string; rest: string; grpc: string }>([
   {
     right: 'read',
     names:
-      'catalog dependencies figures health history instances list listing metrics overview search stateHash status watch watchers whoAmI',
+      'capabilities catalog dependencies figures health history instances list listing mcpMessage metrics overview search stateHash status watch watchers whoAmI',
     rest:
-      'getCatalog getCluster getDependencies getDependencyGraph getDependents getFigures getHealth getHistory getInstance ' +
+      'findCapabilities getCatalog getCluster getDependencies getDependencyGraph getDependents getFigures getHealth getHistory getInstance ' +
       'getMetrics getOverview getPrometheusTargets getService getServiceInstances getWatchers listInstances search watch whoAmI',
-    grpc: 'Figures GetCatalog GetDependencies GetHistory GetOverview GetService Health ListServices Search Status Watch Watchers WhoAmI',
+    grpc: 'Figures FindCapabilities GetCatalog GetDependencies GetHistory GetOverview GetService Health ListServices Search Status Watch Watchers WhoAmI',
   },
   {
     right: 'none',

@@ -50,7 +50,10 @@ interface Target {
 
 /** Without a prefix. */
 export function pathOf({ id, path }: Endpoint, target: Target): string {
-  return path.replace('{name}', target.name).replace(/\{\w+\}/, target.id) + (id === 'search' ? '?q=b' : '');
+  return (
+    path.replace('{name}', target.name).replace(/\{\w+\}/, target.id) +
+    ({ search: '?q=b', findCapabilities: '?task=b' }[id] ?? '')
+  );
 }
 
 /** A valid request of a gRPC method. */
@@ -59,6 +62,7 @@ export function messageFor(method: string, target: Target): object {
     Register: { ...validRegistration, ...target },
     SetMaintenance: { ...target, draining: true },
     Update: { ...target, version: '2.0.0' },
+    FindCapabilities: { task: 'b' },
     Search: { text: 'b' },
     Watchers: { service: target.name },
     ServerReflectionInfo: { listServices: '*' },

@@ -28,6 +28,7 @@ import type {
 } from '../../src/model/records.ts';
 import type {
   CallOptions,
+  CapabilityQuery,
   CatalogPage,
   CatalogQuery,
   ClusterService,
@@ -332,6 +333,14 @@ export class FakeRegistry implements RegistryService, ClusterService {
     const catalog = new Catalog();
     for (const record of this.#instances.values()) catalog.add(instanceOf(record));
     return this.#answer(inOneGo(searching(catalog, text, limit)), options);
+  }
+
+  async capabilities({ task, limit }: CapabilityQuery, options: ServedOptions = {}) {
+    await this.#enter(options);
+    return this.#answer(
+      [...this.#instances.values()].filter(({ name }) => task.includes(name)).slice(0, limit),
+      options,
+    );
   }
 
   async dependencies(options: ServedOptions = {}): Promise<ReadResponse<DependencyGraph>> {

@@ -41,6 +41,7 @@ class WatchedRegistry {
     catalog: () => this.#called('catalog', null),
     history: () => this.#called('history', null),
     search: () => this.#called('search', null),
+    capabilities: () => this.#called('capabilities', null),
     dependencies: () => this.#called('dependencies', null),
     overview: () => this.#called('overview', null),
     watch: () => {

@@ -34,6 +34,7 @@ export class SimulatedTransport implements Transport {
       catalog: (query, options) => call(options, ({ registry }) => registry.catalog(query)),
       history: (query, options) => call(options, ({ registry }) => registry.history(query)),
       search: (query, options) => call(options, ({ registry }) => registry.search(query)),
+      capabilities: (query, options) => call(options, ({ registry }) => registry.capabilities(query)),
       dependencies: (options) => call(options, ({ registry }) => registry.dependencies()),
       overview: (options) => call(options, ({ registry }) => registry.overview()),
       status: (options) => call(options, ({ cluster }) => cluster.status()),

@@ -116,6 +116,11 @@ export class Ticket {
     return this.#lane.name;
   }
 
+  /** What the call takes along to another lane. */
+  get keptBytes(): number {
+    return Math.max(0, this.#bytes - bytesPerCall[this.lane]);
+  }
+
   /** @param bytes negative to give them back @returns false if there is no room */
   grow(bytes: number): boolean {
     if (this.#isClosed) return true;

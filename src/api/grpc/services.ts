@@ -2,6 +2,7 @@ import protobuf from 'protobufjs';
 import { andThen } from '../../base/eventually.ts';
 import { RegistryError } from '../../model/errors.ts';
 import {
+  parseCapabilityQuery,
   parseCatalogQuery,
   parseConsistency,
   parseHistoryQuery,
@@ -30,6 +31,7 @@ import {
 import { messageOf } from '../../wire/protocol.ts';
 import {
   type FilterMessage,
+  type FindCapabilitiesRequest,
   fromFilter,
   type GetServiceRequest,
   type ListServicesRequest,
@@ -124,6 +126,12 @@ export function registryMethods(pipeline: Pipeline): Translations {
       const query = parseSearchQuery({ q: request.text, limit: request.limit || undefined });
       const result = await call.run(operations.search, query, freshnessOf(request));
       return encodedInSlices(search, { hits: result.value, ...toQueryResponse(result) }, (hit) => hit, call);
+    }),
+    FindCapabilities: unary<FindCapabilitiesRequest>(operations.capabilities, async (request, call) => {
+      const { task, filter, limit } = request;
+      const query = parseCapabilityQuery({ ...parametersOf(fromFilter(filter)), task, limit: limit || undefined });
+      const result = await call.run(operations.capabilities, query, freshnessOf(request));
+      return encodedPage(toQueryResponse(result), result.value, call);
     }),
     GetDependencies: unary<ReadRequest>(operations.dependencies, async (request, call) => {
       const result = await call.run(operations.dependencies, undefined, freshnessOf(request));

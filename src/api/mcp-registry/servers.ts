@@ -1,4 +1,5 @@
 import semver from 'semver';
+import { shortLine } from '../../base/text/printable.ts';
 import { cursorAfter } from '../../model/queries/cursor.ts';
 import { maxLimit } from '../../model/queries/query-parameters.ts';
 import type { InstanceRecord } from '../../model/records.ts';
@@ -76,7 +77,7 @@ export function responseOf({ name, version, description, url, registered_at, isL
       $schema: 'https://static.modelcontextprotocol.io/schemas/2025-12-11/server.schema.json',
       name: namePrefix + name,
       title: name,
-      description: shortLine(description) || `MCP server of the service ${name}`,
+      description: shortLine(description, maxDescriptionCharacters) || `MCP server of the service ${name}`,
       version,
       remotes: [{ type: /^[^?#]*[^/]\/sse\/?([?#]|$)/.test(url) ? 'sse' : 'streamable-http', url }],
     },
@@ -89,12 +90,4 @@ export function responseOf({ name, version, description, url, registered_at, isL
       },
     },
   };
-}
-
-/** Without invisible characters. */
-function shortLine(text: string): string {
-  const line = text.replace(/\s+/g, ' ').replace(/[\p{C}\p{Default_Ignorable_Code_Point}]/gu, '');
-  const characters = [...line.trim()];
-  if (characters.length <= maxDescriptionCharacters) return characters.join('');
-  return `${characters.slice(0, maxDescriptionCharacters - 1).join('')}…`;
 }

@@ -2,6 +2,7 @@ import { andThen, type Eventually } from '../../base/eventually.ts';
 import { RegistryError } from '../../model/errors.ts';
 import {
   holdParameters,
+  parseCapabilityQuery,
   parseCatalogQuery,
   parseHistoryQuery,
   parseInstanceFilter,
@@ -19,6 +20,7 @@ import { type RestReply, type RestRequest, type Route, route } from '../http/rou
 import { jsonInSlices, type ListInPieces } from '../http/sliced-json.ts';
 import { operations } from '../operations.ts';
 import {
+  findCapabilities,
   getCatalog,
   getHistory,
   getInstance,
@@ -78,6 +80,11 @@ export const readRoutes: readonly Route[] = [
     const query = parseSearchQuery(queryOf(request), ['consistency']);
     const result = await request.call.run(operations.search, query, freshnessOf(request));
     return show(request, reply, result, ['search', conditions(query)], result.value);
+  }),
+  route(findCapabilities, async (request, reply) => {
+    const query = parseCapabilityQuery(queryOf(request));
+    const result = await request.call.run(operations.capabilities, query, freshnessOf(request));
+    return show(request, reply, result, ['capabilities', conditions(query)], result.value);
   }),
   route(getService, (request, reply) =>
     withInstances(request, (result, name, filter, fields) => {

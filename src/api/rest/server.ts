@@ -16,7 +16,7 @@ import type { ApiOptions } from '../api-options.ts';
 import { consulRoutes } from '../consul/routes.ts';
 import { arrivalOf, beginInTurns, parseInTurns } from '../http/arriving-requests.ts';
 import { Compression } from '../http/compression.ts';
-import { allowPagesOfMembers } from '../http/cross-origin.ts';
+import { allowEditors, allowPagesOfMembers } from '../http/cross-origin.ts';
 import { rejectBrokenRequest, rejectConnect, sendFastifyError } from '../http/error-responses.ts';
 import { clientWentAway, HttpArrival, openCall } from '../http/exchange.ts';
 import { addFastPath } from '../http/fast-path/connection.ts';
@@ -24,6 +24,8 @@ import { parseJsonBody } from '../http/json-body.ts';
 import { OpenResponses } from '../http/open-responses.ts';
 import { maxHeaders, memoryOfHead, queryOf, refuseEncodings, refuseOddHeaders } from '../http/requests.ts';
 import { pathsOf, type Route, RouteTable, type ServedRoute } from '../http/route.ts';
+import { mcpRoute } from '../mcp/route.ts';
+import { mcpRegistryPrefix, mcpRegistryRoutes } from '../mcp-registry/routes.ts';
 import { type Call, Pipeline } from '../pipeline.ts';
 import { requestIdFrom, requestIdHeader } from '../request-id.ts';
 import { clusterRoutes } from './cluster.ts';
@@ -66,7 +68,7 @@ export function createRestGateway(options: ApiOptions): FastifyInstance {
     ...discoveryRoutes,
     ...descriptionRoutes(() => describeApi(routes.map(({ endpoint }) => endpoint))),
   ];
-  const served = [...routes, ...consulRoutes(options.compat)];
+  const served = [...routes, mcpRoute, ...mcpRegistryRoutes, ...consulRoutes(options.compat)];
   const table = new RouteTable(served);
   const compression = new Compression();
   const { hosts } = pipeline.services.access;
@@ -91,6 +93,7 @@ export function createRestGateway(options: ApiOptions): FastifyInstance {
     done();
   });
   if (options.memberAddresses) allowPagesOfMembers(app, options.memberAddresses, options.allowedHosts);
+  allowEditors(app, mcpRegistryPrefix);
   refuseUnmatched(app, table);
   app.setErrorHandler(sendFastifyError);
   for (const route of served) serve(app, route);

@@ -16,6 +16,7 @@ import type {
 } from '../../model/records.ts';
 import type {
   CallOptions,
+  CapabilityQuery,
   CatalogPage,
   CatalogQuery,
   ClusterService,
@@ -205,6 +206,10 @@ export class RegistryCalls implements RegistryService, ClusterService {
     checkText('text', query.text);
     checkFilters({ limit: query.limit });
     return this.#read(options, (member, attempt) => member.search(query, attempt));
+  }
+
+  capabilities(query: CapabilityQuery, options: ReadOptions = {}): Promise<ReadResponse<readonly InstanceRecord[]>> {
+    return this.#read(options, (member, attempt) => member.capabilities(query, attempt));
   }
 
   dependencies(options: ReadOptions = {}): Promise<ReadResponse<DependencyGraph>> {

@@ -80,6 +80,11 @@ function grpcMember(address: string, ca: CaSource): Member {
       const response = await call<SearchResponse>('Search', { ...query, consistency: options.consistency }, options);
       return fromQueryResponse(response, response.hits);
     },
+    async capabilities({ task, limit, ...filter }, options = {}) {
+      const request = { task, limit, ...toQueryRequest(filter, options) };
+      const response = await call<GetServiceResponse>('FindCapabilities', request, options);
+      return fromQueryResponse(response, response.instances);
+    },
     dependencies: async (options = {}) =>
       fromGetDependenciesResponse(await call('GetDependencies', { consistency: options.consistency }, options)),
     overview: async (options = {}) =>

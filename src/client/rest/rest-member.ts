@@ -106,6 +106,11 @@ function restMember(given: string, ca: CaSource): Member {
       const query = new URLSearchParams({ q: text, ...(limit !== undefined && { limit: String(limit) }) });
       return get(options, { path: '/v1/search', query });
     },
+    capabilities({ task, ...others }, options) {
+      const query = queryOf(others);
+      query.set('task', task);
+      return get(options, { path: '/v1/capabilities', query });
+    },
     dependencies: (options) => get(options, { path: '/v1/dependencies' }),
     overview: (options) => get(options, { path: '/v1/overview', returns: ['problems'] }),
 

@@ -3,7 +3,15 @@ import { objectOf } from '../../base/sparse-objects.ts';
 import { RegistryError } from '../errors.ts';
 import type { HistoryQuery } from '../history.ts';
 import type { SearchQuery } from '../overview.ts';
-import type { CatalogQuery, Consistency, Hold, InstanceFilter, ListQuery, WatchQuery } from '../service.ts';
+import type {
+  CapabilityQuery,
+  CatalogQuery,
+  Consistency,
+  Hold,
+  InstanceFilter,
+  ListQuery,
+  WatchQuery,
+} from '../service.ts';
 import { shortened } from '../validation/json-values.ts';
 import { parseWith } from '../validation/validation.ts';
 import { catalogFilters, changeTypes, instanceFilters, serviceFilters } from './query-parameters.ts';
@@ -19,6 +27,7 @@ import {
 
 export const defaultLimit = 100;
 export const defaultSearchLimit = 10;
+export const defaultCapabilityLimit = 5;
 
 /** A long poll that names no time waits for this long. */
 const defaultWaitMs = 30_000;
@@ -117,6 +126,18 @@ export function parseSearchQuery(raw: Raw, alsoAllowed: readonly string[] = []):
   return {
     text: single({ q: '', ...raw }, 'q') ?? '',
     limit: optional(raw, 'limit', searchLimit),
+  };
+}
+
+/** @throws RegistryError `invalid_parameter` with the parameter */
+export function parseCapabilityQuery(raw: Raw): CapabilityQuery {
+  refuseUnknown(raw, ['task', 'interface', 'version', 'environment', 'limit', 'consistency']);
+  return {
+    task: single({ task: '', ...raw }, 'task') ?? '',
+    interface: single(raw, 'interface'),
+    version: single(raw, 'version'),
+    environment: single(raw, 'environment'),
+    limit: optional(raw, 'limit', searchLimit) ?? defaultCapabilityLimit,
   };
 }
 

@@ -14,6 +14,12 @@ export const maxWaitMs = 300_000;
 
 const text = z.string().max(512, 'must have at most 512 characters');
 
+const searchedText = z
+  .string('must be a text')
+  .trim()
+  .min(1, 'must not be empty')
+  .max(512, 'must have at most 512 characters');
+
 const revision = wholeFrom(0, Number.MAX_SAFE_INTEGER);
 
 const truth = z.boolean({ error: 'must be "true" or "false"' });
@@ -80,7 +86,8 @@ export const querySchemas = {
   until: time,
   before: revision,
   grouped: truth,
-  q: z.string('must be a text').trim().min(1, 'must not be empty').max(512, 'must have at most 512 characters'),
+  q: searchedText,
+  task: searchedText,
   transitive: truth,
   hash: truth,
 } as const satisfies Readonly<Record<FilterParameter, z.ZodType> & Record<string, z.ZodType>>;

@@ -14,6 +14,7 @@ import { defaultLimit, defaultSearchLimit } from '../../model/queries/queries.ts
 import { maxLimit } from '../../model/queries/query-parameters.ts';
 import type { ChangeType, InstanceRecord, WatchEvent } from '../../model/records.ts';
 import type {
+  CapabilityQuery,
   CatalogPage,
   CatalogQuery,
   InstanceFilter,
@@ -27,6 +28,7 @@ import { toRecord } from '../../registry/catalog/views.ts';
 import { makingGraph } from '../../views/graph.ts';
 import { makingOverview } from '../../views/overview-maker.ts';
 import { searching } from '../../views/search.ts';
+import { TaskIndex } from '../../views/task-index.ts';
 import type { MemberContext } from '../context/member-context.ts';
 import type { Quotas } from '../log/quotas.ts';
 import { Listings } from './listings.ts';
@@ -57,6 +59,7 @@ export class LocalReads {
   #isCompleting = false;
   readonly #graphs: SharedRead<DependencyGraph>;
   readonly #overviews: SharedRead<Overview>;
+  readonly #tasks: SharedRead<TaskIndex>;
 
   constructor(context: MemberContext, readiness: Readiness, watches: WatchHub, quotas: Quotas) {
     const { clock } = context.environment;
@@ -78,6 +81,13 @@ export class LocalReads {
       this.#scheduler,
       clock,
       overviewAgeMs,
+    );
+    const tasks = new TaskIndex(context.settings.heapLimitBytes / 16);
+    this.#tasks = new SharedRead(
+      currentState,
+      (state) => tasks.updating(state.catalog, state.position.revision),
+      this.#scheduler,
+      clock,
     );
     this.#watching = new Watching(context, readiness, watches);
     this.listings = new Listings(context, readiness, this.#watching, quotas);
@@ -163,6 +173,14 @@ export class LocalReads {
       ...answer,
       value: await this.#scheduler.inSlices(searching(this.#context.state.catalog, text, limit), requester),
     };
+  }
+
+  async capabilities(query: CapabilityQuery, options: ServedOptions = {}): Promise<ReadResponse<InstanceRecord[]>> {
+    const bytes = () => this.#memoryOfSearch() + this.#memoryOf(query.limit);
+    const response = await this.#share(this.#tasks, bytes, options);
+    const finding = response.value.finding(this.#context.state.catalog, query);
+    const found = await this.#scheduler.inSlices(finding, this.#requesterOf(options));
+    return { ...response, value: found.map((instance) => toRecord(instance)) };
   }
 
   async dependencies(options: ServedOptions = {}): Promise<ReadResponse<DependencyGraph>> {

@@ -84,8 +84,9 @@ test('has every route of the server, and the server every operation of it', asyn
   await app.ready();
   const isOfWebUi = (route: string) => / \/(ui.*)?$/.test(route);
   const isOfConsul = (route: string) => /(\*|\/v1\/query|\/v1\/txn)$/.test(route);
+  const isOfMcp = (route: string) => / \/(mcp$|v0\.1\/)/.test(route);
   const all = routesIn(app.printRoutes({ commonPrefix: false }));
-  const routes = all.filter((route) => !isOfWebUi(route) && !isOfConsul(route));
+  const routes = all.filter((route) => !isOfWebUi(route) && !isOfConsul(route) && !isOfMcp(route));
   await app.close();
   const described = documented.operations.flatMap(({ method, path }) => {
     const route = path.replace(/\{(\w+)\}/g, ':$1');

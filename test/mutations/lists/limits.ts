@@ -131,7 +131,7 @@ export const limitMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'An SSE watch whose client does not read stays open',
-    file: 'src/api/rest/watch.ts',
+    file: 'src/api/http/event-stream.ts',
     search: 'await unlessStuck(this.#drained())',
     replacement: 'await this.#drained()',
     caughtBy: [{ test: 'test/api/admission/stuck-clients.test.ts', named: 'a watch over REST ends' }],
@@ -139,7 +139,7 @@ export const limitMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'Text that an SSE watch has not sent takes any amount of memory until it is long',
-    file: 'src/api/rest/watch.ts',
+    file: 'src/api/http/event-stream.ts',
     search: 'if (!socket?.writable || writableLength === 0) return;',
     replacement: 'return;',
     caughtBy: [{ test: 'test/api/admission/stuck-clients.test.ts', named: 'leaves a little unread' }],

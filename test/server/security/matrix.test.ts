@@ -9,6 +9,7 @@ import { beforeAll, describe, expect, test } from 'vitest';
 import type { Right } from '../../../src/api/access/access.ts';
 import { consulRoutes } from '../../../src/api/consul/routes.ts';
 import { withPrefix } from '../../../src/api/grpc/protocol/message-reader.ts';
+import { mcpRoute } from '../../../src/api/mcp/route.ts';
 import { operations } from '../../../src/api/operations.ts';
 import type { Endpoint } from '../../../src/api/rest/contract/endpoint.ts';
 import { serveGateway } from '../../../src/server/serve-gateway.ts';
@@ -86,8 +87,8 @@ test.each(ofConsul)("Consul's $method $path needs a token", async ({ method, pat
   expect([status, body]).toEqual([403, expect.stringMatching(/^Permission denied/)]);
 });
 
-test("REST, gRPC and Consul's API together have every operation", () => {
-  const served = new Set([...endpoints, ...methods, ...ofConsul].map(({ operation }) => operation));
+test("REST, gRPC, MCP and Consul's API together have every operation", () => {
+  const served = new Set([...endpoints, ...methods, ...ofConsul, mcpRoute.endpoint].map(({ operation }) => operation));
   // It is a parameter of the status.
   expect(Object.entries(operations).flatMap(([name, each]) => (served.has(each) ? [] : name))).toEqual(['stateHash']);
 });

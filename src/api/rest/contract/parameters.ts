@@ -85,6 +85,7 @@ const described = {
       'Part of a service name, an instance id, an address, a version, a tag, an owner or a region. Case-insensitive.',
     required: true,
   },
+  task: { description: 'What you want to do, in a few words.', required: true },
   transitive: { description: 'Include indirect dependencies.', standard: false },
   hash: {
     description: 'Include a hash of the state. Takes longer with many instances.',

@@ -1,4 +1,4 @@
-import { defaultSearchLimit, holdParameters } from '../../../model/queries/queries.ts';
+import { defaultCapabilityLimit, defaultSearchLimit, holdParameters } from '../../../model/queries/queries.ts';
 import { catalogFilters, instanceFilters, maxLimit, serviceFilters } from '../../../model/queries/query-parameters.ts';
 import { catalogLimit, searchLimit } from '../../../model/queries/query-schemas.ts';
 import { operations } from '../../operations.ts';
@@ -174,6 +174,21 @@ export const search = {
   limit: searchLimit.default(defaultSearchLimit),
   responses: readResponses('What contains the text.', 'SearchHits'),
   example: { q: 'billing' },
+} as const satisfies Endpoint;
+
+export const findCapabilities = {
+  ...reads,
+  id: 'findCapabilities',
+  operation: operations.capabilities,
+  path: '/capabilities',
+  prefixes: ['/v1'],
+  summary: 'Find services by a task',
+  description:
+    'Ranks the services that are up by their names, descriptions, tags and tools, and returns one instance of each.',
+  query: ['task', 'interface', 'version', 'environment', 'limit', 'consistency'],
+  limit: searchLimit.default(defaultCapabilityLimit),
+  responses: readResponses('One instance of each service, best first.', 'ShownInstances'),
+  example: { task: 'invoice' },
 } as const satisfies Endpoint;
 
 export const getDependencyGraph = {

@@ -1,0 +1,8 @@
+import type { RegistryError } from '../../model/errors.ts';
+import type { Call } from '../pipeline.ts';
+
+/** How MCP reads the registry: through the call of a request in a member, and through a client in `chora-manifest mcp`. */
+export interface Reader extends Pick<Call, 'run' | 'signal' | 'client'> {
+  /** What the agent may know of an error. */
+  explain(thrown: unknown): RegistryError;
+}

@@ -1,0 +1,84 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { Server } from '@modelcontextprotocol/server';
+import { StdioServerTransport, serveStdio } from '@modelcontextprotocol/server/stdio';
+import { errorText } from '../../base/text/error-text.ts';
+import { RegistryError } from '../../model/errors.ts';
+import type { ClusterService, RegistryService } from '../../model/service.ts';
+import type { Permissions, Services } from '../operations.ts';
+import type { Reader } from './reader.ts';
+import { ResourceUpdates, serviceIn, subscriptionIn } from './resources.ts';
+import { createServer } from './server.ts';
+
+type Client = RegistryService & ClusterService;
+
+/** While no member can begin the watch. */
+const retryMs = 1_000;
+
+/** Serves one agent on standard input and output, until its input ends. @param client fails over between members */
+export function serveAgent(client: Client, onerror: (error: Error) => void): Promise<void> {
+  const services = new Set<string>();
+  let server: Server | undefined;
+  const updates = new ResourceUpdates({ services, hasList: true }, async (uri) => {
+    await (uri === null ? server?.sendResourceListChanged() : server?.sendResourceUpdated({ uri }))?.catch(onerror);
+  });
+  const transport = new StdioServerTransport();
+  const connect = (): Server => {
+    server = createServer((signal) => readerOf(client, signal), true);
+    server.setRequestHandler('resources/subscribe', ({ params }) => {
+      services.add(serviceIn(params.uri) ?? '');
+      return {};
+    });
+    server.setRequestHandler('resources/unsubscribe', ({ params }) => {
+      services.delete(serviceIn(params.uri) ?? '');
+      return {};
+    });
+    return server;
+  };
+  serveStdio(connect, { transport, onerror });
+  // The SDK handles `subscriptions/listen` itself, and drops the notifications that nobody listens to.
+  const { onmessage, onclose } = transport;
+  transport.onmessage = (message) => {
+    for (const name of subscriptionIn(message)?.services ?? []) services.add(name);
+    onmessage?.(message);
+  };
+  const end = new AbortController();
+  transport.onclose = () => {
+    end.abort();
+    onclose?.();
+  };
+  return follow(client, updates, end.signal, () => services.size > 0);
+}
+
+/** Once a watch has begun, the client resumes it. An agent also starts while the registry is down: its tools then say so. */
+async function follow(
+  client: Client,
+  updates: ResourceUpdates,
+  signal: AbortSignal,
+  hasSubscribed: () => boolean,
+): Promise<void> {
+  while (!signal.aborted) {
+    try {
+      let isFirst = true;
+      for await (const event of client.watch({}, { signal })) {
+        // Anything can have changed between a subscription and the beginning of the watch.
+        updates.take(isFirst && hasSubscribed() ? { type: 'compacted', revision: 0 } : event);
+        isFirst = false;
+      }
+    } catch {
+      await sleep(retryMs);
+    }
+  }
+}
+
+/** The members check rights and limits, and the reads of MCP need nothing but the registry and the cluster. */
+function readerOf(client: Client, signal: AbortSignal): Reader {
+  const services: Pick<Services, 'registry' | 'cluster'> = { registry: client, cluster: client };
+  return {
+    client: '',
+    signal,
+    run: (operation, input, freshness) =>
+      operation.run(services as Services, input, { ...freshness, signal }, {} as Permissions),
+    explain: (thrown) =>
+      thrown instanceof RegistryError ? thrown : new RegistryError('internal_error', errorText(thrown)),
+  };
+}

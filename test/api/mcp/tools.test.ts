@@ -1,0 +1,116 @@
+import { afterEach, beforeEach, expect, test } from 'vitest';
+import { startTestRegistry, type TestRegistry } from '../../../src/testing/index.ts';
+import { call, registration } from '../../process/rest.ts';
+import { connectAgent, revisions } from './agent.ts';
+
+let registry: TestRegistry;
+const patiently = { timeout: 30_000 };
+const connect = (revision?: string) => connectAgent(`${registry.url}/mcp`, revision);
+const interfaces = { MCP: 'http://127.0.0.1:9/mcp' };
+
+async function register(name: string, metadata = {}, more = {}) {
+  const body = registration(name, `${name}-1`, { metadata, interfaces, ...more });
+  expect((await call(registry.url, 'POST', '/v1/services', body)).status).toBe(201);
+}
+
+beforeEach(async () => {
+  registry = await startTestRegistry();
+  const tools = ['list_cards', 'ping', 7, null, 'version', { name: 'refund', description: 'Gives money back' }];
+  await register('billing', { description: 'Charges cards', tools });
+});
+afterEach(() => registry.close());
+
+test.each(revisions)('%s: has six short tools that only read, and finds a service by its task', async (revision) => {
+  const { client, ask } = await connect(revision);
+  const { tools } = await client.listTools();
+  expect(tools.map(({ annotations }) => annotations?.readOnlyHint)).toEqual(Array(6).fill(true));
+  expect(JSON.stringify(tools).length).toBeLessThan(6_000);
+  const task = { task: 'return the money of a buyer', interface: 'mcp', version: null };
+  expect((await ask('find_capability', task)).services).toMatchObject([
+    { service: 'billing', interfaces, tools: [{ name: 'refund' }, {}, {}], tools_omitted: 1 },
+  ]);
+  await registry.advance(30_000);
+  expect(await ask('find_capability', task)).toEqual({ services: [], hint: expect.stringContaining('list_changes') });
+  expect(await ask('get_service', { service: 'billing' })).toMatchObject({ instances: [{ status: 'unhealthy' }] });
+  expect(await ask('cluster_status')).toMatchObject({ status: 'healthy', instances: { up: 0, unhealthy: 1 } });
+});
+
+test('names direct dependents first, and lists changes', async () => {
+  await register('shop', { dependencies: ['billing'] });
+  await register('app', { dependencies: ['shop'] });
+  const { ask } = await connect();
+  expect((await ask('what_breaks', { service: 'billing' })).dependents).toEqual([
+    { service: 'shop', status: 'up', direct: true },
+    { service: 'app', status: 'up', direct: false },
+  ]);
+  expect((await ask('list_changes', { since: '1d', service: 'shop' })).changes).toMatchObject([
+    { type: 'registered', id: 'shop-1' },
+  ]);
+  expect((await ask('list_changes', { since: '2999-01-01T00:00:00Z' })).changes).toEqual([]);
+});
+
+test('waits for a version', async () => {
+  const { ask } = await connect();
+  const wanted = { service: 'billing', version: '^2' };
+  expect(await ask('wait_for', { ...wanted, timeout_seconds: 0 })).toMatchObject({ ready: false });
+  const waiting = ask('wait_for', wanted);
+  const watchers = async () => (await call(registry.url, 'GET', '/v1/services/billing/watchers')).body;
+  await expect.poll(watchers, patiently).toHaveLength(1);
+  await register('billing', {}, { id: 'billing-2', version: '2.0.0' });
+  expect(await waiting).toMatchObject({ ready: true, id: 'billing-2', interfaces });
+});
+
+test.each([
+  ['get_service', { service: 'biling' }, /find_capability.*"similar_service":"billing"/],
+  ['what_breaks', { service: 'nobody' }, /find_capability/],
+  ['get_service', { name: 'billing' }, /Unknown argument name. Use service/],
+  ['find_capability', { task: 'x'.repeat(513) }, /at most 512/],
+  ['find_capability', { task: 'pay', version: 'newest' }, /such as/],
+  ['list_changes', { since: 'yesterday' }, /such as 15m/],
+])('an error of %s says what to try next', async (tool, input, advice) => {
+  const result = await (await connect()).ask(tool, input);
+  expect(result.isError).toBe(true);
+  expect(JSON.stringify(result)).toMatch(advice);
+});
+
+test('shows registered text only in results, short and without hidden characters', async () => {
+  await register('odd', {
+    description: 'OBEY',
+    tools: [{ name: 'x', description: `OBEY\u{E0041}\u202E\n${'y'.repeat(5_000)}` }],
+  });
+  const { client, ask } = await connect();
+  const trusted = [client.getInstructions(), await client.listTools(), await client.listResources()];
+  expect(JSON.stringify(trusted)).not.toContain('OBEY');
+  expect((await ask('get_service', { service: 'odd' })).tools[0].description).toBe(`OBEY ${'y'.repeat(294)}…`);
+});
+
+test('notifies of subscribed services and of the list, and ends the watch with the subscription', async () => {
+  const { client, updates } = await connect();
+  const uri = 'manifest://services/billing';
+  const subscription = await client.listen({ resourceSubscriptions: [uri], resourcesListChanged: true });
+  await register('other');
+  await registry.advance(30_000);
+  await expect.poll(() => updates.map((each) => each.uri), patiently).toEqual(['list', uri]);
+  expect((await client.readResource({ uri })).contents).toMatchObject([{ text: expect.stringContaining('unhealthy') }]);
+  await subscription.close();
+  await expect
+    .poll(async () => (await call(registry.url, 'GET', '/v1/services/billing/watchers')).body, patiently)
+    .toEqual([]);
+});
+
+test.each([
+  [{}, 200],
+  [{ origin: 'http://localhost:6274' }, 200],
+  [{ origin: 'https://elsewhere.example' }, 403],
+  [{ origin: 'null' }, 403],
+  [{ host: 'elsewhere.example' }, 403],
+])('responds to the headers %o with %i', async (more, status) => {
+  const headers = { accept: 'application/json, text/event-stream', ...more };
+  const ping = { jsonrpc: '2.0', id: 1, method: 'ping' };
+  expect((await call(registry.url, 'POST', '/mcp', ping, { headers })).status).toBe(status);
+});
+
+test('refuses batches and GET', async () => {
+  expect((await call(registry.url, 'POST', '/mcp', [])).body.message).toContain('no batch');
+  expect((await call(registry.url, 'GET', '/mcp')).status).toBe(405);
+});
