@@ -1,6 +1,7 @@
 import type { LoadPlan, LoadResult, Request } from './load/load.ts';
 import { median } from './percentiles.ts';
 import { cpuSecondsOf } from './process-usage.ts';
+import { digits } from './report/table.ts';
 import type { Column, Row, Stage } from './scenario.ts';
 import type { System } from './systems/system.ts';
 
@@ -28,6 +29,7 @@ export interface Contender {
 }
 
 export interface Case {
+  readonly name: string;
   readonly inFlight: number;
   readonly via: Via;
   readonly contenders: readonly Contender[];
@@ -36,10 +38,11 @@ export interface Case {
 export const throughputColumns: readonly Column[] = [
   { key: 'operationsPerSecond', title: 'ops/s' },
   { key: 'ratio', title: 'ratio' },
+  { key: 'spread', title: 'spread' },
   { key: 'p50Ms', title: 'p50', unit: 'ms' },
   { key: 'p99Ms', title: 'p99', unit: 'ms' },
   { key: 'p999Ms', title: 'p99.9', unit: 'ms' },
-  { key: 'serverCpuMicros', title: 'servers’ CPU per op', unit: 'µs' },
+  { key: 'serverCpuMicros', title: 'CPU per op', unit: 'µs' },
   { key: 'generatorCpuMicros', title: 'generator’s CPU per op', unit: 'µs' },
   { key: 'generator', title: 'generator' },
 ];
@@ -54,7 +57,7 @@ const ownRequests = 64;
  * The first time that a contender is asked, its code has yet to be compiled: three members on two cores need
  * seconds for that. With one request in flight, it would take minutes.
  */
-const firstWarmUp = { durationMs: 8_000, quickMs: 3_000, inFlight: 64 };
+const firstWarmUp = { durationMs: { manifest: 6_000, etcd: 2_000 }, inFlight: 64 };
 
 type Round = Readonly<Record<string, number>>;
 
@@ -62,17 +65,13 @@ type Round = Readonly<Record<string, number>>;
  * Measures all contenders of each case in turn, several rounds, each time with the other systems stopped.
  * @throws Error when the systems' own counts do not agree with what the generators saw
  */
-export async function compare(
-  stage: Stage,
-  cases: readonly Case[],
-  roundCount = stage.settings.rounds,
-): Promise<{ readonly rows: readonly Row[] }> {
+export async function compare(stage: Stage, cases: readonly Case[]): Promise<Row[]> {
   const rows: Row[] = [];
   const warm = new Set<Contender>();
   for (const one of cases) {
     const rounds = one.contenders.map((): Round[] => []);
     const generators = one.contenders.map(() => '');
-    for (let round = 0; round < roundCount; round++) {
+    for (let round = 0; round < stage.settings.rounds; round++) {
       const order = [...one.contenders.entries()];
       // Forwards and backwards in turn, so that neither always follows the other.
       if (round % 2 === 1) order.reverse();
@@ -81,36 +80,39 @@ export async function compare(
         warm.add(contender);
         rounds[i]?.push(values);
         generators[i] = generator;
-        stage.say(`  ${nameOf(one)}, ${labelOf(contender.system)}, ${contender.operation}: ${describe(values)}`);
+        stage.say(`  ${one.name}, ${labelOf(contender.system)}, ${contender.operation}: ${describe(values)}`);
       }
     }
-    const medians = rounds.map(mediansOf);
-    const reference = one.contenders.findIndex(({ system }) => system.name === 'etcd');
+    const reference = rounds[one.contenders.findIndex(({ system }) => system.name === 'etcd')];
     const found = one.contenders.map(({ system, operation }, i): Row => {
-      const ratio =
-        reference < 0 || i === reference
-          ? null
-          : (medians[i]?.operationsPerSecond ?? 0) / (medians[reference]?.operationsPerSecond ?? 0);
+      const own = rounds[i] ?? [];
+      const ratio = ratioOf(own, reference, one.inFlight === 1 ? 'p50Ms' : 'operationsPerSecond');
       return {
-        case: nameOf(one),
+        case: one.name,
         system: labelOf(system),
         operation,
-        values: { ...medians[i], ratio, generator: generators[i] ?? '' },
-        rounds: rounds[i] ?? [],
+        values: { ...mediansOf(own), ...ratio, generator: generators[i] ?? '' },
+        rounds: own,
       };
     });
     rows.push(...found);
   }
-  return { rows };
+  return rows;
 }
 
 export function labelOf({ label, name }: System): string {
   return label ?? name;
 }
 
-function nameOf({ inFlight, via }: Case): string {
-  const members = via === 'all' ? 'all members' : `the ${via}`;
-  return `${inFlight} in flight, ${members}`;
+/** The ratio of the medians, and the range of the ratios of the single rounds. */
+export function ratioOf(own: readonly Round[], reference: readonly Round[] | undefined, key: string): Row['values'] {
+  if (!reference || reference === own) return {};
+  const divide = (one?: Round, other?: Round) => Number(one?.[key]) / Number(other?.[key]);
+  const ratios = own.map((round, i) => divide(round, reference[i]));
+  return {
+    ratio: divide(mediansOf(own), mediansOf(reference)),
+    spread: `${digits(Math.min(...ratios))}–${digits(Math.max(...ratios))}`,
+  };
 }
 
 function describe(values: Round): string {
@@ -139,7 +141,7 @@ async function measureUnderOneLeader(
       if ('error' in measured) throw measured.error;
       return measured.found;
     }
-    stage.say(`  ${nameOf(one)}, ${operation}: there was an election; once more`);
+    stage.say(`  ${one.name}, ${operation}: there was an election; once more`);
   }
 }
 
@@ -159,9 +161,7 @@ async function measure(
   const handledBefore = await system.handled();
   const revisionBefore = await system.revision();
   const mostInFlight = isFirst ? Math.max(inFlight, firstWarmUp.inFlight) : inFlight;
-  const compiling = isFirst
-    ? await load(stage.settings.quick ? firstWarmUp.quickMs : firstWarmUp.durationMs, mostInFlight)
-    : null;
+  const compiling = isFirst ? await load(firstWarmUp.durationMs[system.name], mostInFlight) : null;
   const warmedUp = await load(warmUpMs);
   const startedAt = new Date();
   const cpuBefore = cpuSecondsOf(system.pids());
@@ -219,7 +219,7 @@ async function targetsOf(system: System, kind: Request['kind'], via: Via): Promi
   return [target];
 }
 
-function mediansOf(rounds: readonly Round[]): Round {
+export function mediansOf(rounds: readonly Round[]): Round {
   const keys = Object.keys(rounds[0] ?? {});
   return Object.fromEntries(keys.map((key) => [key, median(rounds.map((round) => round[key] ?? Number.NaN))]));
 }

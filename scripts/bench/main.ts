@@ -10,20 +10,15 @@ import { writeReport } from './report/write-report.ts';
 import type { ScenarioResult } from './results.ts';
 import { runBench } from './run-bench.ts';
 import type { StageSettings } from './scenario.ts';
-import { allScenarios, briefScenarios, scenariosNamed } from './scenarios/all.ts';
+import { allScenarios, scenariosNamed, usualScenarios } from './scenarios/all.ts';
 
 const exitCodes = { done: 0, failed: 1, badInput: 64, interrupted: 130 };
 
-const quickSettings: StageSettings = { quick: true, rounds: 1, durationMs: 1_500, warmUpMs: 500 };
-const briefSettings: StageSettings = { quick: false, brief: true, rounds: 3, durationMs: 2_000, warmUpMs: 500 };
-const fullSettings: StageSettings = { quick: false, rounds: 5, durationMs: 6_000, warmUpMs: 2_000 };
+const usualSettings: StageSettings = { rounds: 3, durationMs: 2_000, warmUpMs: 500 };
 
 interface Flags {
-  readonly quick?: boolean;
-  readonly brief?: boolean;
   readonly node?: string;
   readonly previous?: string;
-  readonly secure?: boolean;
   readonly only?: readonly string[];
   readonly rounds?: number;
   readonly seconds?: number;
@@ -40,14 +35,15 @@ function commandLine(): Command {
     .description(
       'Measures a cluster of this project and one of etcd, with real processes on a real disk, one after the other in turn.',
     )
-    .option('--quick', 'about three minutes: fewer cases, one short round each')
-    .option('--brief', 'about ten minutes: the cases of docs/performance.md, 3 rounds of 2 s')
-    .option('--node <BINARY>', 'also measure throughput with this other version of Node.js')
+    .option('--node <BINARY>', 'also measure lists with this other version of Node.js')
     .option('--previous <PROGRAM>', 'bin/chora-manifest.js of another built version, to measure beside this one')
-    .option('--secure', 'also measure gets and single heartbeats with a token, and with TLS beside etcd with TLS')
-    .option('--only <NAMES>', 'only these scenarios, with commas between them', (text: string) => text.split(','))
-    .option('--rounds <COUNT>', `repeat each measurement so often (default: ${fullSettings.rounds})`, count)
-    .option('--seconds <SECONDS>', `length of one measurement (default: ${fullSettings.durationMs / 1_000})`, count)
+    .option(
+      '--only <NAMES>',
+      'only these scenarios, with commas between them (default: all but growth and secure)',
+      (text: string) => text.split(','),
+    )
+    .option('--rounds <COUNT>', `repeat each measurement so often (default: ${usualSettings.rounds})`, count)
+    .option('--seconds <SECONDS>', `length of one measurement (default: ${usualSettings.durationMs / 1_000})`, count)
     .option('--no-etcd', 'measure this project only; also when etcd is not installed')
     .option('--dir <DIRECTORY>', 'keep the data in here while it runs; must be on a disk', tmpdir())
     .option('--json <FILE>', 'write all results to this file, after each scenario')
@@ -71,13 +67,9 @@ Asks with wrk and h2load when they are on the PATH (Debian: wrk, nghttp2-client)
 more. Compares with etcd when it is on the PATH (Debian: etcd-server).
 
 Examples:
-  $ npm run bench -- --quick
-  $ npm run bench -- --brief --node /opt/node-24/bin/node --json results.json
-  $ npm run bench -- --only heartbeat-rest,heartbeat-grpc --rounds 3 --seconds 5
-  $ npm run bench -- --only versions --previous ../earlier/bin/chora-manifest.js
-  $ npm run bench -- --quick --rounds 3 --secure --only get,heartbeat-rest,heartbeat-grpc
-  $ npm run bench -- --only register-grpc --no-etcd --cpu-profile profiles
-  $ npm run bench -- --brief --json results.json && npm run bench -- --report results.json
+  $ npm run bench -- --node /opt/node-24/bin/node --json results.json && npm run bench -- --report results.json
+  $ npm run bench -- --only lookups,restart --rounds 7 --previous ../earlier/bin/chora-manifest.js
+  $ npm run bench -- --only registrations --no-etcd --cpu-profile profiles
 
 Exit codes: ${exitCodes.done} done, ${exitCodes.failed} a scenario failed, ${exitCodes.badInput} bad input, ${exitCodes.interrupted} interrupted.`,
     );
@@ -141,13 +133,11 @@ async function main(parameters: readonly string[]): Promise<number> {
     return exitCodes.done;
   }
   if (flags.report !== undefined) return report(flags.report);
-  const base = flags.quick ? quickSettings : flags.brief ? briefSettings : fullSettings;
   const settings = {
-    ...base,
+    ...usualSettings,
     previous: flags.previous,
-    secure: flags.secure,
-    rounds: flags.rounds ?? base.rounds,
-    durationMs: flags.seconds === undefined ? base.durationMs : flags.seconds * 1_000,
+    rounds: flags.rounds ?? usualSettings.rounds,
+    durationMs: flags.seconds === undefined ? usualSettings.durationMs : flags.seconds * 1_000,
   };
   const interrupted = new AbortController();
   // A second signal ends the program at once, and leaves processes and directories behind.
@@ -155,13 +145,12 @@ async function main(parameters: readonly string[]): Promise<number> {
   const withEtcd = flags.etcd && isInstalled('etcd');
   if (flags.etcd && !withEtcd) say('etcd is not on the PATH: nothing is compared (Debian: apt install etcd-server).');
   try {
-    // A mistake in a name is to show before an hour of work, not behind it.
+    // A mistake in a name is to show before the work, not behind it.
     if (flags.json !== undefined) writeFileSync(flags.json, '');
     if (flags.cpuProfile !== undefined) mkdirSync(flags.cpuProfile, { recursive: true });
     const profilesBefore = flags.cpuProfile === undefined ? [] : profilesIn(flags.cpuProfile);
-    const usual = flags.brief ? briefScenarios : allScenarios.filter(({ quick }) => quick || !flags.quick);
     const results = await runBench({
-      scenarios: flags.only ? scenariosNamed(flags.only) : usual,
+      scenarios: flags.only ? scenariosNamed(flags.only) : usualScenarios,
       nodes: [process.execPath, ...(flags.node === undefined ? [] : [flags.node])].map(nodeAt),
       settings,
       withEtcd,

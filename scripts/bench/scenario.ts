@@ -4,13 +4,11 @@ import type { EtcdOptions, EtcdSystem } from './systems/etcd-system.ts';
 import type { ManifestOptions, ManifestSystem } from './systems/manifest-system.ts';
 import type { System } from './systems/system.ts';
 
-/** One measurement of the benchmark, in a file of its own under `scenarios/`. */
+/** One measurement of the benchmark, under `scenarios/`. */
 export interface Scenario {
   /** As `--only` takes it. */
   readonly name: string;
   readonly title: string;
-  /** Part of the quick mode. */
-  readonly quick: boolean;
   run(stage: Stage): Promise<Measured>;
 }
 
@@ -21,7 +19,7 @@ export interface Stage {
   readonly directory: string;
   /** Aborted when the benchmark is interrupted. */
   readonly signal: AbortSignal;
-  /** Scenarios for throughput measure Manifest with each of them. */
+  /** Lists are measured with each of them. */
   readonly nodes: readonly NodeBinary[];
   say(line: string): void;
   startManifest(options?: ManifestOptions): Promise<ManifestSystem>;
@@ -38,9 +36,6 @@ export interface Stage {
 }
 
 export interface StageSettings {
-  readonly quick: boolean;
-  /** Only the cases of docs/performance.md. */
-  readonly brief?: boolean;
   /** How often each measurement is repeated, the systems in turn. */
   readonly rounds: number;
   readonly durationMs: number;
@@ -48,8 +43,6 @@ export interface StageSettings {
   readonly warmUpMs: number;
   /** Path of `bin/chora-manifest.js` of another version. */
   readonly previous?: string | undefined;
-  /** Gets and single heartbeats are also measured with a token, and with TLS. */
-  readonly secure?: boolean | undefined;
 }
 
 /** What came out, ready to be shown: a table. */

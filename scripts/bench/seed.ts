@@ -38,7 +38,7 @@ export async function grantLeases(target: string, count: number): Promise<string
   try {
     const ids: string[] = [];
     while (ids.length < count) {
-      const batch = Array.from({ length: Math.min(100, count - ids.length) }, () =>
+      const batch = Array.from({ length: Math.min(500, count - ids.length) }, () =>
         callEtcd(client, 'Lease/LeaseGrant', { TTL: 3_600 }, 30_000),
       );
       ids.push(...(await Promise.all(batch)).map(({ ID }) => String(ID)));

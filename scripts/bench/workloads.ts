@@ -26,7 +26,7 @@ const registration = {
 /** The size of the record that is registered, and of the value that etcd puts. */
 export const recordBytes = Buffer.byteLength(JSON.stringify(registration));
 
-type Unprobed = Omit<GrpcRequest, 'answerBytes'>;
+export type Unprobed = Omit<GrpcRequest, 'answerBytes'>;
 
 function base64(bytes: Uint8Array): string {
   return Buffer.from(bytes).toString('base64');
@@ -54,13 +54,6 @@ function expectPlaceholders(bytes: Uint8Array, request: object): void {
   if (found !== wanted) throw new RangeError('A part of a message is 35 bytes long: make it longer or shorter.');
 }
 
-export const registerRest: RestRequest = {
-  kind: 'rest',
-  method: 'POST',
-  path: '/v1/services',
-  body: JSON.stringify(registration),
-};
-
 export const registerGrpc = manifestCall('Register', 'RegisterRequest', registration);
 
 export const instancePath = `/v1/services/${name}/${id}`;
@@ -81,13 +74,6 @@ const batch = Array.from({ length: batchSize }, (_, i) => {
   const last = String(i).padStart(2, '0');
   return { name: `bench-#${last}`, id: `bench-########${last}` };
 });
-
-export const heartbeatsRest: RestRequest = {
-  kind: 'rest',
-  method: 'POST',
-  path: '/v1/heartbeats',
-  body: JSON.stringify({ instances: batch }),
-};
 
 /** Messages over streams that stay open. */
 export function heartbeatStream(size: 'one' | 'batch'): Unprobed {
@@ -160,7 +146,7 @@ export function rangeOfEtcd(limit: number): Unprobed {
   return etcdCall('KV/Range', { key, range_end, limit, serializable: true });
 }
 
-export function keepAliveEtcd(leaseIds: readonly string[], call: 'unary' | 'stream'): Unprobed {
+export function keepAliveEtcd(leaseIds: readonly string[]): Unprobed {
   const { path, requestSerialize } = etcdMethod('Lease/LeaseKeepAlive');
-  return { kind: 'grpc', path, messages: leaseIds.map((ID) => base64(requestSerialize({ ID }))), call };
+  return { kind: 'grpc', path, messages: leaseIds.map((ID) => base64(requestSerialize({ ID }))), call: 'stream' };
 }

@@ -31,7 +31,7 @@ const measured: Measured = {
 const results: Results = {
   startedAt: '2026-01-02T03:04:05.678Z',
   seconds: 600,
-  settings: { quick: false, rounds: 5, durationMs: 6_000, warmUpMs: 2_000 },
+  settings: { rounds: 5, durationMs: 6_000, warmUpMs: 2_000 },
   machine: { processor: 'A processor', cores: 2, memoryGib: 8, kernel: '6.1', fileSystem: 'ext4', loadBefore: 0.1 },
   versions: { manifest: '1.0.0', node: '20.0.0', etcd: null, h2load: '1.52.0', wrk: '4.1.0' },
   scenarios: [
@@ -92,8 +92,8 @@ describe('the document', () => {
       operation,
       values: { ratio },
     });
-    const rows = [row('stream, 100 a message', 17.26), row('stream, one a message', 0.671)];
-    const scenarios = [{ name: 'heartbeat-streams', title: '', seconds: 1, measured: { ...measured, rows } }];
+    const rows = [row('100 a message', 17.26), row('one a message', 0.671)];
+    const scenarios = [{ name: 'heartbeats', title: '', seconds: 1, measured: { ...measured, rows } }];
     const text = fillDocument(blockOf('headlines'), { ...results, scenarios });
     expect(text).toContain("Single ones reach 0.67 times etcd's rate, and batches of 100 reach 17.3 times.");
     expect(text).toContain('writes wait (not measured) ms');

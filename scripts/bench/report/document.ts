@@ -5,7 +5,7 @@ import { headlines } from './headlines.ts';
 import { cellsOf } from './table.ts';
 
 /** Columns that help to judge a run. Only the terminal and the JSON have them. */
-const details = new Set(['p999Ms', 'generatorCpuMicros', 'generator']);
+const details = new Set(['p999Ms', 'generatorCpuMicros', 'generator', 'lateP99Ms']);
 
 /**
  * Fills every block with the results of one run, so that no figure of an earlier run remains.
@@ -20,11 +20,11 @@ export function fillDocument(document: string, results: Results): string {
 }
 
 function machine({ startedAt, seconds, settings, machine: where, versions }: Results): string {
-  const { rounds, durationMs, warmUpMs, quick } = settings;
+  const { rounds, durationMs, warmUpMs } = settings;
   const warning = busyWarning(where);
   const table = markdownTable([
     ['what', 'value'],
-    ['run', `${startedAt.slice(0, 10)}, ${Math.round(seconds / 60)} minutes${quick ? ', quick mode' : ''}`],
+    ['run', `${startedAt.slice(0, 10)}, ${Math.round(seconds / 60)} minutes`],
     ['rounds', `${rounds} of ${durationMs / 1_000} s, each after a warm-up of ${warmUpMs / 1_000} s`],
     ['machine', `${where.processor}, ${where.cores} cores, ${where.memoryGib} GiB`],
     ['system', `Linux ${where.kernel}, data on ${where.fileSystem}`],

@@ -1,11 +1,11 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { waitFor } from '../../../test/process/wait-for.ts';
+import { longLeases } from '../fleets.ts';
 import { SteadyWrites } from '../load/steady-writes.ts';
 import { median } from '../percentiles.ts';
 import type { Measured, Row, Scenario, Stage } from '../scenario.ts';
 import type { System } from '../systems/system.ts';
 import { putEtcd, registerGrpc } from '../workloads.ts';
-import { longLeases } from './fleet.ts';
 
 const writeEveryMs = 10;
 const calmMs = 1_500;
@@ -14,9 +14,8 @@ const longestGapMs = 30_000;
 export const leaderKilledScenario: Scenario = {
   name: 'leader-killed',
   title: 'Leader killed under load: gap to the next acknowledged write',
-  quick: true,
   async run(stage): Promise<Measured> {
-    const kills = stage.settings.quick ? 3 : stage.settings.brief ? 5 : 20;
+    const kills = 5;
     const manifest = await stage.startManifest({ env: longLeases });
     const etcd = await stage.startEtcd();
     const rows: Row[] = [];

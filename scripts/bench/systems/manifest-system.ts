@@ -2,6 +2,7 @@ import { resolve } from 'node:path';
 import { adminTokenOf } from '../../../src/api/access/secrets.ts';
 import { clientAuthorities } from '../../../src/transport/tls/client-certificates.ts';
 import { Cluster, clusterSecret } from '../../../test/process/cluster.ts';
+import { InvitedMember } from '../../../test/process/invited-member.ts';
 import { call } from '../../../test/process/rest.ts';
 import { waitFor } from '../../../test/process/wait-for.ts';
 import type { Access } from '../load/load.ts';
@@ -25,6 +26,8 @@ export interface ManifestOptions {
   /** Its loads use a named token, or TLS. */
   readonly security?: keyof typeof securities;
   readonly members?: number;
+  /** They follow the log, and get no requests. */
+  readonly replicas?: number;
   /** By default, the one that runs the benchmark. */
   readonly node?: NodeBinary;
   /** `bin/chora-manifest.js` of another version. */
@@ -51,6 +54,7 @@ export class ManifestSystem implements System {
 
   static async start({
     members = 3,
+    replicas = 0,
     env = {},
     node,
     program,
@@ -75,6 +79,8 @@ export class ManifestSystem implements System {
     const variant = security ?? (program ? 'previous' : node && `Node ${Number.parseInt(node.version, 10)}`);
     const system = new ManifestSystem(cluster, cpuProfileDirectory !== undefined, variant && `manifest, ${variant}`);
     try {
+      for (let i = 0; i < replicas; i++)
+        await (await InvitedMember.start(cluster, 'invite', '--role', 'replica')).joined();
       await system.#listsItself();
       if (security === 'token') system.access = { token: await system.#createToken() };
       if (security === 'TLS') system.access = { ca: clientAuthorities([clusterSecret]) };
@@ -96,7 +102,9 @@ export class ManifestSystem implements System {
   }
 
   pids(): number[] {
-    return this.cluster.members.flatMap(({ child }) => (child?.pid === undefined ? [] : [child.pid]));
+    return [...this.cluster.members.map(({ child }) => child), ...this.cluster.invited].flatMap(
+      (child) => child?.pid ?? [],
+    );
   }
 
   leader(): Promise<number> {
@@ -168,7 +176,7 @@ export class ManifestSystem implements System {
   async #listsItself(): Promise<void> {
     const look = async () => {
       const instances = (await (await this.cluster.get(0, '/v1/services/manifest/instances')).json()) as unknown[];
-      return instances.length === this.cluster.members.length ? true : undefined;
+      return instances.length === this.pids().length ? true : undefined;
     };
     await waitFor(look, { timeoutMs: 30_000, what: 'all members to list themselves' });
   }

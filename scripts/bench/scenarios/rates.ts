@@ -1,0 +1,156 @@
+/** The scenarios that keep a number of requests in flight. */
+import { type Case, compare, throughputColumns } from '../compare.ts';
+import { contendersOf, type Load } from '../contenders.ts';
+import { type Fleets, startFleets } from '../fleets.ts';
+import type { Scenario, Stage } from '../scenario.ts';
+import { grantLeases } from '../seed.ts';
+import * as workloads from '../workloads.ts';
+
+const instances = 1_000;
+const inFlight = 256;
+
+export const heartbeat: Load = {
+  operation: 'gRPC',
+  request: workloads.heartbeatGrpc,
+  tolerance: [8, 8],
+  effect: 'renewal',
+};
+const restHeartbeat: Load = { operation: 'REST', request: workloads.heartbeatRest, effect: 'renewal' };
+export const registration: Load = {
+  operation: 'gRPC',
+  request: workloads.registerGrpc,
+  tolerance: [12, 12],
+  effect: 'write',
+};
+const put: Load = { operation: 'put', request: workloads.putEtcd, tolerance: [2, 8], effect: 'write' };
+
+function rates(name: string, title: string, method: string, casesOf: (stage: Stage) => Promise<Case[]>): Scenario {
+  return {
+    name,
+    title,
+    run: async (stage) => ({ method, columns: throughputColumns, rows: await compare(stage, await casesOf(stage)) }),
+  };
+}
+
+async function beside(
+  stage: Stage,
+  fleets: Fleets,
+  own: readonly Load[],
+  ofEtcd: Load,
+  count = instances,
+): Promise<Case['contenders']> {
+  return [
+    ...(await contendersOf(stage, fleets.manifests, count, ...own)),
+    ...(await contendersOf(stage, fleets.etcds, count, ofEtcd)),
+  ];
+}
+
+async function lookupCase(stage: Stage, fleets: Fleets, consistency: 'linearizable' | 'stale'): Promise<Case> {
+  const own: Load[] = [
+    { operation: 'REST', request: workloads.getRest(consistency) },
+    { operation: 'gRPC', request: workloads.getGrpc(consistency), tolerance: [24, 24] },
+  ];
+  const range: Load = { operation: 'range', request: workloads.rangeEtcd(consistency === 'stale'), tolerance: [8, 8] };
+  return { name: consistency, inFlight, via: 'follower', contenders: await beside(stage, fleets, own, range) };
+}
+
+async function heartbeatCase(stage: Stage, fleets: Fleets): Promise<Case> {
+  return {
+    name: 'heartbeat',
+    inFlight,
+    via: 'all',
+    contenders: await beside(stage, fleets, [restHeartbeat, heartbeat], put),
+  };
+}
+
+export const lookups = rates(
+  'lookups',
+  'Lookups of one service',
+  `1,000 services have one instance each, and a follower has ${inFlight} requests in flight. REST reads all services in turn. Both gRPC loads read the same one.`,
+  async (stage) => {
+    const fleets = await startFleets(stage, instances);
+    const linearizable = await lookupCase(stage, fleets, 'linearizable');
+    return [
+      linearizable,
+      await lookupCase(stage, fleets, 'stale'),
+      { ...linearizable, name: 'one at a time', inFlight: 1 },
+    ];
+  },
+);
+
+export const heartbeats = rates(
+  'heartbeats',
+  'Heartbeats',
+  `${inFlight} requests for 1,000 instances are in flight at all members. Manifest replicates and syncs every heartbeat, as etcd does a put. Then 10,000 instances use 64 streams. etcd neither replicates nor syncs a keep-alive, and has no batches.`,
+  async (stage) => {
+    // More than are under way at once: no two heartbeats of one instance meet in a log entry and count as one.
+    const many = 10_000;
+    const fleets = await startFleets(stage, many);
+    const target = fleets.etcds[0]?.grpcTargets[0];
+    const leases = target ? await grantLeases(target, many) : [];
+    const { batchSize, heartbeatStream, keepAliveEtcd } = workloads;
+    const own: Load[] = [
+      { operation: 'one a message', request: heartbeatStream('one'), effect: 'renewal' },
+      {
+        operation: `${batchSize} a message`,
+        request: heartbeatStream('batch'),
+        effect: 'renewal',
+        operationsPerRequest: batchSize,
+      },
+    ];
+    // For a lease that it does not know, etcd's response is three bytes shorter.
+    const keepAlive: Load = { operation: 'keep-alive', request: keepAliveEtcd(leases), tolerance: [1, 8] };
+    const contenders = await beside(stage, fleets, own, keepAlive, many);
+    return [await heartbeatCase(stage, fleets), { name: 'streams', inFlight: 64, via: 'all', contenders }];
+  },
+);
+
+export const registrations = rates(
+  'registrations',
+  'Registrations of new instances',
+  `A record has ${workloads.recordBytes} bytes as JSON, and etcd puts the same JSON under a key. No id or key is used twice. The load goes to all members, and single requests go to the leader.`,
+  async (stage) => {
+    const contenders = await beside(stage, await startFleets(stage, 0), [{ ...registration, effect: 'new' }], {
+      ...put,
+      effect: 'new',
+    });
+    return [
+      { name: `${inFlight} in flight`, inFlight, via: 'all', contenders },
+      { name: 'one at a time', inFlight: 1, via: 'leader', contenders },
+    ];
+  },
+);
+
+export const lists = rates(
+  'lists',
+  'Lists of 1,000 instances',
+  'A follower has 16 stale reads of the first 1,000 of 2,000 instances in flight.',
+  async (stage) => {
+    const fleets = await startFleets(
+      stage,
+      2 * instances,
+      stage.nodes.map((node) => ({ node })),
+    );
+    const own: Load[] = [
+      { operation: 'REST', request: workloads.listRest(instances) },
+      { operation: 'gRPC', request: workloads.listGrpc(instances), tolerance: [24_000, 24_000] },
+    ];
+    const range: Load = { operation: 'range', request: workloads.rangeOfEtcd(instances), tolerance: [8_000, 8_000] };
+    return [{ name: 'list', inFlight: 16, via: 'follower', contenders: await beside(stage, fleets, own, range) }];
+  },
+);
+
+export const secure = rates(
+  'secure',
+  'Lookups and heartbeats with a token, and with TLS',
+  'The loads are those of the lookups and the heartbeats. Each round opens its connections again.',
+  async (stage) => {
+    const fleets = await startFleets(
+      stage,
+      instances,
+      [{}, { security: 'token' }, { security: 'TLS' }],
+      [{}, { hasTls: true }],
+    );
+    return [await lookupCase(stage, fleets, 'linearizable'), await heartbeatCase(stage, fleets)];
+  },
+);
