@@ -7,6 +7,7 @@ import { afterEach, expect, test, vi } from 'vitest';
 import { Budget } from '../../../../src/api/admission/budget.ts';
 import { HeldMemory } from '../../../../src/api/admission/held-memory.ts';
 import { GrpcServer } from '../../../../src/api/grpc/protocol/grpc-server.ts';
+import { ServerConnection } from '../../../../src/http2/connection.ts';
 import { frameFlag, frameType } from '../../../../src/http2/frames.ts';
 import { RegistryError } from '../../../../src/model/errors.ts';
 import type { ServedOptions } from '../../../../src/model/service.ts';
@@ -102,6 +103,9 @@ test('errors that a client does not read are counted, cannot be long, and delay 
   }
   await waitFor(() => budget.held.bytes > 1_000_000 || undefined, { timeoutMs: 20_000, what: 'unread errors' });
   const giveBack = vi.fn();
+  // The kernel can take more at any time, which would end the call and give the room back anyway.
+  const output = vi.spyOn(ServerConnection.prototype, 'takeOutput').mockReturnValue(null);
+  closers.unshift(() => output.mockRestore());
   vi.spyOn(budget.responses, 'begin').mockReturnValue(giveBack);
   vi.spyOn(face.fake, 'list').mockImplementation(async (_query, options) => {
     await (options as ServedOptions).reserve?.(1_000_000);
