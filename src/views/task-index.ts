@@ -1,10 +1,12 @@
 import MiniSearch from 'minisearch';
+import semver from 'semver';
 import { longStep, pace, type Sliced } from '../base/slices.ts';
 import type { ServiceNode } from '../model/dependencies.ts';
 import type { Instance } from '../model/machine.ts';
 import type { Registration } from '../model/records.ts';
 import type { CapabilityQuery } from '../model/service.ts';
 import { toolsIn } from '../model/tasks/listed-tools.ts';
+import { rankForAgents } from '../model/tasks/rank.ts';
 import { termsOf, weightedTermsOf } from '../model/tasks/terms.ts';
 import type { ReadonlyCatalog } from '../registry/catalog/catalog.ts';
 import type { ListedService } from '../registry/catalog/listed-service.ts';
@@ -13,7 +15,7 @@ import type { ListedService } from '../registry/catalog/listed-service.ts';
 const bytesPerTerm = 700;
 const bytesPerCharacter = 6;
 
-/** What the instances of one service with the same version and interface types can do. */
+/** What the instances of one service with the same version, environment and interface types can do. */
 interface Offer {
   /** As `offerIdOf` returns it. */
   readonly id: string;
@@ -104,21 +106,32 @@ export class TaskIndex {
     }
   }
 
-  /** One instance of each of the best services. It is up, and draining only if all others are. */
+  /** One instance of each of the best services. It is up, and draining only if all others that match are. */
   *finding(catalog: ReadonlyCatalog, { task, limit, ...filter }: CapabilityQuery): Sliced<Instance[]> {
-    const found = new Map<string, Instance>();
-    for (const id of yield* this.#ranking(task)) {
+    const scores = yield* this.#scoring(task);
+    const scoreOf = ({ registration }: Instance) => scores.get(offerIdOf(registration)) ?? 0;
+    const isBetter = (one: Instance, other: Instance) =>
+      (rankOf(other) - rankOf(one) ||
+        scoreOf(one) - scoreOf(other) ||
+        semver.compare(one.registration.version, other.registration.version)) > 0;
+    const found: Instance[] = [];
+    const seen = new Set<string>();
+    for (const [id] of [...scores].sort((one, other) => other[1] - one[1] || (one[0] < other[0] ? -1 : 1))) {
       const name = id.slice(0, id.indexOf(' '));
-      if (found.has(name)) continue;
-      const instances = yield* catalog.selectingOf(name, { ...filter, status: 'up' });
-      const instance = instances.find(({ registration }) => offerIdOf(registration) === id);
-      if (instance && found.set(name, instance).size === limit) break;
+      if (seen.has(name)) continue;
+      seen.add(name);
+      let best: Instance | undefined;
+      for (const instance of yield* catalog.selectingOf(name, { ...filter, status: 'up' })) {
+        if (scoreOf(instance) > 0 && (!best || isBetter(instance, best))) best = instance;
+        if (pace.isOver()) yield;
+      }
+      if (best && found.push(best) === limit) break;
     }
-    return [...found.values()];
+    return found;
   }
 
   /** Term by term: the library cannot pause, and would prefer many weak matches to a strong one. */
-  *#ranking(task: string): Sliced<string[]> {
+  *#scoring(task: string): Sliced<ReadonlyMap<string, number>> {
     const scores = new Map<string, number>();
     for (const [term, weight] of weightedTermsOf(task)) {
       const add = ({ id, score }: { id: string; score: number }) => {
@@ -129,12 +142,16 @@ export class TaskIndex {
       this.#index.search(term, { filter: add });
       if (pace.isOver(longStep)) yield;
     }
-    return [...scores].sort((one, other) => other[1] - one[1] || (one[0] < other[0] ? -1 : 1)).map(([id]) => id);
+    return scores;
   }
 }
 
-function offerIdOf({ name, version, interfaces }: Registration): string {
-  return `${name} ${version} ${Object.keys(interfaces)}`;
+function rankOf({ maintenance, registration }: Instance): number {
+  return rankForAgents(maintenance?.draining, registration.metadata);
+}
+
+function offerIdOf({ name, version, interfaces, metadata }: Registration): string {
+  return `${name} ${version} ${metadata.environment} ${Object.keys(interfaces)}`;
 }
 
 /** The name counts twice. */

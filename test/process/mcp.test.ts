@@ -80,6 +80,7 @@ test('agents learn that a lease has run out, after the leader was killed', async
   };
   await listen();
   await current.client.listen({ resourceSubscriptions: [uri] });
+  await expect(earlier.client.subscribeResource({ uri: 'mailer' })).rejects.toThrow('manifest://services/NAME');
   await earlier.client.subscribeResource({ uri });
   await registry.register(registration('mailer', 'mailer-1', { ttl }));
   await cluster.kill(leader);

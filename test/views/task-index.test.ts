@@ -44,6 +44,22 @@ test('returns an instance of the version that has the tool', () => {
   expect([find('refund'), find('refund', { version: '^1' }), find('shop').length]).toEqual([['second'], [], 1]);
 });
 
+test('prefers an instance that is not draining, then production, then the highest version', () => {
+  const { machine, find } = start();
+  machine.register('shop', 'a-staging', { environment: 'staging', tools: ['refund'] });
+  machine.register('shop', 'b-old');
+  machine.apply({
+    type: 'register',
+    registration: { ...registration('shop', 'c-new'), version: '2.0.0' },
+    validateDependencies: false,
+  });
+  expect(find('refund')).toEqual(['a-staging']);
+  for (const id of ['c-new', 'b-old', 'a-staging']) {
+    expect(find('shop')).toEqual([id]);
+    machine.apply({ type: 'set-maintenance', name: 'shop', id, draining: true });
+  }
+});
+
 test('finds words of other languages', () => {
   const { machine, find } = start();
   machine.register('one', 'x', { description: 'Überweisungen, 发送邮件' });

@@ -4,6 +4,7 @@ import { cursorAfter } from '../../model/queries/cursor.ts';
 import { maxLimit } from '../../model/queries/query-parameters.ts';
 import type { InstanceRecord } from '../../model/records.ts';
 import type { ListQuery } from '../../model/service.ts';
+import { rankForAgents } from '../../model/tasks/rank.ts';
 import { operations } from '../operations.ts';
 import type { Call } from '../pipeline.ts';
 
@@ -18,7 +19,7 @@ const maxUrlCharacters = 500;
 export interface Server extends Pick<InstanceRecord, 'name' | 'version' | 'lease_id' | 'registered_at'> {
   readonly description: string;
   readonly url: string;
-  readonly isDraining: boolean;
+  readonly rank: number;
   readonly isLatest?: true;
 }
 
@@ -56,17 +57,17 @@ function serverOf(record: InstanceRecord): Server | [] {
   if (!/^https?:\/\/[^\s{}\p{C}]+$/iu.test(address) || !URL.canParse(address)) return [];
   const url = address.replace(/^https?/i, (scheme) => scheme.toLowerCase());
   const { description = '' } = metadata;
-  return { name, version, lease_id, registered_at, description, url, isDraining: draining === true };
+  return { name, version, lease_id, registered_at, description, url, rank: rankForAgents(draining, metadata) };
 }
 
 /** The oldest lease wins, so that a new instance does not change the URL. */
 function isBetter(one: Server, other: Server): boolean {
-  return one.isDraining === other.isDraining ? one.lease_id < other.lease_id : other.isDraining;
+  return (one.rank - other.rank || one.lease_id - other.lease_id) < 0;
 }
 
 function inOrder(versions: ReadonlyMap<string, Server>): Server[] {
   const servers = [...versions.values()].sort((a, b) => semver.compareBuild(b.version, a.version));
-  const latest = servers.find(({ isDraining }) => !isDraining) ?? servers[0];
+  const [latest] = servers.toSorted((a, b) => a.rank - b.rank);
   return servers.map((server) => (server === latest ? { ...server, isLatest: true } : server));
 }
 

@@ -54,8 +54,7 @@ export function createServer(readerFor: (signal: AbortSignal) => Reader, canNoti
     }
   });
   server.setRequestHandler('resources/read', async ({ params: { uri } }, { mcpReq }) => {
-    const [reader, name] = [readerFor(mcpReq.signal), serviceIn(uri)];
-    if (name === undefined) throw new ResourceNotFoundError(uri, `No such resource. Use ${uriOf('NAME')}.`);
+    const [reader, name] = [readerFor(mcpReq.signal), serviceOfResource(uri)];
     try {
       return { contents: [{ uri, mimeType, text: JSON.stringify(await readService(reader, name)) }] };
     } catch (thrown) {
@@ -66,12 +65,21 @@ export function createServer(readerFor: (signal: AbortSignal) => Reader, canNoti
   return server;
 }
 
+/** @throws ResourceNotFoundError */
+export function serviceOfResource(uri: string): string {
+  const name = serviceIn(uri);
+  if (name === undefined) throw new ResourceNotFoundError(uri, `No such resource. Use ${uriOf('NAME')}.`);
+  return name;
+}
+
 function toolResult(result: Result): CallToolResult {
   return { content: [{ type: 'text', text: JSON.stringify(result) }], structuredContent: result };
 }
 
 function toolError({ code, message, retryable, details }: RegistryError): CallToolResult {
-  const hint = retryable ? 'Try again in a few seconds. cluster_status shows whether the registry works.' : undefined;
+  const hint = retryable
+    ? 'Try again in a few seconds. If it still fails, ask the user to check the registry and its URL.'
+    : undefined;
   return { ...toolResult({ error: code, message, hint, similar_service: details?.similar_service }), isError: true };
 }
 

@@ -6,8 +6,8 @@ import { RegistryError } from '../../model/errors.ts';
 import type { ClusterService, RegistryService } from '../../model/service.ts';
 import type { Permissions, Services } from '../operations.ts';
 import type { Reader } from './reader.ts';
-import { ResourceUpdates, serviceIn, subscriptionIn } from './resources.ts';
-import { createServer } from './server.ts';
+import { ResourceUpdates, subscriptionIn } from './resources.ts';
+import { createServer, serviceOfResource } from './server.ts';
 
 type Client = RegistryService & ClusterService;
 
@@ -25,11 +25,11 @@ export function serveAgent(client: Client, onerror: (error: Error) => void): Pro
   const connect = (): Server => {
     server = createServer((signal) => readerOf(client, signal), true);
     server.setRequestHandler('resources/subscribe', ({ params }) => {
-      services.add(serviceIn(params.uri) ?? '');
+      services.add(serviceOfResource(params.uri));
       return {};
     });
     server.setRequestHandler('resources/unsubscribe', ({ params }) => {
-      services.delete(serviceIn(params.uri) ?? '');
+      services.delete(serviceOfResource(params.uri));
       return {};
     });
     return server;

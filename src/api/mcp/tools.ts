@@ -27,6 +27,7 @@ const usualInterfaces = ['MCP', 'REST', 'gRPC', 'CLI'];
 
 const service = serviceName.describe('Exact name of the service');
 const version = querySchemas.version.optional().describe('Version or range, such as ^2.1');
+const environment = querySchemas.environment.optional();
 
 function tool<Shape extends z.ZodRawShape>(
   name: string,
@@ -60,7 +61,7 @@ export const tools: readonly AgentTool[] = [
       ),
       interface: querySchemas.interface.optional().describe('MCP, REST, gRPC or CLI'),
       version,
-      environment: querySchemas.environment.optional(),
+      environment,
     },
     async (reader, query) => {
       const usual = usualInterfaces.find((type) => type.toLowerCase() === query.interface?.toLowerCase());
@@ -110,7 +111,7 @@ export const tools: readonly AgentTool[] = [
       before: querySchemas.before.optional().describe('For older changes: next_before of the previous result'),
     },
     async (reader, { since, service: name, before }) => {
-      const query = { since: since && timeOf(since), services: name ? [name] : undefined, before };
+      const query = { since: since && timeOf(since), services: name ? [name] : undefined, before: before || undefined };
       const { value } = await reader.run(operations.history, { ...query, grouped: true, limit: maxItems });
       return { changes: value.changes.map(changeOf), next_before: value.next ?? undefined };
     },
@@ -119,10 +120,15 @@ export const tools: readonly AgentTool[] = [
   tool(
     'wait_for',
     'Waits until a service has an instance that is up, and returns its addresses. Use it after a start or a deployment, instead of polling.',
-    { service, version, timeout_seconds: z.number().min(0).max(maxWaitSeconds).default(30) },
-    async (reader, { service: name, version, timeout_seconds }) => {
-      const query = { name, filter: { status: 'up', version } } as const;
-      const untilMs = performance.now() + timeout_seconds * 1_000;
+    {
+      service,
+      version,
+      environment,
+      timeout_seconds: z.number('must be a number').default(30).describe(`At most ${maxWaitSeconds}`),
+    },
+    async (reader, { service: name, timeout_seconds, ...filter }) => {
+      const query = { name, filter: { ...filter, status: 'up' } } as const;
+      const untilMs = performance.now() + Math.min(timeout_seconds, maxWaitSeconds) * 1_000;
       for (let found = await reader.run(operations.instances, query); ; ) {
         if (found.value[0]) return { service: name, ready: true, ...instanceOf(found.value[0]) };
         const waitMs = Math.floor(untilMs - performance.now());
@@ -178,7 +184,8 @@ async function notRegistered(reader: Reader, name: string): Promise<RegistryErro
 }
 
 function timeOf(since: string): string {
-  if (querySchemas.since.safeParse(since).success) return since;
+  const time = [since, `${since}T00:00:00Z`].find((each) => querySchemas.since.safeParse(each).success);
+  if (time) return time;
   const seconds = secondsOf(since.replace(/^(\d{1,6})d/, (_, days) => `${24 * days}h`));
   if (seconds !== null) return new Date(Math.max(0, Date.now() - seconds * 1_000)).toISOString();
   const message = 'since must be an age such as 15m, 2h or 7d, or a time such as 2026-01-01T12:00:00Z.';

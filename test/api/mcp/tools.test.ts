@@ -43,17 +43,17 @@ test('names direct dependents first, and lists changes', async () => {
     { service: 'shop', status: 'up', direct: true },
     { service: 'app', status: 'up', direct: false },
   ]);
-  expect((await ask('list_changes', { since: '1d', service: 'shop' })).changes).toMatchObject([
+  expect((await ask('list_changes', { since: '1d', service: 'shop', before: 0 })).changes).toMatchObject([
     { type: 'registered', id: 'shop-1' },
   ]);
-  expect((await ask('list_changes', { since: '2999-01-01T00:00:00Z' })).changes).toEqual([]);
+  expect((await ask('list_changes', { since: '2999-01-01' })).changes).toEqual([]);
 });
 
 test('waits for a version', async () => {
   const { ask } = await connect();
   const wanted = { service: 'billing', version: '^2' };
   expect(await ask('wait_for', { ...wanted, timeout_seconds: 0 })).toMatchObject({ ready: false });
-  const waiting = ask('wait_for', wanted);
+  const waiting = ask('wait_for', { ...wanted, timeout_seconds: 600 });
   const watchers = async () => (await call(registry.url, 'GET', '/v1/services/billing/watchers')).body;
   await expect.poll(watchers, patiently).toHaveLength(1);
   await register('billing', {}, { id: 'billing-2', version: '2.0.0' });
