@@ -33,6 +33,7 @@ describe('help', () => {
       'wait',
       'graph',
       'import',
+      'mcp',
       'status',
       'doctor',
       'serve',

@@ -1,6 +1,7 @@
 import type { Command } from 'commander';
 import { type AddressFlags, addAddressOptions, lastingClientFor } from '../options/connection-options.ts';
 import { type CommandIo, hint } from '../terminal/command-io.ts';
+import { exitCodesHelp } from '../terminal/exit-codes.ts';
 
 export function addMcpCommand(program: Command, io: CommandIo): void {
   addAddressOptions(program.command('mcp'))
@@ -12,10 +13,12 @@ export function addMcpCommand(program: Command, io: CommandIo): void {
       'after',
       `
 Examples:
+  $ chora-manifest mcp
   $ chora-manifest mcp --url http://10.0.0.1:8500,http://10.0.0.2:8500
 
 In the configuration of an agent:
-  {"mcpServers":{"manifest":{"command":"chora-manifest","args":["mcp"]}}}`,
+  {"mcpServers":{"manifest":{"command":"chora-manifest","args":["mcp"]}}}
+${exitCodesHelp}`,
     )
     .action(async (flags: AddressFlags) => {
       const client = await lastingClientFor(flags);
