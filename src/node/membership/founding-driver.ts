@@ -19,11 +19,12 @@ const misaddressedAfterMs = 30_000;
 const recentIntervals = 30;
 const recentMs = 3 * lookEveryMs;
 
-const countedResponses = new Set<PeerMessage['type']>([
+const countedMessages = new Set<PeerMessage['type']>([
   'pre-vote-response',
   'vote-response',
   'append-response',
   'heartbeat-response',
+  'read-index-request',
 ]);
 
 /** Carries out what `Founding` decides: introduces this member to its peers and stores the founders. */
@@ -109,7 +110,7 @@ export class FoundingDriver {
 
   /** The core counts by name. A member that rejoined must not vote or acknowledge in place of its lost directory (node id reuse). */
   wouldBeMiscounted(from: NodeId, incarnation: string, { type }: PeerMessage): boolean {
-    return countedResponses.has(type) && this.isSuccessor(from, incarnation);
+    return countedMessages.has(type) && this.isSuccessor(from, incarnation);
   }
 
   /** Whether this data directory took the place of the one that this member's log has under that name. */

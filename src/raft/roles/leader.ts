@@ -234,6 +234,12 @@ export class Leader {
       this.#host.answerRead(request, null);
       return;
     }
+    // The follower was in this term when it asked. If it makes a majority with the leader, no later leader existed then.
+    const isInTerm = (id: NodeId) => Number(id === this.#config.id || id === request.from);
+    if (request.from !== null && this.termOpened && quorumValue(this.#host.membership(), isInTerm) === 1) {
+      this.#host.answerRead(request, this.#log.commitIndex);
+      return;
+    }
     this.#reads.add(request, this.#log.commitIndex, this.termOpened);
     this.#sendDue = true;
   }

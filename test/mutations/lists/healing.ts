@@ -18,7 +18,7 @@ export const healingMutations: readonly Mutation[] = [
     problem: 9,
     title: 'A member that missed a rejoin counts the new directory for the lost one',
     file: 'src/node/membership/founding-driver.ts',
-    search: 'return countedResponses.has(type) && this.isSuccessor(from, incarnation);',
+    search: 'return countedMessages.has(type) && this.isSuccessor(from, incarnation);',
     replacement: 'return false;',
     caughtBy: [member],
   },

@@ -438,6 +438,14 @@ export const raftMutations: readonly Mutation[] = [
   },
   {
     problem: null,
+    title: 'A read is confirmed by a follower that makes no majority with the leader',
+    file: 'src/raft/roles/leader.ts',
+    search: ' && quorumValue(this.#host.membership(), isInTerm) === 1',
+    replacement: '',
+    caughtBy: [{ test: 'test/raft/paper/read-index.test.ts', named: 'a request needs no round' }],
+  },
+  {
+    problem: null,
     title: 'A read is confirmed although no quorum has answered since it came',
     file: 'src/raft/roles/reads.ts',
     search: 'const confirmed = this.#underWay.filter((begun) => begun.round <= round);',

@@ -118,8 +118,20 @@ describe('ReadIndex on the leader (dissertation, section 6.4)', () => {
     ]);
   });
 
+  test.each([
+    ['one of three voters', { voters: ['a', 'b', 'c'] }, [1]],
+    ['one of four voters', { voters: ['a', 'b', 'c', 'd'] }, []],
+    ['a learner', { voters: ['a', 'c', 'd'], learners: ['b'] }, []],
+    ['in one half of a change', { voters: ['a', 'b', 'c'], votersOutgoing: ['a', 'c', 'd'] }, []],
+  ])('a request needs no round only if its sender makes a majority: %s', (_, members, indexes) => {
+    const core = new LoneCore(restored({ membership: membership(members) }));
+    core.leadOpened();
+    core.step({ type: 'read-index-request', from: 'b', to: 'a', term: 1, context: 55 });
+    expect(core.take('read-index-response').map(({ index }) => index)).toEqual(indexes);
+  });
+
   test('a leader that steps down fails its reads, its own and those of others', () => {
-    const core = new LoneCore();
+    const core = new LoneCore(restored({ voters: ['a', 'b', 'c', 'd', 'e'] }));
     core.leadOpened();
     core.read(1);
     core.step({ type: 'read-index-request', from: 'b', to: 'a', term: 1, context: 55 });
