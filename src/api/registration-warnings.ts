@@ -9,6 +9,8 @@ const interfaceTypes = ['REST', 'gRPC', 'CLI', 'MCP', 'Native'] as const;
 
 const metadataKeys = ['description', 'dependencies', 'tags', 'environment', 'region', 'owner'] as const;
 
+const knownKeys: ReadonlySet<string> = new Set([...metadataKeys, ...Object.values(scrapeKeys)]);
+
 /** Other names that people use for these keys. */
 const aliases = new Map<string, (typeof metadataKeys)[number]>([
   ['depends', 'dependencies'],
@@ -32,16 +34,18 @@ export function warningsFor(
   client: string,
 ): readonly RegistrationWarning[] {
   const isRemote = !/^(127\.|0:0:0:0::)/.test(client);
-  return [
-    ...Object.entries(interfaces).flatMap(([type, address]) =>
-      interfaceProblems(type, address, isRemote).map((message) => ({ field: `interfaces.${type}`, message })),
-    ),
-    ...Object.keys(metadata).flatMap((key) => {
-      const meant = metadataKeyMeant(key);
-      if (meant === null || Object.hasOwn(metadata, meant)) return [];
-      return [{ field: `metadata.${key}`, message: `The registry ignores "${key}". Did you mean "${meant}"?` }];
-    }),
-  ];
+  const warnings: RegistrationWarning[] = [];
+  for (const type in interfaces) {
+    for (const message of interfaceProblems(type, interfaces[type] ?? '', isRemote)) {
+      warnings.push({ field: `interfaces.${type}`, message });
+    }
+  }
+  for (const key of Object.keys(metadata)) {
+    const meant = metadataKeyMeant(key);
+    if (meant === null || Object.hasOwn(metadata, meant)) continue;
+    warnings.push({ field: `metadata.${key}`, message: `The registry ignores "${key}". Did you mean "${meant}"?` });
+  }
+  return warnings;
 }
 
 /** Likely mistakes in the interfaces that a valid update sets. */
@@ -70,8 +74,7 @@ function interfaceProblems(type: string, address: string, isRemote: boolean): st
 
 /** The key that was probably meant; `null` for one with a meaning, and for one that resembles none. */
 function metadataKeyMeant(key: string): string | null {
-  const isKnown = [...metadataKeys, ...Object.values(scrapeKeys)].some((known) => known === key);
-  if (isKnown) return null;
+  if (knownKeys.has(key)) return null;
   const lowered = key.toLowerCase();
   return aliases.get(lowered) ?? nearestName(lowered, metadataKeys, 1);
 }

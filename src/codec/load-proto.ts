@@ -8,7 +8,7 @@ function protoPath(fileName: string): string {
 
 /**
  * Encodes and decodes one protobuf message type as a plain object. 64-bit integers come back as `number`: indexes,
- * terms, revisions and milliseconds all stay far below 2^53.
+ * terms, revisions and milliseconds all stay far below 2^53. The schemas have no maps and no enums.
  */
 export interface MessageCodec<T extends object> {
   encode(message: T): Uint8Array;
@@ -19,21 +19,55 @@ export interface MessageCodec<T extends object> {
 /** About two for each field. Members send batches of 64 KiB, or one longer message with at most 10,000 fields. */
 const mostNumbers = 100_000;
 
-/** Fails on fields that the schema does not have. protobufjs calls `skipType` for these and for nothing else. */
-class StrictReader extends protobuf.BufferReader {
-  override skipType(): never {
-    throw new Error('It has a field that this version does not know.');
-  }
-}
+/** Reads 64-bit integers as numbers, and limits the tags and lengths: two bytes can become an object of several hundred. */
+class PlainReader extends protobuf.BufferReader {
+  readonly #isStrict: boolean;
+  #numbersLeft: number;
 
-/** Counts tags, lengths and 32-bit numbers. Two bytes can become an object of several hundred. */
-class LimitedReader extends protobuf.BufferReader {
-  #numbersLeft = mostNumbers;
+  constructor(bytes: Uint8Array, isStrict: boolean) {
+    super(Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength));
+    this.#isStrict = isStrict;
+    // What is in the log has to be applied.
+    this.#numbersLeft = isStrict ? bytes.length + 1 : mostNumbers;
+  }
 
   override uint32(): number {
     if (this.#numbersLeft-- === 0) throw new Error('It has too many fields.');
     return super.uint32();
   }
+
+  override uint64(): protobuf.Long {
+    let value = 0;
+    for (let factor = 1; factor <= 2 ** 63 && this.pos < this.len; factor *= 128) {
+      const byte = this.buf[this.pos++] as number;
+      value += (byte & 127) * factor;
+      // V8 would box a small number that comes from this arithmetic.
+      if (byte < 128) return (value < 2 ** 31 ? value | 0 : value) as unknown as protobuf.Long;
+    }
+    throw new RangeError('It has a number without an end.');
+  }
+
+  /** protobufjs calls this for fields that the schema does not have, and for nothing else. */
+  override skipType(...field: Parameters<protobuf.Reader['skipType']>): protobuf.Reader {
+    if (this.#isStrict) throw new Error('It has a field that this version does not know.');
+    return super.skipType(...field);
+  }
+}
+
+const defaults: Readonly<Record<string, string>> = { string: '""', bool: 'false', bytes: 'noBytes' };
+
+/** Lets protobufjs decode into plain objects with all defaults. To convert its own objects takes longer than to decode them. */
+function decodePlainly(namespace: protobuf.NamespaceBase): void {
+  for (const nested of namespace.nestedArray) if (nested instanceof protobuf.Namespace) decodePlainly(nested);
+  if (!(namespace instanceof protobuf.Type)) return;
+  const fields = namespace.fieldsArray
+    .filter(({ partOf }) => !partOf)
+    .map(
+      ({ name, type, repeated, resolvedType }) =>
+        `${name}:${repeated ? '[]' : resolvedType ? null : (defaults[type] ?? 0)}`,
+    );
+  const create = new Function('noBytes', `return function () { return {${fields}}; }`)(Buffer.alloc(0));
+  Object.defineProperty(namespace, 'ctor', { value: create });
 }
 
 const roots = new Map<string, protobuf.Root>();
@@ -51,25 +85,12 @@ export function loadCodec<T extends object>(
   let root = roots.get(fileName);
   if (!root) {
     root = new protobuf.Root().loadSync(protoPath(fileName));
+    decodePlainly(root.resolveAll());
     roots.set(fileName, root);
   }
   const type = root.lookupType(fullName);
-  const readerOf = (bytes: Uint8Array) => {
-    // Each number takes at least one byte.
-    if (unknownFields === 'skip' && bytes.length <= mostNumbers) return bytes;
-    const Reader = unknownFields === 'skip' ? LimitedReader : StrictReader;
-    return new Reader(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength));
-  };
   return {
     encode: (message) => type.encode(message as Record<string, unknown>).finish(),
-    decode: (bytes) =>
-      type.toObject(type.decode(readerOf(bytes)), {
-        longs: Number,
-        enums: String,
-        defaults: true,
-        arrays: true,
-        objects: true,
-        oneofs: true,
-      }) as T,
+    decode: (bytes) => type.decode(new PlainReader(bytes, unknownFields === 'reject')) as T,
   };
 }

@@ -18,6 +18,10 @@ const maxHostCharacters = 253 + ':65535'.length;
 
 const hostAndPort = /^(\[[0-9a-fA-F:.]+\]|[a-zA-Z0-9._-]+):(\d{1,5})$/;
 
+/** Valid for certain, so it needs no parser: an IPv4 address or a short name without `xn--`, a port below 60,000, and a plain path. */
+const plainUrl =
+  /^https?:\/\/(?:(?:(?:1\d\d|2[0-4]\d|[1-9]?\d)\.){3}(?:1\d\d|2[0-4]\d|[1-9]?\d)|(?:(?!xn--)[a-z][a-z\d-]{0,40}\.){0,4}(?!xn--)[a-z][a-z\d-]{0,40})(?::[1-5]?\d{1,4})?(?:\/[\w/.-]*)?$/;
+
 /** What is wrong with an interface's address; `null` when nothing is. Only REST and gRPC have a form to check. */
 export function checkInterface(type: string, address: string): string | null {
   if (type === 'REST') return checkRest(address);
@@ -26,6 +30,7 @@ export function checkInterface(type: string, address: string): string | null {
 }
 
 function checkRest(address: string): string | null {
+  if (plainUrl.test(address)) return null;
   return parse(address, httpSchemes) && /^https?:\/\/[^/]/i.test(address)
     ? null
     : 'must be an http or https URL such as "http://10.0.0.1:9000"';

@@ -337,7 +337,7 @@ export class CommandExecutor {
         if (before.status === 'unknown' || before.checks || before.registration.permanent) {
           const instance = renewed(before, renewal);
           this.#catalog.replace(before, instance);
-          this.#setResults(instance, () => noResult);
+          if (instance.checks) this.#setResults(instance, () => noResult);
         } else this.#renewAs('unknown', before, renewal);
         if (++count % sliceInstances === 0) yield;
       }

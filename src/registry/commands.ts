@@ -39,7 +39,7 @@ export const maxActorCharacters = 100;
 interface WireCommand {
   readonly requestId?: string;
   readonly register?: {
-    readonly registrationJson: Uint8Array;
+    readonly registrationJson: Buffer;
     readonly validateDependencies: boolean;
     readonly updatesRevision: number;
     readonly leaseId: number;
@@ -91,7 +91,7 @@ const requestIds = loadCodec<{ readonly requestId: string }>('command.proto', 'm
  */
 export function encodeCommand(requestId: string, command: Command, stamp?: Stamp): Uint8Array {
   const actor = 'actor' in command ? command.actor : undefined;
-  return codec.encode({ requestId, actor, stamp: stamp ?? null, ...bodyOf(command) });
+  return codec.encode(Object.assign(bodyOf(command), { requestId, actor, stamp: stamp ?? null }));
 }
 
 /**
@@ -226,14 +226,19 @@ function bodyOf(command: Command): WireCommand {
 }
 
 function commandOf(wire: WireCommand): Command {
-  const actor = wire.actor ? { actor: wire.actor } : {};
   if (wire.register) {
     const { registrationJson, validateDependencies, updatesRevision, leaseId } = wire.register;
-    const registration = registrationFromJson(textOf(registrationJson));
-    const update = updatesRevision === 0 ? {} : { updatesRevision };
-    const fence = leaseId === 0 ? {} : { leaseId };
-    return { type: 'register', registration, validateDependencies, ...update, ...fence, ...actor };
+    const registration = registrationFromJson(registrationJson.toString());
+    return {
+      type: 'register',
+      registration,
+      validateDependencies,
+      updatesRevision: updatesRevision || undefined,
+      leaseId: leaseId || undefined,
+      actor: wire.actor || undefined,
+    };
   }
+  const actor = wire.actor ? { actor: wire.actor } : {};
   if (wire.heartbeats) return { type: 'heartbeats', leaseIds: sums(wire.heartbeats.leaseIdDeltas) };
   if (wire.deregister) {
     const { name, id, leaseId } = wire.deregister;
@@ -275,10 +280,6 @@ function given({ draining, weight, reason }: Pick<SetMaintenanceCommand, 'draini
     ...(weight === undefined ? {} : { weight }),
     ...(reason === undefined ? {} : { reason }),
   };
-}
-
-function textOf({ buffer, byteOffset, byteLength }: Uint8Array): string {
-  return Buffer.from(buffer, byteOffset, byteLength).toString();
 }
 
 function deltas(ascending: readonly number[]): number[] {

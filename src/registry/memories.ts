@@ -90,10 +90,8 @@ class AgingMap<T extends Aging> {
     for (;;) {
       const oldest = this.#queue[this.#oldest];
       if (!oldest) return;
-      if (this.#isListed(oldest)) {
-        if (this.#entries.size <= this.#maxCount && leaseMs - oldest.entry.atLeaseMs <= this.#maxAgeMs) return;
-        this.delete(oldest.key);
-      }
+      if (this.#entries.size <= this.#maxCount && leaseMs - oldest.entry.atLeaseMs <= this.#maxAgeMs) return;
+      if (this.#isListed(oldest)) this.delete(oldest.key);
       // What is forgotten is not to stay until the queue is swept.
       this.#queue[this.#oldest++] = null;
     }
@@ -153,7 +151,7 @@ export class Tombstones {
   }
 
   clear(name: string, id: string): void {
-    this.#tombstones.delete(keyOf(name, id));
+    if (this.#tombstones.bytes > 0) this.#tombstones.delete(keyOf(name, id));
   }
 
   all(): Tombstone[] {

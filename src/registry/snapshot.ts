@@ -1,4 +1,5 @@
 import { createHash } from 'node:crypto';
+import { madeOnce } from '../base/made-once.ts';
 import { inOneGo, pace, type Sliced } from '../base/slices.ts';
 import { type CheckState, checkStatuses } from '../model/checks/checks.ts';
 import type { CommandResult, Instance, Refusal, Tombstone } from '../model/machine.ts';
@@ -159,7 +160,7 @@ export class CaptureDecoder {
   readonly #requests: RememberedRequest[] = [];
   readonly #tokens: StoredToken[] = [];
   readonly #tokenChanges: TokenChange[] = [];
-  readonly #listed = new Set<string>();
+  readonly #idsOf = madeOnce(new Map<string, Set<string>>(), () => new Set<string>());
   readonly #supportedLevel: number;
 
   constructor(supportedLevel = latestLevel) {
@@ -172,7 +173,7 @@ export class CaptureDecoder {
     let begin = 0;
     for (;;) {
       if (pace.isOver()) yield;
-      const end = bytes.indexOf('\n', begin);
+      const end = bytes.indexOf(0x0a, begin);
       if (end < 0) break;
       this.#take(bytes.toString('utf8', begin, end));
       begin = end + 1;
@@ -226,12 +227,12 @@ export class CaptureDecoder {
     const { leaseId, status } = instance;
     const { name, id } = instance.registration;
     const ascends = leaseId > (this.#instances.at(-1)?.leaseId ?? 0) && leaseId < nextLeaseId;
-    if (!ascends || !statuses.has(status) || this.#listed.has(`${name}/${id}`)) {
+    const ids = this.#idsOf(name);
+    if (!ascends || !statuses.has(status) || ids.size === ids.add(id).size) {
       throw new Error(
         `The snapshot is damaged: lease ${leaseId} of '${name}/${id}', '${status}', cannot be where it is.`,
       );
     }
-    this.#listed.add(`${name}/${id}`);
     this.#instances.push(instance);
   }
 }

@@ -27,7 +27,7 @@ interface WireBatch {
   readonly to: string;
   readonly incarnation: string;
   readonly protocolVersion: number;
-  readonly messages: readonly ({ readonly kind?: string } & Record<string, Fields | string | undefined>)[];
+  readonly messages: readonly Record<string, Fields>[];
 }
 
 const codec = loadCodec<WireBatch>('raft.proto', 'manifest.raft.v1.PeerBatch');
@@ -95,12 +95,14 @@ export function decodeBatch(bytes: Uint8Array): DecodedBatch {
   const messages: PeerMessage[] = [];
   let entriesLeft = mostEntries;
   for (const wireMessage of wireMessages) {
-    const field = wireMessage.kind ?? '';
+    const [field = ''] = Object.keys(wireMessage);
     const type = typeOf.get(field);
     const fields = wireMessage[field];
-    if (!type || typeof fields !== 'object') continue;
-    if (type === 'append-request') entriesLeft -= readEntries(fields, entriesLeft);
-    messages.push(fromWire(type, fields, from, to));
+    if (!type || !fields) continue;
+    const message =
+      type === 'append-request' ? appendFrom(fields, from, to, entriesLeft) : fromWire(type, fields, from, to);
+    if (message.type === 'append-request') entriesLeft -= message.entries.length;
+    messages.push(message);
   }
   return {
     sender: { clusterId, nodeId: from, incarnation },
@@ -114,10 +116,17 @@ export function decodeBatch(bytes: Uint8Array): DecodedBatch {
 /** The fields of most messages are the same on both sides; sender and receiver are in the envelope. */
 function toWire(message: PeerMessage): Fields {
   switch (message.type) {
-    case 'append-request':
-      return { ...message, blocks: partsOf(message.entries) };
+    case 'append-request': {
+      const { term, prevLogIndex, prevLogTerm, commitIndex, commitOnly, entries } = message;
+      return { term, prevLogIndex, prevLogTerm, commitIndex, commitOnly, blocks: partsOf(entries) };
+    }
     case 'read-index-response':
-      return { ...message, confirmed: message.index !== null, index: message.index ?? 0 };
+      return {
+        term: message.term,
+        context: message.context,
+        confirmed: message.index !== null,
+        index: message.index ?? 0,
+      };
     case 'member-report':
       return { ...message, leaderId: message.leaderId ?? '' };
     case 'introduction':
@@ -130,12 +139,12 @@ function toWire(message: PeerMessage): Fields {
 
 /** The decoded fields become the message: nobody else has them, and to copy them costs more than to decode them did. */
 function fromWire(type: PeerMessage['type'], fields: Fields, from: string, to: string): PeerMessage {
-  const message = (own: Fields) => Object.assign(fields, own, { type }) as unknown as PeerMessage;
+  fields.type = type;
+  const message = (own: Fields) => Object.assign(fields, own) as unknown as PeerMessage;
   switch (type) {
     case 'read-index-response': {
-      const { confirmed, index } = fields;
-      delete fields.confirmed;
-      return message({ from, to, index: confirmed ? index : null });
+      const { term, context, confirmed, index } = fields;
+      return { type, from, to, term, context, index: confirmed ? index : null } as PeerMessage;
     }
     case 'member-report':
       if (!roles.has(fields.role))
@@ -173,14 +182,23 @@ function checkTimes(fields: Fields, names: readonly string[]): void {
   }
 }
 
-/** Replaces the blocks of an append request by their entries. @returns the number of entries */
-function readEntries(request: Fields, most: number): number {
+/** @param most entries that are read */
+function appendFrom(fields: Fields, from: string, to: string, most: number): PeerMessage {
+  const { term, prevLogIndex, prevLogTerm, commitIndex, commitOnly, blocks } = fields;
   const entries: Entry[] = [];
-  for (const block of request.blocks as Buffer[]) {
-    const firstIndex = (request.prevLogIndex as number) + entries.length + 1;
+  for (const block of blocks as Buffer[]) {
+    const firstIndex = (prevLogIndex as number) + entries.length + 1;
     for (const entry of readBlock(inOwnMemory(block), firstIndex, most - entries.length)) entries.push(entry);
   }
-  delete request.blocks;
-  request.entries = entries;
-  return entries.length;
+  return {
+    type: 'append-request',
+    from,
+    to,
+    term,
+    prevLogIndex,
+    prevLogTerm,
+    commitIndex,
+    commitOnly,
+    entries,
+  } as PeerMessage;
 }

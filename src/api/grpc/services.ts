@@ -76,9 +76,9 @@ export function registryMethods(pipeline: Pipeline): Translations {
   };
   return {
     Register: unary<Registration>(operations.register, async (request, call) => {
-      const registration = { ...request, version: request.version || undefined };
+      const registration = request.version ? request : { ...request, version: undefined };
       const { result, warnings } = await call.run(operations.register, registration);
-      return { ...result, warnings };
+      return warnings.length > 0 ? { ...result, warnings } : result;
     }),
     Heartbeat: plain(operations.heartbeat),
     Heartbeats: { ...plain(operations.heartbeats), ...batches },

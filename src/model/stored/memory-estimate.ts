@@ -84,22 +84,27 @@ function indexedValuesOf({ version, interfaces, metadata }: Registration): reado
 }
 
 /** Validated records are at most 32 levels deep. */
-function estimateValues(value: unknown, shapes = new Set<string>()): number {
+function estimateValues(value: unknown, known?: Set<string>): number {
   if (typeof value !== 'object' || value === null) return 0;
   const isArray = Array.isArray(value);
   const members: readonly unknown[] = isArray ? value : Object.values(value);
+  // Most values have only one object, so there are no shapes to compare.
+  const shapes = known ?? (members.some(hasObject) ? new Set<string>() : undefined);
   let bytes = bytesPerValue * members.length;
   if (!isArray) {
     const names = Object.keys(value);
     const numbered = numberedIn(names);
-    const furtherNames = Math.max(0, names.length - numbered - (shapes.size === 0 ? commonNames : 1));
-    const shape = JSON.stringify(names);
-    if (!shapes.has(shape)) bytes += bytesPerShape + bytesPerNameOfShape * furtherNames;
-    shapes.add(shape);
+    const furtherNames = Math.max(0, names.length - numbered - (shapes?.size ? 1 : commonNames));
+    const isNew = !shapes || shapes.size < shapes.add(JSON.stringify(names)).size;
+    if (isNew) bytes += bytesPerShape + bytesPerNameOfShape * furtherNames;
     bytes += bytesPerNumberedMember * numbered;
   }
-  for (const member of members) bytes += estimateValues(member, shapes);
+  for (const member of members) if (typeof member === 'object') bytes += estimateValues(member, shapes);
   return bytes;
+}
+
+function hasObject(value: unknown): boolean {
+  return Array.isArray(value) ? value.some(hasObject) : typeof value === 'object';
 }
 
 /** JavaScript lists them before the others. */

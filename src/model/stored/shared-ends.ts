@@ -19,6 +19,7 @@ const longestText = 2_000;
  */
 export class SharedEnds {
   readonly #known: RecentMap<string, End>;
+  #last: { readonly text: string; readonly end: End } | null = null;
 
   /** @param maxBytes estimated memory of the ends that are remembered */
   constructor(maxBytes: number) {
@@ -34,14 +35,19 @@ export class SharedEnds {
     const end = at < 0 || json.length > longestText ? null : this.#end(json.slice(at));
     if (end === null) return JSON.parse(json) as Registration;
     // An end that can be read by itself closes one brace more than it opens, and so does every text that ends with it.
-    return Object.assign(JSON.parse(`${json.slice(0, at)}}`) as Registration, end);
+    const registration = JSON.parse(`${json.slice(0, at)}}`);
+    registration.metadata = end.metadata;
+    registration.ttl = end.ttl;
+    return registration;
   }
 
   #end(text: string): End | null {
+    // To compare is faster than to hash, and the instances of a deployment come in a row.
+    if (this.#last?.text === text) return this.#last.end;
     const known = this.#known.get(text);
-    if (known) return known;
-    const end = endIn(text);
-    if (end) this.#known.set(text, end);
+    const end = known ?? endIn(text);
+    if (end && !known) this.#known.set(text, end);
+    this.#last = end && { text, end };
     return end;
   }
 }

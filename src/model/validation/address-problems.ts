@@ -7,9 +7,9 @@ export interface AddressUse {
   readonly isEndpoint: boolean;
 }
 
-/** Most addresses: a private IPv4 address or a simple name, and a port. They need no further work. */
+/** Most addresses: a private IPv4 address or a simple name, a port and a plain path. They need no further work. */
 const ordinary =
-  /^(?:https?:\/\/)?(?:(?:10|172|192)(?:\.(?:1?[1-9]?\d|10\d|2[0-4]\d|25[0-4])){3}|(?!localhost|undefined|null|none|nil|nan|dns:|ipv[46]:)[a-z][a-z\d-]*):(?:[1-9]\d{1,3}|[1-5]\d{4})\/?$/;
+  /^(?:https?:\/\/)?(?:(?:10|172|192)(?:\.(?:1?[1-9]?\d|10\d|2[0-4]\d|25[0-4])){3}|(?!localhost|undefined|null|none|nil|nan|dns:|ipv[46]:)[a-z][a-z\d-]*):(?:[1-9]\d{1,3}|[1-5]\d{4})(?:\/[\w/.-]*)?$/;
 
 /** A URL of the web, any other URL with one host and a port, or an IPv4 address with a port. */
 const networkAddress =

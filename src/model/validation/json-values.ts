@@ -3,13 +3,15 @@ import { RegistryError } from '../errors.ts';
 /** Deeper metadata could exhaust a stack somewhere. */
 const maxDepth = 32;
 
+type Path = (string | number)[];
+
 /** Rejects values that schemas accept, and that the log would not return as they were sent. */
 export function checkJson(input: unknown): void {
   checkNested(input, []);
 }
 
 /** @param path of `value` in the input; one array for all of it, so that a valid record needs no strings */
-function checkNested(value: unknown, path: string[]): void {
+function checkNested(value: unknown, path: Path): void {
   if (path.length > maxDepth) {
     throw new RegistryError('validation_error', `metadata is nested too deeply. The limit is ${maxDepth} levels.`, {
       field: 'metadata',
@@ -17,8 +19,9 @@ function checkNested(value: unknown, path: string[]): void {
   }
   checkValue(path, value);
   if (typeof value !== 'object' || value === null) return;
-  for (const key of Object.keys(value)) {
-    if (!Array.isArray(value)) checkKey(path, key);
+  // `Object.keys` would make a string of each position.
+  for (const key of Array.isArray(value) ? value.keys() : Object.keys(value)) {
+    if (typeof key === 'string') checkKey(path, key);
     path.push(key);
     checkNested((value as Record<string, unknown>)[key], path);
     path.pop();
@@ -27,7 +30,7 @@ function checkNested(value: unknown, path: string[]): void {
 
 const loneSurrogate = /\p{Surrogate}/u;
 
-function checkValue(path: readonly string[], value: unknown): void {
+function checkValue(path: Path, value: unknown): void {
   const problem = typeof value === 'number' ? problemOfNumber(path, value) : problemOfText(value);
   if (problem === null) return;
   const field = path.join('.');
@@ -42,7 +45,7 @@ function problemOfText(value: unknown): string | null {
   return isInvalid ? 'must be valid Unicode, without unpaired surrogates' : null;
 }
 
-function problemOfNumber(path: readonly string[], value: number): string | null {
+function problemOfNumber(path: Path, value: number): string | null {
   // JSON has no infinite numbers: 1e999 would be kept as null.
   if (!Number.isFinite(value)) return 'must be a finite number';
   // JavaScript and google.protobuf.Value may have rounded it already. Other fields have limits of their own.
@@ -52,7 +55,7 @@ function problemOfNumber(path: readonly string[], value: number): string | null 
     : null;
 }
 
-function checkKey(path: readonly string[], key: string): void {
+function checkKey(path: Path, key: string): void {
   if (key === '__proto__') {
     // Changes what an object is, in more programs than this one.
     throw new RegistryError('validation_error', 'The key "__proto__" is not allowed.', { field: '__proto__' });

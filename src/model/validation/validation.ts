@@ -347,6 +347,8 @@ export function parseWith<T>(schema: z.ZodType<T>, input: unknown, code: ErrorCo
 
 /** A tag or dependency said twice is said once. */
 function withoutRepeats(given: Metadata): Metadata {
+  if ([given.tags, given.dependencies].every((list = []) => list.every((each, at) => list.indexOf(each) === at)))
+    return given;
   const metadata = objectOf(Object.entries(given));
   if (given.tags) metadata.tags = [...new Set(given.tags)];
   if (given.dependencies) metadata.dependencies = [...new Set(given.dependencies)];

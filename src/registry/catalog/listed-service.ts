@@ -1,7 +1,7 @@
 import { lowerBound } from '../../base/sorted-keys.ts';
 import type { ServiceNode } from '../../model/dependencies.ts';
 import type { Instance } from '../../model/machine.ts';
-import type { Environment, Status } from '../../model/records.ts';
+import type { Environment, Metadata, Status } from '../../model/records.ts';
 import type { CatalogConditions, ServiceSummary } from '../../model/service.ts';
 import type { Dependents } from './dependents.ts';
 import { type Renewal, renewed } from './renewal.ts';
@@ -72,6 +72,8 @@ export class ListedService {
   #isShared = false;
   /** How often the list was given away, and all that is in it. */
   #timesGiven = 0;
+  /** Instances by their metadata, which most of them share. Its values are counted once for all of them. */
+  readonly #sharers = new Map<Metadata, number>();
   readonly #dependencies = new ValueCounts();
   readonly #versions = new ValueCounts();
   readonly #interfaces = new ValueCounts();
@@ -202,6 +204,10 @@ export class ListedService {
     const { version, interfaces, metadata } = instance.registration;
     this.#countValues(this.#versions, [version], change);
     this.#countValues(this.#interfaces, Object.keys(interfaces), change);
+    const sharers = (this.#sharers.get(metadata) ?? 0) + change;
+    if (sharers === 0) this.#sharers.delete(metadata);
+    else this.#sharers.set(metadata, sharers);
+    if (sharers > Math.max(0, change)) return;
     for (const service of this.#countValues(this.#dependencies, metadata.dependencies ?? [], change)) {
       this.#dependents.change(service, this.name, change > 0);
     }
