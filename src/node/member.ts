@@ -357,8 +357,10 @@ export class Member {
       const { servedMs, cleanMs } = this.#context.scheduler.backlog;
       Object.assign(message, { served: { servedMs, cleanMs } });
     }
+    // To wake a follower costs more than a write. So a new commit index goes with the next message, unless a client waits there.
+    const mayWait = message.type === 'append-request' && message.commitOnly && !this.#parts.proposals.hasWriters(to);
     if (to === this.#settings.nodeId) receiveOwn(this.#parts, message);
-    else this.#environment.transport.send(to, message);
+    else this.#environment.transport.send(to, message, mayWait);
   }
 
   /** @throws RegistryError when this member stops or fails within an entry */

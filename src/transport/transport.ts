@@ -285,8 +285,11 @@ export interface Transport {
   connect(peer: NodeId, address: string): void;
   /** Closes the connections to a peer and forgets it. */
   disconnect(peer: NodeId): void;
-  /** Queues a message; never blocks and never throws. Drops it, and reports `unreachable`, when the queue is full. */
-  send(to: NodeId, message: PeerMessage): void;
+  /**
+   * Queues a message; never blocks and never throws. Drops it, and reports `unreachable`, when the queue is full.
+   * @param mayWait a few milliseconds for the next message, to travel with it
+   */
+  send(to: NodeId, message: PeerMessage, mayWait?: boolean): void;
   /** Bytes queued for a peer on one lane, or on both. */
   queuedBytes(to: NodeId, lane?: Lane): number;
   /** `null` while this member is connected to `peer`, and while an interruption is short. */

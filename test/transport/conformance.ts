@@ -50,6 +50,16 @@ export function describeTransport(name: string, makeWorld: () => Promise<World>,
         expect(a.heard.unreachablePeers).toStrictEqual([]);
       });
 
+      it('messages that may wait, in their order and also without a next one', async () => {
+        const { a, b } = await pair();
+        for (const number of upTo(3)) {
+          a.transport.send('b', numbered(number), number !== 1);
+          await new Promise(setImmediate);
+        }
+        await eventually('all of them', () => b.heard.received.length === 3);
+        expect(b.heard.numbers()).toStrictEqual(upTo(3));
+      });
+
       it('in one direction although the other is silent', async () => {
         const { a, b } = await pair();
         for (const number of upTo(100)) a.transport.send('b', numbered(number));

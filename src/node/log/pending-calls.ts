@@ -18,6 +18,9 @@ const maxBytesPerMessage = 64 * 1024;
 /** Commands with heartbeats in progress. Meanwhile the next one collects heartbeats, so they grow with the load. */
 const maxHeartbeatRows = 2;
 
+/** With no more than these under way, a write leaves at once. */
+const fewWrites = 8;
+
 /** Of one client, before the next client's turn. A client can be a gateway with thousands of instances. */
 const leasesPerTurn = 256;
 
@@ -106,8 +109,10 @@ export class PendingCalls {
   readonly #backlog: Backlog;
   /** In the order of arrival. */
   readonly #rows = new Map<string | number, WriteRow | ReadRow>();
-  /** Rows to be sent in this turn. */
+  /** Rows to be sent next. */
   readonly #outgoing = new Set<WriteRow>();
+  /** They include heartbeats, or may have gathered for a whole tick. */
+  #isUrgent = false;
   /** Rows that wait for the state machine. */
   readonly #confirmed = new Set<ReadRow>();
   /** Callers that get their row in this turn. Thousands of large requests of one client must not let the leases of others expire. */
@@ -150,7 +155,7 @@ export class PendingCalls {
 
   /** Whether the next turn has something to do. */
   get hasCallers(): boolean {
-    return this.#mayAsk || this.#mayAddHeartbeats;
+    return this.#mayAsk || this.#mayAddHeartbeats || this.#maySend;
   }
 
   // Calls arrive. `ReplicatedLog` describes them.
@@ -225,6 +230,7 @@ export class PendingCalls {
   /** One command for many callers: a heartbeat costs a few bytes in the log. */
   #addHeartbeats(): void {
     const renewers = takeRenewers(this.#renewers);
+    this.#isUrgent = true;
     const leaseIds = [...new Set(renewers.flatMap((renewer) => renewer.leaseIds))].sort((a, b) => a - b);
     const leave = this.#backlog.enter(null);
     this.#add({ type: 'heartbeats', leaseIds }, this.#limits.requestTimeoutMs, {
@@ -251,7 +257,8 @@ export class PendingCalls {
     const { leaderId, term, appliedIndex } = this.#position;
     if (leaderId !== this.#leader.leaderId || term !== this.#leader.term) this.#takeBack();
     this.#leader = { leaderId, term };
-    if (leaderId === null || this.#outgoing.size === 0) return [];
+    if (!this.#maySend) return [];
+    this.#isUrgent = false;
     // After a pause, this may run before the next tick.
     const nowMs = this.#clock.monotonicMs();
     for (const row of this.#outgoing) this.#endIfOverdue(row, nowMs);
@@ -263,6 +270,13 @@ export class PendingCalls {
       if (row.copiesOut++ === 0) row.sentAtIndex = appliedIndex;
     }
     return messagesOf(rows, appliedIndex);
+  }
+
+  /** A message costs as much as ten writes. So while many are under way, the next ones gather until they are as many. */
+  get #maySend(): boolean {
+    const { size } = this.#outgoing;
+    const underWay = this.#used.rows - size;
+    return size > 0 && (this.#isUrgent || underWay <= Math.max(fewWrites, size)) && this.#position.leaderId !== null;
   }
 
   #takeBack(): void {
@@ -373,6 +387,7 @@ export class PendingCalls {
   tick(): void {
     const nowMs = this.#clock.monotonicMs();
     this.#hasTicked = true;
+    this.#isUrgent = true;
     this.#readers = this.#inTime(this.#takeReaders(), nowMs);
     for (const row of this.#rows.values()) {
       if (row.kind === 'write') {

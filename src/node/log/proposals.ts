@@ -20,6 +20,9 @@ import type { ForwardCommands, ForwardedCommand, ForwardedError, ForwardRejected
 import type { MemberContext } from '../context/member-context.ts';
 import { type Amount, memoryOfCommand, nothing, type Quotas, sizeOfRegistration, sum } from './quotas.ts';
 
+/** Beside a slower commit, a short delay does not matter. */
+const usualCommitMs = 100;
+
 /** Commands of one member that wait to be proposed: twice the writes that it can have in progress. */
 const maxWaitingCommands = 20_000;
 
@@ -102,6 +105,7 @@ export class Proposals {
   readonly #received: { readonly from: NodeId; readonly message: ForwardCommands }[] = [];
   /** Number of commands in `#received`, by sender. */
   readonly #waiting = new Map<NodeId, number>();
+  readonly #receivedMs = new Map<NodeId, number>();
 
   constructor(context: MemberContext, parts: ProposalsParts) {
     this.#context = context;
@@ -135,7 +139,13 @@ export class Proposals {
       return;
     }
     this.#waiting.set(from, waiting);
+    this.#receivedMs.set(from, this.#context.nowMs());
     this.#received.push({ from, message });
+  }
+
+  /** Whether clients of this member probably wait for a commit. */
+  hasWriters(member: NodeId): boolean {
+    return this.#context.nowMs() < (this.#receivedMs.get(member) ?? Number.NEGATIVE_INFINITY) + usualCommitMs;
   }
 
   /**

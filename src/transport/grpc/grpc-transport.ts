@@ -132,9 +132,9 @@ export class GrpcTransport implements Transport {
     this.#connections.set(peer, { exchange: open('exchange'), snapshots: open('snapshots') });
   }
 
-  send(to: NodeId, message: PeerMessage): void {
+  send(to: NodeId, message: PeerMessage, mayWait = false): void {
     const connections = this.#connections.get(to);
-    if (connections) connections[laneOf(message)].send(message);
+    if (connections) connections[laneOf(message)].send(message, mayWait);
     else this.#reportUnreachable(to);
   }
 

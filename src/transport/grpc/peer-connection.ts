@@ -14,6 +14,8 @@ import { mostHandshakeTimeouts, type TransportTimings } from './timings.ts';
 
 const { connectivityState } = grpc;
 
+const lingerMs = 3;
+
 const channelOptions: grpc.ChannelOptions = {
   // Every stream has a connection of its own: lanes do not share one, and a new stream does not inherit a dying one.
   'grpc.use_local_subchannel_pool': 1,
@@ -75,6 +77,7 @@ export class PeerConnection {
   readonly #retries: Backoff;
   readonly #refusedRetries: Backoff;
   #flushScheduled = false;
+  #linger: NodeJS.Timeout | undefined;
   #attempts = 0;
   #timings: TransportTimings;
   /** A stream was opened, and the address has not refused a connection since. */
@@ -112,14 +115,16 @@ export class PeerConnection {
     this.#problem = { ...problem, sinceMs: this.#problem?.sinceMs ?? performance.now() };
   }
 
-  send(message: PeerMessage): void {
+  /** @param mayWait for the next message, up to `lingerMs` */
+  send(message: PeerMessage, mayWait = false): void {
     if (this.#state.kind === 'closed') return;
     // Without a stream nothing waits: what a peer missed is decided by the core, on what it knows then.
     if (this.#state.kind !== 'open' || !this.#queue.push(message)) {
       this.#events.unreachable();
       return;
     }
-    if (this.#flushScheduled) return;
+    if (mayWait) this.#linger ??= setTimeout(() => this.#flush(), lingerMs).unref();
+    if (mayWait || this.#flushScheduled) return;
     this.#flushScheduled = true;
     // A member says all it has to say in one turn: what is queued until its end travels in the same batch.
     queueMicrotask(() => {
@@ -170,12 +175,14 @@ export class PeerConnection {
   }
 
   #flush(): void {
+    clearTimeout(this.#linger);
+    this.#linger = undefined;
     const state = this.#state;
     if (state.kind !== 'open') return;
     while (this.#queue.length > 0 && state.inflightBytes < this.#options.limits.maxInflightBytes) {
       const sizeBytes = this.#writeBatch(state.stream, () => {
         state.inflightBytes -= sizeBytes;
-        if (this.#state === state) this.#flush();
+        if (this.#state === state && !this.#linger) this.#flush();
       });
       state.inflightBytes += sizeBytes;
     }

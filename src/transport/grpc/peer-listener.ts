@@ -134,6 +134,8 @@ export class PeerListener {
       minVersion,
       requestCert: invited === null,
       rejectUnauthorized: true,
+      // The context has the CA. Without this, Node would load its own for 40 ms.
+      ca: [],
       ALPNProtocols: ['h2'],
       handshakeTimeout: this.#options.handshakeTimeoutMs,
       // An option "cert" would be parsed again for each connection.
