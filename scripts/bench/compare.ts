@@ -54,10 +54,10 @@ const cutOffRuns = 2;
 const ownRequests = 64;
 
 /**
- * The first time that a contender is asked, its code has yet to be compiled: three members on two cores need
- * seconds for that. With one request in flight, it would take minutes.
+ * In the first round of a case, its code has yet to be compiled: three members on two cores need
+ * seconds for that. They also finish the snapshot of the case before.
  */
-const firstWarmUp = { durationMs: { manifest: 6_000, etcd: 2_000 }, inFlight: 64 };
+const firstWarmUpMs = { manifest: 8_000, etcd: 2_000 };
 
 type Round = Readonly<Record<string, number>>;
 
@@ -67,7 +67,6 @@ type Round = Readonly<Record<string, number>>;
  */
 export async function compare(stage: Stage, cases: readonly Case[]): Promise<Row[]> {
   const rows: Row[] = [];
-  const warm = new Set<Contender>();
   for (const one of cases) {
     const rounds = one.contenders.map((): Round[] => []);
     const generators = one.contenders.map(() => '');
@@ -76,8 +75,7 @@ export async function compare(stage: Stage, cases: readonly Case[]): Promise<Row
       // Forwards and backwards in turn, so that neither always follows the other.
       if (round % 2 === 1) order.reverse();
       for (const [i, contender] of order) {
-        const { values, generator } = await measureUnderOneLeader(stage, one, contender, !warm.has(contender));
-        warm.add(contender);
+        const { values, generator } = await measureUnderOneLeader(stage, one, contender, round === 0);
         rounds[i]?.push(values);
         generators[i] = generator;
         stage.say(`  ${one.name}, ${labelOf(contender.system)}, ${contender.operation}: ${describe(values)}`);
@@ -156,18 +154,17 @@ async function measure(
   const request = { ...contender.request, access: system.access };
   const targets = await targetsOf(system, request.kind, via);
   const { warmUpMs, durationMs } = stage.settings;
-  const load = (forMs: number, atOnce = inFlight) =>
-    stage.load({ targets, request, inFlight: atOnce, durationMs: forMs, numbers: contender.numbers() });
+  const load = (forMs: number) =>
+    stage.load({ targets, request, inFlight, durationMs: forMs, numbers: contender.numbers() });
   const handledBefore = await system.handled();
   const revisionBefore = await system.revision();
-  const mostInFlight = isFirst ? Math.max(inFlight, firstWarmUp.inFlight) : inFlight;
-  const compiling = isFirst ? await load(firstWarmUp.durationMs[system.name], mostInFlight) : null;
+  const compiling = isFirst ? await load(firstWarmUpMs[system.name]) : null;
   const warmedUp = await load(warmUpMs);
   const startedAt = new Date();
   const cpuBefore = cpuSecondsOf(system.pids());
   const result = await load(durationMs);
   const cpu = cpuSecondsOf(system.pids()) - cpuBefore;
-  const slack = cutOffRuns * inFlight + (compiling ? mostInFlight : 0);
+  const slack = cutOffRuns * inFlight + (compiling ? inFlight : 0);
   const requests = (compiling?.operations ?? 0) + warmedUp.operations + result.operations;
   if (request.kind === 'rest' || request.call === 'unary') {
     const handled = await system.handled();

@@ -155,6 +155,11 @@ export class ManifestSystem implements System {
   async resume(): Promise<void> {
     for (const pid of this.pids()) process.kill(pid, 'SIGCONT');
     await this.ready();
+    // For a moment, a member refuses writes that may have waited during the pause.
+    for (const url of this.cluster.urls) {
+      const writes = async () => (await call(url, 'DELETE', '/v1/services/nobody/nobody')).status !== 503 || undefined;
+      await waitFor(writes, { timeoutMs: 30_000, what: 'a member to accept writes' });
+    }
   }
 
   dataDirectory(position: number): string {
