@@ -4,8 +4,11 @@ import { pace, type Sliced } from '../base/slices.ts';
 export const bytesPerSlice = 64 * 1024;
 
 /** As `Buffer.concat`, in slices: the longest responses have 50 MB. */
-export function* concatenating(parts: readonly Uint8Array[]): Sliced<Buffer> {
-  const all = Buffer.allocUnsafe(parts.reduce((sum, { length }) => sum + length, 0));
+export function* concatenating(
+  parts: readonly Uint8Array[],
+  allocate: (length: number) => Buffer = Buffer.allocUnsafe,
+): Sliced<Buffer> {
+  const all = allocate(parts.reduce((sum, { length }) => sum + length, 0));
   let at = 0;
   for (const part of parts) {
     if (pace.isOver()) yield;

@@ -1,9 +1,18 @@
 const smallestBytes = 512;
 const empty = Buffer.alloc(0);
 
+/** One of each size, for all connections. */
+const spares = new Map<number, Buffer>();
+
+/** @param taken from an output. It is overwritten from now on */
+export function recycle({ buffer, length }: Buffer): void {
+  // Shorter ones share their memory with others.
+  if (length > Buffer.poolSize / 2) spares.set(buffer.byteLength, Buffer.from(buffer));
+}
+
 /** Bytes that are ready to be sent. Frames are written in place, so that each turn makes one buffer and one write. */
 export class Output {
-  bytes = empty;
+  bytes: Buffer = empty;
   length = 0;
   #expectedBytes = smallestBytes;
 
@@ -23,7 +32,8 @@ export class Output {
   #grow(): void {
     let size = Math.max(this.#expectedBytes, this.bytes.length * 2);
     while (size < this.length) size *= 2;
-    const larger = Buffer.allocUnsafe(size);
+    const larger = spares.get(size) ?? Buffer.allocUnsafe(size);
+    spares.delete(size);
     this.bytes.copy(larger);
     this.bytes = larger;
   }

@@ -1,5 +1,6 @@
 import protobuf from 'protobufjs';
 import type { Eventually } from '../../base/eventually.ts';
+import { borrowBuffer } from '../../base/runtime/response-buffers.ts';
 import { processScheduler } from '../../base/runtime/scheduler.ts';
 import { longStep, pace, type Sliced } from '../../base/slices.ts';
 import type { InstanceRecord } from '../../model/records.ts';
@@ -47,5 +48,5 @@ function* encodingPage(facts: PageFacts, records: readonly InstanceRecord[]): Sl
     pieces.push(element);
     if (pace.isOver(known ? 1 : longStep)) yield;
   }
-  return yield* concatenating(pieces);
+  return yield* concatenating(pieces, borrowBuffer);
 }

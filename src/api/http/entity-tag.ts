@@ -11,8 +11,12 @@ import { checksum } from '../../codec/checksum.ts';
  * changes no status moves `last_heartbeat` without growing the revision: equal in meaning, not byte by byte.
  * Every member makes the same tag, so that a client may ask any of them next.
  */
-export function entityTag(revision: number, question: readonly unknown[]): string {
-  return `W/"${revision}-${checksum(JSON.stringify(question))}"`;
+export function entityTag(revision: number, question: readonly unknown[] | number): string {
+  return `W/"${revision}-${typeof question === 'number' ? question : checksumOfQuestion(question)}"`;
+}
+
+export function checksumOfQuestion(question: readonly unknown[]): number {
+  return checksum(JSON.stringify(question));
 }
 
 /** The tag of a file or text. Weak, because it is sent with and without compression. */

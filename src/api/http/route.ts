@@ -71,7 +71,7 @@ export class RouteTable {
   constructor(routes: readonly ServedRoute[]) {
     const paths = routes.flatMap((route) => pathsOf(route).map((path) => ({ route, path, segments: path.split('/') })));
     const orderOf = ({ segments }: RoutePath) => segments.map((part) => (part.startsWith(':') ? 1 : 0)).join('');
-    for (const each of paths.sort((a, b) => orderOf(a).localeCompare(orderOf(b)))) {
+    for (const each of paths.sort((a, b) => Number(orderOf(a)) - Number(orderOf(b)))) {
       this.#paths[each.segments.length] = [...(this.#paths[each.segments.length] ?? []), each];
     }
   }

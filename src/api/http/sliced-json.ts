@@ -1,5 +1,6 @@
 import { Readable } from 'node:stream';
 import type { Eventually } from '../../base/eventually.ts';
+import { borrowBuffer } from '../../base/runtime/response-buffers.ts';
 import { processScheduler } from '../../base/runtime/scheduler.ts';
 import type { Sliced } from '../../base/slices.ts';
 import type { ElementJson } from '../encoding.ts';
@@ -75,7 +76,7 @@ function* gathering<T extends object>(body: T | readonly T[], json: ElementJson<
     // The last one is shorter.
     if (sizeBytes >= bytesPerSlice) yield;
   }
-  return yield* concatenating(all);
+  return yield* concatenating(all, borrowBuffer);
 }
 
 function* slicesOf<T extends object>(body: T | readonly T[], json: ElementJson<T>) {

@@ -13,12 +13,13 @@ import type { InstanceRecord } from '../../model/records.ts';
 import type { InstanceFilter, ReadResponse } from '../../model/service.ts';
 import { parseInstanceId, parseName } from '../../model/validation/validation.ts';
 import type { ElementJson } from '../encoding.ts';
-import { entityTag, namesTag } from '../http/entity-tag.ts';
+import { checksumOfQuestion, entityTag, namesTag } from '../http/entity-tag.ts';
 import { jsonWith, parseFields } from '../http/fields.ts';
 import { freshnessOf, pathParameter, queryOf, refuseOtherParameters } from '../http/requests.ts';
 import { type RestReply, type RestRequest, type Route, route } from '../http/route.ts';
 import { jsonInSlices, type ListInPieces } from '../http/sliced-json.ts';
 import { operations } from '../operations.ts';
+import type { Freshness } from '../pipeline.ts';
 import {
   findCapabilities,
   getCatalog,
@@ -87,18 +88,17 @@ export const readRoutes: readonly Route[] = [
     return show(request, reply, result, ['capabilities', conditions(query)], result.value);
   }),
   route(getService, (request, reply) =>
-    withInstances(request, (result, name, filter, fields) => {
+    withInstances(request, 'service', (result, { name, filter, json, question }) => {
       const { value } = result;
       const [first] = value;
       if (!first)
         throw notRegistered(reply, result, `No instance of service '${name}' is registered${narrowed(filter)}.`);
-      const question = ['service', name, conditions(filter), fields];
-      return show(request, reply, result, question, value.length === 1 ? first : value, jsonWith(fields));
+      return show(request, reply, result, question, value.length === 1 ? first : value, json);
     }),
   ),
   route(getServiceInstances, (request, reply) =>
-    withInstances(request, (result, name, filter, fields) =>
-      show(request, reply, result, ['instances', name, conditions(filter), fields], result.value, jsonWith(fields)),
+    withInstances(request, 'instances', (result, { json, question }) =>
+      show(request, reply, result, question, result.value, json),
     ),
   ),
   route(getInstance, (request, reply) => {
@@ -115,34 +115,47 @@ export const readRoutes: readonly Route[] = [
   }),
 ];
 
+interface Lookup {
+  readonly name: string;
+  readonly filter: InstanceFilter;
+  readonly json: ElementJson<InstanceRecord>;
+  readonly freshness: Freshness;
+  readonly question: number;
+}
+
+/** By the parameters of the path. For a URL that it knows, the fast path passes the same object again. */
+const lookups = new WeakMap<object, Lookup>();
+
+function parseLookup(request: RestRequest, kind: string): Lookup {
+  const name = parseName(pathParameter(request, 'name'));
+  const [filter, fields] = [parseInstanceFilter(queryOf(request), readParameters), parseFields(queryOf(request))];
+  const question = checksumOfQuestion([kind, name, conditions(filter), fields]);
+  const lookup = { name, filter, json: jsonWith(fields), freshness: freshnessOf(request), question };
+  lookups.set(request.params as object, lookup);
+  return lookup;
+}
+
 /** Reads the instances of the service in the path. */
 function withInstances(
   request: RestRequest,
-  respond: (
-    result: ReadResponse<readonly InstanceRecord[]>,
-    name: string,
-    filter: InstanceFilter,
-    fields: ReturnType<typeof parseFields>,
-  ) => Eventually<void>,
+  kind: 'service' | 'instances',
+  respond: (result: ReadResponse<readonly InstanceRecord[]>, lookup: Lookup) => Eventually<void>,
 ): Eventually<void> {
-  const name = parseName(pathParameter(request, 'name'));
-  const filter = parseInstanceFilter(queryOf(request), readParameters);
-  const fields = parseFields(queryOf(request));
-  const reading = request.call.run(operations.instances, { name, filter }, freshnessOf(request));
-  return andThen(reading, (result) => respond(result, name, filter, fields));
+  const lookup = lookups.get(request.params as object) ?? parseLookup(request, kind);
+  return andThen(request.call.run(operations.instances, lookup, lookup.freshness), (result) => respond(result, lookup));
 }
 
 /**
  * Sends a result, or 304 if the client's copy is still current.
  *
- * @param question the query, for the tag
+ * @param question the query or its checksum, for the tag
  * @param json of the body, or of its elements where it is a list
  */
 export function show<T extends object>(
   request: RestRequest,
   reply: RestReply,
   result: ReadResponse<unknown>,
-  question: readonly unknown[],
+  question: readonly unknown[] | number,
   body: T | readonly T[] | ListInPieces,
   json?: ElementJson<T>,
 ): Eventually<void> {

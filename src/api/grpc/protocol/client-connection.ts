@@ -2,6 +2,7 @@ import type { Socket } from 'node:net';
 import { setImmediate } from 'node:timers';
 import { processScheduler } from '../../../base/runtime/scheduler.ts';
 import { type ConnectionListener, type ConnectionOptions, ServerConnection } from '../../../http2/connection.ts';
+import { recycle } from '../../../http2/output.ts';
 import type { RequestHead } from '../../../http2/request-head.ts';
 import type { Stream, StreamListener } from '../../../http2/stream.ts';
 import { clientOf } from '../../admission/client-address.ts';
@@ -135,7 +136,10 @@ export class ClientConnection implements CallClient, ConnectionListener {
         return;
       }
       this.socket.write(bytes);
-      if (this.socket.writableLength === 0) continue;
+      if (this.socket.writableLength === 0) {
+        recycle(bytes);
+        continue;
+      }
       this.#writingBytes = bytes.buffer.byteLength;
       this.socket.write('', () => this.#written());
     }

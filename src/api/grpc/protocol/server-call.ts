@@ -1,5 +1,6 @@
 import type { Socket } from 'node:net';
 import { status as grpcStatus } from '@grpc/grpc-js';
+import { returnBuffer } from '../../../base/runtime/response-buffers.ts';
 import { processScheduler } from '../../../base/runtime/scheduler.ts';
 import { errorCode } from '../../../http2/errors.ts';
 import type { Field } from '../../../http2/hpack/tables.ts';
@@ -77,6 +78,7 @@ export class ServerCall implements StreamListener {
   #code: number | null = null;
   /** Of the only response, and of the status. */
   #responseBytes = 0;
+  #longResponse: Uint8Array | null = null;
   #isOver = false;
   #timer: NodeJS.Timeout | undefined;
 
@@ -162,6 +164,7 @@ export class ServerCall implements StreamListener {
     this.#hasHead = true;
     if (message.length <= mostCopiedBytes) this.#stream.write(withPrefix(message));
     else {
+      if (!this.#method.responseStream) this.#longResponse = message;
       this.#stream.write(withPrefix(message.subarray(0, 0), message.length));
       this.#stream.write(Buffer.from(message.buffer, message.byteOffset, message.length));
     }
@@ -269,6 +272,7 @@ export class ServerCall implements StreamListener {
   onClose(): void {
     if (this.#isOver) return;
     this.#isOver = true;
+    if (this.#longResponse) returnBuffer(this.#longResponse);
     clearTimeout(this.#timer);
     // The timer of a deadline can fire up to a millisecond before the wall clock shows that time.
     const isLate = this.#code === null && (this.deadlineMs ?? Number.POSITIVE_INFINITY) - 1 <= Date.now();

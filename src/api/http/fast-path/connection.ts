@@ -2,7 +2,9 @@ import type { Server } from 'node:http';
 import type { Socket } from 'node:net';
 import { Readable } from 'node:stream';
 import { andThen, type Eventually } from '../../../base/eventually.ts';
+import { returnBuffer } from '../../../base/runtime/response-buffers.ts';
 import { processScheduler } from '../../../base/runtime/scheduler.ts';
+import { longBytes } from '../../admission/budget.ts';
 import { clientOf } from '../../admission/client-address.ts';
 import type { Held } from '../../admission/held-memory.ts';
 import type { Pipeline } from '../../pipeline.ts';
@@ -13,6 +15,7 @@ import { sendError } from '../error-responses.ts';
 import { clientWentAway, HttpArrival, openCall } from '../exchange.ts';
 import { parseJsonBody } from '../json-body.ts';
 import type { RestRequest, RouteTable } from '../route.ts';
+import { endBurst, inBurst } from './bursts.ts';
 import { type HotHead, recognize } from './recognize.ts';
 import { FastReply } from './reply.ts';
 
@@ -140,6 +143,7 @@ class FastConnection {
 
   /** The end must not overtake a packet that waits for its turn: a process can send its deregistration and end. */
   #receiveEnd(): void {
+    endBurst();
     if (this.#isQueued) processScheduler.later('receive', this.client, () => this.#receiveEnd());
     else if (this.#incomplete) this.#reject('HPE_INVALID_EOF_STATE');
     else this.socket.end();
@@ -151,11 +155,7 @@ class FastConnection {
     const head = recognize(packet, this.#path.table, this.#last);
     this.#last = head;
     if (head && packet.length === head.headBytes + head.bodyBytes) {
-      try {
-        this.#serve(head, packet, arrivedMs);
-      } catch (error) {
-        this.#giveUp(error);
-      }
+      this.#orGiveUp(() => this.#serve(head, packet, arrivedMs));
     } else if (head && packet.length === head.headBytes) {
       this.#incomplete = { packet, arrivedMs, timer: setTimeout(() => this.#handOver(packet, arrivedMs), bodyWaitMs) };
       this.#waiting.set(packet.length);
@@ -209,13 +209,27 @@ class FastConnection {
     }
   }
 
+  #orGiveUp(work: () => void): void {
+    try {
+      work();
+    } catch (error) {
+      this.#giveUp(error);
+    }
+  }
+
   /** An error outside of a route must not end the process. */
   #giveUp(error: unknown): void {
     this.#path.pipeline.services.logger.error({ err: error }, 'a response could not be sent');
     this.socket.destroy();
   }
 
-  #send({ request, reply }: Current, body: string | Buffer): void {
+  #send(current: Current, body: string | Buffer): void {
+    // The budget counts a long one until it is written.
+    if (body.length >= longBytes) this.#write(current, body);
+    else inBurst(() => this.#orGiveUp(() => this.#write(current, body)));
+  }
+
+  #write({ request, reply }: Current, body: string | Buffer): void {
     const { socket } = this;
     const { server } = this.#path;
     if (!socket.writable) return;
@@ -223,6 +237,7 @@ class FastConnection {
     reply.write(socket, body, keepsAlive ? server.keepAliveTimeout : null);
     const sent = (error?: Error | null) => {
       if (error || socket.destroyed) return;
+      if (typeof body !== 'string') returnBuffer(body);
       this.#end(reply.statusCode);
       if (keepsAlive) this.#awaitNext();
       else socket.destroySoon();

@@ -1,4 +1,6 @@
 import type { IncomingHttpHeaders } from 'node:http';
+import { madeOnce } from '../../../base/made-once.ts';
+import { RecentMap } from '../../../base/recent-map.ts';
 import type { RoutePath, RouteTable, Served } from '../route.ts';
 
 const maxHeadBytes = 2_048;
@@ -67,7 +69,6 @@ export interface HotHead {
   readonly headers: IncomingHttpHeaders;
   readonly params: Readonly<Record<string, string>>;
   readonly query: Readonly<Record<string, string>>;
-  readonly queryText: string | undefined;
   readonly headerText: string;
   readonly headBytes: number;
   readonly bodyBytes: number;
@@ -77,27 +78,44 @@ export interface HotHead {
  * Accepts a small part of HTTP/1.1 that all parsers read in the same way. It rejects nothing: whatever it does not recognise,
  * Node's parser reads from the first byte.
  * @param packet begins with a request
- * @param last of this connection: most clients repeat their headers and their query
+ * @param last of this connection: most clients repeat their headers
  */
 export function recognize(packet: Buffer, routes: RouteTable, last?: HotHead | null): HotHead | null {
   const text = packet.toString('latin1', 0, maxHeadBytes);
-  const line = requestLine.exec(text);
+  const length = text.indexOf('\r\n') + 2;
   const emptyLine = text.indexOf('\r\n\r\n') + 2;
-  if (!line || emptyLine < 2) return null;
-  const [{ length }, method = '', url = '', path = '', queryText] = line;
-  const segments = path.split('/');
-  const target = routes.find(method, segments);
-  if (!target?.route.endpoint.isFrequent) return null;
-  const isSameQuery = last?.target === target && last.queryText === queryText;
-  const query = isSameQuery ? last.query : queryIn(queryText, target.route.endpoint);
+  const line = emptyLine < 2 ? null : lineOf(text.slice(0, length), routes);
+  if (!line) return null;
+  const { target, method, url, params, query } = line;
   const headerText = text.slice(length, emptyLine);
   const headers = last?.headerText === headerText ? last.headers : headersIn(text, length, emptyLine);
-  if (!query || headers?.host === undefined) return null;
+  if (headers?.host === undefined) return null;
   const bodyBytes = Number(headers['content-length'] ?? 0);
   const mayHaveBody = headers['content-type'] !== undefined && bodyBytes <= (target.route.bodyBytes ?? 0);
   if (bodyBytes > 0 && !mayHaveBody) return null;
-  const params = paramsIn(segments, target);
-  return { target, method, url, headers, params, query, queryText, headerText, headBytes: emptyLine + 2, bodyBytes };
+  return { target, method, url, headers, params, query, headerText, headBytes: emptyLine + 2, bodyBytes };
+}
+
+type Line = Pick<HotHead, 'target' | 'method' | 'url' | 'params' | 'query'>;
+
+/** Many clients look up the same few services. Each line keeps its whole head, so they take up to 12 MB. */
+const recentLookups = madeOnce(
+  new WeakMap<RouteTable, RecentMap<string, Line>>(),
+  (_: RouteTable) => new RecentMap<string, Line>(4_096),
+);
+
+function lineOf(text: string, routes: RouteTable): Line | null {
+  const recent = text.startsWith('GET') ? recentLookups(routes) : null;
+  const known = recent?.get(text);
+  if (known) return known;
+  const [, method = '', url = '', path = '', queryText] = requestLine.exec(text) ?? [];
+  const segments = path.split('/');
+  const target = routes.find(method, segments);
+  const query = target?.route.endpoint.isFrequent && queryIn(queryText, target.route.endpoint);
+  if (!query) return null;
+  const line = { target, method, url, params: paramsIn(segments, target), query };
+  recent?.set(text, line);
+  return line;
 }
 
 function headersIn(text: string, start: number, end: number): IncomingHttpHeaders | null {
