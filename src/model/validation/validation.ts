@@ -1,6 +1,6 @@
 import type { z } from 'zod';
 import { mergePatch } from '../../base/merge-patch.ts';
-import { objectOf } from '../../base/sparse-objects.ts';
+import { asSparse, objectOf } from '../../base/sparse-objects.ts';
 import { completeChecks, storedParts } from '../checks/check-schemas.ts';
 import { isProbed } from '../checks/checks.ts';
 import { type ErrorCode, RegistryError } from '../errors.ts';
@@ -348,7 +348,7 @@ export function parseWith<T>(schema: z.ZodType<T>, input: unknown, code: ErrorCo
 /** A tag or dependency said twice is said once. */
 function withoutRepeats(given: Metadata): Metadata {
   if ([given.tags, given.dependencies].every((list = []) => list.every((each, at) => list.indexOf(each) === at)))
-    return given;
+    return asSparse(given);
   const metadata = objectOf(Object.entries(given));
   if (given.tags) metadata.tags = [...new Set(given.tags)];
   if (given.dependencies) metadata.dependencies = [...new Set(given.dependencies)];
