@@ -17,6 +17,7 @@ const exitCodes = { done: 0, failed: 1, badInput: 64, interrupted: 130 };
 const usualSettings: StageSettings = { rounds: 3, durationMs: 2_000, warmUpMs: 500 };
 
 interface Flags {
+  readonly all?: boolean;
   readonly node?: string;
   readonly previous?: string;
   readonly only?: readonly string[];
@@ -35,13 +36,10 @@ function commandLine(): Command {
     .description(
       'Measures a cluster of this project and one of etcd, with real processes on a real disk, one after the other in turn.',
     )
+    .option('--all', 'also the scenarios growth and secure')
     .option('--node <BINARY>', 'also measure lists with this other version of Node.js')
     .option('--previous <PROGRAM>', 'bin/chora-manifest.js of another built version, to measure beside this one')
-    .option(
-      '--only <NAMES>',
-      'only these scenarios, with commas between them (default: all but growth and secure)',
-      (text: string) => text.split(','),
-    )
+    .option('--only <NAMES>', 'only these scenarios, with commas between them', (text: string) => text.split(','))
     .option('--rounds <COUNT>', `repeat each measurement so often (default: ${usualSettings.rounds})`, count)
     .option('--seconds <SECONDS>', `length of one measurement (default: ${usualSettings.durationMs / 1_000})`, count)
     .option('--no-etcd', 'measure this project only; also when etcd is not installed')
@@ -150,7 +148,7 @@ async function main(parameters: readonly string[]): Promise<number> {
     if (flags.cpuProfile !== undefined) mkdirSync(flags.cpuProfile, { recursive: true });
     const profilesBefore = flags.cpuProfile === undefined ? [] : profilesIn(flags.cpuProfile);
     const results = await runBench({
-      scenarios: flags.only ? scenariosNamed(flags.only) : usualScenarios,
+      scenarios: flags.only ? scenariosNamed(flags.only) : flags.all ? allScenarios : usualScenarios,
       nodes: [process.execPath, ...(flags.node === undefined ? [] : [flags.node])].map(nodeAt),
       settings,
       withEtcd,
