@@ -12,7 +12,7 @@ const longest = [
     'client/calls/failures',
     'client/registration/kept-registration',
   ],
-  ...['simulation/simulation', 'api/rest/rest-gateway', 'ui/outages', 'ui/overview'],
+  ...['simulation/simulation', 'simulation/client-hours', 'api/rest/rest-gateway', 'ui/outages', 'ui/overview'],
 ].map(pathOf);
 
 /** Then the others that start processes and browsers. The short ones at the end keep all workers busy until then. */

@@ -14,7 +14,16 @@ function preparePython(): void {
   spawnSync(process.env.PYTHON ?? 'python3', ['-m', 'compileall', '-q', ...sources]);
 }
 
+/**
+ * Dozens of processes share the cores, and wake each other all the time. With this policy, which they inherit, Linux lets
+ * the running one finish its time slice. That saves an eighth of the CPU time. Without `chrt`, nothing changes.
+ */
+function switchLessOften(): void {
+  spawnSync('chrt', ['--batch', '--all-tasks', '--pid', '0', String(process.pid)]);
+}
+
 export default async function setUp(): Promise<void> {
+  switchLessOften();
   preparePython();
   const cache = join(projectDirectory, 'node_modules/.cache');
   mkdirSync(cache, { recursive: true });

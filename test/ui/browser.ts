@@ -14,6 +14,12 @@ interface OpenOptions {
 /** A page lives for seconds, so it does not pay to optimize its code. */
 const v8Option = '--js-flags=--max-opt=1 --single-threaded-gc';
 
+/** Two processes less save an eighth of the CPU time. The list replaces that of Playwright, whose two features follow. */
+const fewerProcesses = [
+  '--in-process-gpu',
+  '--enable-features=NetworkServiceInProcess2,CDPScreenshotNewSurface,SkipListAccountsWithoutGaiaCookies',
+];
+
 let browser: Browser | null = null;
 
 /** Chromium aborts all requests when another test starts a container, because this changes the network of the machine. */
@@ -33,7 +39,7 @@ export function describeInBrowser(title: string, tests: () => void): void {
 
 /** Opens a page of the web UI in a session of its own. The page closes itself with `await using`. */
 export async function openUi(url: string, { path = '/', size = 'desktop', theme = 'light' }: OpenOptions = {}) {
-  browser ??= await launchChromium([v8Option]);
+  browser ??= await launchChromium([v8Option, ...fewerProcesses]);
   const context = await browser.newContext({ viewport: screens[size], colorScheme: theme });
   // A browser on a busy machine is slow.
   context.setDefaultTimeout(60_000);
