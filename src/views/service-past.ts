@@ -274,20 +274,18 @@ function* findingTimesOfFailure(
   for (const event of expired) {
     if (pace.isOver(longStep)) yield;
     const { instance } = event;
-    const { lastHeartbeatMs, registration } = instance;
-    const isRestarted = namesOf(instance).some((key) => (latestStartMs.get(key) ?? 0) > lastHeartbeatMs);
-    if (instance.checks) {
-      // Its checks notice a failure up to one interval late.
-      const lateMs =
-        Math.max(...(registration.checks ?? []).map(({ interval, timeout }) => interval + timeout)) * 1_000;
-      failures.push({ event, failedMs: Math.max(instance.registeredAtMs, unhealthySince(instance) - lateMs) });
-      continue;
-    }
-    const runsOn = !hasSentHeartbeat(instance) && !isRestarted;
-    const graceMs = runsOn ? registration.ttl.heartbeat_interval * 1_000 : 0;
-    failures.push({ event, failedMs: lastHeartbeatMs + graceMs });
+    const isRestarted = namesOf(instance).some((key) => (latestStartMs.get(key) ?? 0) > instance.lastHeartbeatMs);
+    failures.push({ event, failedMs: isRestarted && !instance.checks ? instance.lastHeartbeatMs : ranUntilMs(event) });
   }
   return failures;
+}
+
+/** Checks notice a failure up to one interval late. As with heartbeats, an instance counts as running during the first one. */
+function ranUntilMs(expiry: RegistryEvent): number {
+  const { registration, registeredAtMs } = expiry.instance;
+  if (!registration.checks) return endMsOf(expiry);
+  const lateMs = Math.max(...registration.checks.map(({ interval, timeout }) => interval + timeout)) * 1_000;
+  return Math.min(expiry.atMs, Math.max(registeredAtMs + lateMs, endMsOf(expiry) - lateMs));
 }
 
 function* instancesOf(...lists: readonly Iterable<{ readonly instance: Instance }>[]): Iterable<Instance> {

@@ -31,8 +31,9 @@ describeInBrowser('an instance with checks', () => {
     const [url = ''] = cluster.urls;
     const client = new ManifestClient(url);
     onTestFinished(() => client.close());
-    await client.register({ ...web, id: 'web-1', checks: [check] });
+    // If it registered seconds after the one that fails, it would replace that.
     await client.register({ ...web, id: 'web-2', permanent: true });
+    await client.register({ ...web, id: 'web-1', checks: [check] });
     await using page = await openUi(url, { path: '/services/web?instance=web-1' });
     const list = page.locator('.service-instances');
     await list.getByRole('cell', { name: 'passing', exact: true }).waitFor();

@@ -823,6 +823,48 @@ test('names a removal only when the heartbeats of an instance with a failing pro
   expect(overview().problems).toMatchObject([{ removal_at: '2023-11-14T22:14:20.000Z' }]);
 });
 
+function startProbed(id: string): number {
+  const checks = [{ id: 'tcp', type: 'tcp', target: `${id}:5432`, interval: 10, timeout: 5, remove_after: 1 }] as const;
+  machine.pass(100);
+  return registerWith({ id, checks, origin: { address: '10.0.0.1' } });
+}
+
+/** One probe fails, and the next one removes the instance. */
+function failProbes(leaseId: number): void {
+  for (const removes of [false, true]) {
+    if (removes) machine.pass(10_000);
+    const { revision } = machine.lease(leaseId);
+    const report = { leaseId, position: 0, revision, status: 'critical', output: '', removes } as const;
+    machine.apply({ type: 'report-checks', reports: [report] });
+  }
+}
+
+test.each([0, 10_000, 14_850, 60_000])(
+  'lists an instance whose check fails after %i ms, although others started together with it',
+  (lifeMs) => {
+    const [failed = 0] = ['a', 'b', 'c'].map(startProbed);
+    machine.pass(lifeMs);
+    failProbes(failed);
+    expect(overview().problems).toMatchObject([{ kind: 'expired', instances: 2, affected: ['a'] }]);
+    startProbed('d');
+    expect(problems()).toEqual([]);
+  },
+);
+
+test('counts all instances of a deployment whose checks never pass', () => {
+  for (const leaseId of ['a', 'b', 'c'].map(startProbed)) failProbes(leaseId);
+  expect(overview().problems).toMatchObject([{ instances: 0, instances_expired: 3 }]);
+});
+
+test('an instance that starts just before the probe of another one fails replaces it', () => {
+  const failed = startProbed('a');
+  machine.pass(60_000);
+  startProbed('b');
+  machine.pass(9_000);
+  failProbes(failed);
+  expect(problems()).toEqual([]);
+});
+
 test('does not take changes of a permanent instance for restarts', () => {
   for (const owner of ['a', 'b', 'c', 'd']) {
     registerWith({ permanent: true, metadata: { owner } });
