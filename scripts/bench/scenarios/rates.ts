@@ -142,8 +142,8 @@ export const lists = rates(
 
 export const secure = rates(
   'secure',
-  'Lookups with a token, and with TLS',
-  'The load is that of the linearizable lookups. Each round opens its connections again.',
+  'Lookups and heartbeats with a token, and with TLS',
+  'The loads are those of the lookups and the heartbeats. Each round opens its connections again.',
   async (stage) => {
     const fleets = await startFleets(
       stage,
@@ -151,6 +151,6 @@ export const secure = rates(
       [{}, { security: 'token' }, { security: 'TLS' }],
       [{}, { hasTls: true }],
     );
-    return [await lookupCase(stage, fleets, 'linearizable')];
+    return [await lookupCase(stage, fleets, 'linearizable'), await heartbeatCase(stage, fleets)];
   },
 );
