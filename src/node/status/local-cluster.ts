@@ -1,16 +1,9 @@
 import { isLoopback } from '../../base/loopback.ts';
 import { SharedWork } from '../../base/runtime/shared-work.ts';
-import { maxLag } from '../../model/advice/commit-ability.ts';
 import { adviceOf, type Finding } from '../../model/advice/findings.ts';
 import { finding } from '../../model/advice/sentences.ts';
 import { type Endpoint, endpointOf } from '../../model/endpoints.ts';
-import {
-  type FigureHistory,
-  type Load,
-  type LoadFigure,
-  loadFigures,
-  type MemberFigures,
-} from '../../model/figures.ts';
+import { type FigureHistory, type Load, type LoadFigure, loadFigures } from '../../model/figures.ts';
 import type { WatcherRecord } from '../../model/overview.ts';
 import type {
   ClusterService,
@@ -41,7 +34,8 @@ import { CopyDetector } from './copy-detector.ts';
 import { alertsIn, diagnose, outageIn, type Situation, slowDiskMs, slowProcessMs, usualRestarts } from './diagnosis.ts';
 import { FigureKeeper, type LoadValues } from './figure-keeper.ts';
 import type { LoadMeter } from './load-meter.ts';
-import { type HeardReport, MemberReports } from './member-reports.ts';
+import { MemberReports } from './member-reports.ts';
+import { ableVoters, failuresTolerated, memberStatus, timestampOf } from './member-status.ts';
 import type { RejectedHeartbeats } from './rejected-heartbeats.ts';
 
 /** A log and a snapshot of a small fleet need this. */
@@ -292,7 +286,7 @@ export class LocalCluster implements ClusterService, Reports {
     const { settings, environment, state } = this.#context;
     const { founding } = this.#parts;
     const situation = this.#situation();
-    const { raft, reports, members, failuresTolerated } = situation;
+    const { raft, reports, members } = situation;
     const leader = reports.get(raft.leaderId ?? '')?.report;
     const findings = diagnose(situation);
     const shown = { applied_index: state.appliedIndex, revision: state.position.revision, hash: null };
@@ -307,7 +301,7 @@ export class LocalCluster implements ClusterService, Reports {
       leader: raft.role === 'leader' && !founding.isServing ? null : raft.leaderId,
       leader_since: timestampOf(leader?.term === raft.term ? leader.leadsSinceMs : 0),
       term: raft.term,
-      failures_tolerated: failuresTolerated,
+      failures_tolerated: situation.failuresTolerated,
       feature_level: state.position.featureLevel,
       members,
       state: options.stateHash ? await this.#hashing.result() : shown,
@@ -351,9 +345,6 @@ export class LocalCluster implements ClusterService, Reports {
     const reports = new Map([[settings.nodeId, own], ...this.#reports.others]);
     const members = ids.map((id) => this.#memberStatus(id, raft, reports));
     const able = ableVoters(members, raft.leaderId, reports);
-    const spare = [raft.membership.voters, raft.membership.votersOutgoing]
-      .filter((group) => group.length > 0)
-      .map((group) => group.filter((id) => able.includes(id)).length - quorumOf(group));
     const problems = ids.flatMap((id) => {
       const problem = environment.transport.problemWith(id);
       return problem ? [[id, problem.message] as const] : [];
@@ -371,7 +362,7 @@ export class LocalCluster implements ClusterService, Reports {
       founding: { findings: founding.findings, founders: founding.founders, isRestored: founding.isRestored },
       members,
       able,
-      failuresTolerated: Math.max(0, Math.min(...spare)),
+      failuresTolerated: failuresTolerated(raft.membership, able),
       own: own.report,
       reports,
       unconnected: new Map(problems),
@@ -438,69 +429,4 @@ export class LocalCluster implements ClusterService, Reports {
 
   /** Lets everything else of this turn happen. */
   readonly #pause = () => new Promise<void>((resolve) => this.#context.environment.clock.after(0, resolve));
-}
-
-function ableVoters(
-  members: readonly MemberStatus[],
-  leaderId: NodeId | null,
-  reports: Situation['reports'],
-): readonly NodeId[] {
-  // A member can follow a leader and yet be unable to send to it.
-  const follows = (id: NodeId) => {
-    const report = reports.get(id)?.report;
-    return leaderId === null || (report?.leaderId === leaderId && !report.cutOff);
-  };
-  const cannotSend = (from: NodeId, to: NodeId) => reports.get(from)?.report.unconnected.includes(to);
-  const able: NodeId[] = [];
-  for (const { id, voter, reachable, role, lag } of members) {
-    const takesPart = voter && reachable && role !== 'waiting' && follows(id) && (lag ?? 0) <= maxLag;
-    // Of two members that cannot reach each other, only one can be part of a majority.
-    if (takesPart && !able.some((other) => cannotSend(other, id) || cannotSend(id, other))) able.push(id);
-  }
-  return able;
-}
-
-function memberStatus(
-  id: NodeId,
-  heard: HeardReport | null,
-  leaderCommit: number | null,
-  roles: Pick<MemberStatus, 'voter' | 'member_role' | 'replaces'>,
-  load: Load | null,
-): MemberStatus {
-  const report = heard?.report;
-  return {
-    id,
-    role: heard?.reachable && report ? report.role : 'unreachable',
-    reachable: heard?.reachable ?? false,
-    last_contact_ms: heard?.ageMs ?? null,
-    ...roles,
-    drained: (heard?.reachable && report?.drained) ?? false,
-    term: report?.term ?? 0,
-    commit_index: report?.commitIndex ?? 0,
-    applied_index: report?.appliedIndex ?? 0,
-    lag: report && leaderCommit !== null ? Math.max(0, leaderCommit - report.appliedIndex) : null,
-    version: report?.version ?? '',
-    uptime_seconds: report?.uptimeSeconds ?? 0,
-    rest_address: report?.restAddress ?? '',
-    grpc_address: report?.grpcAddress ?? '',
-    figures: heard?.reachable && report && load ? figuresOf(report, load) : null,
-  };
-}
-
-function figuresOf({ snapshotIndex, snapshotBytes, snapshotWallMs }: MemberReport, load: Load): MemberFigures {
-  return {
-    ...load,
-    snapshot_at: timestampOf(snapshotWallMs),
-    snapshot_bytes: snapshotBytes,
-    snapshot_index: snapshotIndex,
-  };
-}
-
-/** @param epochMs 0 if unknown */
-function timestampOf(epochMs: number): string | null {
-  return epochMs === 0 ? null : formatTimestamp(epochMs);
-}
-
-function quorumOf(voters: readonly NodeId[]): number {
-  return Math.floor(voters.length / 2) + 1;
 }

@@ -615,7 +615,7 @@ export const memberMutations: readonly Mutation[] = [
   {
     problem: null,
     title: 'The status says that a member can fail although another one still has to catch up',
-    file: 'src/node/status/local-cluster.ts',
+    file: 'src/node/status/member-status.ts',
     search: ' && (lag ?? 0) <= maxLag',
     replacement: ' && (lag ?? 0) >= 0',
     caughtBy: [{ test: 'test/node/status/local-cluster.test.ts', named: 'does not count a voter that is far behind' }],
