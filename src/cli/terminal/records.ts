@@ -1,6 +1,7 @@
+import { needsHeartbeats } from '../../model/checks/checks.ts';
 import { defaultWeight } from '../../model/maintenance.ts';
 import type { InstanceRecord } from '../../model/records.ts';
-import { checkProblem, needsHeartbeats } from './checks.ts';
+import { checkProblem } from './checks.ts';
 import { type Colour, type Column, type OutputFormat, printable, renderData, renderTable } from './output.ts';
 
 /** The first one is the default. */

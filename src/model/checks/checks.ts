@@ -84,6 +84,14 @@ export function isProbed({ type }: Pick<Check, 'type'>): boolean {
   return type !== 'ttl';
 }
 
+/** Whether the status of an instance depends on heartbeats. Otherwise, `last_heartbeat` says nothing about it. */
+export function needsHeartbeats(instance: {
+  readonly checks?: readonly Pick<Check, 'type'>[] | undefined;
+  readonly permanent?: boolean | undefined;
+}): boolean {
+  return instance.checks?.length ? !instance.checks.every(isProbed) : !instance.permanent;
+}
+
 /** Of an instance with these checks. */
 export function statusOfChecks(checks: readonly CheckResult[]): Status {
   if (checks.some(({ status }) => status === 'critical')) return 'unhealthy';

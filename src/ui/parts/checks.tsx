@@ -3,7 +3,7 @@ import { resultText } from '../../model/differences.ts';
 import type { InstanceRecord } from '../../model/records.ts';
 import { exactDuration } from './time.tsx';
 
-type Checked = Pick<InstanceRecord, 'checks' | 'permanent'>;
+type Checked = Pick<InstanceRecord, 'checks'>;
 
 const ranks: Readonly<Record<CheckStatus, number>> = { critical: 0, unknown: 1, warning: 2, passing: 3 };
 
@@ -16,11 +16,6 @@ const verbs: Readonly<Record<CheckStatus, string>> = {
 
 export function worstCheck({ checks }: Checked): CheckRecord | undefined {
   return checks?.toSorted((one, other) => ranks[one.status] - ranks[other.status])[0];
-}
-
-/** Otherwise, `last_heartbeat` says nothing about the instance. */
-export function needsHeartbeats({ checks, permanent }: Checked): boolean {
-  return checks ? !checks.every(isProbed) : !permanent;
 }
 
 /** Such as "check http fails: HTTP 503". Its id and output can contain a character that reverses all text after it. */

@@ -5,6 +5,7 @@ import { errorText } from '../../../base/text/error-text.ts';
 import type { ManifestClient } from '../../../client/index.ts';
 import { isNewRejection, type KeepOptions } from '../../../client/registration/keep-options.ts';
 import type { KeptRegistration } from '../../../client/registration/kept-registration.ts';
+import { needsHeartbeats } from '../../../model/checks/checks.ts';
 import { RegistryError } from '../../../model/errors.ts';
 import type { RegistrationBody } from '../../../model/records.ts';
 import { type Address, formatAddress, isAddress, parseAddress } from '../../../transport/address.ts';
@@ -16,7 +17,6 @@ import {
 } from '../../options/connection-options.ts';
 import { collect } from '../../options/flag-values.ts';
 import { addMetadataOptions, type RecordFlags, recordFrom } from '../../options/record-flags.ts';
-import { needsHeartbeats } from '../../terminal/checks.ts';
 import { type CommandIo, hint } from '../../terminal/command-io.ts';
 import { CommandEnded, CommandError, exitCodes, exitCodesHelp } from '../../terminal/exit-codes.ts';
 import { renderData } from '../../terminal/output.ts';

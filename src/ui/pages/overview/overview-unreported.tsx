@@ -1,7 +1,6 @@
 import { Fragment } from 'preact';
-import { isProbed } from '../../../model/checks/checks.ts';
+import { isProbed, needsHeartbeats } from '../../../model/checks/checks.ts';
 import { useView } from '../../live/use-view.ts';
-import { needsHeartbeats } from '../../parts/checks.tsx';
 import { Icon } from '../../parts/icon.tsx';
 import { InstanceId } from '../../parts/instance-id.tsx';
 import { count } from '../../parts/time.tsx';

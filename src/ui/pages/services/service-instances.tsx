@@ -1,12 +1,13 @@
 import { Fragment } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
+import { needsHeartbeats } from '../../../model/checks/checks.ts';
 import { fieldsOf } from '../../../model/differences.ts';
 import { defaultWeight } from '../../../model/maintenance.ts';
 import type { InstanceRecord, Ttl } from '../../../model/records.ts';
 import type { ServiceSummary } from '../../../model/service.ts';
 import { nowMs } from '../../live/clock.ts';
 import { hasLeader, isLost, knownAtMs, shownAtMs } from '../../live/freshness.ts';
-import { CheckText, fieldsOfChecks, needsHeartbeats, worstCheck } from '../../parts/checks.tsx';
+import { CheckText, fieldsOfChecks, worstCheck } from '../../parts/checks.tsx';
 import { CopyButton } from '../../parts/copy.tsx';
 import { FieldName } from '../../parts/field-name.tsx';
 import { Icon } from '../../parts/icon.tsx';

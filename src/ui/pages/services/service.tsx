@@ -1,5 +1,6 @@
 import type { ComponentChildren } from 'preact';
 import { useRef } from 'preact/hooks';
+import { needsHeartbeats } from '../../../model/checks/checks.ts';
 import { type DependencyGraph, type RelatedService, related } from '../../../model/dependencies.ts';
 import type { HistoryPage, PastChange } from '../../../model/history.ts';
 import type { Problem } from '../../../model/overview.ts';
@@ -8,7 +9,7 @@ import type { ServiceSummary } from '../../../model/service.ts';
 import { useShownGraph } from '../../graph/use-shown-graph.ts';
 import { respondingUrl } from '../../live/freshness.ts';
 import { useView } from '../../live/use-view.ts';
-import { needsHeartbeats, worstCheck } from '../../parts/checks.tsx';
+import { worstCheck } from '../../parts/checks.tsx';
 import { Commands } from '../../parts/commands.tsx';
 import { Loading } from '../../parts/frame/loading.tsx';
 import { LostSince } from '../../parts/frame/lost-bar.tsx';
