@@ -4,10 +4,10 @@ import { systemClock, systemRandom } from '../../src/base/runtime/system-environ
 import { RegistryError } from '../../src/model/errors.ts';
 import { defaultTtlPolicy } from '../../src/model/lease-times.ts';
 import type { RegistrationBody } from '../../src/model/records.ts';
-import { silentMetrics } from '../../src/node/context/member-metrics.ts';
 import { Member } from '../../src/node/member.ts';
 import { MemoryFiles, memoryStorage } from '../../src/storage/memory-files.ts';
 import { MemoryNetwork } from '../../src/transport/memory-transport.ts';
+import { silentMetrics } from '../../test/node/silent-metrics.ts';
 
 const environments = ['development', 'staging', 'production'] as const;
 

@@ -11,7 +11,7 @@ import * as otherOperations from '../../src/api/rest/contract/other-operations.t
 import * as readOperations from '../../src/api/rest/contract/read-operations.ts';
 import * as writeOperations from '../../src/api/rest/contract/write-operations.ts';
 import { createProgram } from '../../src/cli/program.ts';
-import { renderOptionsMarkdown } from '../../src/config/render-options.ts';
+import { type OptionSpec, optionTable, variableOf } from '../../src/config/option-table.ts';
 import { RegistryError } from '../../src/model/errors.ts';
 import { featureLevels, firstLevel } from '../../src/registry/levels.ts';
 import { limitsTable } from './limits.ts';
@@ -20,7 +20,7 @@ import { markdownTable } from './markdown.ts';
 /** The reference tables of the manual, by the names of their blocks. */
 export async function referenceTables(): Promise<Readonly<Record<string, string>>> {
   return {
-    options: renderOptionsMarkdown(),
+    options: options(),
     commands: await commands(),
     routes: routes(),
     errors: errors(),
@@ -32,6 +32,22 @@ export async function referenceTables(): Promise<Readonly<Record<string, string>
 }
 
 const code = (text: string): string => `\`${text}\``;
+
+/** One table for each section. */
+function options(): string {
+  const specs: readonly OptionSpec[] = optionTable;
+  const rowOf = ({ name, placeholder, fallback, description, secret }: OptionSpec): string[] => [
+    code(`--${name} ${placeholder}`),
+    code(variableOf(name)),
+    fallback === '' ? '' : code(fallback),
+    `${description}${secret ? ' (secret)' : ''}`,
+  ];
+  const tables = [...new Set(specs.map(({ section }) => section))].map((section) => {
+    const rows = specs.filter((spec) => spec.section === section).map(rowOf);
+    return `### ${section}\n\n${markdownTable([['option', 'variable', 'default', 'description'], ...rows])}`;
+  });
+  return tables.join('\n\n');
+}
 
 async function commands(): Promise<string> {
   const ignore = (): void => {};

@@ -3,7 +3,6 @@ import type { Clock } from '../../src/base/clock.ts';
 import { systemRandom } from '../../src/base/runtime/system-environment.ts';
 import type { EventArchive } from '../../src/history/archive/event-archive.ts';
 import { defaultTtlPolicy } from '../../src/model/lease-times.ts';
-import { silentMetrics } from '../../src/node/context/member-metrics.ts';
 import type { MemberSettings } from '../../src/node/context/settings.ts';
 import { Member } from '../../src/node/member.ts';
 import { MemoryContent, MemoryFiles, memoryStorage } from '../../src/storage/memory-files.ts';
@@ -12,6 +11,7 @@ import { waitFor } from '../process/wait-for.ts';
 import { seededRandom } from '../raft/harness/random.ts';
 import { FaultyFiles } from '../storage/faulty-files.ts';
 import { SteppingClock } from './hand-clock.ts';
+import { silentMetrics } from './silent-metrics.ts';
 import { testSettings } from './test-context.ts';
 
 export const ids = ['a', 'b', 'c'];

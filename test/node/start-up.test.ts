@@ -2,7 +2,6 @@ import { pino } from 'pino';
 import { beforeEach, expect, test } from 'vitest';
 import { systemRandom } from '../../src/base/runtime/system-environment.ts';
 import { defaultTtlPolicy } from '../../src/model/lease-times.ts';
-import { silentMetrics } from '../../src/node/context/member-metrics.ts';
 import type { MemberSettings } from '../../src/node/context/settings.ts';
 import { openOrInitialise } from '../../src/node/start-up.ts';
 import { initialMembership } from '../../src/raft/membership.ts';
@@ -10,6 +9,7 @@ import { MemoryFiles, memoryStorage } from '../../src/storage/memory-files.ts';
 import { StagedSnapshot } from '../../src/storage/snapshot-file.ts';
 import { MemoryNetwork } from '../../src/transport/memory-transport.ts';
 import { HandClock } from './hand-clock.ts';
+import { silentMetrics } from './silent-metrics.ts';
 
 const settings: MemberSettings = {
   nodeId: 'a',

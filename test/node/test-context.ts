@@ -4,7 +4,6 @@ import { systemClock, systemRandom } from '../../src/base/runtime/system-environ
 import { defaultTtlPolicy } from '../../src/model/lease-times.ts';
 import type { MemberEnvironment } from '../../src/node/context/environment.ts';
 import type { MemberContext, Reports } from '../../src/node/context/member-context.ts';
-import { silentMetrics } from '../../src/node/context/member-metrics.ts';
 import type { MemberSettings } from '../../src/node/context/settings.ts';
 import { initialMembership } from '../../src/raft/membership.ts';
 import { Raft } from '../../src/raft/raft.ts';
@@ -14,6 +13,7 @@ import { RegistryState } from '../../src/registry/registry-state.ts';
 import { memoryStorage } from '../../src/storage/memory-files.ts';
 import { MemoryNetwork } from '../../src/transport/memory-transport.ts';
 import { testConfig } from '../raft/harness/fixtures.ts';
+import { silentMetrics } from './silent-metrics.ts';
 
 /** The defaults of a member `a` in a cluster with `b` and `c`. */
 export const testSettings: MemberSettings = {

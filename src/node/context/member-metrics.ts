@@ -11,13 +11,3 @@ export interface MemberMetrics {
   /** Commands that a follower handed to this member. */
   forwarded(count: number): void;
 }
-
-export const silentMetrics: MemberMetrics = {
-  writeCompleted() {},
-  eventLoopDelay() {},
-  expired() {},
-  electionStarted() {},
-  leaderChanged() {},
-  snapshotTaken() {},
-  forwarded() {},
-};

@@ -7,12 +7,12 @@ import { DnsServer } from '../../../src/api/dns/server.ts';
 import { createRestGateway } from '../../../src/api/rest/server.ts';
 import { systemRandom } from '../../../src/base/runtime/system-environment.ts';
 import { readOptions } from '../../../src/config/options.ts';
-import { silentMetrics } from '../../../src/node/context/member-metrics.ts';
 import { Member } from '../../../src/node/member.ts';
 import { compatOf, settingsOf } from '../../../src/server/serve-member.ts';
 import { memoryStorage } from '../../../src/storage/memory-files.ts';
 import { MovableClock } from '../../../src/testing/movable-clock.ts';
 import { MemoryNetwork } from '../../../src/transport/memory-transport.ts';
+import { silentMetrics } from '../../node/silent-metrics.ts';
 import { freePorts } from '../../process/cluster.ts';
 import { call } from '../../process/rest.ts';
 
