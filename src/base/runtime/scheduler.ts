@@ -38,20 +38,22 @@ interface Queue {
   size: number;
   /** Of those that waited when this turn began. */
   due: number;
+  /** In this turn. */
+  usedMs: number;
 }
 
 const resolved = Promise.resolve();
 
 /**
- * Divides each turn of the event loop, so that consensus never waits for a crowd. Lanes take turns, and so do the clients in a
- * lane. Each lane does at least one piece of work in a turn.
+ * Divides each turn of the event loop, so that consensus never waits for a crowd. The lane that has used the least time is next,
+ * and the clients in a lane take turns. Each lane does at least one piece of work in a turn.
  */
 export class Scheduler {
   /** Has a ticket for all work that waits here and may be a heartbeat. */
   readonly backlog = new Backlog();
   readonly #clock: Clock;
   readonly #queues = Object.fromEntries(
-    lanes.map((lane) => [lane, { waiting: new FairQueue(), size: 0, due: 0 }]),
+    lanes.map((lane) => [lane, { waiting: new FairQueue(), size: 0, due: 0, usedMs: 0 }]),
   ) as Record<Lane, Queue>;
   /** The lanes that have yet to do their next piece. */
   #round: Queue[] = [];
@@ -138,22 +140,29 @@ export class Scheduler {
     this.#untilMs = null;
     this.#round = Object.values(this.#queues).filter(({ size }) => size > 0);
     if (this.#round.length === 0) return;
-    for (const queue of this.#round) queue.due = queue.size;
+    for (const queue of this.#round) {
+      queue.due = queue.size;
+      queue.usedMs = 0;
+    }
     this.hasTime();
     this.#proceed();
   };
 
-  readonly #proceed = (): void => {
-    const queue = this.#round.shift();
+  #proceed(): void {
+    // Not piece by piece: a slice takes as long as a hundred heartbeats, or as the ends of a hundred calls.
+    const queue = this.#round.sort((a, b) => a.usedMs - b.usedMs).shift();
     if (!queue) return;
+    const beganMs = this.#clock.monotonicMs();
     queue.size--;
     queue.waiting.shift()?.();
     if (--queue.due > 0 && this.hasTime()) this.#round.push(queue);
+    const proceed = () => {
+      queue.usedMs += this.#clock.monotonicMs() - beganMs;
+      this.#proceed();
+    };
     // So that the time counts in which the piece goes on: after a promise, or for sockets in the next tick.
-    void resolved.then(queue === this.#queues.receive ? this.#proceedAfterTick : this.#proceed);
-  };
-
-  readonly #proceedAfterTick = (): void => process.nextTick(this.#proceed);
+    void resolved.then(queue === this.#queues.receive ? () => process.nextTick(proceed) : proceed);
+  }
 }
 
 /** Shared by the member and the APIs of this process. */

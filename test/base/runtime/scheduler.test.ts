@@ -53,6 +53,19 @@ describe('the time of a turn', () => {
     expect(await turn()).toEqual(['w4', 'w5']);
   });
 
+  test.each(['receive', 'request'] as const)(
+    'is shared by time, so short work in %s keeps up beside slices',
+    async (lane) => {
+      run('long', 'all of it', 10);
+      for (let i = 0; i < 100; i++) run(lane, 'short', 1 / 8);
+      for (let i = 0; i < 100; i++) void scheduler.turn('long').then(piece('slice', 2));
+      await turn();
+      // Each lane has at least 4 of the 10 ms.
+      expect(done.filter((name) => name === 'short').length).toBeGreaterThanOrEqual(32);
+      expect(done.filter((name) => name === 'slice').length).toBeGreaterThanOrEqual(2);
+    },
+  );
+
   test('goes to the clients of a lane in turn', async () => {
     run('request', 'all of it', 10);
     for (const name of ['a1', 'a2', 'a3']) run('request', name, 1, 'a');

@@ -371,6 +371,14 @@ export const limitMutations: readonly Mutation[] = [
   },
   {
     problem: null,
+    title: 'Lanes take turns piece by piece, so received bytes and closed connections pile up beside slices',
+    file: 'src/base/runtime/scheduler.ts',
+    search: '.sort((a, b) => a.usedMs - b.usedMs)',
+    replacement: '',
+    caughtBy: [{ test: 'test/base/runtime/scheduler.test.ts', named: 'is shared by time' }],
+  },
+  {
+    problem: null,
     title: 'A hash includes an entry that is applied only in part',
     file: 'src/node/status/local-cluster.ts',
     search: 'const state = await this.#context.wholeState();',
