@@ -4,6 +4,7 @@ import { processScheduler } from '../../base/runtime/scheduler.ts';
 import { AcceptQueue } from './accept-queue.ts';
 import { clientOf } from './client-address.ts';
 import type { HeapGuard, OpenConnection } from './heap-guard.ts';
+import { endInTurns } from './socket-turns.ts';
 
 const logEveryMs = 60_000;
 
@@ -149,24 +150,6 @@ export class Connections {
     );
     this.#closed = 0;
   }
-}
-
-const lastEvents: ReadonlySet<string | symbol> = new Set(['end', 'error', 'close']);
-
-/**
- * Limits how many connections end in one turn of the event loop. A host can close thousands at the same time, and each can
- * take a millisecond if a request was not complete. Consensus must not wait for all of them.
- */
-function endInTurns(socket: Socket, client: string): void {
-  const emit = socket.emit.bind(socket) as (event: string | symbol, ...values: unknown[]) => boolean;
-  socket.emit = (event: string | symbol, ...values: unknown[]) => {
-    if (!lastEvents.has(event)) return emit(event, ...values);
-    processScheduler.run('receive', client, () => {
-      // The connection may have been closed in the meantime. Nothing may follow that.
-      if (event !== 'end' || !socket.destroyed) emit(event, ...values);
-    });
-    return true;
-  };
 }
 
 function countOf({ idle, busy }: ClientConnections): number {

@@ -96,7 +96,7 @@ export class HeldMemory {
       if (nowMs - sinceMs < this.#timeoutMs) break;
       if (isStream || nowMs - sinceMs < this.#timeoutMs * (1 + bytes / bytesPerTimeout)) continue;
       // Thousands can be overdue at the same time.
-      processScheduler.run('receive', clientOf(socket.remoteAddress), () => socket.destroy());
+      processScheduler.run('release', clientOf(socket.remoteAddress), () => socket.destroy());
       held.set(0);
     }
     if (this.#held.size > 0 || !this.#timer) return;

@@ -1,8 +1,7 @@
 import type { Server, Socket } from 'node:net';
 import { type SecureContext, TLSSocket } from 'node:tls';
-import { processScheduler } from '../../base/runtime/scheduler.ts';
-import { clientOf } from './client-address.ts';
 import type { Connections } from './connections.ts';
+import { receiveInTurn } from './socket-turns.ts';
 
 /** TLS on the ports for clients. */
 export interface ClientTls {
@@ -56,7 +55,7 @@ export class TlsEntrance {
     socket.once('data', (packet: Buffer) => {
       socket.pause().unshift(packet);
       // A handshake takes a millisecond, and thousands of clients can come at once.
-      processScheduler.run('receive', clientOf(socket.remoteAddress), () => {
+      receiveInTurn(socket, () => {
         this.#silent.delete(socket);
         if (socket.destroyed) return;
         socket.setTimeout(0).off('timeout', destroy).off('end', destroy);

@@ -1,8 +1,8 @@
 import type { IncomingMessage, RequestListener, Server } from 'node:http';
 import type { Socket } from 'node:net';
 import { processScheduler } from '../../base/runtime/scheduler.ts';
-import { clientOf } from '../admission/client-address.ts';
 import type { HeldMemory } from '../admission/held-memory.ts';
+import { receiveLater } from '../admission/socket-turns.ts';
 
 /** Of requests that waited for their turn. */
 const arrivals = new WeakMap<IncomingMessage, number>();
@@ -21,7 +21,7 @@ export function beginInTurns(server: Server): void {
     if (processScheduler.isFree('receive')) return handle(request, response);
     const { socket } = request;
     arrivals.set(request, arrivalOf(request));
-    processScheduler.later('receive', clientOf(socket.remoteAddress ?? ''), () => {
+    receiveLater(socket, () => {
       if (socket.destroyed) processScheduler.backlog.dropped();
       else handle(request, response);
     });
@@ -35,7 +35,6 @@ export function beginInTurns(server: Server): void {
  */
 export function parseInTurns(server: Server, memory: HeldMemory): void {
   server.on('connection', (socket: Socket & { readonly _paused?: boolean }) => {
-    const client = clientOf(socket.remoteAddress ?? '');
     const waiting = memory.of(socket);
     let isWaiting = false;
     let isTurn = false;
@@ -64,7 +63,7 @@ export function parseInTurns(server: Server, memory: HeldMemory): void {
         isTurn = true;
         socket.resume();
       };
-      processScheduler.later('receive', client, proceed, bytes.length);
+      receiveLater(socket, proceed, bytes.length);
       return true;
     };
     socket.once('close', () => waiting.set(0));

@@ -7,11 +7,11 @@ import fastify, {
   type FastifyRequest,
   LogController,
 } from 'fastify';
-import { processScheduler } from '../../base/runtime/scheduler.ts';
 import { asSparse } from '../../base/sparse-objects.ts';
 import { RegistryError } from '../../model/errors.ts';
 import { clientOf } from '../admission/client-address.ts';
 import { stuckMs } from '../admission/held-memory.ts';
+import { receiveInTurn } from '../admission/socket-turns.ts';
 import type { ApiOptions } from '../api-options.ts';
 import { consulRoutes } from '../consul/routes.ts';
 import { arrivalOf, beginInTurns, parseInTurns } from '../http/arriving-requests.ts';
@@ -131,9 +131,7 @@ function createServer({ services: { logger, limits }, budget }: Pipeline): Fasti
     routerOptions: { ignoreTrailingSlash: true, maxParamLength: maxPathParameterCharacters },
     // Thousands of requests can be invalid, or reach their timeout, at the same time.
     clientErrorHandler: (error, socket) =>
-      processScheduler.run('receive', clientOf(socket.remoteAddress ?? ''), () =>
-        rejectBrokenRequest(error, socket, logger, answers),
-      ),
+      receiveInTurn(socket, () => rejectBrokenRequest(error, socket, logger, answers)),
     frameworkErrors: (error, request, reply) => {
       sendFastifyError(error, request, reply);
     },

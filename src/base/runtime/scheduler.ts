@@ -7,7 +7,9 @@ import { FairQueue } from './fair-queue.ts';
 import { systemClock } from './system-environment.ts';
 
 const lanes = [
-  /** Bytes from clients, and the ends of their connections. */
+  /** Closed connections and cancelled calls. What frees memory must not wait behind what takes more. */
+  'release',
+  /** Bytes from clients. */
   'receive',
   /** Batches. A single heartbeat never waits. */
   'heartbeat',

@@ -379,6 +379,22 @@ export const limitMutations: readonly Mutation[] = [
   },
   {
     problem: null,
+    title: 'Cancelled calls keep their memory until all earlier bytes of their client are processed',
+    file: 'src/api/grpc/protocol/server-call.ts',
+    search: "run('release'",
+    replacement: "run('receive'",
+    caughtBy: [{ test: 'test/api/admission/socket-turns.test.ts', named: 'gives all back' }],
+  },
+  {
+    problem: null,
+    title: 'The line of a client keeps its closed connections',
+    file: 'src/api/admission/socket-turns.ts',
+    search: "if (event === 'close') lines.get(socket)?.finish();",
+    replacement: '',
+    caughtBy: [{ test: 'test/api/admission/socket-turns.test.ts', named: 'is not kept by its request' }],
+  },
+  {
+    problem: null,
     title: 'A hash includes an entry that is applied only in part',
     file: 'src/node/status/local-cluster.ts',
     search: 'const state = await this.#context.wholeState();',

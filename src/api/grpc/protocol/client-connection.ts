@@ -7,6 +7,7 @@ import type { RequestHead } from '../../../http2/request-head.ts';
 import type { Stream, StreamListener } from '../../../http2/stream.ts';
 import { clientOf } from '../../admission/client-address.ts';
 import type { Held, HeldMemory } from '../../admission/held-memory.ts';
+import { receiveLater } from '../../admission/socket-turns.ts';
 import type { CallClient, ServerCall } from './server-call.ts';
 
 /** Time for a client to close a connection that has ended here. */
@@ -85,7 +86,7 @@ export class ClientConnection implements CallClient, ConnectionListener {
       if (this.socket.destroyed) processScheduler.backlog.dropped();
       this.#receiveAll(bytes);
     };
-    processScheduler.later('receive', this.name, proceed, bytes.length);
+    receiveLater(this.socket, proceed, bytes.length);
   }
 
   /** @returns how many bytes were processed */

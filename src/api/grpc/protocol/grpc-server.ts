@@ -1,11 +1,11 @@
 import type { Socket } from 'node:net';
 import { status as grpcStatus } from '@grpc/grpc-js';
-import { processScheduler } from '../../../base/runtime/scheduler.ts';
 import type { ConnectionOptions } from '../../../http2/connection.ts';
 import type { Field } from '../../../http2/hpack/tables.ts';
 import type { RequestHead } from '../../../http2/request-head.ts';
 import type { Stream, StreamListener } from '../../../http2/stream.ts';
 import type { HeldMemory } from '../../admission/held-memory.ts';
+import { receiveInTurn } from '../../admission/socket-turns.ts';
 import { ClientConnection } from './client-connection.ts';
 import { type CallClient, type Method, ServerCall } from './server-call.ts';
 import { type CallStatus, fieldValue, repeatedFields, responseHead, trailersOf } from './status.ts';
@@ -108,7 +108,7 @@ export class GrpcServer {
   #checkAlive(): void {
     // Thousands can be quiet, and be sent a PING or closed at the same time.
     for (const connection of this.#connections)
-      processScheduler.run('receive', connection.name, () => connection.checkAlive(quietChecks));
+      receiveInTurn(connection.socket, () => connection.checkAlive(quietChecks));
   }
 
   /** Takes no more calls, waits `graceMs` for those that have begun, and ends the rest. */

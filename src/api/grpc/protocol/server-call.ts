@@ -7,6 +7,7 @@ import type { Field } from '../../../http2/hpack/tables.ts';
 import type { RequestHead } from '../../../http2/request-head.ts';
 import type { Stream, StreamListener } from '../../../http2/stream.ts';
 import { type Held, stuckMs } from '../../admission/held-memory.ts';
+import { receiveInTurn } from '../../admission/socket-turns.ts';
 import { MessageReader, withPrefix } from './message-reader.ts';
 import { type CallStatus, fieldValue, isStatus, responseHead, timeoutOf, trailersOf } from './status.ts';
 
@@ -101,7 +102,7 @@ export class ServerCall implements StreamListener {
       if (timeoutMs <= longestTimerMs - timerStepMs) {
         const timerMs = Math.ceil(timeoutMs / timerStepMs) * timerStepMs;
         // Thousands of calls can have the same deadline.
-        this.#timer = setTimeout(() => this.#inTurn(() => this.#deadlinePassed()), timerMs);
+        this.#timer = setTimeout(() => receiveInTurn(this.client.socket, () => this.#deadlinePassed()), timerMs);
       }
       if (this.#method.requestStream) this.#handler.serve();
     });
@@ -149,7 +150,7 @@ export class ServerCall implements StreamListener {
         resolve(requests);
       };
       // Each of hundreds of streams can have 13,000 empty messages waiting.
-      this.#inTurn(() => {
+      receiveInTurn(this.client.socket, () => {
         if (this.isEnded) return resolve([]);
         this.#take = take;
         this.#takeMessages();
@@ -283,12 +284,8 @@ export class ServerCall implements StreamListener {
       this.onDrain();
     };
     // Thousands of watches end together when their connection is closed.
-    if (this.#code === null) this.#inTurn(release);
+    if (this.#code === null) processScheduler.run('release', this.client.name, release);
     else release();
-  }
-
-  #inTurn(work: () => void): void {
-    processScheduler.run('receive', this.client.name, work);
   }
 
   #orStatus(work: () => void): void {

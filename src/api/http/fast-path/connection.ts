@@ -7,6 +7,7 @@ import { processScheduler } from '../../../base/runtime/scheduler.ts';
 import { longBytes } from '../../admission/budget.ts';
 import { clientOf } from '../../admission/client-address.ts';
 import type { Held } from '../../admission/held-memory.ts';
+import { receiveLater } from '../../admission/socket-turns.ts';
 import type { Pipeline } from '../../pipeline.ts';
 import { requestIdFrom, requestIdHeader } from '../../request-id.ts';
 import { noteArrival } from '../arriving-requests.ts';
@@ -138,13 +139,13 @@ class FastConnection {
       else processScheduler.backlog.dropped();
       if (!this.#current && this.#path.connections.has(this)) this.socket.resume();
     };
-    processScheduler.later('receive', this.client, proceed, packet.length);
+    receiveLater(this.socket, proceed, packet.length);
   }
 
   /** The end must not overtake a packet that waits for its turn: a process can send its deregistration and end. */
   #receiveEnd(): void {
     endBurst();
-    if (this.#isQueued) processScheduler.later('receive', this.client, () => this.#receiveEnd());
+    if (this.#isQueued) receiveLater(this.socket, () => this.#receiveEnd());
     else if (this.#incomplete) this.#reject('HPE_INVALID_EOF_STATE');
     else this.socket.end();
   }
