@@ -5,7 +5,7 @@ import { filesBelow, follow, type Import, pythonImports, read, typeScriptImports
 
 /** The rows of the table in `src/README.md`. */
 const layers = [...read('src/README.md').matchAll(/^\| `(.+?)` \|.+\|(.*)\|$/gm)].map(
-  ([, folder = '', only = ''], position) => ({ folder, position, only: only.match(/\w+/g) }),
+  ([, folder = '', only = ''], position) => ({ folder, position, only: only.match(/[\w/]+/g) }),
 );
 
 const files = filesBelow('src');
@@ -20,7 +20,7 @@ const layerOf = (file: string) =>
 function isAllowed({ from, to }: Pick<Import, 'from' | 'to'>): boolean {
   const [user, used] = [layerOf(from), layerOf(to)];
   if (!user || !used || used.position > user.position) return false;
-  return topOf(from) === topOf(to) || (user.only?.includes(topOf(to)) ?? true);
+  return topOf(from) === topOf(to) || (user.only?.some((folder) => to.startsWith(`${folder}/`)) ?? true);
 }
 
 describe('the folders of src', () => {
@@ -77,6 +77,8 @@ describe('the check itself', () => {
   test('refuses an import from a later row, and one that the last column does not name', () => {
     expect(isAllowed({ from: 'node/log/a.ts', to: 'raft/roles/b.ts' })).toBe(true);
     expect(isAllowed({ from: 'node/log/a.ts', to: 'node/b.ts' })).toBe(false);
+    expect(isAllowed({ from: 'api/metrics/a.ts', to: 'node/context/b.ts' })).toBe(true);
+    expect(isAllowed({ from: 'api/metrics/a.ts', to: 'node/log/b.ts' })).toBe(false);
     expect(isAllowed({ from: 'client/a.ts', to: 'raft/b.ts' })).toBe(false);
   });
 
