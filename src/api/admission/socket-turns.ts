@@ -17,18 +17,15 @@ class SocketLine {
     processScheduler.later('receive', this.#client, this.#next, bytes);
   }
 
-  finish(): void {
-    for (const work of this.#waiting.splice(0)) work();
+  /** For a closed socket: the other connections of its client can take many seconds, and it keeps its memory until then. */
+  release(): void {
+    for (const work of this.#waiting.splice(0)) processScheduler.later('release', this.#client, work);
   }
 }
 
 const lines = new WeakMap<Socket, SocketLine>();
 
-/**
- * Does the work in a later turn, after all that the socket has received so far. If the socket closes first, the work is done then:
- * a client's line can take many seconds, and no limit counts a closed connection.
- * @param bytes that the work has to process
- */
+/** Does the work in a later turn, after all that the socket has received so far. @param bytes that it has to process */
 export function receiveLater(socket: Socket, work: () => void, bytes = 0): void {
   let line = lines.get(socket);
   if (!line) {
@@ -36,6 +33,7 @@ export function receiveLater(socket: Socket, work: () => void, bytes = 0): void 
     lines.set(socket, line);
   }
   line.add(work, bytes);
+  if (socket.destroyed) line.release();
 }
 
 /** As `receiveLater`, but now if the lane is free. */
@@ -47,18 +45,17 @@ export function receiveInTurn(socket: Socket, work: () => void): void {
 /**
  * Limits how many connections end in one turn of the event loop. A host can close thousands at the same time, and each can
  * take a millisecond if a request was not complete. Consensus must not wait for all of them.
+ * No end overtakes the input: a process can send its deregistration and exit.
  */
 export function endInTurns(socket: Socket, client: string): void {
   const emit = socket.emit.bind(socket) as (event: string | symbol, ...values: unknown[]) => boolean;
   socket.emit = (event: string | symbol, ...values: unknown[]) => {
     if (event === 'end') {
-      // It must not overtake the input. Nothing may follow if the connection is closed in the meantime.
+      // The connection may have been closed in the meantime. Nothing may follow that.
       receiveInTurn(socket, () => socket.destroyed || emit(event));
     } else if (event === 'error' || event === 'close') {
-      processScheduler.run('release', client, () => {
-        emit(event, ...values);
-        if (event === 'close') lines.get(socket)?.finish();
-      });
+      lines.get(socket)?.release();
+      processScheduler.run('release', client, () => emit(event, ...values));
     } else {
       return emit(event, ...values);
     }

@@ -2,8 +2,11 @@ import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { once } from 'node:events';
 import http2 from 'node:http2';
 import { connect, type Socket } from 'node:net';
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { systemClock } from '../../../src/base/runtime/system-environment.ts';
+import { frameFlag, frameType } from '../../../src/http2/frames.ts';
 import { isKept } from '../../garbage.ts';
+import { block, frame, opening } from '../../http2/frames.ts';
 import { startGrpc, startInside } from '../faces.ts';
 import { requestBeside } from '../grpc/grpc-calls.ts';
 import { holdTurns } from '../slow-turns.ts';
@@ -20,6 +23,12 @@ function nextAccepted(): Promise<WeakRef<Socket>> {
     };
     subscribe('net.server.socket', accepted);
   });
+}
+
+function isCollected(socket: WeakRef<Socket>): boolean {
+  // The spies of `holdTurns` remember the work of all lanes.
+  vi.clearAllMocks();
+  return !isKept(socket);
 }
 
 test('a gRPC connection that is closed gives all back while the bytes of its client still wait', async () => {
@@ -39,7 +48,38 @@ test('a gRPC connection that is closed gives all back while the bytes of its cli
   socket.deref()?.destroy();
   await expect.poll(() => inUse(budget), patience).toEqual([]);
   grpc.fake.seen.length = 0;
-  await expect.poll(() => isKept(socket), patience).toBe(false);
+  await expect.poll(() => isCollected(socket), patience).toBe(true);
+});
+
+test.each([
+  ['closes', (socket: Socket) => socket.end()],
+  ['resets', (socket: Socket) => socket.resetAndDestroy()],
+])('a gRPC client that %s its connection while its last call waits still deregisters', async (_how, close) => {
+  const grpc = await startGrpc();
+  onTestFinished(() => grpc.close());
+  await grpc.fake.register({ name: 'web', id: 'a', version: '1.0.0', interfaces: { CLI: 'web' } });
+  const client = connect(Number(grpc.address.split(':')[1]), '127.0.0.1').on('error', () => {});
+  await once(client, 'data');
+  const head = block(
+    { name: ':method', value: 'POST' },
+    { name: ':scheme', value: 'http' },
+    { name: ':path', value: '/manifest.v1.Registry/Deregister' },
+    { name: 'content-type', value: 'application/grpc' },
+  );
+  const request = Buffer.from('\0\0\0\0\x08\x0a\x03web\x12\x01a');
+  // A turn never runs out of time, however busy the machine is.
+  const clock = vi.spyOn(systemClock, 'monotonicMs').mockReturnValue(0);
+  onTestFinished(() => clock.mockRestore());
+  const turns = holdTurns('receive');
+  const headers = frame(frameType.headers, frameFlag.endHeaders, 1, head);
+  client.write(Buffer.concat([opening, headers, frame(frameType.data, frameFlag.endStream, 1, request)]));
+  await turns.waiting(1);
+
+  await new Promise<void>((resolve) => {
+    grpc.fake.afterDeregistration = resolve;
+    close(client);
+  });
+  await expect(grpc.fake.heartbeat({ name: 'web', id: 'a' })).rejects.toMatchObject({ code: 'service_gone' });
 });
 
 test('a REST connection that is closed is not kept by its request that waits', async () => {
@@ -53,5 +93,5 @@ test('a REST connection that is closed is not kept by its request that waits', a
   const socket = await accepted;
 
   client.resetAndDestroy();
-  await expect.poll(() => isKept(socket), patience).toBe(false);
+  await expect.poll(() => isCollected(socket), patience).toBe(true);
 });

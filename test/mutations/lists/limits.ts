@@ -389,9 +389,17 @@ export const limitMutations: readonly Mutation[] = [
     problem: null,
     title: 'The line of a client keeps its closed connections',
     file: 'src/api/admission/socket-turns.ts',
-    search: "if (event === 'close') lines.get(socket)?.finish();",
+    search: 'lines.get(socket)?.release();',
     replacement: '',
     caughtBy: [{ test: 'test/api/admission/socket-turns.test.ts', named: 'is not kept by its request' }],
+  },
+  {
+    problem: null,
+    title: 'A busy member loses the deregistration of a gRPC client that exits',
+    file: 'src/api/grpc/protocol/client-connection.ts',
+    search: '!destroyed || readableEnded || errored',
+    replacement: '!destroyed',
+    caughtBy: [{ test: 'test/api/admission/socket-turns.test.ts', named: 'still deregisters' }],
   },
   {
     problem: null,

@@ -83,8 +83,10 @@ export class ClientConnection implements CallClient, ConnectionListener {
     this.#waiting.set(bytes.length);
     const proceed = () => {
       this.#waiting.set(0);
-      if (this.socket.destroyed) processScheduler.backlog.dropped();
-      this.#receiveAll(bytes);
+      const { destroyed, readableEnded, errored } = this.socket;
+      if (destroyed) processScheduler.backlog.dropped();
+      // The last calls of a client that has gone are served. A connection that was closed here must take no more memory.
+      if (!destroyed || readableEnded || errored) this.#receiveAll(bytes);
     };
     receiveLater(this.socket, proceed, bytes.length);
   }
