@@ -52,12 +52,16 @@ test('a gRPC connection that is closed gives all back while the bytes of its cli
 });
 
 test.each([
-  ['closes', (socket: Socket) => socket.end()],
-  ['resets', (socket: Socket) => socket.resetAndDestroy()],
-])('a gRPC client that %s its connection while its last call waits still deregisters', async (_how, close) => {
+  ['is served after its client has closed', true, 0, (client: Socket) => client.end()],
+  ['is served after its client has reset', true, 0, (client: Socket) => client.resetAndDestroy()],
+  ['is discarded with 5 KB more after its client has closed', false, 5_000, (client: Socket) => client.end()],
+  ['is discarded after the member has closed', false, 0, (_client: Socket, own: Socket) => own.destroy()],
+])('a gRPC deregistration that waits %s', async (_what, isServed, moreBytes, close) => {
   const grpc = await startGrpc();
   onTestFinished(() => grpc.close());
   await grpc.fake.register({ name: 'web', id: 'a', version: '1.0.0', interfaces: { CLI: 'web' } });
+  const deregister = vi.spyOn(grpc.fake, 'deregister');
+  const accepted = nextAccepted();
   const client = connect(Number(grpc.address.split(':')[1]), '127.0.0.1').on('error', () => {});
   await once(client, 'data');
   const head = block(
@@ -72,14 +76,14 @@ test.each([
   onTestFinished(() => clock.mockRestore());
   const turns = holdTurns('receive');
   const headers = frame(frameType.headers, frameFlag.endHeaders, 1, head);
-  client.write(Buffer.concat([opening, headers, frame(frameType.data, frameFlag.endStream, 1, request)]));
+  const unknown = frame(0xff, 0, 0, Buffer.alloc(moreBytes));
+  client.write(Buffer.concat([opening, headers, frame(frameType.data, frameFlag.endStream, 1, request), unknown]));
   await turns.waiting(1);
 
-  await new Promise<void>((resolve) => {
-    grpc.fake.afterDeregistration = resolve;
-    close(client);
-  });
-  await expect(grpc.fake.heartbeat({ name: 'web', id: 'a' })).rejects.toMatchObject({ code: 'service_gone' });
+  const own = (await accepted).deref() as Socket;
+  close(client, own);
+  await new Promise((closed) => own.on('close', closed));
+  expect(deregister.mock.calls.map(([target]) => target)).toMatchObject(isServed ? [{ name: 'web', id: 'a' }] : []);
 });
 
 test('a REST connection that is closed is not kept by its request that waits', async () => {

@@ -397,9 +397,9 @@ export const limitMutations: readonly Mutation[] = [
     problem: null,
     title: 'A busy member loses the deregistration of a gRPC client that exits',
     file: 'src/api/grpc/protocol/client-connection.ts',
-    search: '!destroyed || readableEnded || errored',
+    search: '!destroyed || areLastCalls',
     replacement: '!destroyed',
-    caughtBy: [{ test: 'test/api/admission/socket-turns.test.ts', named: 'still deregisters' }],
+    caughtBy: [{ test: 'test/api/admission/socket-turns.test.ts', named: 'is served after' }],
   },
   {
     problem: null,

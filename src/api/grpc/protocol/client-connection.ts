@@ -85,8 +85,9 @@ export class ClientConnection implements CallClient, ConnectionListener {
       this.#waiting.set(0);
       const { destroyed, readableEnded, errored } = this.socket;
       if (destroyed) processScheduler.backlog.dropped();
-      // The last calls of a client that has gone are served. A connection that was closed here must take no more memory.
-      if (!destroyed || readableEnded || errored) this.#receiveAll(bytes);
+      // A few last calls of a client that has gone are served. More would delay the release of memory, and take more of it.
+      const areLastCalls = (readableEnded || errored !== null) && bytes.length <= portionBytes;
+      if (!destroyed || areLastCalls) this.#receiveAll(bytes);
     };
     receiveLater(this.socket, proceed, bytes.length);
   }
