@@ -3,6 +3,8 @@ import { pathOf } from './suites.ts';
 
 /** On a clean checkout Vitest knows no durations. These files take longest, so they must not start last. */
 const longest = [
+  // It computes while the next ones mostly wait.
+  'simulation/simulation',
   ...['faults', 'package', 'python-client', 'quick-reference', 'watch', 'founding', 'recovery', 'backup'].map(
     (name) => `process/${name}`,
   ),
@@ -12,7 +14,7 @@ const longest = [
     'client/calls/failures',
     'client/registration/kept-registration',
   ],
-  ...['simulation/simulation', 'simulation/client-hours', 'api/rest/rest-gateway', 'ui/outages', 'ui/overview'],
+  ...['simulation/client-hours', 'api/rest/rest-gateway', 'ui/outages', 'ui/overview'],
 ].map(pathOf);
 
 /** Then the others that start processes and browsers. The short ones at the end keep all workers busy until then. */
