@@ -7,7 +7,7 @@ import type { ChangeEvent, WatchedRecord } from '../model/records.ts';
 import type { InstanceFilter } from '../model/service.ts';
 import { comparedFields, fields, type ShownField, type StoredField } from '../model/stored/fields.ts';
 import { sortedJson } from '../model/validation/json-values.ts';
-import { toRecord } from '../registry/catalog/views.ts';
+import { newRecord, toRecord } from '../registry/catalog/views.ts';
 
 /**
  * Whether a watcher with `filter` must receive an event: the instance matches after the change, or matched before it.
@@ -32,13 +32,21 @@ export function topicsFor({ services, dependency, tags }: InstanceFilter): reado
 
 /** Returns the topics of an event, for the instance both before and after the change. */
 export function topicsOf({ instance, previous }: RegistryEvent): ReadonlySet<Topic> {
-  const topics = new Set<Topic>(['all', `service ${instance.registration.name}`]);
-  for (const side of previous?.registration === instance.registration ? [instance] : [instance, previous]) {
-    for (const tag of side?.registration.metadata.tags ?? []) topics.add(`tag ${tag}`);
-    for (const dependency of side?.registration.metadata.dependencies ?? []) topics.add(`dependency ${dependency}`);
+  const { registration } = instance;
+  const isSame = !previous || previous.registration === registration;
+  const known = isSame ? knownTopics.get(registration.metadata) : undefined;
+  if (known?.name === registration.name) return known.topics;
+  const topics = new Set<Topic>(['all', `service ${registration.name}`]);
+  for (const { metadata } of isSame ? [registration] : [registration, previous.registration]) {
+    for (const tag of metadata.tags ?? []) topics.add(`tag ${tag}`);
+    for (const dependency of metadata.dependencies ?? []) topics.add(`dependency ${dependency}`);
   }
+  if (isSame) knownTopics.set(registration.metadata, { name: registration.name, topics });
   return topics;
 }
+
+/** The instances of a service usually share one metadata object, and then they also share their topics. */
+const knownTopics = new RecentWeakMap<object, { readonly name: string; readonly topics: ReadonlySet<Topic> }>(4_096);
 
 /** Converts an event for a watcher with `filter`. Watchers share the object, so that it is encoded only once. */
 export function toChangeEvent(event: RegistryEvent, filter: InstanceFilter): ChangeEvent {
@@ -66,14 +74,23 @@ const changeOf = memoize(
 
 function watchedRecord({ type, revision, instance, previous }: RegistryEvent): WatchedRecord {
   const gone = type === 'deregistered' || type === 'expired';
-  const record = { ...toRecord(instance), ...(gone ? { status: 'down' as const, revision } : {}) };
-  return previous === null ? record : { ...record, changed: changedFields(instance, previous, gone) };
+  const record = gone ? { ...newRecord(instance), status: 'down' as const, revision } : newRecord(instance);
+  return previous === null ? record : Object.assign(record, { changed: changedFields(instance, previous, gone) });
 }
+
+const onlyStatus: readonly string[] = Object.freeze(['status']);
 
 /**
  * Lists the record's fields that differ. Timestamps and the revision are omitted, because they change with every event.
  */
 function changedFields(instance: Instance, previous: Instance, gone: boolean): readonly string[] {
+  const isStatusOnly =
+    instance.status !== previous.status &&
+    instance.registration === previous.registration &&
+    instance.leaseId === previous.leaseId &&
+    instance.maintenance === previous.maintenance &&
+    instance.checks === previous.checks;
+  if (isStatusOnly) return onlyStatus;
   return comparedFields.filter((field) => (gone && field === 'status') || differs(field, instance, previous));
 }
 

@@ -8,6 +8,8 @@ import { type FieldName, fields as instanceFields } from '../model/stored/fields
  */
 export interface MessageCodec<T> {
   serialize(message: T): Buffer;
+  /** Appends the fields of the message to a larger message that is being written. */
+  write(message: T, writer: protobuf.Writer): protobuf.Writer;
   /** @throws Error if the bytes are not a message of this type */
   deserialize(bytes: Uint8Array): T;
 }
@@ -16,6 +18,7 @@ export function codecOf<T>(type: protobuf.Type): MessageCodec<T> {
   const { toMessage, toPlain } = converterOf(type);
   return {
     serialize: (message) => type.encode(toMessage(message) as Record<string, unknown>).finish() as Buffer,
+    write: (message, writer) => type.encode(toMessage(message) as Record<string, unknown>, writer),
     deserialize: (bytes) => toPlain(type.decode(bytes)) as T,
   };
 }

@@ -148,6 +148,11 @@ export class Scheduler {
     }
   }
 
+  /** Runs the member's own sliced work after a delay. */
+  inSlicesAfter(delayMs: number, work: Sliced<void>): void {
+    this.#clock.after(delayMs, () => void this.inSlices(work));
+  }
+
   /** Resolves at the end of this turn of the event loop. All callers in one turn share the same promise. */
   end(): Promise<void> {
     this.#end ??= new Promise((resolve) => {

@@ -1,4 +1,5 @@
 import type { Logger } from 'pino';
+import { Queue } from '../../base/queue.ts';
 import { processBudget } from '../../base/runtime/memory-budget.ts';
 import { OneAtATime } from '../../base/runtime/one-at-a-time.ts';
 import { errorText } from '../../base/text/error-text.ts';
@@ -31,6 +32,10 @@ const storeEveryMs = 1_000;
 export const reservedDiskBytes = 32 * 1024 ** 2;
 /** The limit for the estimated heap of the events that wait for free disk space. */
 const maxWaitingBytes = 16 * 1024 ** 2;
+/** The estimated heap of a waiting change of status, with the version of the instance that only the event keeps alive. */
+const bytesPerStatusEvent = 300;
+/** Changes of status beyond this number are stored without delay. */
+const mostWaitingStatusEvents = 200_000;
 /** Expired events are deleted once in this many rounds of storing. */
 const deleteOldEvery = 60;
 /**
@@ -52,6 +57,8 @@ export interface ArchiveLimits {
   readonly recentBytes: number;
   /** The limit for the estimated heap of replaced and removed registrations that wait to be stored. */
   readonly replacedBytes: number;
+  /** The most changes of status that are stored in a second, unless too many of them wait. */
+  readonly statusEventsPerRound: number;
   /** How long the member may wait for the archive. A disk that hangs must not stop it. */
   readonly mostFullMs: number;
   readonly freeBytes: (folder: string) => Promise<number>;
@@ -62,6 +69,7 @@ const defaultLimits: ArchiveLimits = {
   maxBytes: 1024 ** 3,
   recentBytes: processBudget.archive,
   replacedBytes: processBudget.history,
+  statusEventsPerRound: 2_000,
   mostFullMs: 5_000,
   freeBytes: freeBytesIn,
 };
@@ -91,7 +99,7 @@ export class EventArchive {
   /** The newest stored pages. They are merged into one page once they have enough events to fill it. */
   #shortPages: Events[] = [];
   /** The events after `#storedRevision`, which wait to be written. */
-  #waiting: RegistryEvent[] = [];
+  #waiting = new Queue<RegistryEvent>();
   /**
    * The estimated heap of the registrations that the waiting events replaced or removed. The state holds the others
    * anyway.
@@ -205,7 +213,7 @@ export class EventArchive {
     this.#lastMs = wallMs;
     this.#storedRevision = revision;
     this.#shortPages = [];
-    this.#waiting = [];
+    this.#waiting = new Queue();
     this.#replacedBytes = 0;
     this.#isOutdated = true;
     this.#isComplete = false;
@@ -234,7 +242,21 @@ export class EventArchive {
   }
 
   #storeSoon(): void {
-    this.#timer ??= setTimeout(() => void this.store(), storeEveryMs).unref();
+    this.#timer ??= setTimeout(() => void this.store({ count: this.#dueCount() }), storeEveryMs).unref();
+  }
+
+  /**
+   * Returns how many of the waiting events the next round stores. After a restart of the cluster, each instance changes
+   * its status twice. Storing all of these events at once would take a third of the CPU time while the first heartbeats
+   * wait for it, so they are spread over several rounds. Nothing is at risk meanwhile, because the log has the events.
+   */
+  #dueCount(): number {
+    const { statusEventsPerRound, replacedBytes } = this.#limits;
+    const mostWaiting = Math.min(mostWaitingStatusEvents, replacedBytes / bytesPerStatusEvent);
+    let left = Math.max(statusEventsPerRound, this.#waiting.length - mostWaiting);
+    let count = 0;
+    for (; count < this.#waiting.length && left > 0; count++) if (this.#waiting.at(count)?.type === 'status') left--;
+    return count;
   }
 
   /**
@@ -248,11 +270,13 @@ export class EventArchive {
   /**
    * Writes the waiting events.
    * @param sync if true, all events so far survive a power failure once the promise resolves
+   * @param count how many of the events to write; the others follow in a later round
    */
-  store({ sync = false } = {}): Promise<void> {
+  store({ sync = false, count = this.#waiting.length } = {}): Promise<void> {
     if (this.#timer) clearTimeout(this.#timer);
     this.#timer = null;
-    const { lastRevision } = this;
+    const lastRevision = this.#storedRevision + count;
+    if (count < this.#waiting.length) this.#storeSoon();
     return this.#inTurn(async (database) => {
       const allowedBytes = await this.#prepare(database);
       if (allowedBytes <= 0) return this.#limitWaiting();
@@ -272,9 +296,9 @@ export class EventArchive {
           : this.#putsOf(events);
         await database.batch([...pages, ...clusterPuts(this.#cluster)]);
         // The archive was reset during the write, so the pages just written are deleted next.
-        if (this.#waiting[0] !== first) return;
+        if (this.#waiting.at(0) !== first) return;
         this.#shortPages = isFilled ? [] : [...short, events];
-        this.#waiting.splice(0, events.length);
+        this.#waiting.remove(events.length);
         this.#storedRevision += events.length;
         for (const event of events) this.#replacedBytes -= memoryReplacedBy(event);
       }
@@ -351,7 +375,7 @@ export class EventArchive {
    * the disk.
    */
   #limitWaiting(): void {
-    if (this.isFull || memoryOfEvents(this.#waiting) > maxWaitingBytes) this.#dropWaiting();
+    if (this.isFull || memoryOfEvents(this.#waiting.slice()) > maxWaitingBytes) this.#dropWaiting();
   }
 
   #dropWaiting(): void {
@@ -523,7 +547,11 @@ export class EventArchive {
 
   async #read(revision: number): Promise<Events | null> {
     if (revision <= this.#startRevision || revision > this.lastRevision) return null;
-    if (revision > this.#storedRevision) return this.#waiting.slice();
+    if (revision > this.#storedRevision) {
+      const position = revision - this.#storedRevision - 1;
+      const first = position - (position % eventsPerPage);
+      return this.#waiting.slice(first, first + eventsPerPage);
+    }
     const isWanted = (page: Events) => (page[0]?.revision ?? 0) <= revision && revision <= (page.at(-1)?.revision ?? 0);
     const recent = this.#recentPages.find(isWanted);
     if (recent) return recent;

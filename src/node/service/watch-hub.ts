@@ -14,6 +14,15 @@ import { Watch } from './watch.ts';
  */
 const wokenPerSlice = 100;
 
+/**
+ * After a restart of the cluster, all instances return from `unknown` within one heartbeat interval. Waking a watch costs
+ * more than encoding an event, and the first heartbeats wait for that CPU time. So only `promptRecoveries` of these
+ * events wake their watches at once in each period of `gatherMs`, and the others are delivered at the end of the period.
+ * Any other event wakes its watches at once, and is delivered behind the events that have gathered.
+ */
+const gatherMs = 1_000;
+const promptRecoveries = 200;
+
 /** Estimated memory of a watcher in a response. */
 const bytesPerListedWatcher = 512;
 
@@ -35,6 +44,10 @@ export class WatchHub {
   #woken = 0;
   #offeredRevision: number;
   #isOffering = false;
+  /** How many instances have returned from `unknown` in the current period; 0 if no period is running. */
+  #recoveries = 0;
+  /** The watches that must be woken at the end of the current period. */
+  #gathering = new Set<Watch>();
   /**
    * A running total of the estimated memory of the registrations that were replaced or removed while some watch was
    * sending the full state.
@@ -117,9 +130,12 @@ export class WatchHub {
         this.skipToLatest();
         break;
       }
+      const isUrgent = this.#isUrgent(event);
       for (const topic of this.#waiting.size === 0 ? [] : topicsOf(event)) {
         for (const watch of this.#waiting.get(topic) ?? []) {
-          const hasWokenEnough = watch.offer(event) && ++this.#woken % wokenPerSlice === 0;
+          const isQueued = watch.offer(event, isUrgent);
+          if (isQueued && !isUrgent) this.#gathering.add(watch);
+          const hasWokenEnough = isQueued && isUrgent && ++this.#woken % wokenPerSlice === 0;
           if (hasWokenEnough || slice.isOver()) yield;
         }
       }
@@ -127,6 +143,24 @@ export class WatchHub {
       if (this.#offeredRevision === event.revision - 1) this.#offeredRevision = event.revision;
     }
     this.#isOffering = false;
+  }
+
+  #isUrgent({ instance, previous }: RegistryEvent): boolean {
+    if (previous?.status !== 'unknown' || instance.status !== 'up' || this.#watches.size === 0) return true;
+    if (this.#recoveries === 0) this.#scheduler.inSlicesAfter(gatherMs, this.#endingPeriod());
+    return ++this.#recoveries <= promptRecoveries;
+  }
+
+  *#endingPeriod(): Sliced<void> {
+    const watches = this.#gathering;
+    this.#gathering = new Set();
+    this.#recoveries = 0;
+    let woken = 0;
+    for (const watch of watches) {
+      watch.wake();
+      // Each of these watches has about ten events to send.
+      if (++woken % (wokenPerSlice / 10) === 0) yield;
+    }
   }
 
   /**

@@ -82,16 +82,22 @@ export class Watch {
 
   /**
    * Queues an event of a subscribed topic if it matches the filter.
+   * @param isUrgent if false, a waiting watch is not woken, and the caller must call `wake` later
    * @returns whether the event matched
    */
-  offer(event: RegistryEvent): boolean {
+  offer(event: RegistryEvent, isUrgent = true): boolean {
     // The watch subscribed while this event was being offered, and has already read it from the history.
     if (event.revision <= this.#position) return false;
     if (!concerns(event, this.filter)) return false;
     if (this.#due && this.#due.length < this.#hub.queuedEvents) this.#due.push(event.revision);
     else this.moveTo(this.#position);
-    this.#notify();
+    if (isUrgent) this.#notify();
     return true;
+  }
+
+  /** Wakes the watch if it has events to deliver. */
+  wake(): void {
+    if (this.#due?.length !== 0 || this.#failure) this.#notify();
   }
 
   /**
@@ -100,7 +106,7 @@ export class Watch {
    */
   onceChanged(wake: (() => void) | null): void {
     this.#wake = wake;
-    if (this.#due?.length !== 0 || this.#failure) this.#notify();
+    this.wake();
   }
 
   #notify(): void {

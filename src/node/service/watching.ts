@@ -10,6 +10,7 @@ import type { MemberContext } from '../context/member-context.ts';
 import type { Readiness } from './readiness.ts';
 import type { Watch } from './watch.ts';
 import type { WatchHub } from './watch-hub.ts';
+import { WatchWaiter } from './watch-waiter.ts';
 
 /**
  * How often an idle watch gets a progress event, so that its client can distinguish a quiet registry from a lost
@@ -79,6 +80,7 @@ export class Watching {
     const watch = this.#add(filter, from ?? this.#context.state.position.revision, options);
     // A watch that does not begin with the state gets a progress event at once, which tells its client the revision.
     let isProgressDue = !withState;
+    const waiter = new WatchWaiter(watch, this.#context.environment.clock, options.signal);
     try {
       if (withState) yield* this.#deliverState(filter, options);
       let quietSinceMs = this.#context.nowMs();
@@ -114,9 +116,10 @@ export class Watching {
         quietSinceMs = this.#context.nowMs();
         if (isSearching || hasEvents) continue;
         if (isProgressDue) yield { type: 'progress', revision: watch.position };
-        isProgressDue = (await this.#wait(watch, progressMs, options.signal)) === 'quiet';
+        isProgressDue = (await waiter.wait(this.#context.nowMs() + progressMs)) === 'quiet';
       }
     } finally {
+      waiter.close();
       this.#hub.remove(watch);
     }
   }
@@ -204,6 +207,7 @@ export class Watching {
     const jitterMs = this.#context.environment.random.integer(Math.ceil(waitMs * jitterShare) + 1);
     const untilMs = this.#context.nowMs() + waitMs + jitterMs;
     const watch = this.#add(filter, after, options, true);
+    const waiter = new WatchWaiter(watch, this.#context.environment.clock, signal);
     const { client } = options;
     try {
       for (;;) {
@@ -212,26 +216,11 @@ export class Watching {
         const leftMs = untilMs - this.#context.nowMs();
         const hasChanged = !next || next.revisions.some((revision) => isOfTypes(next.eventOf(revision), types));
         if (hasChanged || leftMs <= 0 || signal?.aborted) return;
-        if (!watch.isBehind) await this.#wait(watch, leftMs, signal);
+        if (!watch.isBehind) await waiter.wait(untilMs);
       }
     } finally {
+      waiter.close();
       this.#hub.remove(watch);
     }
-  }
-
-  #wait(watch: Watch, timeoutMs: number, signal: AbortSignal | undefined): Promise<'changed' | 'quiet' | 'aborted'> {
-    return new Promise((resolve) => {
-      const end = (why: 'changed' | 'quiet' | 'aborted') => {
-        cancelTimer();
-        signal?.removeEventListener('abort', abort);
-        watch.onceChanged(null);
-        resolve(why);
-      };
-      const abort = () => end('aborted');
-      const cancelTimer = this.#context.environment.clock.after(timeoutMs, () => end('quiet'));
-      signal?.addEventListener('abort', abort, { once: true });
-      if (signal?.aborted) abort();
-      else watch.onceChanged(() => end('changed'));
-    });
   }
 }

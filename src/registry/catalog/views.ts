@@ -35,7 +35,10 @@ const records = new RecentMap<Instance, InstanceRecord>(processBudget.records, (
  * Returns the public record of an instance. An unchanged instance gives the same cached object, so encodings that are
  * cached for that object are reused too.
  */
-export const toRecord = memoize(records, (instance: Instance) => {
+export const toRecord = memoize(records, newRecord);
+
+/** Works like `toRecord`, but bypasses the cache. Use it for a record that is needed once, or that the caller extends. */
+export function newRecord(instance: Instance): InstanceRecord {
   const { registration, status, lastHeartbeatMs, registeredAtMs, revision, leaseId, maintenance } = instance;
   const record: InstanceRecord = {
     name: registration.name,
@@ -58,7 +61,7 @@ export const toRecord = memoize(records, (instance: Instance) => {
     ...(permanent && { permanent }),
     ...(checks && { checks: checkRecordsOf(instance) }),
   };
-});
+}
 
 function checkRecordsOf({ registration, checks = [] }: Instance): CheckRecord[] {
   return checks.flatMap(({ status, output, sinceMs }, position) => {

@@ -466,3 +466,24 @@ test('a postponed archive waits a whole second again before it writes', async ()
     vi.useRealTimers();
   }
 });
+
+test('many changes of status are stored over several rounds, and can be read meanwhile', async () => {
+  await restart({ statusEventsPerRound: 50 });
+  const store = vi.spyOn(archive, 'store');
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
+  onTestFinished(() => void vi.useRealTimers());
+  // Every fourth event is a change of status.
+  archive.continueFrom({ revision: 2, wallMs: 0 });
+  add(3, 502);
+  const round = async () => {
+    vi.advanceTimersByTime(1_000);
+    await store.mock.results.at(-1)?.value;
+    return store.mock.lastCall?.[0]?.count;
+  };
+  expect(await round()).toBe(200);
+  expect(await readAll(3)).toEqual(events(3, 502));
+  expect([await round(), await round()]).toEqual([200, 100]);
+  vi.useRealTimers();
+  await restart();
+  expect(archive.lastRevision).toBe(502);
+});

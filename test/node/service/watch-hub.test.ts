@@ -1,4 +1,4 @@
-import { describe, expect, test, vi } from 'vitest';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { Scheduler } from '../../../src/base/runtime/scheduler.ts';
 import { systemClock } from '../../../src/base/runtime/system-environment.ts';
 import { History } from '../../../src/history/history.ts';
@@ -255,4 +255,45 @@ test('finds the watchers whose filter includes a service, oldest first', async (
   hub.add({ services: ['web'] }, 0, { client: 'poll for web', isLongPoll: true });
   const clients = (await hub.watchersOf('web')).map(({ client }) => client);
   expect(clients).toEqual(['all', 'web', 'w', 'tag', 'poll for web']);
+});
+
+describe('when many instances return from unknown', () => {
+  function recover(hub: WatchHub, name: string): void {
+    const registration = { name, id: 'one', interfaces: {}, metadata: {} };
+    const [previous, instance] = ['unknown', 'up'].map((status) => ({ registration, status }));
+    const event = { type: 'status', revision: ++revision, instance, previous } as unknown as RegistryEvent;
+    hub.history.append(event);
+    hub.applied(event);
+  }
+
+  /** Returns a sleeping watch whose service has recovered after 200 others. */
+  async function lateWatch() {
+    vi.useFakeTimers({ toFake: ['setTimeout'] });
+    onTestFinished(() => void vi.useRealTimers());
+    const hub = hubAt(0);
+    const [early, late] = [hub.add({ services: ['api'] }, 0), hub.add({ services: ['web'] }, 0)];
+    const [wakeEarly, wake] = [vi.fn(), vi.fn()];
+    early.onceChanged(wakeEarly);
+    late.onceChanged(wake);
+    for (let i = 0; i < 200; i++) recover(hub, 'api');
+    recover(hub, 'web');
+    while (hub.offeredRevision < 201) await new Promise(setImmediate);
+    expect(wakeEarly).toHaveBeenCalledOnce();
+    expect(wake).not.toHaveBeenCalled();
+    return { hub, late, wake };
+  }
+
+  test('the first 200 wake their watches at once, and the others after a second', async () => {
+    const { late, wake } = await lateWatch();
+    vi.advanceTimersByTime(1_000);
+    expect(wake).toHaveBeenCalledOnce();
+    expect(await drain(late)).toEqual([201]);
+  });
+
+  test('any other change wakes the watch at once, and keeps its place in the order', async () => {
+    const { hub, late, wake } = await lateWatch();
+    happen(hub, 'web');
+    expect(wake).toHaveBeenCalledOnce();
+    expect(await drain(late)).toEqual([201, 202]);
+  });
 });
