@@ -1,3 +1,4 @@
+import type { ClusterEvent } from './causes/cluster-events.ts';
 import type { ChangeType, InstanceRecord, WatchedRecord } from './records.ts';
 import type { InstanceFilter } from './service.ts';
 
@@ -15,6 +16,8 @@ export interface HistoryQuery extends InstanceFilter {
   readonly grouped?: boolean | undefined;
   /** The most entries in a page: 1 to 1000, and 100 by default. */
   readonly limit?: number | undefined;
+  /** If true, each page also has the events of the registry itself. */
+  readonly cluster_events?: boolean | undefined;
 }
 
 /** An entry of the history: one change, or a group of equal changes of the same service. */
@@ -29,6 +32,8 @@ export interface PastChange {
    * change of the status, for an expiry, and for a group whose changes have different actors.
    */
   readonly actor: string | null;
+  /** Why the change happened, as its requester said or as the registry observed. It is absent if nothing says why. */
+  readonly reason?: string | undefined;
   /** The instance after the change. */
   readonly record: WatchedRecord;
   /** The earlier values of the fields that `record.changed` names, or `null` for a new instance. */
@@ -58,6 +63,8 @@ export interface ChangesInInterval {
 export interface HistoryPage {
   /** The latest change comes first. */
   readonly changes: readonly PastChange[];
+  /** The events of the registry itself in the time span of this page, latest first, if the query asked for them. */
+  readonly cluster_events?: readonly ClusterEvent[] | undefined;
   /** The number of all matching changes after `begins_after`, regardless of grouping and paging. */
   readonly total: number;
   /**

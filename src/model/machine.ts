@@ -205,6 +205,8 @@ export interface RegistryEvent {
   readonly serviceSize?: number | undefined;
   /** Who requested the change. It is absent for changes of status and for expiry. */
   readonly actor?: string | undefined;
+  /** The reason that the requester of a deregistration or a drain gave. */
+  readonly reason?: string | undefined;
 }
 
 /** What applying one entry did. */

@@ -163,6 +163,8 @@ export interface MaintenanceUpdate {
   readonly draining?: boolean | undefined;
   /** The instance's relative share of requests, from 1 to 65535. */
   readonly weight?: number | undefined;
+  /** Why the instance is drained, for the history. */
+  readonly reason?: string | undefined;
 }
 
 export interface MaintenanceResult extends Maintenance {

@@ -116,7 +116,13 @@ export function checkUpdate(update: unknown): UpdateRequest {
   return toUpdateRequest(update as InstanceUpdate);
 }
 
-const typeOfMaintenance = { name: 'string', id: 'string', draining: 'boolean', weight: 'number' } as const;
+const typeOfMaintenance = {
+  name: 'string',
+  id: 'string',
+  draining: 'boolean',
+  weight: 'number',
+  reason: 'string',
+} as const;
 
 /** Checks the names and types of the fields of a change of maintenance, which protobuf would omit or convert. */
 export function checkMaintenance(update: unknown): MaintenanceUpdate {

@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { type ClusterEvent, clusterEventTypes } from '../../../model/causes/cluster-events.ts';
 import { checkFields } from '../../../model/checks/check-schemas.ts';
 import { type CheckRecord, checkStatuses } from '../../../model/checks/checks.ts';
 import type { DependencyGraph, RelatedService } from '../../../model/dependencies.ts';
@@ -103,6 +104,16 @@ const instanceSelection = instance
   .required({ name: true, id: true })
   .describe('Selected fields of an instance.');
 const shownInstance = z.union([instance, instanceSelection]);
+
+const clusterEvent = fieldsOf<ClusterEvent>()({
+  number: count,
+  type: z.enum(clusterEventTypes),
+  at: timestamp,
+  since: timestamp.optional(),
+  revision: count,
+  member: z.string().optional(),
+  text: z.string(),
+});
 
 const watched = fieldsOf<WatchedRecord>()({
   ...record,
@@ -280,6 +291,7 @@ export const schemas = {
   ),
   WatchedInstance: watched,
   History: fieldsOf<HistoryPage>()({
+    cluster_events: z.array(clusterEvent).optional().describe('The events of the registry itself, latest first.'),
     changes: z.array(
       fieldsOf<PastChange>()({
         type: querySchemas.type.element,
@@ -291,6 +303,7 @@ export const schemas = {
           .describe(
             'Who asked for the change: the address of the client, or "member NAME". null for changes of the status, for expiry, and if different clients asked for the changes of a group.',
           ),
+        reason: z.string().optional().describe('Why the change happened, if that is known.'),
         record: watched,
         // The cast is safe: the inferred type differs only in allowing `undefined`, which JSON cannot contain.
         before: instance

@@ -1,0 +1,40 @@
+/**
+ * The kinds of event that concern the registry itself:
+ *
+ * - `leader_changed`: another member became the leader, or the same member was elected again.
+ * - `no_leader`: the cluster had no leader from `since` to `at`.
+ * - `restarted`: the whole cluster continued after all members were down, so instances became `unknown`.
+ * - `restored`: the cluster was founded from a backup.
+ * - `member_added`, `member_removed`, `member_changed`: the members or their roles changed.
+ * - `lease_clock_slow`: leases aged slowly from `since` to `at`, so dead instances were found late.
+ */
+export const clusterEventTypes = [
+  'leader_changed',
+  'no_leader',
+  'restarted',
+  'restored',
+  'member_added',
+  'member_removed',
+  'member_changed',
+  'lease_clock_slow',
+] as const;
+
+export type ClusterEventType = (typeof clusterEventTypes)[number];
+
+/** An event of the registry itself. It changes no instance, so it has no revision of its own. */
+export interface ClusterEvent {
+  /** The position among the cluster's events. It grows by one with each event, and is the same on all members. */
+  readonly number: number;
+  /** A later release can add types. */
+  readonly type: ClusterEventType;
+  /** The time of the event by the leader's clock, or the end of the period that it describes. */
+  readonly at: string;
+  /** The start of the period that the event describes; absent for an event without a duration. */
+  readonly since?: string | undefined;
+  /** The revision of the registry when the event happened. The changes that the event caused have greater revisions. */
+  readonly revision: number;
+  /** The member that the event is about, such as the new leader. */
+  readonly member?: string | undefined;
+  /** One sentence that describes the event for people. */
+  readonly text: string;
+}

@@ -1,0 +1,63 @@
+/** Asks why a service is down, or was down. */
+export interface WhyQuery {
+  readonly service: string;
+  /** Explains the outage at this time (RFC 3339) instead of the current or latest outage. */
+  readonly at?: string | undefined;
+  /** Considers only the instances of this environment. */
+  readonly environment?: string | undefined;
+}
+
+/**
+ * The recorded cause of an outage:
+ *
+ * - `crash`: the process ended with an exit code other than 0, or by a signal.
+ * - `release`: the instances failed soon after a new version had registered.
+ * - `check`: a health check failed.
+ * - `dependency`: a service on which this service depends failed first.
+ * - `drain`: somebody drained the instances.
+ * - `deregistration`: somebody deregistered the instances.
+ * - `heartbeats`: the heartbeats stopped.
+ * - `registry`: the registry itself restarted, was restored, or had no leader.
+ */
+export const causes = [
+  'crash',
+  'release',
+  'check',
+  'dependency',
+  'drain',
+  'deregistration',
+  'heartbeats',
+  'registry',
+] as const;
+
+export type Cause = (typeof causes)[number];
+
+/** One recorded fact that belongs to an explanation. */
+export interface Fact {
+  /** `evidence` is the first sign of the outage, `change` happened shortly before it, and `effect` followed from it. */
+  readonly kind: 'evidence' | 'change' | 'effect';
+  readonly at: string;
+  /** The service that the fact is about; absent for an event of the registry itself. */
+  readonly service?: string | undefined;
+  /** Who requested the change, as in the history; absent if nobody did. */
+  readonly actor?: string | undefined;
+  /** One sentence, without the time. It can contain text from clients, such as the output of a check. */
+  readonly text: string;
+}
+
+/** Explains an outage of a service from the history. Every interface shows this same result. */
+export interface Explanation {
+  readonly service: string;
+  /** The answer in one or two sentences. It also says so if there was no outage, or if the history has no cause. */
+  readonly summary: string;
+  /** When the outage began; absent if there was none, or if it began before the history. */
+  readonly began_at?: string | undefined;
+  /** When the outage ended; absent while it lasts. */
+  readonly ended_at?: string | undefined;
+  /** Absent if there was no outage, or if the history has no cause. A later release can add causes. */
+  readonly cause?: Cause | undefined;
+  /** The facts, oldest first. */
+  readonly facts: readonly Fact[];
+  /** The services that depend on this service, directly or not, and that failed during its outage. */
+  readonly affected: readonly string[];
+}
