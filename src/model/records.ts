@@ -1,5 +1,6 @@
 /** This file defines the records that clients see. Their fields are the same in REST, in gRPC and in the manual. */
 
+import type { ClusterEvent } from './causes/cluster-events.ts';
 import type { Check, CheckBody, CheckOrigin, CheckRecord } from './checks/checks.ts';
 import type { Compat } from './compat.ts';
 import type { Maintenance } from './maintenance.ts';
@@ -122,6 +123,17 @@ export type WatchEvent =
   | { readonly type: 'compacted'; readonly revision: number; readonly new_cluster?: true | undefined }
   | { readonly type: 'synced' | 'progress'; readonly revision: number };
 
+/** An event of the registry itself. Only a watch with `cluster_events: true` gets these events. */
+export interface ClusterWatchEvent {
+  readonly type: 'cluster';
+  /** The watch has delivered all changes up to this revision. The event takes no revision of its own. */
+  readonly revision: number;
+  readonly event: ClusterEvent;
+}
+
+/** What a watch with `cluster_events: true` delivers. */
+export type AnyWatchEvent = WatchEvent | ClusterWatchEvent;
+
 /** A likely mistake in a registration that is valid. */
 export interface RegistrationWarning {
   /** The path of the field that the warning is about, such as `interfaces.REST`. */
@@ -163,7 +175,7 @@ export interface MaintenanceUpdate {
   readonly draining?: boolean | undefined;
   /** The instance's relative share of requests, from 1 to 65535. */
   readonly weight?: number | undefined;
-  /** Why the instance is drained, for the history. */
+  /** Why the settings change, in at most 200 characters. The history shows the reason. */
   readonly reason?: string | undefined;
 }
 
@@ -178,6 +190,12 @@ export interface HeartbeatTarget {
   readonly id: string;
   /** If this is given, it must be the instance's current lease id. */
   readonly lease_id?: number | undefined;
+}
+
+/** The instance to deregister. */
+export interface Deregistration extends HeartbeatTarget {
+  /** Why the instance leaves, in at most 200 characters. The history shows the reason. */
+  readonly reason?: string | undefined;
 }
 
 export interface HeartbeatResult {

@@ -6,6 +6,7 @@ import type { DelayedLease } from './gateway.ts';
 import type { HistoryPage, HistoryQuery } from './history.ts';
 import type { Overview, SearchHit, SearchQuery, WatcherRecord } from './overview.ts';
 import type {
+  AnyWatchEvent,
   DeregistrationResult,
   HeartbeatResult,
   HeartbeatsResult,
@@ -221,6 +222,18 @@ export interface WatchQuery extends InstanceFilter {
   readonly initial?: boolean | undefined;
 }
 
+/**
+ * A watch that can also ask for the events of the registry itself. It is a separate type, so that the events of all
+ * other watches keep the narrower type `WatchEvent`.
+ */
+export interface ClusterWatchQuery extends WatchQuery {
+  /** If true, the watch also delivers `cluster` events. The filters do not apply to them. */
+  readonly cluster_events?: boolean | undefined;
+}
+
+/** A watch that does not ask for the events of the registry itself. */
+export type InstanceWatchQuery = WatchQuery & { readonly cluster_events?: false | undefined };
+
 /** The options of a watch. Aborting their `signal` ends the watch. */
 export type WatchOptions = ReadOptions;
 
@@ -253,6 +266,7 @@ export interface RegistryService {
   register(input: unknown, options?: ServedOptions): Promise<RegistrationResult>;
   heartbeat(target: unknown, options?: ServedOptions): Promise<HeartbeatResult>;
   heartbeats(targets: readonly unknown[], options?: ServedOptions): Promise<HeartbeatsResult>;
+  /** @param target a `Deregistration` */
   deregister(target: unknown, options?: ServedOptions): Promise<DeregistrationResult>;
   /** Changes parts of a listed instance, which keeps its lease. @param update an `InstanceUpdate` */
   update(update: unknown, options?: ServedOptions): Promise<InstanceRecord>;
@@ -290,7 +304,8 @@ export interface RegistryService {
    * linearizable unless the options ask for `stale`. The stream ends when `signal` is aborted. It throws if this member
    * cannot continue, and the client can then resume at any member.
    */
-  watch(query: WatchQuery, options?: ServedOptions): AsyncIterable<WatchEvent>;
+  watch(query: InstanceWatchQuery, options?: ServedOptions): AsyncIterable<WatchEvent>;
+  watch(query: ClusterWatchQuery, options?: ServedOptions): AsyncIterable<AnyWatchEvent>;
 }
 
 /** The registry that an API serves. A member may return the result of a lookup synchronously if it need not wait. */

@@ -1,19 +1,20 @@
 import type { z } from 'zod';
 import { objectOf } from '../../base/sparse-objects.ts';
+import type { WhyQuery } from '../causes/explanation.ts';
 import { RegistryError } from '../errors.ts';
 import type { HistoryQuery } from '../history.ts';
 import type { SearchQuery } from '../overview.ts';
 import type {
   CapabilityQuery,
   CatalogQuery,
+  ClusterWatchQuery,
   Consistency,
   InstanceFilter,
   ListQuery,
   LongPoll,
-  WatchQuery,
 } from '../service.ts';
 import { shortened } from '../validation/json-values.ts';
-import { parseWith } from '../validation/validation.ts';
+import { parseName, parseWith } from '../validation/validation.ts';
 import { catalogFilters, changeTypes, instanceFilters, serviceFilters } from './query-parameters.ts';
 import {
   catalogLimit,
@@ -109,6 +110,7 @@ export function parseHistoryQuery(raw: Raw, alsoAllowed: readonly string[] = [])
       'until',
       'before',
       'grouped',
+      'cluster_events',
       'limit',
       ...alsoAllowed,
     ]),
@@ -117,8 +119,18 @@ export function parseHistoryQuery(raw: Raw, alsoAllowed: readonly string[] = [])
     until: single(raw, 'until'),
     before: single(raw, 'before'),
     grouped: single(raw, 'grouped'),
+    cluster_events: single(raw, 'cluster_events'),
     limit: single(raw, 'limit'),
   };
+}
+
+/**
+ * Parses the question why a service is down.
+ * @throws RegistryError `validation_error` for an invalid service name, or `invalid_parameter` that names the parameter
+ */
+export function parseWhyQuery(service: unknown, raw: Raw, alsoAllowed: readonly string[] = []): WhyQuery {
+  refuseUnknown(raw, ['at', 'environment', ...alsoAllowed]);
+  return { service: parseName(service), at: single(raw, 'at'), environment: single(raw, 'environment') };
 }
 
 /** @throws RegistryError `invalid_parameter` that names the invalid parameter */
@@ -143,11 +155,12 @@ export function parseCapabilityQuery(raw: Raw): CapabilityQuery {
 }
 
 /** Works like `parseInstanceFilter`, and also parses the parameters of a watch. */
-export function parseWatchQuery(raw: Raw, alsoAllowed: readonly string[] = []): WatchQuery {
+export function parseWatchQuery(raw: Raw, alsoAllowed: readonly string[] = []): ClusterWatchQuery {
   return {
-    ...parseInstanceFilter(raw, [...serviceFilters, 'from', 'initial', ...alsoAllowed]),
+    ...parseInstanceFilter(raw, [...serviceFilters, 'from', 'initial', 'cluster_events', ...alsoAllowed]),
     from: single(raw, 'from'),
     initial: single(raw, 'initial'),
+    cluster_events: single(raw, 'cluster_events'),
   };
 }
 

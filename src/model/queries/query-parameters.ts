@@ -1,7 +1,7 @@
 import { RegistryError } from '../errors.ts';
 import type { HistoryQuery } from '../history.ts';
 import type { ChangeType } from '../records.ts';
-import type { InstanceFilter, ListQuery, WatchQuery } from '../service.ts';
+import type { ClusterWatchQuery, InstanceFilter, ListQuery } from '../service.ts';
 
 /** A page of a list or of the history has at most this many entries. */
 export const maxLimit = 1_000;
@@ -120,13 +120,13 @@ export const changeTypes = [
   'expired',
 ] as const satisfies readonly ChangeType[];
 
-type Query = ListQuery & WatchQuery & HistoryQuery;
+type Query = ListQuery & ClusterWatchQuery & HistoryQuery;
 
 const parameterOf: ReadonlyMap<string, string> = new Map<keyof Query, string>([
   ...Object.entries(filterParameters).map(([parameter, { field }]) => [field, parameter] as const),
-  ...(['limit', 'offset', 'cursor', 'from', 'initial', 'since', 'until', 'before', 'grouped'] as const).map(
-    (name) => [name, name] as const,
-  ),
+  ...(
+    ['limit', 'offset', 'cursor', 'from', 'initial', 'since', 'until', 'before', 'grouped', 'cluster_events'] as const
+  ).map((name) => [name, name] as const),
   ['types', 'type'],
 ]);
 
@@ -208,6 +208,7 @@ function expectedInstead(field: keyof Query, value: unknown): string | null {
       return typeof value === 'string' && isTime(value) ? null : 'a time such as "2026-01-01T12:00:00Z"';
     case 'initial':
     case 'grouped':
+    case 'cluster_events':
       return typeof value === 'boolean' ? null : 'true or false';
     default:
       return isText(value) ? null : 'a string';

@@ -92,6 +92,8 @@ export const querySchemas = {
   until: time,
   before: revision,
   grouped: truth,
+  cluster_events: truth,
+  at: time,
   q: searchedText,
   task: searchedText,
   transitive: truth,

@@ -168,6 +168,22 @@ export const targetBody = z.strictObject(
   { error: objectError('must be a JSON object') },
 );
 
+export const maxReasonCharacters = 200;
+
+/** The length is counted in code points, as JSON Schema and the Python client count it. */
+export const reason = z
+  .string({ error: 'must be a text such as "planned restart"' })
+  .refine(
+    (text) => text.length <= 2 * maxReasonCharacters && [...text].length <= maxReasonCharacters,
+    `must have at most ${maxReasonCharacters} characters`,
+  )
+  .meta({ maxLength: maxReasonCharacters });
+
+export const deregistrationBody = z.strictObject(
+  { ...targetBody.shape, reason: reason.optional() },
+  { error: objectError('must be a JSON object') },
+);
+
 export const updateBody = z.strictObject(
   {
     ...Object.fromEntries([...fixedFields, ...readOnlyFields].map((field) => [field, readOnly])),
@@ -201,6 +217,7 @@ export const maintenanceBody = z.strictObject(
       .max(maxWeight, `must be at most ${maxWeight}`)
       .optional()
       .describe('Share of the requests, relative to the other instances of the service. Default: 100.'),
+    reason: reason.optional().describe('Why the settings change. The history shows the reason.'),
   },
   { error: objectError('must be a JSON object such as {"draining": true}') },
 );

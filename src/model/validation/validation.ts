@@ -7,6 +7,7 @@ import { type ErrorCode, RegistryError } from '../errors.ts';
 import { checkInterface } from '../interfaces.ts';
 import { completeTtl, longestTtlSeconds, type TtlPolicy } from '../lease-times.ts';
 import type {
+  Deregistration,
   HeartbeatFailure,
   HeartbeatTarget,
   InstanceUpdate,
@@ -27,6 +28,7 @@ import {
 import { withText, written } from '../stored/logged-registration.ts';
 import { checkJson, shortened } from './json-values.ts';
 import {
+  deregistrationBody,
   environments,
   instanceId,
   isInstanceId,
@@ -61,10 +63,22 @@ export const maxIndexedValues = 256;
 export function parseMaintenance(input: unknown): MaintenanceUpdate {
   checkJson(input);
   const update = parseWith(maintenanceBody, input, 'validation_error');
-  if (update.draining !== undefined || update.weight !== undefined) return update;
+  if (update.draining !== undefined || update.weight !== undefined) return withoutEmptyReason(update);
   throw new RegistryError('validation_error', 'Set draining, weight or both, such as {"draining": true}.', {
     field: 'draining',
   });
+}
+
+/** @throws RegistryError `validation_error` with the field */
+export function parseDeregistration(input: unknown): Deregistration {
+  if (isPlainTarget(input)) return input;
+  checkJson(input);
+  return withoutEmptyReason(parseWith(deregistrationBody, input, 'validation_error'));
+}
+
+/** An empty reason counts as no reason, because gRPC cannot tell the two apart. */
+function withoutEmptyReason<T extends Pick<Deregistration, 'reason'>>({ reason, ...write }: T): T {
+  return (reason ? { ...write, reason } : write) as T;
 }
 
 /**

@@ -13,17 +13,18 @@ import type { Overview, SearchQuery } from '../../model/overview.ts';
 import { cursorAfter, parseCursor } from '../../model/queries/cursor.ts';
 import { defaultLimit, defaultSearchLimit } from '../../model/queries/queries.ts';
 import { maxLimit } from '../../model/queries/query-parameters.ts';
-import type { ChangeType, InstanceRecord, WatchEvent } from '../../model/records.ts';
+import type { AnyWatchEvent, ChangeType, InstanceRecord, WatchEvent } from '../../model/records.ts';
 import type {
   CapabilityQuery,
   CatalogPage,
   CatalogQuery,
+  ClusterWatchQuery,
   InstanceFilter,
   InstancePage,
+  InstanceWatchQuery,
   ListQuery,
   ReadResponse,
   ServedOptions,
-  WatchQuery,
 } from '../../model/service.ts';
 import { toRecord } from '../../registry/catalog/views.ts';
 import { makingGraph } from '../../views/graph.ts';
@@ -217,7 +218,9 @@ export class LocalReads {
     return { ...this.position(), value, revision, staleness_ms };
   }
 
-  watch(query: WatchQuery, options: ServedOptions = {}): AsyncIterable<WatchEvent> {
+  watch(query: InstanceWatchQuery, options?: ServedOptions): AsyncIterable<WatchEvent>;
+  watch(query: ClusterWatchQuery, options?: ServedOptions): AsyncIterable<AnyWatchEvent>;
+  watch(query: ClusterWatchQuery, options: ServedOptions = {}): AsyncIterable<AnyWatchEvent> {
     return this.#watching.watch(query, options);
   }
 
