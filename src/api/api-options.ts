@@ -58,6 +58,8 @@ export interface CompatOptions {
   readonly datacenter: string;
   /** Whether a service id from a Consul client is unique only for its agent, or in the whole cluster. */
   readonly consulIds: 'agent' | 'cluster';
+  /** The port on which this member serves DNS, or `null` if it serves no DNS. */
+  readonly dnsPort?: number | null;
 }
 
 /** The administrative operations of a member, which only operators may call. */

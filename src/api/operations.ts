@@ -1,4 +1,5 @@
 import type { Eventually } from '../base/eventually.ts';
+import type { WhyQuery } from '../model/causes/explanation.ts';
 import type { CheckResult } from '../model/checks/checks.ts';
 import type { CompatService, ListingScope, ListingView } from '../model/compat.ts';
 import type { CheckDefinition, ServiceDefinition } from '../model/consul/definitions.ts';
@@ -6,14 +7,15 @@ import { RegistryError } from '../model/errors.ts';
 import type { DelayedLease, ServiceLookup } from '../model/gateway.ts';
 import type { HistoryQuery } from '../model/history.ts';
 import type { SearchQuery } from '../model/overview.ts';
-import type { InstanceUpdate, RegistrationBody } from '../model/records.ts';
+import type { InstanceUpdate, RegistrationBody, WatchEvent } from '../model/records.ts';
 import type {
   CapabilityQuery,
   CatalogQuery,
+  ClusterWatchQuery,
   InstanceFilter,
+  InstanceWatchQuery,
   ListQuery,
   ServedOptions,
-  WatchQuery,
 } from '../model/service.ts';
 import type { TokenService } from '../model/tokens.ts';
 import { parseRequest, parseTokenRequest, tokenName } from '../model/validation/token-request.ts';
@@ -63,6 +65,11 @@ const ofAgent = <In>(run: (agent: ConsulAgent, input: In) => Promise<void>, inIt
   inItsLane((services, input: In & { readonly agent: string }, options, caller) =>
     run(new ConsulAgent(services, compatOf(services), input.agent, options, caller), input),
   );
+
+/** The operation `watch`, with the wider types for a query that can ask for the events of the registry itself. */
+export const watchAnyEvents = watch(({ registry }, query: ClusterWatchQuery, options) =>
+  registry.watch(query, options)[Symbol.asyncIterator](),
+);
 
 /**
  * All operations, each with the permission that it needs and the scheduler lane in which it waits. The registry
@@ -117,6 +124,7 @@ export const operations = {
   list: read(({ registry }, query: ListQuery, options) => registry.list(query, options)),
   catalog: read(({ registry }, query: CatalogQuery, options) => registry.catalog(query, options)),
   history: read(({ registry }, query: HistoryQuery, options) => registry.history(query, options)),
+  why: read(({ registry }, query: WhyQuery, options) => registry.why(query, options)),
   search: read(({ registry }, query: SearchQuery, options) => registry.search(query, options)),
   capabilities: read(({ registry }, query: CapabilityQuery, options) => registry.capabilities(query, options)),
   /** The MCP SDK writes the response itself. This operation only reserves memory for the message until then. */
@@ -125,7 +133,7 @@ export const operations = {
   overview: read(({ registry }, _, options) => registry.overview(options)),
   watchers: read(({ cluster }, service: string, options) => cluster.watchers(service, options)),
   stateHash: read(({ cluster }, _, options) => cluster.status({ ...options, stateHash: true })),
-  watch: watch(({ registry }, query: WatchQuery, options) => registry.watch(query, options)[Symbol.asyncIterator]()),
+  watch: watchAnyEvents as Operation<InstanceWatchQuery, AsyncIterator<WatchEvent>>,
 
   status: monitoring(({ cluster }, _, options) => cluster.status(options)),
   health: monitoring(({ cluster }, _, options) => cluster.health(options)),

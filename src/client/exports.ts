@@ -8,6 +8,8 @@ import type { RegistryError } from '../model/errors.ts';
 export type ErrorCode = RegistryError['code'];
 
 export type { Finding } from '../model/advice/findings.ts';
+export type { ClusterEvent, ClusterEventType } from '../model/causes/cluster-events.ts';
+export type { Cause, Explanation, Fact, WhyQuery } from '../model/causes/explanation.ts';
 export type { Check, CheckBody, CheckRecord, CheckStatus, CheckType } from '../model/checks/checks.ts';
 export type {
   DependencyEdge,
@@ -32,8 +34,11 @@ export type {
   WatcherRecord,
 } from '../model/overview.ts';
 export type {
+  AnyWatchEvent,
   ChangeEvent,
   ChangeType,
+  ClusterWatchEvent,
+  Deregistration,
   DeregistrationResult,
   Environment,
   HeartbeatFailure,
@@ -59,6 +64,7 @@ export type {
   CatalogPage,
   CatalogQuery,
   ClusterStatus,
+  ClusterWatchQuery,
   Consistency,
   HealthReport,
   InstanceFilter,
@@ -83,4 +89,9 @@ export {
 } from './discovery/waiting.ts';
 export type { MemberAddresses, ReadRequestOptions, RequestOptions } from './manifest-client.ts';
 export type { KeepOptions } from './registration/keep-options.ts';
-export { KeptRegistration, type KeptState, type StopReport } from './registration/kept-registration.ts';
+export {
+  KeptRegistration,
+  type KeptState,
+  type StopOptions,
+  type StopReport,
+} from './registration/kept-registration.ts';

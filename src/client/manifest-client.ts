@@ -1,9 +1,12 @@
+import type { Explanation, WhyQuery } from '../model/causes/explanation.ts';
 import type { DependencyGraph } from '../model/dependencies.ts';
 import { RegistryError } from '../model/errors.ts';
 import type { HistoryPage, HistoryQuery } from '../model/history.ts';
 import type { Overview, SearchHit } from '../model/overview.ts';
 import { checkOnlyFilters, maxLimit } from '../model/queries/query-parameters.ts';
 import type {
+  AnyWatchEvent,
+  Deregistration,
   DeregistrationResult,
   HeartbeatResult,
   HeartbeatTarget,
@@ -15,7 +18,14 @@ import type {
   RegistrationResult,
   WatchEvent,
 } from '../model/records.ts';
-import type { CatalogQuery, InstanceFilter, ReadResponse, ServiceSummary, WatchQuery } from '../model/service.ts';
+import type {
+  CatalogQuery,
+  ClusterWatchQuery,
+  InstanceFilter,
+  InstanceWatchQuery,
+  ReadResponse,
+  ServiceSummary,
+} from '../model/service.ts';
 import { checkAddresses, checkObject, queryCopy, targetIn } from './calls/arguments.ts';
 import type { CallSettings } from './calls/attempts.ts';
 import type { Transport } from './calls/member.ts';
@@ -137,10 +147,10 @@ export class ManifestClient {
 
   /**
    * Removes an instance. If this client keeps it registered, its heartbeats end too, unless the registry rejects the
-   * request.
+   * request. The history shows the optional `reason`.
    */
-  async deregister(instance: HeartbeatTarget, options?: RequestOptions): Promise<DeregistrationResult> {
-    const target = targetIn(instance);
+  async deregister(instance: Deregistration, options?: RequestOptions): Promise<DeregistrationResult> {
+    const target = { ...targetIn(instance), ...(instance.reason !== undefined && { reason: instance.reason }) };
     return (this.#keptAs(target) ?? this.calls).deregister(target, options);
   }
 
@@ -197,6 +207,14 @@ export class ManifestClient {
     return (await this.calls.history(queryCopy(query), options)).value;
   }
 
+  /**
+   * Explains the current or latest outage of a service from the history, or its outage at the time `query.at`.
+   * @throws RegistryError `not_found` if the members run a release that cannot explain outages
+   */
+  async why(name: string, query: Omit<WhyQuery, 'service'> = {}, options?: ReadRequestOptions): Promise<Explanation> {
+    return (await this.calls.why({ ...query, service: name }, options)).value;
+  }
+
   /** Services, instances, tags, owners and regions that contain a text, best matches first. @param limit 10 by default, at most 100 */
   async search(text: string, limit?: number, options?: ReadRequestOptions): Promise<readonly SearchHit[]> {
     return (await this.calls.search({ text, limit }, options)).value;
@@ -220,7 +238,10 @@ export class ManifestClient {
    * closed. When a member fails, the watch continues at another member.
    * @throws RegistryError if the registry rejects the query, or if no member responds at the beginning
    */
-  watch(query: WatchQuery = {}, options?: WatchCallOptions): AsyncGenerator<WatchEvent, void> {
+  watch(query?: InstanceWatchQuery, options?: WatchCallOptions): AsyncGenerator<WatchEvent, void>;
+  /** With `cluster_events: true`, the watch also yields the events of the registry itself. */
+  watch(query: ClusterWatchQuery, options?: WatchCallOptions): AsyncGenerator<AnyWatchEvent, void>;
+  watch(query: ClusterWatchQuery = {}, options?: WatchCallOptions): AsyncGenerator<AnyWatchEvent, void> {
     return this.calls.watch(queryCopy(query), options);
   }
 

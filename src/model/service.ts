@@ -1,5 +1,6 @@
 import type { Eventually } from '../base/eventually.ts';
 import type { Finding } from './advice/findings.ts';
+import type { Explanation, WhyQuery } from './causes/explanation.ts';
 import type { DependencyGraph } from './dependencies.ts';
 import type { FigureHistory, MemberFigures } from './figures.ts';
 import type { DelayedLease } from './gateway.ts';
@@ -290,6 +291,8 @@ export interface RegistryService {
   catalog(query?: CatalogQuery, options?: ServedOptions): Promise<ReadResponse<CatalogPage>>;
   /** Returns the past changes that the history still has, with the latest first. */
   history(query: HistoryQuery, options?: ServedOptions): Promise<ReadResponse<HistoryPage>>;
+  /** Explains the current or latest outage of a service from the history. */
+  why(query: WhyQuery, options?: ServedOptions): Promise<ReadResponse<Explanation>>;
   /** Returns the services, instances, tags, owners and regions that contain a text, with the best matches first. */
   search(query: SearchQuery, options?: ServedOptions): Promise<ReadResponse<readonly SearchHit[]>>;
   /** Finds the services that fit a task, with the best first, and returns one instance of each that is up. */

@@ -204,8 +204,8 @@ export async function serveMember(
   };
 }
 
-export function compatOf(member: Member, { nodeId, datacenter, consulIds }: MemberOptions): CompatOptions {
-  return { service: member.registry.compat, nodeId, datacenter, consulIds };
+export function compatOf(member: Member, { nodeId, datacenter, consulIds, dnsPort }: MemberOptions): CompatOptions {
+  return { service: member.registry.compat, nodeId, datacenter, consulIds, dnsPort };
 }
 
 /**

@@ -1,3 +1,4 @@
+import type { ClusterEvent } from '../model/causes/cluster-events.ts';
 import type { ChangesInInterval, HistoryPage, HistoryQuery, PastChange } from '../model/history.ts';
 import type { SearchHit, SearchQuery } from '../model/overview.ts';
 import type { InstanceRecord } from '../model/records.ts';
@@ -19,6 +20,7 @@ export interface GetHistoryRequest extends QueryRequest {
   readonly until?: string | undefined;
   readonly before_revision?: number | undefined;
   readonly grouped?: boolean | undefined;
+  readonly cluster_events?: boolean | undefined;
   readonly limit?: number | undefined;
 }
 
@@ -30,6 +32,7 @@ interface PastChangeMessage extends Omit<PastChange, 'type' | 'record' | 'servic
 
 export interface GetHistoryResponse extends QueryResponse {
   readonly changes: readonly PastChangeMessage[];
+  readonly cluster_events: readonly ClusterEvent[];
   readonly total: number;
   readonly failures: number;
   readonly begins_after_revision: number;
@@ -48,14 +51,15 @@ export interface SearchResponse extends QueryResponse {
 }
 
 export function toGetHistoryRequest(query: HistoryQuery, options: ReadOptions): GetHistoryRequest {
-  const { types, since, until, before: before_revision, grouped, limit, ...filter } = query;
-  return { types, since, until, before_revision, grouped, limit, ...toQueryRequest(filter, options) };
+  const { types, since, until, before: before_revision, grouped, cluster_events, limit, ...filter } = query;
+  return { types, since, until, before_revision, grouped, cluster_events, limit, ...toQueryRequest(filter, options) };
 }
 
 /** Converts the request to a query, which the caller must still validate. */
 export function fromGetHistoryRequest(request: GetHistoryRequest): HistoryQuery {
   const { filter, types, since, until, before_revision: before, grouped, limit } = request;
-  return { ...fromFilter(filter), types, since, until, before, grouped, limit: limit || undefined };
+  const cluster_events = request.cluster_events || undefined;
+  return { ...fromFilter(filter), types, since, until, before, grouped, cluster_events, limit: limit || undefined };
 }
 
 /** Converts a page except for the elements of its lists. The caller converts each element with `toHistoryMessage`. */
@@ -70,17 +74,22 @@ export function toGetHistoryResponse(page: HistoryPage): object {
 }
 
 /** Converts one element of any list in a `HistoryPage` to its gRPC message. */
-export function toHistoryMessage(element: PastChange | ChangesInInterval): object {
+export function toHistoryMessage(element: PastChange | ChangesInInterval | ClusterEvent): object {
   if (!('record' in element)) return element;
   const { type, record, ...facts } = element;
   return { ...facts, change: toChange(type, record) };
 }
 
-export function fromGetHistoryResponse(response: GetHistoryResponse): ReadResponse<HistoryPage> {
+/** @param query tells whether the page has `cluster_events`, because protobuf cannot tell an empty list from none */
+export function fromGetHistoryResponse(
+  response: GetHistoryResponse,
+  query: HistoryQuery = {},
+): ReadResponse<HistoryPage> {
   const { changes, total, failures, begins_after_revision, begins_at, intervals, interval, searched_back_to } =
     response;
   return fromQueryResponse(response, {
     changes: changes.map(fromPastChange),
+    ...(query.cluster_events && { cluster_events: response.cluster_events }),
     total,
     failures,
     begins_after: begins_after_revision,

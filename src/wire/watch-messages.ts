@@ -1,6 +1,7 @@
 import { memoize } from '../base/memoize.ts';
-import type { ChangeEvent, ChangeType, InstanceRecord, WatchEvent, WatchedRecord } from '../model/records.ts';
-import type { WatchOptions, WatchQuery } from '../model/service.ts';
+import type { ClusterEvent } from '../model/causes/cluster-events.ts';
+import type { AnyWatchEvent, ChangeEvent, ChangeType, InstanceRecord, WatchedRecord } from '../model/records.ts';
+import type { ClusterWatchQuery, WatchOptions } from '../model/service.ts';
 import { type FilterMessage, fromFilter, toFilter } from './query-messages.ts';
 
 /** This file converts between the messages of `Watch` and the registry's own types. */
@@ -9,6 +10,7 @@ export interface WatchRequest {
   readonly filter?: FilterMessage | undefined;
   readonly after_revision?: number | undefined;
   readonly initial?: boolean | undefined;
+  readonly cluster_events?: boolean | undefined;
   readonly consistency?: string | undefined;
 }
 
@@ -27,16 +29,22 @@ export interface WatchResponse {
   readonly synced?: object;
   readonly compacted?: { readonly new_cluster: boolean };
   readonly progress?: object;
+  readonly cluster?: ClusterEvent;
 }
 
-export function toWatchRequest(query: WatchQuery, { consistency }: WatchOptions): WatchRequest {
-  const { from: after_revision, initial, ...filter } = query;
-  return { filter: toFilter(filter), after_revision, initial, consistency };
+export function toWatchRequest(query: ClusterWatchQuery, { consistency }: WatchOptions): WatchRequest {
+  const { from: after_revision, initial, cluster_events, ...filter } = query;
+  return { filter: toFilter(filter), after_revision, initial, cluster_events, consistency };
 }
 
 /** Converts the request to a query, which the caller must still validate. */
-export function fromWatchRequest({ filter, after_revision: from, initial }: WatchRequest): WatchQuery {
-  return { ...fromFilter(filter), from, initial };
+export function fromWatchRequest({
+  filter,
+  after_revision: from,
+  initial,
+  cluster_events,
+}: WatchRequest): ClusterWatchQuery {
+  return { ...fromFilter(filter), from, initial, cluster_events: cluster_events || undefined };
 }
 
 /** All watchers of a change get the same object, so that it is encoded only once. */
@@ -59,9 +67,10 @@ export function fromChange({ type, instance, changed, left_filter }: ChangeMessa
   return { ...instance, ...facts };
 }
 
-export function toWatchResponse(event: WatchEvent): WatchResponse {
+export function toWatchResponse(event: AnyWatchEvent): WatchResponse {
   if (event.type === 'current') return { revision: 0, current: event.record };
   if ('record' in event) return toChangeResponse(event);
+  if (event.type === 'cluster') return { revision: event.revision, cluster: event.event };
   const { type, revision } = event;
   if (type === 'compacted') return { revision, compacted: { new_cluster: event.new_cluster === true } };
   return { revision, [type]: {} };
@@ -73,11 +82,13 @@ export function fromWatchResponse({
   change,
   current,
   compacted,
+  cluster,
   ...others
-}: WatchResponse): WatchEvent | null {
+}: WatchResponse): AnyWatchEvent | null {
   if (current) return { type: 'current', record: current };
   if (change) return { type: change.type, revision, record: fromChange(change) };
   if (compacted) return { type: 'compacted', revision, new_cluster: compacted.new_cluster || undefined };
+  if (cluster) return { type: 'cluster', revision, event: cluster };
   const type = (['synced', 'progress'] as const).find((name) => others[name]);
   return type ? { type, revision } : null;
 }

@@ -72,11 +72,11 @@ test.each<{ right: Right; names: string; rest: string; grpc: string }>([
   {
     right: 'read',
     names:
-      'capabilities catalog dependencies figures health history instances instancesOfEach list listing mcpMessage metrics overview search stateHash status watch watchers whoAmI',
+      'capabilities catalog dependencies figures health history instances instancesOfEach list listing mcpMessage metrics overview search stateHash status watch watchers whoAmI why',
     rest:
       'findCapabilities getCatalog getCluster getDependencies getDependencyGraph getDependents getFigures getHealth getHistory getInstance ' +
-      'getMetrics getOverview getPrometheusTargets getService getServiceInstances getWatchers listInstances search watch whoAmI',
-    grpc: 'Figures FindCapabilities GetCatalog GetDependencies GetHistory GetOverview GetService GetServices Health ListServices Search Status Watch Watchers WhoAmI',
+      'getMetrics getOverview getPrometheusTargets getService getServiceInstances getWatchers listInstances search watch whoAmI why',
+    grpc: 'Figures FindCapabilities GetCatalog GetDependencies GetHistory GetOverview GetService GetServices Health ListServices Search Status Watch Watchers WhoAmI Why',
   },
   {
     right: 'none',

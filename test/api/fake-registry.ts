@@ -1,6 +1,7 @@
 import { inOneGo } from '../../src/base/slices.ts';
 import { EventHistory } from '../../src/history/event-history.ts';
 import { PastChanges } from '../../src/history/past-changes.ts';
+import type { Explanation, WhyQuery } from '../../src/model/causes/explanation.ts';
 import type { DependencyGraph } from '../../src/model/dependencies.ts';
 import { RegistryError } from '../../src/model/errors.ts';
 import { byFigure, type FigureHistory } from '../../src/model/figures.ts';
@@ -333,6 +334,13 @@ export class FakeRegistry implements RegistryService, ClusterService {
     const catalog = new Catalog();
     for (const record of this.#instances.values()) catalog.add(instanceOf(record));
     return this.#answer(inOneGo(searching(catalog, text, limit)), options);
+  }
+
+  async why({ service, at = '2026-01-01T12:00:00.000Z', environment }: WhyQuery, options: ServedOptions = {}) {
+    await this.#enter(options);
+    const summary = `${service} has no recorded outage${environment ? ` in ${environment}` : ''}.`;
+    const facts = [{ kind: 'change', at: new Date(at).toISOString(), text: 'node-1 became the leader.' }] as const;
+    return this.#answer<Explanation>({ service, summary, facts, affected: [] }, options);
   }
 
   async capabilities({ task, limit }: CapabilityQuery, options: ServedOptions = {}) {

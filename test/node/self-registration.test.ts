@@ -40,6 +40,7 @@ class WatchedRegistry {
     list: () => this.#called('list', null),
     catalog: () => this.#called('catalog', null),
     history: () => this.#called('history', null),
+    why: () => this.#called('why', null),
     search: () => this.#called('search', null),
     capabilities: () => this.#called('capabilities', null),
     dependencies: () => this.#called('dependencies', null),

@@ -33,6 +33,7 @@ export class SimulatedTransport implements Transport {
       list: (query, options) => call(options, ({ registry }) => registry.list(query)),
       catalog: (query, options) => call(options, ({ registry }) => registry.catalog(query)),
       history: (query, options) => call(options, ({ registry }) => registry.history(query)),
+      why: (query, options) => call(options, ({ registry }) => registry.why(query)),
       search: (query, options) => call(options, ({ registry }) => registry.search(query)),
       capabilities: (query, options) => call(options, ({ registry }) => registry.capabilities(query)),
       dependencies: (options) => call(options, ({ registry }) => registry.dependencies()),

@@ -10,6 +10,7 @@ import {
   parseListQuery,
   parseLongPoll,
   parseSearchQuery,
+  parseWhyQuery,
 } from '../../model/queries/queries.ts';
 import { parametersOf } from '../../model/queries/query-parameters.ts';
 import type { Registration } from '../../model/records.ts';
@@ -41,6 +42,7 @@ import {
   toQueryResponse,
 } from '../../wire/query-messages.ts';
 import { fromUpdateRequest, type UpdateRequest } from '../../wire/update-messages.ts';
+import type { WhyRequest } from '../../wire/why-messages.ts';
 import { checkBatchLength } from '../heartbeats.ts';
 import { type Operation, operations } from '../operations.ts';
 import type { Freshness, Pipeline } from '../pipeline.ts';
@@ -127,6 +129,11 @@ export function registryMethods(pipeline: Pipeline): Translations {
       const result = await call.run(operations.history, query, freshnessOf(request));
       const response = { ...toGetHistoryResponse(result.value), ...toQueryResponse(result) };
       return encodedInSlices(history, response, toHistoryMessage, call);
+    }),
+    Why: unary<WhyRequest>(operations.why, async (request, call) => {
+      const query = parseWhyQuery(request.name, { ...parametersOf(fromFilter(request.filter)), at: request.at });
+      const result = await call.run(operations.why, query, freshnessOf(request));
+      return { explanation: result.value, ...toQueryResponse(result) };
     }),
     Search: unary<SearchRequest>(operations.search, async (request, call) => {
       const query = parseSearchQuery({ q: request.text, limit: request.limit || undefined });

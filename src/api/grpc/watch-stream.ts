@@ -2,7 +2,7 @@ import { memoize } from '../../base/memoize.ts';
 import { parseConsistency, parseWatchQuery } from '../../model/queries/queries.ts';
 import { parametersOf } from '../../model/queries/query-parameters.ts';
 import { fromWatchRequest, toWatchResponse, type WatchRequest, type WatchResponse } from '../../wire/watch-messages.ts';
-import { operations } from '../operations.ts';
+import { watchAnyEvents } from '../operations.ts';
 import { unlessStuck } from '../stopping.ts';
 import type { Exchange } from './calls.ts';
 import { watchResponseBytes } from './change-bytes.ts';
@@ -15,7 +15,7 @@ export async function serveWatch(exchange: Exchange): Promise<never> {
   const { call, stream } = exchange;
   const request = exchange.request<WatchRequest>();
   const query = parseWatchQuery(parametersOf(fromWatchRequest(request)));
-  const events = await call.run(operations.watch, query, { consistency: parseConsistency(request.consistency) });
+  const events = await call.run(watchAnyEvents, query, { consistency: parseConsistency(request.consistency) });
   // `for await` would keep the last event in memory until the next one comes.
   const sendNext = async () => {
     const next = await events.next();

@@ -128,15 +128,17 @@ export function freshnessOf(request: RestRequest): Freshness {
 }
 
 /**
- * Merges the service name and instance id from the path with the fields of the body. The lease id can also be a query
- * parameter, because proxies may drop the body of a DELETE request (RFC 9110, 9.3.5).
+ * Merges the service name and instance id from the path with the fields of the body. The lease id and the reason can
+ * also be query parameters, because proxies may drop the body of a DELETE request (RFC 9110, 9.3.5).
  * @throws RegistryError `validation_error` or `invalid_parameter`
  */
 export function targetOf(request: RestRequest): Record<string, unknown> {
   const lease_id = optional(queryOf(request), 'lease_id', leaseId);
   const name = pathParameter(request, 'name');
   const id = pathParameter(request, 'id');
-  const target = lease_id === undefined ? { name, id } : { name, id, lease_id };
+  const target: Record<string, unknown> = lease_id === undefined ? { name, id } : { name, id, lease_id };
+  const { reason } = queryOf(request);
+  if (reason !== undefined) target.reason = reason;
   const { body } = request;
   if (body === undefined || body === null) return target;
   if (typeof body !== 'object' || Array.isArray(body)) {

@@ -8,6 +8,7 @@ import {
   parseInstanceFilter,
   parseListQuery,
   parseSearchQuery,
+  parseWhyQuery,
 } from '../../model/queries/queries.ts';
 import type { InstanceRecord } from '../../model/records.ts';
 import type { InstanceFilter, ReadResponse } from '../../model/service.ts';
@@ -30,6 +31,7 @@ import {
   getServiceInstances,
   listInstances,
   search,
+  why,
 } from './contract/read-operations.ts';
 
 const recordParameters = ['consistency', 'fields'] as const;
@@ -73,10 +75,17 @@ export const readRoutes: readonly Route[] = [
     const result = await request.call.run(operations.history, query, freshnessOf(request));
     // The range of the result is part of the ETag. Members keep different parts of the history, and copy or repair
     // older parts without a new revision.
-    const { begins_after, next, searched_back_to, changes } = result.value;
+    const { begins_after, next, searched_back_to, changes, cluster_events = [] } = result.value;
     const found = [begins_after, next, searched_back_to, changes.length, changes.at(-1)?.first_revision];
-    const question = ['history', conditions(query), found];
+    // An event of the registry itself takes no revision either.
+    const question = ['history', conditions(query), found, ...cluster_events.map(({ number }) => number)];
     return show(request, reply, result, question, result.value);
+  }),
+  route(why, async (request, reply) => {
+    const query = parseWhyQuery(pathParameter(request, 'name'), queryOf(request), ['consistency']);
+    const result = await request.call.run(operations.why, query, freshnessOf(request));
+    // The whole explanation is part of the ETag, because the registry's own events change it without a new revision.
+    return show(request, reply, result, ['why', conditions(query), result.value], result.value);
   }),
   route(search, async (request, reply) => {
     const query = parseSearchQuery(queryOf(request), ['consistency']);

@@ -1,14 +1,14 @@
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { RegistryError } from '../../model/errors.ts';
 import { parseConsistency, parseWatchQuery } from '../../model/queries/queries.ts';
-import type { WatchEvent } from '../../model/records.ts';
-import type { WatchQuery } from '../../model/service.ts';
+import type { AnyWatchEvent } from '../../model/records.ts';
+import type { ClusterWatchQuery } from '../../model/service.ts';
 import { errorBody } from '../error-table.ts';
 import { EventStream } from '../http/event-stream.ts';
 import { aheadText, closedText, eventText, retryText } from '../http/event-text.ts';
 import { queryOf } from '../http/requests.ts';
 import type { Route } from '../http/route.ts';
-import { operations } from '../operations.ts';
+import { watchAnyEvents } from '../operations.ts';
 import { watch } from './contract/read-operations.ts';
 
 /** Serves `GET /watch`, which streams changes as Server-Sent Events. The fast path leaves watches to Fastify. */
@@ -21,9 +21,9 @@ export const watchRoute: Route = {
     const consistency = parseConsistency(raw.consistency);
     reply.header('cache-control', 'no-store');
     if (request.method === 'HEAD') return void reply.type('text/event-stream; charset=utf-8').send();
-    const events = await call.run(operations.watch, query, { consistency });
+    const events = await call.run(watchAnyEvents, query, { consistency });
     // The stream opens only after the first event, so that an early failure gets a normal error response.
-    let next: IteratorResult<WatchEvent> | null = await events.next();
+    let next: IteratorResult<AnyWatchEvent> | null = await events.next();
     const stream = new EventStream(
       reply,
       call,
@@ -50,7 +50,7 @@ export const watchRoute: Route = {
  * Lets `Last-Event-ID` override the query's `from`. A browser reconnects with the old URL, and sends its position in
  * that header.
  */
-function resumed(query: WatchQuery, request: FastifyRequest): WatchQuery {
+function resumed(query: ClusterWatchQuery, request: FastifyRequest): ClusterWatchQuery {
   const lastEventId = request.headers['last-event-id'];
   if (lastEventId === undefined || lastEventId === '') return query;
   const from = /^\d{1,16}$/.test(String(lastEventId)) ? Number(lastEventId) : Number.NaN;

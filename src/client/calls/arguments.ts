@@ -1,4 +1,7 @@
+import type { WhyQuery } from '../../model/causes/explanation.ts';
+import { isShortReason, maxReasonCharacters } from '../../model/causes/reasons.ts';
 import { RegistryError } from '../../model/errors.ts';
+import { checkFilters, isTime } from '../../model/queries/query-parameters.ts';
 import type { HeartbeatTarget } from '../../model/records.ts';
 import type { InstanceFilter } from '../../model/service.ts';
 import type { Environment } from './environment.ts';
@@ -45,6 +48,10 @@ export function checkOptionNames(options: object): void {
     if (!Object.hasOwn(options, field)) continue;
     throw new RegistryError('invalid_parameter', `"${field}" is not an option. Use "${meant}".`, { field });
   }
+  if (Object.hasOwn(options, 'reason')) {
+    const message = '"reason" is not an option. Put it beside "name" and "id" in the first argument.';
+    throw new RegistryError('invalid_parameter', message, { field: 'reason' });
+  }
   // If a lease id in the options were ignored, the write could change the instance of another process.
   const field = ['lease_id', 'leaseId'].find((each) => Object.hasOwn(options, each));
   if (field === undefined) return;
@@ -82,6 +89,35 @@ export function checkInstance(target: unknown): void {
   checkText('name', name);
   checkText('id', id);
   checkLeaseId(target);
+}
+
+/**
+ * Rejects an invalid reason before it is sent. Protobuf would convert a wrong value, and an older member ignores it.
+ * @throws RegistryError `validation_error`
+ */
+export function checkReason(input: unknown): void {
+  const { reason } = Object(input) as Readonly<Record<string, unknown>>;
+  if (reason === undefined) return;
+  if (typeof reason === 'string' && isShortReason(reason) && !/\p{Surrogate}/u.test(reason)) return;
+  const message = `reason must be valid Unicode text of at most ${maxReasonCharacters} characters.`;
+  throw new RegistryError('validation_error', message, { field: 'reason' });
+}
+
+/** Rejects what protobuf would omit or convert. @throws RegistryError that names the field */
+export function checkWhyQuery({ service, at, environment, ...others }: WhyQuery): void {
+  checkText('name', service);
+  checkFilters({ environment });
+  const [field] = Object.keys(others);
+  if (field !== undefined) {
+    throw new RegistryError('invalid_parameter', `This call has no parameter "${field}". Use at, environment.`, {
+      field,
+    });
+  }
+  if (at === undefined || (typeof at === 'string' && isTime(at))) return;
+  throw new RegistryError('invalid_parameter', '"at" must be a time such as "2026-01-01T12:00:00Z".', {
+    field: 'at',
+    value: at,
+  });
 }
 
 /**

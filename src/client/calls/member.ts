@@ -1,4 +1,11 @@
-import type { ClusterService, MemberStatus, RegistryService } from '../../model/service.ts';
+import type { AnyWatchEvent } from '../../model/records.ts';
+import type {
+  ClusterService,
+  ClusterWatchQuery,
+  MemberStatus,
+  RegistryService,
+  ServedOptions,
+} from '../../model/service.ts';
 
 /**
  * One member of the registry over one protocol. Each call is a single attempt within `timeoutMs`; `RegistryCalls` repeats
@@ -8,7 +15,8 @@ import type { ClusterService, MemberStatus, RegistryService } from '../../model/
  * - `service_unavailable` if the request cannot have been carried out
  * - `outcome_unknown` if the request was sent and no response came back
  */
-export interface Member extends RegistryService, ClusterService {
+export interface Member extends Omit<RegistryService, 'watch'>, ClusterService {
+  watch(query: ClusterWatchQuery, options?: ServedOptions): AsyncIterable<AnyWatchEvent>;
   /** Ends its connections. */
   close(): void;
 }

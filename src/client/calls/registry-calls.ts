@@ -1,3 +1,4 @@
+import type { Explanation, WhyQuery } from '../../model/causes/explanation.ts';
 import type { DependencyGraph } from '../../model/dependencies.ts';
 import { RegistryError } from '../../model/errors.ts';
 import type { FigureHistory } from '../../model/figures.ts';
@@ -5,6 +6,7 @@ import type { HistoryPage, HistoryQuery } from '../../model/history.ts';
 import type { Overview, SearchHit, SearchQuery, WatcherRecord } from '../../model/overview.ts';
 import { checkFilters } from '../../model/queries/query-parameters.ts';
 import type {
+  AnyWatchEvent,
   DeregistrationResult,
   HeartbeatResult,
   HeartbeatsResult,
@@ -21,17 +23,27 @@ import type {
   CatalogQuery,
   ClusterService,
   ClusterStatus,
+  ClusterWatchQuery,
   HealthReport,
   InstanceFilter,
   InstancePage,
+  InstanceWatchQuery,
   ListQuery,
   ReadOptions,
   ReadResponse,
   RegistryService,
   StatusOptions,
-  WatchQuery,
 } from '../../model/service.ts';
-import { checkInstance, checkLeaseId, checkText, newIdempotencyKey, selectsNothing, withId } from './arguments.ts';
+import {
+  checkInstance,
+  checkLeaseId,
+  checkReason,
+  checkText,
+  checkWhyQuery,
+  newIdempotencyKey,
+  selectsNothing,
+  withId,
+} from './arguments.ts';
 import { Attempts, type CallSettings, leastAttemptMs, type Rules, read } from './attempts.ts';
 import { isWorthAnother } from './call-errors.ts';
 import type { Environment } from './environment.ts';
@@ -147,6 +159,7 @@ export class RegistryCalls implements RegistryService, ClusterService {
    */
   async deregister(target: unknown, options: CallOptions = {}, maxMs = Infinity): Promise<DeregistrationResult> {
     checkInstance(target);
+    checkReason(target);
     const { members } = this.#attempts;
     const defaultMs = members.isOutage ? leastAttemptMs : Math.min(this.timeoutMs, maxMs);
     const timeoutMs = options.timeoutMs ?? defaultMs;
@@ -179,6 +192,7 @@ export class RegistryCalls implements RegistryService, ClusterService {
   async setMaintenance(update: unknown, options: CallOptions = {}): Promise<MaintenanceResult> {
     const changes = jsonCopy(update);
     checkInstance(changes);
+    checkReason(changes);
     return this.#write(options, write, (member, attempt) => member.setMaintenance(changes, attempt));
   }
 
@@ -205,6 +219,12 @@ export class RegistryCalls implements RegistryService, ClusterService {
   history(query: HistoryQuery = {}, options: ReadOptions = {}): Promise<ReadResponse<HistoryPage>> {
     if (selectsNothing(query)) return Promise.resolve(withoutRequest(emptyHistory));
     return this.#read(options, (member, attempt) => member.history(query, attempt));
+  }
+
+  /** @throws RegistryError `not_found` if all members run a release that cannot explain outages */
+  async why(query: WhyQuery, options: ReadOptions = {}): Promise<ReadResponse<Explanation>> {
+    checkWhyQuery(query);
+    return this.#read(options, (member, attempt) => member.why(query, attempt).catch(throwWithUpgradeAdvice));
   }
 
   async search(query: SearchQuery, options: ReadOptions = {}): Promise<ReadResponse<readonly SearchHit[]>> {
@@ -261,7 +281,9 @@ export class RegistryCalls implements RegistryService, ClusterService {
   }
 
   /** See `Watches.watch`. */
-  watch(query: WatchQuery, options: WatchCallOptions = {}): AsyncGenerator<WatchEvent, void> {
+  watch(query: InstanceWatchQuery, options?: WatchCallOptions): AsyncGenerator<WatchEvent, void>;
+  watch(query: ClusterWatchQuery, options?: WatchCallOptions): AsyncGenerator<AnyWatchEvent, void>;
+  watch(query: ClusterWatchQuery, options: WatchCallOptions = {}): AsyncGenerator<AnyWatchEvent, void> {
     return this.#watches.watch(query, options);
   }
 
@@ -300,6 +322,14 @@ const emptyHistory: HistoryPage = {
   intervals: [],
   interval_seconds: 1,
 };
+
+/** An older member knows neither the path nor the method of `why`. Only the errors of other servers have a URL. */
+function throwWithUpgradeAdvice(error: unknown): never {
+  if (!(error instanceof RegistryError) || error.code !== 'not_found' || error.details?.url !== undefined) throw error;
+  const message =
+    'The registry runs an older release, which cannot explain outages. Upgrade the members and gateways, or read the history of the service.';
+  throw new RegistryError('not_found', message);
+}
 
 function withoutRequest<T>(value: T): ReadResponse<T> {
   return { value, revision: 0, leader: null, staleness_ms: null };

@@ -1,5 +1,6 @@
-import type { WatchEvent } from '../../model/records.ts';
-import type { WatchQuery } from '../../model/service.ts';
+import type { ClusterEvent } from '../../model/causes/cluster-events.ts';
+import type { AnyWatchEvent, ClusterWatchEvent } from '../../model/records.ts';
+import type { ClusterWatchQuery } from '../../model/service.ts';
 
 /**
  * Tracks how far a watch has got, so that another member can continue it without a gap or a repeated event.
@@ -8,7 +9,7 @@ import type { WatchQuery } from '../../model/service.ts';
  * the current state, and at the beginning of a watch that names no revision.
  */
 export class WatchPosition {
-  readonly #query: WatchQuery;
+  readonly #query: ClusterWatchQuery;
   #from: number | undefined;
   #lastRevision = 0;
   /**
@@ -18,13 +19,15 @@ export class WatchPosition {
   #hasPartialState = false;
   /** The flag of the latest `compacted` event. */
   #new_cluster: true | undefined;
+  /** The latest event of the registry itself that was delivered. */
+  #lastClusterEvent: ClusterEvent | null = null;
 
-  constructor(query: WatchQuery) {
+  constructor(query: ClusterWatchQuery) {
     this.#query = query;
     this.#from = query.from;
   }
 
-  get query(): WatchQuery {
+  get query(): ClusterWatchQuery {
     const initial = this.#hasPartialState || this.#query.initial;
     return { ...this.#query, from: this.#from, initial };
   }
@@ -33,13 +36,27 @@ export class WatchPosition {
    * Returns the events to deliver. If the current state starts over, a `compacted` event comes first, so that the
    * watcher drops the part that it has.
    */
-  take(event: WatchEvent, isFirstOfStream: boolean): readonly WatchEvent[] {
+  take(event: AnyWatchEvent, isFirstOfStream: boolean): readonly AnyWatchEvent[] {
+    if (event.type === 'cluster') return this.#takeClusterEvent(event);
     const startsOver = isFirstOfStream && this.#hasPartialState && event.type !== 'compacted';
     this.#hasPartialState = event.type === 'current' || event.type === 'compacted';
     if (event.type === 'compacted') this.#new_cluster = event.new_cluster;
+    if (event.type === 'compacted' && event.new_cluster) this.#lastClusterEvent = null;
     if ('revision' in event) this.#lastRevision = event.revision;
     this.#from = this.#hasPartialState ? undefined : this.#lastRevision;
     if (!startsOver) return [event];
     return [{ type: 'compacted', revision: this.#lastRevision, new_cluster: this.#new_cluster }, event];
+  }
+
+  /**
+   * An event of the registry itself has no revision of its own, so the member that continues a watch can send it again.
+   * A restored cluster can reuse a number, but only with a greater revision.
+   */
+  #takeClusterEvent(taken: ClusterWatchEvent): readonly AnyWatchEvent[] {
+    const [{ number, revision }, last] = [taken.event, this.#lastClusterEvent];
+    if (last && number <= last.number && revision <= last.revision) return [];
+    this.#lastClusterEvent = taken.event;
+    if (!this.#hasPartialState) this.#from = this.#lastRevision = taken.revision;
+    return [taken];
   }
 }

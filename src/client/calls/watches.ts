@@ -1,6 +1,6 @@
 import { RegistryError } from '../../model/errors.ts';
-import type { WatchEvent } from '../../model/records.ts';
-import type { WatchOptions, WatchQuery } from '../../model/service.ts';
+import type { AnyWatchEvent } from '../../model/records.ts';
+import type { ClusterWatchQuery, WatchOptions } from '../../model/service.ts';
 import { atLeast, selectsNothing } from './arguments.ts';
 import { type Attempts, read, sendable } from './attempts.ts';
 import {
@@ -47,7 +47,7 @@ export class Watches {
    * only the wait for the first event. The watch ends when the signal is aborted or the client is closed.
    * @throws RegistryError the registry's error, or `service_unavailable` if no member could begin the watch
    */
-  async *watch(query: WatchQuery, options: WatchCallOptions): AsyncGenerator<WatchEvent, void> {
+  async *watch(query: ClusterWatchQuery, options: WatchCallOptions): AsyncGenerator<AnyWatchEvent, void> {
     const { signal } = options;
     if (this.#attempts.closing.aborted) throw closedError();
     const { stop, end } = this.#attempts.begin(signal);
@@ -64,7 +64,10 @@ export class Watches {
    * Serves a filter that matches nothing. It still reports progress, because a view without events would count as out
    * of date.
    */
-  async *#watchNothing({ initial, from = 0 }: WatchQuery, stop: AbortSignal): AsyncGenerator<WatchEvent, void> {
+  async *#watchNothing(
+    { initial, from = 0 }: ClusterWatchQuery,
+    stop: AbortSignal,
+  ): AsyncGenerator<AnyWatchEvent, void> {
     yield { type: initial ? 'synced' : 'progress', revision: from };
     for (;;) {
       await sleep(this.#environment, progressMs, stop);
@@ -77,7 +80,7 @@ export class Watches {
     position: WatchPosition,
     options: WatchCallOptions,
     stop: AbortSignal,
-  ): AsyncGenerator<WatchEvent, void> {
+  ): AsyncGenerator<AnyWatchEvent, void> {
     const patienceMs = atLeast(0, 'timeoutMs', options.timeoutMs ?? this.#attempts.timeoutMs);
     const deadlineMs = this.#attempts.nowMs() + patienceMs;
     let hasBegun = false;
@@ -137,7 +140,7 @@ export class Watches {
     position: WatchPosition,
     options: WatchCallOptions,
     stop: AbortSignal,
-  ): AsyncGenerator<WatchEvent, void> {
+  ): AsyncGenerator<AnyWatchEvent, void> {
     const attemptMs = this.#attempts.attemptMs(options.timeoutMs ?? this.#attempts.timeoutMs);
     const authToken = await this.#attempts.tokenFor(options, read, attemptMs, stop);
     const end = new AbortController();

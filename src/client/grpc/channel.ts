@@ -3,7 +3,7 @@ import { checkServerIdentity } from 'node:tls';
 import { Client, type ClientOptions, credentials, Metadata, type MethodDefinition } from '@grpc/grpc-js';
 import type protobuf from 'protobufjs';
 import { RegistryError } from '../../model/errors.ts';
-import type { WatchEvent } from '../../model/records.ts';
+import type { AnyWatchEvent } from '../../model/records.ts';
 import type { CallOptions, ServedOptions } from '../../model/service.ts';
 import { clusterServiceName, gatewayServiceName, registryServiceName, serviceOf } from '../../wire/protocol.ts';
 import { schema } from '../../wire/schema.ts';
@@ -166,7 +166,7 @@ export class Channel {
   }
 
   /** Ends without an error when the signal is aborted. */
-  async *watch(request: WatchRequest, options: CallOptions): AsyncGenerator<WatchEvent, void> {
+  async *watch(request: WatchRequest, options: CallOptions): AsyncGenerator<AnyWatchEvent, void> {
     const { path, requestSerialize, responseDeserialize } = methods.Watch as MethodDefinition<unknown, WatchResponse>;
     const later = laterFieldsIn(requestTypes.get('Watch') as protobuf.Type, request);
     if (later.length > 0) await this.#checkKnown(later, options);

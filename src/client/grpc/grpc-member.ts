@@ -23,6 +23,7 @@ import {
   toReadRequest,
 } from '../../wire/query-messages.ts';
 import { toWatchRequest } from '../../wire/watch-messages.ts';
+import { fromWhyResponse, toWhyRequest } from '../../wire/why-messages.ts';
 import type { Member, Transport } from '../calls/member.ts';
 import { Channel } from './channel.ts';
 import { checkMaintenance, checkRegistration, checkUpdate } from './registration.ts';
@@ -72,9 +73,10 @@ export function grpcMember(channel: Channel): Member {
     },
     async history(query = {}, options = {}) {
       checkFilters(query);
-      checkOnlyFilters(query, 'types', 'since', 'until', 'before', 'grouped', 'limit');
-      return fromGetHistoryResponse(await call('GetHistory', toGetHistoryRequest(query, options), options));
+      checkOnlyFilters(query, 'types', 'since', 'until', 'before', 'grouped', 'cluster_events', 'limit');
+      return fromGetHistoryResponse(await call('GetHistory', toGetHistoryRequest(query, options), options), query);
     },
+    why: async (query, options = {}) => fromWhyResponse(await call('Why', toWhyRequest(query, options), options)),
     async search(query, options = {}) {
       const response = await call<SearchResponse>('Search', { ...query, consistency: options.consistency }, options);
       return fromQueryResponse(response, response.hits);
@@ -91,7 +93,7 @@ export function grpcMember(channel: Channel): Member {
 
     watch(query, options = {}) {
       checkFilters(query);
-      checkOnlyFilters(query, 'from', 'initial');
+      checkOnlyFilters(query, 'from', 'initial', 'cluster_events');
       return channel.watch(toWatchRequest(query, options), options);
     },
 

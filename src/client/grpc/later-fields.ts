@@ -34,7 +34,19 @@ const fieldsInEveryRelease: Readonly<Record<string, number>> = {
   UpdateRequest: 6,
   WatchRequest: 4,
   WatchersRequest: 1,
+  WhyRequest: 4,
 };
+
+/**
+ * An older member may skip these later fields, because the request still does what matters: the history lacks a reason,
+ * or the result lacks events that the member does not record anyway.
+ */
+const optionalFields: ReadonlySet<string> = new Set([
+  'DeregisterRequest.reason',
+  'GetHistoryRequest.cluster_events',
+  'SetMaintenanceRequest.reason',
+  'WatchRequest.cluster_events',
+]);
 
 /** A field that a request sets, and that some release does not know. */
 export interface LaterField {
@@ -86,8 +98,8 @@ function fieldsToVisit(type: protobuf.Type): readonly protobuf.Field[] {
   return fields;
 }
 
-function isLater({ name }: protobuf.Type, { id }: protobuf.Field): boolean {
-  return id > (fieldsInEveryRelease[name] ?? 0);
+function isLater({ name }: protobuf.Type, field: protobuf.Field): boolean {
+  return field.id > (fieldsInEveryRelease[name] ?? 0) && !optionalFields.has(`${name}.${field.name}`);
 }
 
 /** The well-known types of protobuf, such as Struct, never change. */

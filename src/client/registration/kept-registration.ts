@@ -1,5 +1,7 @@
+import { asReason } from '../../model/causes/reasons.ts';
 import { RegistryError } from '../../model/errors.ts';
 import type {
+  Deregistration,
   DeregistrationResult,
   HeartbeatTarget,
   InstanceRecord,
@@ -48,6 +50,13 @@ export interface StopReport {
   readonly outcome: 'deregistered' | 'not_listed' | 'superseded' | 'left' | 'failed';
   /** The reason if the outcome is `failed`, and otherwise `null`. */
   readonly error: unknown;
+}
+
+export interface StopOptions {
+  /** `false` leaves the instance listed until it expires. An instance that is permanent or has passing checks never expires. */
+  readonly deregister?: boolean | undefined;
+  /** Why the instance leaves, for the history. A text of more than 200 characters is cut, because `stop` never fails. */
+  readonly reason?: string | undefined;
 }
 
 type Body = RegistrationBody & { readonly id: string };
@@ -259,11 +268,9 @@ export class KeptRegistration implements AsyncDisposable {
    * Ends the heartbeats and deregisters the instance. It never throws, and may be called more than once. It waits for
    * the registrations and updates in progress, and then takes at most 3 s. An instance that now belongs to another
    * process stays.
-   * @param options.deregister false leaves the instance listed until it expires. An instance that is permanent or has
-   *   passing checks never expires
    */
-  stop({ deregister = true }: { readonly deregister?: boolean } = {}): Promise<StopReport> {
-    this.#stopping ??= this.#stop(deregister);
+  stop({ deregister = true, reason }: StopOptions = {}): Promise<StopReport> {
+    this.#stopping ??= this.#stop(deregister, reason ? asReason(String(reason)) : undefined);
     return this.#stopping;
   }
 
@@ -276,7 +283,7 @@ export class KeptRegistration implements AsyncDisposable {
    * the registry rejects another lease, the instance stays registered.
    * @internal
    */
-  deregister(target: HeartbeatTarget, options: CallOptions | undefined): Promise<DeregistrationResult> {
+  deregister(target: Deregistration, options: CallOptions | undefined): Promise<DeregistrationResult> {
     const hasLatestLease = target.lease_id === undefined || target.lease_id === this.leaseId;
     return this.#inTurn(async () => {
       // Nothing is sent then, so the heartbeats must continue.
@@ -285,7 +292,7 @@ export class KeptRegistration implements AsyncDisposable {
         // The instance may have got a new lease while this call waited for its turn.
         const { calls } = this.#keeping;
         const result = await (hasLatestLease
-          ? deregisterOwn(calls, this.#own, options)
+          ? deregisterOwn(calls, { ...this.#own, reason: target.reason }, options)
           : calls.deregister(target, options));
         this.letGo();
         return result;
@@ -315,7 +322,7 @@ export class KeptRegistration implements AsyncDisposable {
     this.#keeping.ended(this);
   }
 
-  async #stop(deregister: boolean): Promise<StopReport> {
+  async #stop(deregister: boolean, reason: string | undefined): Promise<StopReport> {
     const wasStopped = this.#isStopped;
     this.letGo();
     await this.#lastWrite;
@@ -323,7 +330,7 @@ export class KeptRegistration implements AsyncDisposable {
     if (this.#isSuperseded && this.#unconfirmed === null) return { outcome: 'superseded', error: null };
     if (!deregister) return { outcome: 'left', error: null };
     try {
-      await deregisterAtStop(this.#keeping.calls, this.#own, this.#options);
+      await deregisterAtStop(this.#keeping.calls, { ...this.#own, reason }, this.#options);
       return { outcome: 'deregistered', error: null };
     } catch (error) {
       if (isLost(error)) return { outcome: 'not_listed', error: null };

@@ -33,6 +33,8 @@ export interface OwnInstance {
   /** The lease id in the latest response, or `noLeaseId` if no response has arrived. */
   readonly leaseId: number;
   readonly unconfirmed: Unconfirmed | null;
+  /** Why the instance leaves, for the history. */
+  readonly reason?: string | undefined;
 }
 
 /**
@@ -42,7 +44,7 @@ export interface OwnInstance {
  */
 export async function deregisterOwn(
   calls: RegistryCalls,
-  { name, id, leaseId, unconfirmed }: OwnInstance,
+  { name, id, leaseId, unconfirmed, reason }: OwnInstance,
   options: CallOptions = {},
   maxMs = Infinity,
 ): Promise<DeregistrationResult> {
@@ -51,7 +53,8 @@ export async function deregisterOwn(
     ...options,
     timeoutMs: Math.max(leastAttemptMs, deadlineMs - calls.environment.monotonicMs()),
   });
-  const first = calls.deregister({ name, id, lease_id: leaseId }, options, maxMs);
+  const target = reason === undefined ? { name, id } : { name, id, reason };
+  const first = calls.deregister({ ...target, lease_id: leaseId }, options, maxMs);
   if (unconfirmed === null) return first;
   await first.catch((error) => {
     if (!isLost(error) && !isMismatch(error)) throw error;
@@ -62,7 +65,7 @@ export async function deregisterOwn(
   const { body, idempotencyKey } = unconfirmed;
   try {
     const { lease_id } = await calls.register({ ...body, lease_id: leaseId }, { ...inTime(), idempotencyKey });
-    return await calls.deregister({ name, id, lease_id }, inTime());
+    return await calls.deregister({ ...target, lease_id }, inTime());
   } catch (error) {
     // After a final rejection, the registration has left nothing behind, and a late copy is rejected as well.
     if (error instanceof RegistryError && !error.retryable && error.code !== 'client_closed') return first;

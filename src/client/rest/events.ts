@@ -1,6 +1,6 @@
 import { createParser, type EventSourceMessage } from 'eventsource-parser';
 import { type ErrorCode, isErrorCode, RegistryError } from '../../model/errors.ts';
-import type { InstanceRecord, WatchEvent, WatchedRecord } from '../../model/records.ts';
+import type { AnyWatchEvent, InstanceRecord, WatchedRecord } from '../../model/records.ts';
 import { partsOf } from './requests.ts';
 
 /** This limit protects against a foreign server. The registry's events are much shorter. */
@@ -10,7 +10,7 @@ const maxEventCharacters = 1024 * 1024;
 export async function* eventsIn(
   body: ReadableStream<Uint8Array>,
   signal: AbortSignal,
-): AsyncGenerator<WatchEvent, void> {
+): AsyncGenerator<AnyWatchEvent, void> {
   const decoder = new TextDecoder();
   let messages: EventSourceMessage[] = [];
   const parser = createParser({
@@ -32,7 +32,7 @@ export async function* eventsIn(
 }
 
 /** Returns `null` for a type of event that only a later release of the registry knows. */
-function eventIn({ event: type, id, data }: EventSourceMessage): WatchEvent | null {
+function eventIn({ event: type, id, data }: EventSourceMessage): AnyWatchEvent | null {
   switch (type) {
     case 'registered':
     case 'updated':
@@ -49,6 +49,8 @@ function eventIn({ event: type, id, data }: EventSourceMessage): WatchEvent | nu
     case 'synced':
     case 'progress':
       return { type, revision: fieldsIn(data, 'revision').revision };
+    case 'cluster':
+      return { type, revision: Number(id), event: fieldsIn(data, 'number', 'type') };
     case 'closed':
       throw endOf(JSON.parse(data));
     default:

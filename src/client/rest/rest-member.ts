@@ -3,7 +3,8 @@ import { RegistryError } from '../../model/errors.ts';
 import type { HistoryQuery } from '../../model/history.ts';
 import { parametersOf } from '../../model/queries/query-parameters.ts';
 import type {
-  HeartbeatTarget,
+  AnyWatchEvent,
+  Deregistration,
   InstanceRecord,
   InstanceUpdate,
   MaintenanceUpdate,
@@ -11,15 +12,16 @@ import type {
 } from '../../model/records.ts';
 import type {
   CallOptions,
+  ClusterWatchQuery,
   ListQuery,
   ReadOptions,
   ReadResponse,
   ServiceSummary,
-  WatchQuery,
 } from '../../model/service.ts';
 import type { CaSource, Member, Transport } from '../calls/member.ts';
 import { eventsIn } from './events.ts';
 import { MemberUrl } from './member-url.ts';
+import { isRejected, withOptional } from './optional-fields.ts';
 import { failureOf, type RestRequest, type RestResponse, read, request, send, textOf } from './requests.ts';
 
 const represented = { prefer: 'return=representation' } as const;
@@ -63,6 +65,29 @@ function restMember(given: string, ca: CaSource): Member {
     };
   }
 
+  async function* events(query: ClusterWatchQuery, options: ReadOptions): AsyncGenerator<AnyWatchEvent, void> {
+    const { signal = new AbortController().signal } = options;
+    const parameters = withReadOptions(queryOf(query), options);
+    const rest = { method: 'GET', path: '/v1/watch', query: parameters, headers: eventStream } as const;
+    const url = address.current;
+    try {
+      const response = await send(url, rest, { ...options, ca }, signal).catch((error: unknown) => {
+        // An aborted signal means that the first event did not arrive in time, so the member may hang.
+        address.failed(url, signal.aborted);
+        throw error;
+      });
+      const isStream = response.headers.get('content-type')?.startsWith('text/event-stream');
+      if (isStream && response.body) yield* eventsIn(response.body, signal);
+      else {
+        read(url, response, await textOf(response, signal));
+        throw noRegistry(url);
+      }
+    } catch (error) {
+      if (signal.aborted) return;
+      throw error instanceof RegistryError ? error : failureOf(url, error, undefined);
+    }
+  }
+
   return {
     async register(body, options) {
       const returns = ['name', 'id', 'lease_id', 'heartbeat_interval'];
@@ -73,21 +98,22 @@ function restMember(given: string, ca: CaSource): Member {
       call(options, { method: 'PUT', path: '/v1/heartbeat', body, headers: represented, returns: ['lease_renewed'] }),
     heartbeats: (instances, options) =>
       call(options, { method: 'POST', path: '/v1/heartbeats', body: { instances }, returns: ['failed'] }),
-    async deregister(target, options) {
-      const { name, id, lease_id } = target as HeartbeatTarget;
-      const query = new URLSearchParams(lease_id === undefined ? {} : { lease_id: String(lease_id) });
-      const path = pathOf(name, id);
-      return call(options, { method: 'DELETE', path, query, headers: represented, returns: ['deregistered_at'] });
-    },
+    deregister: (target, options) =>
+      withOptional('reason', target as Deregistration, ({ name, id, lease_id, reason }) => {
+        const query = new URLSearchParams(lease_id === undefined ? {} : { lease_id: String(lease_id) });
+        if (reason) query.set('reason', reason);
+        const path = pathOf(name, id);
+        return call(options, { method: 'DELETE', path, query, headers: represented, returns: ['deregistered_at'] });
+      }),
     async update(update, options) {
       const { name, id, ...body } = update as InstanceUpdate;
       return call(options, { method: 'PATCH', path: pathOf(name, id), body, returns: ['name', 'id', 'interfaces'] });
     },
-    async setMaintenance(update, options) {
-      const { name, id, ...body } = update as MaintenanceUpdate;
-      const path = `${pathOf(name, id)}/maintenance`;
-      return call(options, { method: 'PATCH', path, body, returns: ['draining', 'weight'] });
-    },
+    setMaintenance: (update, options) =>
+      withOptional('reason', update as MaintenanceUpdate, ({ name, id, ...body }) => {
+        const path = `${pathOf(name, id)}/maintenance`;
+        return call(options, { method: 'PATCH', path, body, returns: ['draining', 'weight'] });
+      }),
 
     getInstances: async (name, filter = {}, options) =>
       get(options, { query: queryOf(filter), path: `${pathOf(name)}/instances` }),
@@ -101,7 +127,13 @@ function restMember(given: string, ca: CaSource): Member {
         services: response.body as readonly ServiceSummary[],
         ...totalAndNext(response),
       })),
-    history: async (query = {}, options) => get(options, { path: '/v1/history', query: queryOf(query) }),
+    history: (query = {}, options) =>
+      withOptional('cluster_events', query, (sent) => get(options, { path: '/v1/history', query: queryOf(sent) })),
+    async why({ service, at, environment }, options) {
+      const query = queryOf({ environment });
+      if (at !== undefined) query.set('at', at);
+      return get(options, { path: `/v1/why/${segmentsOf(service)}`, query, returns: ['summary', 'facts'] });
+    },
     search({ text, limit }, options) {
       const query = new URLSearchParams({ q: text, ...(limit !== undefined && { limit: String(limit) }) });
       return get(options, { path: '/v1/search', query });
@@ -115,25 +147,11 @@ function restMember(given: string, ca: CaSource): Member {
     overview: (options) => get(options, { path: '/v1/overview', returns: ['problems'] }),
 
     async *watch(query, options = {}) {
-      const { signal = new AbortController().signal } = options;
-      const parameters = withReadOptions(queryOf(query), options);
-      const rest = { method: 'GET', path: '/v1/watch', query: parameters, headers: eventStream } as const;
-      const url = address.current;
       try {
-        const response = await send(url, rest, { ...options, ca }, signal).catch((error: unknown) => {
-          // An aborted signal means that the first event did not arrive in time, so the member may hang.
-          address.failed(url, signal.aborted);
-          throw error;
-        });
-        const isStream = response.headers.get('content-type')?.startsWith('text/event-stream');
-        if (isStream && response.body) yield* eventsIn(response.body, signal);
-        else {
-          read(url, response, await textOf(response, signal));
-          throw noRegistry(url);
-        }
+        yield* events(query, options);
       } catch (error) {
-        if (signal.aborted) return;
-        throw error instanceof RegistryError ? error : failureOf(url, error, undefined);
+        if (query.cluster_events === undefined || !isRejected('cluster_events', error)) throw error;
+        yield* events({ ...query, cluster_events: undefined }, options);
       }
     },
 
@@ -182,8 +200,12 @@ function isHttps(url: string): boolean {
   return /^https:/i.test(url);
 }
 
-/** @throws RegistryError `validation_error` for a name or id that would lead to another path, or cannot be encoded */
 function pathOf(...parts: readonly string[]): string {
+  return `/v1/services/${segmentsOf(...parts)}`;
+}
+
+/** @throws RegistryError `validation_error` for a name or id that would lead to another path, or cannot be encoded */
+function segmentsOf(...parts: readonly string[]): string {
   for (const [index, part] of parts.entries()) {
     if (typeof part === 'string' && !/^\.{0,2}$|\p{Surrogate}/u.test(part)) continue;
     const field = index === 0 ? 'name' : 'id';
@@ -192,10 +214,10 @@ function pathOf(...parts: readonly string[]): string {
       value: part,
     });
   }
-  return `/v1/services/${parts.map(encodeURIComponent).join('/')}`;
+  return parts.map(encodeURIComponent).join('/');
 }
 
-function queryOf(query: ListQuery & WatchQuery & HistoryQuery): URLSearchParams {
+function queryOf(query: ListQuery & ClusterWatchQuery & HistoryQuery): URLSearchParams {
   const parameters = new URLSearchParams();
   for (const [name, value] of Object.entries(parametersOf(query))) {
     for (const one of [value].flat()) parameters.append(name, String(one));

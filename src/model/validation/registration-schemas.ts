@@ -1,5 +1,6 @@
 import semver from 'semver';
 import { z } from 'zod';
+import { isShortReason, maxReasonCharacters } from '../causes/reasons.ts';
 import { checkBodies } from '../checks/check-schemas.ts';
 import type { ErrorCode } from '../errors.ts';
 import { checkInterface } from '../interfaces.ts';
@@ -168,15 +169,9 @@ export const targetBody = z.strictObject(
   { error: objectError('must be a JSON object') },
 );
 
-export const maxReasonCharacters = 200;
-
-/** The length is counted in code points, as JSON Schema and the Python client count it. */
 export const reason = z
   .string({ error: 'must be a text such as "planned restart"' })
-  .refine(
-    (text) => text.length <= 2 * maxReasonCharacters && [...text].length <= maxReasonCharacters,
-    `must have at most ${maxReasonCharacters} characters`,
-  )
+  .refine(isShortReason, `must have at most ${maxReasonCharacters} characters`)
   .meta({ maxLength: maxReasonCharacters });
 
 export const deregistrationBody = z.strictObject(

@@ -4,6 +4,7 @@ import type { Lane, Requester, Scheduler } from '../../base/runtime/scheduler.ts
 import { type Sliced, slice } from '../../base/slices.ts';
 import type { History } from '../../history/history.ts';
 import { defaultHistoryLimit, instanceFilterOf } from '../../history/past-changes.ts';
+import type { Explanation, WhyQuery } from '../../model/causes/explanation.ts';
 import type { DependencyGraph } from '../../model/dependencies.ts';
 import { GraphMaker } from '../../model/dependency-graph.ts';
 import { RegistryError } from '../../model/errors.ts';
@@ -31,6 +32,7 @@ import { makingGraph } from '../../views/graph.ts';
 import { makingOverview } from '../../views/overview-maker.ts';
 import { searching } from '../../views/search.ts';
 import { TaskIndex } from '../../views/task-index.ts';
+import { explain } from '../../views/why/index.ts';
 import type { MemberContext } from '../context/member-context.ts';
 import type { Quotas } from '../log/quotas.ts';
 import { Listings } from './listings.ts';
@@ -166,6 +168,14 @@ export class LocalReads {
     // Thousands of requests can share one result, so the scheduler spreads their responses over several turns.
     await this.#scheduler.turn('request', options.client);
     return { ...answer, value: page, revision };
+  }
+
+  async why(query: WhyQuery, options: ServedOptions = {}): Promise<ReadResponse<Explanation>> {
+    // The explanation reads pages of the history, one at a time.
+    const bytes = () => this.#memoryOfSearch() + this.#memoryOf(2 * defaultHistoryLimit);
+    const requester = await this.#turnToSearch(() => ({}), options, bytes);
+    const answer = this.#answer(null, options);
+    return { ...answer, value: await explain(this.#context.state, this.#history, this.#scheduler, requester, query) };
   }
 
   async search({ text, limit = defaultSearchLimit }: SearchQuery, options: ServedOptions = {}) {

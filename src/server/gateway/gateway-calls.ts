@@ -7,6 +7,7 @@ import { isLost, isWrongQuery } from '../../client/calls/call-errors.ts';
 import { RegistryCalls } from '../../client/calls/registry-calls.ts';
 import { RegistryError } from '../../model/errors.ts';
 import type {
+  AnyWatchEvent,
   DeregistrationResult,
   HeartbeatResult,
   HeartbeatsResult,
@@ -15,8 +16,15 @@ import type {
   RegistrationResult,
   WatchEvent,
 } from '../../model/records.ts';
-import type { InstanceFilter, ReadResponse, ServedOptions, WatchQuery } from '../../model/service.ts';
+import type {
+  ClusterWatchQuery,
+  InstanceFilter,
+  InstanceWatchQuery,
+  ReadResponse,
+  ServedOptions,
+} from '../../model/service.ts';
 import {
+  parseDeregistration,
   parseHeartbeatTarget,
   parseHeartbeatTargets,
   parseMaintenance,
@@ -84,7 +92,7 @@ export class GatewayCalls extends RegistryCalls {
 
   override async deregister(input: unknown, options: ServedOptions = {}): Promise<DeregistrationResult> {
     this.#pauses.rejectOldWrite(options.arrivedMs);
-    const target = parseHeartbeatTarget(input);
+    const target = parseDeregistration(input);
     const result = await super.deregister(target, options);
     this.#leases.ended(target, options);
     return result;
@@ -146,7 +154,9 @@ export class GatewayCalls extends RegistryCalls {
   }
 
   /** A client resumes a watch with its next token. A gateway has only the token of the request, so it passes the refusal on. */
-  override watch(query: WatchQuery, options: ServedOptions = {}): AsyncGenerator<WatchEvent, void> {
+  override watch(query: InstanceWatchQuery, options?: ServedOptions): AsyncGenerator<WatchEvent, void>;
+  override watch(query: ClusterWatchQuery, options?: ServedOptions): AsyncGenerator<AnyWatchEvent, void>;
+  override watch(query: ClusterWatchQuery, options: ServedOptions = {}): AsyncGenerator<AnyWatchEvent, void> {
     return super.watch(query, { ...options, onInterrupted: throwIfDenied });
   }
 

@@ -1,3 +1,4 @@
+import type { Explanation } from '../../../model/causes/explanation.ts';
 import type { DependencyGraph, RelatedService } from '../../../model/dependencies.ts';
 import { byFigure, type FigureHistory } from '../../../model/figures.ts';
 import type { HistoryPage } from '../../../model/history.ts';
@@ -109,6 +110,23 @@ const changes: HistoryPage = {
   searched_back_to: '2026-01-01T00:00:00.000Z',
   intervals: [{ at: '2026-01-01T12:00:00.000Z', changes: 2, failures: 0 }],
   interval_seconds: 300,
+};
+
+const explanation: Explanation = {
+  service: 'billing',
+  summary: 'billing is down because its process crashed (exit code 1).',
+  began_at: '2026-01-01T12:00:40.000Z',
+  cause: 'crash',
+  facts: [
+    {
+      kind: 'evidence',
+      at: '2026-01-01T12:00:40.000Z',
+      service: 'billing',
+      actor: '10.0.0.7',
+      text: 'billing-1 was deregistered: exit code 1.',
+    },
+  ],
+  affected: ['shop'],
 };
 
 const hits: readonly SearchHit[] = [
@@ -305,6 +323,7 @@ export const examples = {
   OneOrMoreInstances: selection,
   Catalog: catalog,
   History: changes,
+  Explanation: explanation,
   SearchHits: hits,
   DependencyGraph: graph,
   Dependencies: { name: 'billing', status: 'up', transitive: true, dependencies: [ledger], ready: false },

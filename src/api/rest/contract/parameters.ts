@@ -2,7 +2,7 @@ import { z } from 'zod';
 import { defaultLimit } from '../../../model/queries/queries.ts';
 import { type FilterParameter, filterParameters } from '../../../model/queries/query-parameters.ts';
 import { querySchemas } from '../../../model/queries/query-schemas.ts';
-import { instanceId, leaseId, serviceName } from '../../../model/validation/registration-schemas.ts';
+import { instanceId, leaseId, reason, serviceName } from '../../../model/validation/registration-schemas.ts';
 import { tokenName } from '../../../model/validation/token-request.ts';
 import { fieldsSchema } from './record-fields.ts';
 
@@ -58,6 +58,10 @@ const described = {
     schema: leaseId,
     description: 'Fencing token. If the instance has a newer lease, the request fails with 409.',
   },
+  reason: {
+    schema: reason,
+    description: 'Why the instance leaves, such as "exit code 1". The history shows the reason.',
+  },
   from: {
     description:
       'Resume after this revision. If its history is not available, the stream starts with compacted and the current state.',
@@ -79,6 +83,12 @@ const described = {
     description: 'Combine equal changes of one service that are at most 60 s apart.',
     standard: false,
   },
+  cluster_events: {
+    description:
+      'Also return the events of the registry itself, such as changes of the leader. The filters do not apply to them.',
+    standard: false,
+  },
+  at: { description: 'Explain the outage at this time, such as 2026-01-01T12:00:00Z, instead of the latest outage.' },
   q: {
     description:
       'Part of a service name, an instance id, an address, a version, a tag, an owner or a region. Case-insensitive.',

@@ -104,12 +104,12 @@ export const watch = {
   summary: 'Watch for changes',
   description:
     'Sends each change as a Server-Sent Event, in the order of the revisions. No change is lost or sent twice: to resume at any member, send the id of the last event. A comment every 15 s keeps the connection open. An EventSource gets a retryable error as status 200 with a closed event, so that it connects again.',
-  query: [...instanceFilters, ...serviceFilters, 'from', 'initial', 'consistency'],
+  query: [...instanceFilters, ...serviceFilters, 'from', 'initial', 'cluster_events', 'consistency'],
   headers: ['Last-Event-ID'],
   responses: {
     200: {
       description:
-        'registered, updated, status, deregistered, expired: a change. Its id is the revision. current: an instance of the current state. synced: the current state is complete. compacted: the history is not available; the current state follows and replaces what you know. If new_cluster is true, the registry lost its data, and running services may not have registered again yet. progress: no other change up to this id. closed: the stream ends, with the reason. Resume at any member.',
+        'registered, updated, status, deregistered, expired: a change. Its id is the revision. current: an instance of the current state. synced: the current state is complete. compacted: the history is not available; the current state follows and replaces what you know. If new_cluster is true, the registry lost its data, and running services may not have registered again yet. progress: no other change up to this id. cluster: an event of the registry itself, only with cluster_events=true. A resumed watch can repeat such an event, with the same number. closed: the stream ends, with the reason. Resume at any member.',
       headers: ['Cache-Control', 'X-Accel-Buffering'],
       content: {
         'text/event-stream': {
@@ -124,6 +124,7 @@ export const watch = {
             synced: 'Position',
             compacted: 'Compacted',
             progress: 'Position',
+            cluster: 'ClusterEvent',
             closed: 'Error',
           },
           example: 'id: 41\nevent: synced\ndata: {"revision":41}\n\n',
@@ -152,6 +153,7 @@ export const getHistory = {
     'until',
     'before',
     'grouped',
+    'cluster_events',
     'limit',
     'consistency',
     ...longPollParameters,
@@ -159,6 +161,19 @@ export const getHistory = {
   responses: readResponses('A page of changes.', 'History'),
   errors: ['rate_limit_exceeded'],
   example: { service: ['billing'], grouped: true },
+} as const satisfies Endpoint;
+
+export const why = {
+  ...reads,
+  id: 'why',
+  operation: operations.why,
+  path: '/why/{name}',
+  prefixes: ['/v1'],
+  summary: 'Explain why a service is down',
+  description:
+    'Explains the current or latest outage of a service from the history: when it began, the first evidence, what changed shortly before, and which services were affected. The explanation states only what was recorded. The service need not be registered any more.',
+  query: ['at', 'environment', 'consistency'],
+  responses: readResponses('The explanation.', 'Explanation'),
 } as const satisfies Endpoint;
 
 export const search = {

@@ -1,5 +1,4 @@
 import { z } from 'zod';
-import { type ClusterEvent, clusterEventTypes } from '../../../model/causes/cluster-events.ts';
 import { checkFields } from '../../../model/checks/check-schemas.ts';
 import { type CheckRecord, checkStatuses } from '../../../model/checks/checks.ts';
 import type { DependencyGraph, RelatedService } from '../../../model/dependencies.ts';
@@ -33,6 +32,7 @@ import {
 } from '../../../model/validation/registration-schemas.ts';
 import { type ErrorBody, errorTable } from '../../error-table.ts';
 import type { TargetGroup } from '../../prometheus-targets.ts';
+import { causeSchemas } from './cause-schemas.ts';
 import { clusterSchemas } from './cluster-schemas.ts';
 import { count, type Fields, fieldsOf, timestamp } from './fields.ts';
 import { tokenSchemas } from './token-schemas.ts';
@@ -104,16 +104,6 @@ const instanceSelection = instance
   .required({ name: true, id: true })
   .describe('Selected fields of an instance.');
 const shownInstance = z.union([instance, instanceSelection]);
-
-const clusterEvent = fieldsOf<ClusterEvent>()({
-  number: count,
-  type: z.enum(clusterEventTypes),
-  at: timestamp,
-  since: timestamp.optional(),
-  revision: count,
-  member: z.string().optional(),
-  text: z.string(),
-});
 
 const watched = fieldsOf<WatchedRecord>()({
   ...record,
@@ -291,7 +281,12 @@ export const schemas = {
   ),
   WatchedInstance: watched,
   History: fieldsOf<HistoryPage>()({
-    cluster_events: z.array(clusterEvent).optional().describe('The events of the registry itself, latest first.'),
+    cluster_events: z
+      .array(causeSchemas.ClusterEvent)
+      .optional()
+      .describe(
+        'The events of the registry itself in the time span of this page, latest first. Only with cluster_events=true.',
+      ),
     changes: z.array(
       fieldsOf<PastChange>()({
         type: querySchemas.type.element,
@@ -303,7 +298,12 @@ export const schemas = {
           .describe(
             'Who asked for the change: the address of the client, or "member NAME". null for changes of the status, for expiry, and if different clients asked for the changes of a group.',
           ),
-        reason: z.string().optional().describe('Why the change happened, if that is known.'),
+        reason: z
+          .string()
+          .optional()
+          .describe(
+            'Why the change happened, as its requester said or as the registry observed. Absent if nothing says why.',
+          ),
         record: watched,
         // The cast is safe: the inferred type differs only in allowing `undefined`, which JSON cannot contain.
         before: instance
@@ -433,6 +433,7 @@ export const schemas = {
         'Instances that were removed before this time are missing in problems; null if the member knows the whole last hour.',
       ),
   }),
+  ...causeSchemas,
   ...clusterSchemas,
   ...tokenSchemas,
   PrometheusTargets: z.array(

@@ -158,7 +158,7 @@ export const deregisterInstance = {
   prefixes: ['/v1', ''],
   summary: 'Deregister an instance',
   description: 'Removes the instance from the list immediately. Later heartbeats for it fail with 410.',
-  query: ['lease_id'],
+  query: ['lease_id', 'reason'],
   headers: ['Idempotency-Key', 'Prefer'],
   body: { schema: 'Lease', required: false, example: { lease_id: 7 } },
   responses: acknowledged('The instance is no longer registered.', 'DeregistrationResult'),

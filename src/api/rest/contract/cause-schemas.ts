@@ -1,0 +1,40 @@
+import { z } from 'zod';
+import { type ClusterEvent, clusterEventTypes } from '../../../model/causes/cluster-events.ts';
+import { causes, type Explanation, type Fact } from '../../../model/causes/explanation.ts';
+import { serviceName } from '../../../model/validation/registration-schemas.ts';
+import { count, fieldsOf, timestamp } from './fields.ts';
+
+const fact = fieldsOf<Fact>()({
+  kind: z
+    .enum(['evidence', 'change', 'effect'])
+    .describe('evidence: the first sign of the outage. change: it happened shortly before. effect: it followed.'),
+  at: timestamp,
+  service: serviceName.optional().describe('The service that the fact is about. Absent for the registry itself.'),
+  actor: z.string().optional().describe('Who requested the change. Absent if nobody did.'),
+  text: z.string().describe('One sentence. It can contain text from clients, such as the output of a check.'),
+}).describe('One recorded fact.');
+
+/** The schemas of the registry's own events and of the explanation of an outage. */
+export const causeSchemas = {
+  ClusterEvent: fieldsOf<ClusterEvent>()({
+    number: count.describe('Position among the events of the cluster. It is the same on all members.'),
+    type: z.enum(clusterEventTypes).describe('A later release can add types.'),
+    at: timestamp.describe('When the event happened, or when the period that it describes ended.'),
+    since: timestamp.optional().describe('When the period began. Absent for an event without a duration.'),
+    revision: count.describe('Revision of the registry at the event. The changes that it caused have higher ones.'),
+    member: z.string().optional().describe('The member that the event is about, such as the new leader.'),
+    text: z.string().describe('One sentence that describes the event for people.'),
+  }).describe('An event of the registry itself, such as a change of the leader.'),
+  Explanation: fieldsOf<Explanation>()({
+    service: serviceName.describe('Name of the service.'),
+    summary: z.string().describe('The answer in one or two sentences. It also says so if no cause was recorded.'),
+    began_at: timestamp.optional().describe('When the outage began. Absent without an outage, or if that is unknown.'),
+    ended_at: timestamp.optional().describe('When the outage ended. Absent while it lasts.'),
+    cause: z
+      .enum(causes)
+      .optional()
+      .describe('Absent without an outage, or if the history has no cause. A later release can add causes.'),
+    facts: z.array(fact).describe('The recorded facts, oldest first.'),
+    affected: z.array(serviceName).describe('Services that depend on this service and failed during its outage.'),
+  }).describe('Why a service is down, or was down.'),
+} as const;
