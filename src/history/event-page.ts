@@ -14,14 +14,16 @@ type Own = readonly [
   previous: 'none' | 'same' | 'other' | 'compact',
   serviceSize?: number | null,
   actor?: string | null,
+  reason?: string,
 ];
 
 export function encodeEvents(events: readonly RegistryEvent[], isCompact = false): string {
   let text = '';
-  for (const { type, revision, atMs, instance, previous, serviceSize = null, actor = null } of events) {
+  for (const { type, revision, atMs, instance, previous, serviceSize = null, actor = null, reason } of events) {
     const other = isCompact && previous?.registration === instance.registration ? 'compact' : 'other';
     const kind = previous === null ? 'none' : previous === instance ? 'same' : other;
-    text += `${JSON.stringify([type, revision, atMs, kind, serviceSize, actor] satisfies Own)}\n${lineOf(instance)}`;
+    const own: Own = [type, revision, atMs, kind, serviceSize, actor];
+    text += `${JSON.stringify(reason === undefined ? own : [...own, reason])}\n${lineOf(instance)}`;
     if (previous && kind === other) text += lineOf(previous, kind === 'compact' ? '{}' : undefined);
   }
   return text;
@@ -43,7 +45,7 @@ export function decodeEvents(text: string, names: readonly string[] = []): reado
       while (at < lines.length - 1 && lines[at]?.[1] !== '"');
       continue;
     }
-    const [type, revision, atMs, kind, serviceSize, actor] = JSON.parse(lines[at++] ?? '') as Own;
+    const [type, revision, atMs, kind, serviceSize, actor, reason] = JSON.parse(lines[at++] ?? '') as Own;
     const instance = instanceIn(lines[at++] ?? '');
     const known = kind === 'compact' ? instance.registration : undefined;
     const previous = kind === 'none' ? null : kind === 'same' ? instance : instanceIn(lines[at++] ?? '', known);
@@ -55,6 +57,7 @@ export function decodeEvents(text: string, names: readonly string[] = []): reado
       previous,
       serviceSize: serviceSize ?? undefined,
       actor: actor ?? undefined,
+      reason,
     });
   }
   return events;

@@ -2,9 +2,11 @@ import { memoize } from '../base/memoize.ts';
 import { longStep, type Sliced, slice } from '../base/slices.ts';
 import type { PastChange } from '../model/history.ts';
 import type { Instance, RegistryEvent } from '../model/machine.ts';
-import type { InstanceRecord, Metadata } from '../model/records.ts';
+import type { InstanceRecord, Metadata, Registration } from '../model/records.ts';
 import type { InstanceFilter } from '../model/service.ts';
+import { type FieldName, fields } from '../model/stored/fields.ts';
 import { formatTimestamp, toRecord } from '../registry/catalog/views.ts';
+import { reasonOf } from './change-reasons.ts';
 import { toChangeEvent } from './watching.ts';
 
 /** Equal changes are combined into a group if they follow each other within this time. */
@@ -88,14 +90,25 @@ class Rollouts {
 }
 
 /**
+ * These fields do not separate groups by their values. Ids and addresses differ for each instance, and so do the targets
+ * of checks. Every other field that a client sets is compared, including any field that is added later.
+ */
+const individualFields: readonly FieldName[] = ['id', 'interfaces', 'checks'];
+
+const groupedFields = (Object.keys(fields) as FieldName[]).filter(
+  (name) => fields[name].setBy === 'client' && !individualFields.includes(name),
+) as readonly (keyof Registration)[];
+
+/**
  * Returns a key that is the same for equal changes of one service. It ignores leases and addresses, which differ for
  * each instance.
  */
-const kindOf = memoize(new WeakMap<RegistryEvent, string>(), ({ type, instance, previous }: RegistryEvent): string => {
+const kindOf = memoize(new WeakMap<RegistryEvent, string>(), (event: RegistryEvent): string => {
+  const { type, instance, previous } = event;
   const { registration: after, status } = instance;
-  if (previous === null) return JSON.stringify([type, after.name, after.version]);
+  if (previous === null) return JSON.stringify([type, after.name, after.version, after.permanent]);
   // This also covers a removed instance, for which `instance` is the last listed version.
-  const kind: unknown[] = [type, after.name];
+  const kind: unknown[] = [type, after.name, reasonOf(event, false)];
   // The version separates the deregistrations of a deployment from those of its rollback.
   if (type === 'deregistered') kind.push(after.version);
   if (previous === instance || previous.status !== status) kind.push(previous.status, status);
@@ -103,9 +116,11 @@ const kindOf = memoize(new WeakMap<RegistryEvent, string>(), ({ type, instance, 
   // Only the statuses of the checks are compared, because their outputs can contain the instance's address.
   if (previous.checks !== instance.checks) kind.push(instance.checks?.map((check) => check.status));
   const before = previous.registration;
-  if (before !== after) {
-    if (before.version !== after.version) kind.push('version', before.version, after.version);
-    kind.push(...differences(before.metadata, after.metadata), ...differences({ ...before.ttl }, { ...after.ttl }));
+  for (const field of before === after ? [] : groupedFields) {
+    const valuesIn = ({ [field]: value }: Registration) =>
+      fields[field].type === 'object' ? (value ?? {}) : { value };
+    const changes = differences(valuesIn(before) as Metadata, valuesIn(after) as Metadata);
+    if (changes.length > 0) kind.push(field, changes);
   }
   return JSON.stringify(kind);
 });
@@ -124,11 +139,14 @@ function differences(before: Metadata, after: Metadata): unknown[] {
 export function toPastChange({ latest, earliest, count, ids, actor }: ChangeGroup, filter: InstanceFilter): PastChange {
   const { type, revision, record } = toChangeEvent(latest, filter);
   const { changed = [] } = record;
+  // The changes of a group have the same reason, except for the output of a check, which is that of the latest change.
+  const reason = reasonOf(latest);
   return {
     type,
     revision,
     at: formatTimestamp(latest.atMs),
     actor: actor ?? null,
+    ...(reason !== undefined && { reason }),
     record,
     before: latest.previous && earlierValues(latest.previous, changed),
     count,

@@ -58,17 +58,21 @@ export interface DeregisterCommand extends Requested {
   readonly id: string;
   /** Unless this is `null`, it must be the instance's current lease id. */
   readonly leaseId: number | null;
+  /** Why the instance leaves. The history records it. */
+  readonly reason?: string | undefined;
 }
 
 /** Sets whether an instance is draining, and its weight. An absent field keeps its current value. */
 export interface SetMaintenanceCommand extends MaintenanceUpdate, Requested {
   readonly type: 'set-maintenance';
-  /** Why the instance is drained. A drain that already has a reason keeps that reason. */
+  /** The reason of Consul's maintenance mode. A drain that already has such a reason keeps it. */
   readonly reason?: string | undefined;
+  /** The reason that a caller of Manifest's own API gave. Unlike `reason`, it has no effect on traffic. */
+  readonly note?: string | undefined;
 }
 
 /** Sets the result that a client reports for its own check of the type `ttl`. */
-export interface SetCheckCommand extends CheckUpdate {
+export interface SetCheckCommand extends CheckUpdate, Requested {
   readonly type: 'set-check';
 }
 
@@ -115,6 +119,39 @@ export interface OpenTermCommand {
   readonly coldStart: boolean;
   /** If present, the feature level rises to this value with this entry. */
   readonly featureLevel?: number | undefined;
+  /** The new leader. This field and the following fields are present from feature level 9 on. */
+  readonly leader?: string | undefined;
+  /**
+   * How long the cluster had no leader, or 0 if the gap was too short to count as an outage. It is absent if no voter
+   * of this election has seen a leader since its process started.
+   */
+  readonly leaderlessMs?: number | undefined;
+  readonly members?: readonly NotedMember[] | undefined;
+}
+
+/** A member of the cluster, as the journal of the registry's own events knows it. */
+export interface NotedMember {
+  readonly id: string;
+  /** `voter`, `learner` for a new member that is catching up, or a `LearnerRole`. */
+  readonly role: string;
+  /** How often the member's data directory was replaced. */
+  readonly generation: number;
+}
+
+/** A period in which the lease clock was slow, by the leader's wall clock. */
+export interface SlowPeriod {
+  readonly sinceMs: number;
+  readonly untilMs: number;
+  /** The member that caused most of the delay, or an empty text if no single member did. */
+  readonly slowest: string;
+}
+
+/** Records what the leader has observed about the cluster itself. */
+export interface NoteClusterCommand {
+  readonly type: 'note-cluster';
+  /** The current members. Each difference from the members that were noted last becomes an event. */
+  readonly members?: readonly NotedMember[] | undefined;
+  readonly slowClock?: SlowPeriod | undefined;
 }
 
 /** This command only records its stamp, so that the lease clock survives a change of leader in an idle cluster. */
@@ -152,6 +189,7 @@ export type Command =
   | ExpireCommand
   | OpenTermCommand
   | AdvanceClockCommand
+  | NoteClusterCommand
   | RaiseLevelCommand;
 
 /** The result of applying a command, which is the same on every member. */
@@ -205,7 +243,10 @@ export interface RegistryEvent {
   readonly serviceSize?: number | undefined;
   /** Who requested the change. It is absent for changes of status and for expiry. */
   readonly actor?: string | undefined;
-  /** The reason that the requester of a deregistration or a drain gave. */
+  /**
+   * The reason that the requester of a deregistration or a drain gave. A change to `unknown` has a reason if its cause
+   * was a restore or a long time without a leader, and not a restart. `reasonOf` derives the reasons of other changes.
+   */
   readonly reason?: string | undefined;
 }
 

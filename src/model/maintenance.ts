@@ -14,6 +14,8 @@ export interface Maintenance {
 export interface StoredMaintenance extends Maintenance {
   /** Why the instance is draining. Only Consul's API sets and shows the reason. */
   readonly reason?: string | undefined;
+  /** The reason of a drain through Manifest's own API. Unlike `reason`, it does not make the drain Consul's maintenance. */
+  readonly note?: string | undefined;
 }
 
 export const defaultWeight = 100;

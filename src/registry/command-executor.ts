@@ -35,8 +35,9 @@ import {
   withResult,
 } from './check-states.ts';
 import { leaseMismatch, missingDependencies, notListed, registered } from './command-results.ts';
+import { type BeforeTerm, ClusterJournal } from './journal/cluster-journal.ts';
 import { LastChanges } from './last-changes.ts';
-import { checkLevel, checksLevel, extendedChecksLevel, firstLevel } from './levels.ts';
+import { causesLevel, checkLevel, checksLevel, extendedChecksLevel, firstLevel } from './levels.ts';
 import type { Tombstones } from './memories.ts';
 import { TokenTable } from './token-table.ts';
 
@@ -86,10 +87,14 @@ export class CommandExecutor {
   /** The events that the current command has produced since it last yielded. */
   events: RegistryEvent[] = [];
   readonly tokens = new TokenTable();
+  /** The events of the registry itself. The journal stays empty below `causesLevel`. */
+  readonly cluster = new ClusterJournal();
   /** The revisions of the last changes. They are tracked only from `checksLevel` on, and `null` below that level. */
   changes: LastChanges | null = null;
   /** Who requested the command that is being applied. The events of the command record this. */
   #actor: string | undefined;
+  /** Why the command that is being applied changes instances. The events of the command record this too. */
+  #reason: string | undefined;
   readonly #catalog: Catalog;
   readonly #tombstones: Tombstones;
   readonly #supportedLevel: number;
@@ -111,7 +116,9 @@ export class CommandExecutor {
     return leaseId < this.foundingRevision || leaseId > revisionAtFounding(registeredAtMs + maxClockDifferenceMs);
   }
 
-  *execute(command: Command): Sliced<CommandResult> {
+  /** @param lastWriteMs the wall clock in the stamp of the previous command */
+  *execute(command: Command, lastWriteMs: number): Sliced<CommandResult> {
+    this.#reason = undefined;
     this.#actor = 'actor' in command ? command.actor : undefined;
     switch (command.type) {
       case 'register':
@@ -133,7 +140,10 @@ export class CommandExecutor {
       case 'expire':
         return yield* this.#expire(command);
       case 'open-term':
-        return yield* this.#openTerm(command);
+        return yield* this.#openTerm(command, lastWriteMs);
+      case 'note-cluster':
+        if (this.featureLevel >= causesLevel) this.cluster.noted(command, this);
+        return { type: 'done' };
       case 'advance-clock':
         return { type: 'done' };
       case 'raise-level':
@@ -238,16 +248,17 @@ export class CommandExecutor {
     return { type: 'heartbeats', leases };
   }
 
-  #deregister({ name, id, leaseId }: DeregisterCommand): CommandResult {
+  #deregister({ name, id, leaseId, reason }: DeregisterCommand): CommandResult {
     const instance = this.#catalog.find(name, id);
     if (!instance) return notListed;
     const isNewer = leaseId !== null && leaseId > instance.leaseId && this.isLeaseOfLostData(leaseId, instance);
     if (leaseId !== null && leaseId !== instance.leaseId && !isNewer) return leaseMismatch(instance);
+    if (this.featureLevel >= causesLevel) this.#reason = reason;
     this.#remove(instance, 'deregistered');
     return { type: 'deregistered', deregisteredAtMs: this.wallMs };
   }
 
-  #setMaintenance({ name, id, draining, weight, reason }: SetMaintenanceCommand): CommandResult {
+  #setMaintenance({ name, id, draining, weight, reason, note }: SetMaintenanceCommand): CommandResult {
     const previous = this.#catalog.find(name, id);
     if (!previous) return notListed;
     const before = previous.maintenance ?? inService;
@@ -257,8 +268,12 @@ export class CommandExecutor {
     const earlier = previous.maintenance?.draining ? previous.maintenance.reason : reason;
     const why = maintenance.draining && (earlier ?? (this.featureLevel >= extendedChecksLevel ? reason : undefined));
     const addsReason = Boolean(why) && previous.maintenance?.reason === undefined;
-    if (isSame && !addsReason) return { type: 'maintenance', revision: previous.revision, ...maintenance };
-    const stored = orDefault(why ? { ...maintenance, reason: why } : maintenance);
+    if (this.featureLevel >= causesLevel) this.#reason = note;
+    // The note of a drain stays until the drain ends, or until another request to drain brings a new note.
+    const kept = maintenance.draining ? (draining && this.#reason) || previous.maintenance?.note : undefined;
+    if (isSame && !addsReason && kept === previous.maintenance?.note)
+      return { type: 'maintenance', revision: previous.revision, ...maintenance };
+    const stored = orDefault({ ...maintenance, ...(why && { reason: why }), ...(kept && { note: kept }) });
     const instance = { ...previous, revision: ++this.revision, maintenance: stored };
     this.#catalog.replace(previous, instance);
     this.#announce('updated', instance, previous);
@@ -335,7 +350,8 @@ export class CommandExecutor {
     return { type: 'done' };
   }
 
-  *#openTerm({ term, coldStart, featureLevel = 0 }: OpenTermCommand): Sliced<CommandResult> {
+  *#openTerm(command: OpenTermCommand, lastWriteMs: number): Sliced<CommandResult> {
+    const { term, coldStart, featureLevel = 0 } = command;
     this.#raiseLevel(featureLevel);
     // Every log begins with an `open-term` command, so entry 1 is the founding of the cluster.
     if (this.entryIndex === 1) {
@@ -343,6 +359,7 @@ export class CommandExecutor {
       this.revision = this.foundingRevision;
       this.nextLeaseId = this.revision + 1;
     }
+    if (this.featureLevel >= causesLevel) this.#recordTerm(command, lastWriteMs);
     if (coldStart) {
       // Another cluster may have run while this one was down. New lease ids must be greater than all of its ids.
       this.nextLeaseId = Math.max(this.nextLeaseId, revisionAtFounding(this.wallMs) + 1);
@@ -358,6 +375,15 @@ export class CommandExecutor {
     }
     this.term = Math.max(this.term, term);
     return { type: 'done' };
+  }
+
+  #recordTerm(command: OpenTermCommand, lastWriteMs: number): void {
+    // A restore sets the term of the backup to 0.
+    const origin: BeforeTerm['origin'] =
+      this.entryIndex === 1 ? 'founding' : this.term === 0 ? 'backup' : 'earlier-term';
+    this.cluster.termOpened(command, { origin, lastWriteMs, wasWriting: this.#catalog.size > 0 }, this);
+    if (origin === 'backup') this.#reason = 'the registry was restored from a backup';
+    else if (command.leaderlessMs) this.#reason = 'the registry had no leader';
   }
 
   /**
@@ -413,7 +439,7 @@ export class CommandExecutor {
     const service = this.#catalog.service(instance.registration.name);
     const serviceSize = service?.size ?? 0;
     const { revision, wallMs: atMs } = this;
-    const event = { type, revision, atMs, instance, previous, serviceSize, actor: this.#actor };
+    const event = { type, revision, atMs, instance, previous, serviceSize, actor: this.#actor, reason: this.#reason };
     this.events.push(event);
     this.changes?.note(event);
     service?.changed(this.wallMs);

@@ -2,7 +2,15 @@
 
 import { type CheckResult, checkStatuses, maxOutputBytes } from '../model/checks/checks.ts';
 import type { CheckUpdate } from '../model/compat.ts';
-import type { CheckReport, Command, CreateTokenCommand, SetMaintenanceCommand } from '../model/machine.ts';
+import type {
+  CheckReport,
+  Command,
+  CreateTokenCommand,
+  NotedMember,
+  OpenTermCommand,
+  SetMaintenanceCommand,
+  SlowPeriod,
+} from '../model/machine.ts';
 import type { MaintenanceUpdate } from '../model/records.ts';
 import { levelOfRegistration } from '../model/stored/fields.ts';
 import { registrationFromJson, registrationToJson } from '../model/stored/logged-registration.ts';
@@ -18,8 +26,14 @@ export const maxHashesPerCommand = 1_000;
 /** One command carries at most this many check results. With the longest outputs, they take 75 KB. */
 export const maxReportsPerCommand = 250;
 
+/** The APIs limit a reason to 200 characters, and a character takes at most four bytes. */
+const maxReasonBytes = 800;
+
 /** The leader creates these commands itself, and accepts none of them from another member. */
-type LeaderCommand = Extract<Command, { readonly type: 'expire' | 'open-term' | 'advance-clock' | 'raise-level' }>;
+type LeaderCommand = Extract<
+  Command,
+  { readonly type: 'expire' | 'open-term' | 'advance-clock' | 'raise-level' | 'note-cluster' }
+>;
 
 /** The commands that any member may send to the leader. */
 export type ClientCommand = Exclude<Command, LeaderCommand>;
@@ -33,15 +47,21 @@ export interface WireBodies {
     readonly leaseId: number;
   };
   readonly heartbeats?: { readonly leaseIdDeltas: readonly number[] };
-  readonly deregister?: { readonly name: string; readonly id: string; readonly leaseId: number };
+  readonly deregister?: {
+    readonly name: string;
+    readonly id: string;
+    readonly leaseId: number;
+    readonly reason?: string;
+  };
   readonly expire?: {
     readonly term: number;
     readonly items: readonly { readonly leaseId: number; readonly heartbeatIndex: number; readonly removed: boolean }[];
   };
-  readonly openTerm?: { readonly term: number; readonly coldStart: boolean; readonly featureLevel?: number };
+  readonly openTerm?: Omit<OpenTermCommand, 'type'>;
+  readonly noteCluster?: { readonly members: readonly NotedMember[]; readonly slowClock: SlowPeriod | null };
   readonly advanceClock?: Record<string, never>;
   readonly raiseLevel?: { readonly featureLevel: number };
-  readonly setMaintenance?: MaintenanceUpdate & { readonly reason?: string };
+  readonly setMaintenance?: MaintenanceUpdate & Pick<SetMaintenanceCommand, 'note'>;
   readonly setCheck?: CheckUpdate;
   readonly reportChecks?: { readonly reports: readonly CheckReport[] };
   readonly createToken?: Pick<CreateTokenCommand, 'name' | 'hash' | 'write' | 'admin'> & { readonly validMs: number };
@@ -100,15 +120,20 @@ const table: Table = {
   deregister: {
     field: 'deregister',
     level: 4,
-    toWire: ({ name, id, leaseId }) => ({ name, id, leaseId: leaseId ?? 0 }),
-    fromWire: ({ name, id, leaseId }, requested) => ({
+    levelOfContent: ({ reason }) => (reason === undefined ? 4 : 9),
+    toWire: ({ name, id, leaseId, reason }) => ({ name, id, leaseId: leaseId ?? 0, ...(reason && { reason }) }),
+    fromWire: ({ name, id, leaseId, reason }, requested) => ({
       type: 'deregister',
       name,
       id,
       leaseId: leaseId || null,
+      ...(reason !== undefined && { reason }),
       ...requested,
     }),
-    check: ({ name, id, leaseId }) => parseHeartbeatTarget({ name, id, lease_id: leaseId ?? undefined }),
+    check({ name, id, leaseId, reason = '' }) {
+      parseHeartbeatTarget({ name, id, lease_id: leaseId ?? undefined });
+      if (Buffer.byteLength(reason) > maxReasonBytes) throw new Error('Its reason is too long.');
+    },
   },
   expire: {
     field: 'expire',
@@ -131,15 +156,19 @@ const table: Table = {
   'open-term': {
     field: 'openTerm',
     level: 4,
-    toWire: ({ term, coldStart, featureLevel }) => ({
-      term,
-      coldStart,
-      ...(featureLevel === undefined ? {} : { featureLevel }),
-    }),
-    fromWire: ({ featureLevel, ...body }) => ({
-      type: 'open-term',
-      ...body,
-      ...(featureLevel ? { featureLevel } : {}),
+    levelOfContent: ({ leader, leaderlessMs, members }) => ((leader ?? leaderlessMs ?? members) === undefined ? 4 : 9),
+    toWire: termOpening,
+    fromWire: (body) => ({ type: 'open-term', ...termOpening(body) }),
+    check: null,
+  },
+  'note-cluster': {
+    field: 'noteCluster',
+    level: 9,
+    toWire: ({ members = [], slowClock = null }) => ({ members, slowClock }),
+    fromWire: ({ members, slowClock }) => ({
+      type: 'note-cluster',
+      ...notedMembers(members),
+      ...(slowClock && { slowClock }),
     }),
     check: null,
   },
@@ -160,7 +189,7 @@ const table: Table = {
   'set-maintenance': {
     field: 'setMaintenance',
     level: 5,
-    levelOfContent: ({ reason }) => (reason === undefined ? 5 : 8),
+    levelOfContent: ({ reason, note }) => (note !== undefined ? 9 : reason === undefined ? 5 : 8),
     toWire: (command) => ({ name: command.name, id: command.id, ...given(command) }),
     fromWire: (body, requested) => ({
       type: 'set-maintenance',
@@ -169,16 +198,17 @@ const table: Table = {
       ...given(body),
       ...requested,
     }),
-    check({ type: _type, actor: _actor, reason = '', ...update }) {
+    check({ type: _type, actor: _actor, reason = '', note = '', ...update }) {
       parseMaintenance(update);
-      if (Buffer.byteLength(reason) > maxOutputBytes) throw new Error('Its reason is too long.');
+      if (Buffer.byteLength(reason) > maxOutputBytes || Buffer.byteLength(note) > maxReasonBytes)
+        throw new Error('Its reason is too long.');
     },
   },
   'set-check': {
     field: 'setCheck',
     level: 8,
     toWire: (command) => command,
-    fromWire: (body) => ({ ...body, type: 'set-check' }),
+    fromWire: (body, requested) => ({ ...body, type: 'set-check', ...requested }),
     check(command) {
       if (!isResult(command)) throw new Error('Its check result has an unknown status or too long an output.');
     },
@@ -235,12 +265,36 @@ function isResult({ status, output }: CheckResult): boolean {
 }
 
 /** Returns the maintenance fields that are set, and omits those that are `undefined`. */
-function given({ draining, weight, reason }: Pick<SetMaintenanceCommand, 'draining' | 'weight' | 'reason'>) {
+function given({
+  draining,
+  weight,
+  reason,
+  note,
+}: Pick<SetMaintenanceCommand, 'draining' | 'weight' | 'reason' | 'note'>) {
   return {
     ...(draining === undefined ? {} : { draining }),
     ...(weight === undefined ? {} : { weight }),
     ...(reason === undefined ? {} : { reason }),
+    ...(note === undefined ? {} : { note }),
   };
+}
+
+/** Returns the fields of an `open-term` command that are set. */
+function termOpening(opening: Omit<OpenTermCommand, 'type'>): Omit<OpenTermCommand, 'type'> {
+  const { term, coldStart, featureLevel, leader, leaderlessMs, members } = opening;
+  return {
+    term,
+    coldStart,
+    ...(featureLevel ? { featureLevel } : {}),
+    ...(leader === undefined ? {} : { leader }),
+    ...(leaderlessMs === undefined ? {} : { leaderlessMs }),
+    ...notedMembers(members),
+  };
+}
+
+/** Protobuf decodes an absent list as an empty list. The members are copied, so that snapshots get a fixed order of keys. */
+function notedMembers(members: readonly NotedMember[] = []): { readonly members?: readonly NotedMember[] } {
+  return members.length === 0 ? {} : { members: members.map(({ id, role, generation }) => ({ id, role, generation })) };
 }
 
 function deltas(ascending: readonly number[]): number[] {

@@ -16,7 +16,7 @@ export const featureLevels: readonly string[] = [
   'standby members, read replicas, and members that rejoin with a new data directory',
   'tokens with rights',
   "health checks, permanent instances, and registrations of Consul's API",
-  'thresholds of checks, timeouts longer than the interval, and failed checks that get no traffic after a restart',
+  'thresholds of checks, timeouts longer than the interval, failed checks that get no traffic after a restart, reasons of deregistrations and drains, and the events of the registry itself',
 ];
 
 /** The oldest supported feature level. Snapshots of lower levels can no longer be read. */
@@ -34,6 +34,9 @@ export const extendedChecksLevel = 9;
 
 /** From this level on, the history on disk stores a change of status with its registration once, and not twice. */
 export const compactHistoryLevel = 9;
+
+/** From this level on, the log carries the reasons of deregistrations and drains, and the events of the registry itself. */
+export const causesLevel = 9;
 
 /** Returns the lowest feature level at which every member can apply the command. */
 export function levelOf(command: Command): number {

@@ -1,8 +1,10 @@
 import { longStep, type Sliced, slice } from '../base/slices.ts';
-import type { ApplyOutcome, Instance, RegistryEvent, Stamp, Tombstone } from '../model/machine.ts';
+import type { ClusterEvent } from '../model/causes/cluster-events.ts';
+import type { ApplyOutcome, Instance, NotedMember, RegistryEvent, Stamp, Tombstone } from '../model/machine.ts';
 import { Catalog, type ReadonlyCatalog } from './catalog/catalog.ts';
 import { CommandExecutor, type Position } from './command-executor.ts';
 import { type DecodedCommand, decodeCommand } from './commands.ts';
+import { toClusterEvents } from './journal/cluster-event-texts.ts';
 import { LastChanges } from './last-changes.ts';
 import { latestLevel } from './levels.ts';
 import { LogFingerprint } from './log-fingerprint.ts';
@@ -46,7 +48,7 @@ export class RegistryState {
     supportedLevel = latestLevel,
   ): Sliced<RegistryState> {
     const state = new RegistryState(limits, supportedLevel);
-    const { header, instances, tombstones, requests, tokens, tokenChanges, ...unrestored } = capture;
+    const { header, instances, tombstones, requests, tokens, tokenChanges, clusterEvents, ...unrestored } = capture;
     // A new section of the snapshot fails to compile here until this function restores it.
     unrestored satisfies Record<string, never>;
     state.#appliedIndex = header.appliedIndex;
@@ -64,6 +66,8 @@ export class RegistryState {
     yield* takingEach(tombstones, (tombstone) => state.#tombstones.add(tombstone));
     yield* takingEach(requests, (request) => state.#requests.remember(request));
     state.#executor.tokens.restore(tokens, tokenChanges);
+    state.#executor.cluster.events.restore(clusterEvents);
+    state.#executor.cluster.members = header.members;
     yield* state.#catalog.tidying();
     return state;
   }
@@ -114,6 +118,16 @@ export class RegistryState {
     return Math.min(revision, Math.max(foundingRevision, last ?? revision));
   }
 
+  /** Returns the events of the registry itself, oldest first. The list is the same object until the events change. */
+  clusterEvents(): readonly ClusterEvent[] {
+    return toClusterEvents(this.#executor.cluster.events.entries);
+  }
+
+  /** The members as a leader last noted them for the events of the registry itself. */
+  get notedMembers(): readonly NotedMember[] | undefined {
+    return this.#executor.cluster.members;
+  }
+
   tombstone(name: string, id: string): Tombstone | undefined {
     return this.#tombstones.find(name, id);
   }
@@ -141,6 +155,7 @@ export class RegistryState {
       leaseMs: this.#executor.leaseMs,
       fingerprint: this.#fingerprint.at(this.#appliedIndex) ?? 0,
       changes: this.#executor.changes?.stored(),
+      members: this.notedMembers,
     };
     // The sections must be read before the first pause, because later entries change them.
     const sections: Sections = {
@@ -148,6 +163,7 @@ export class RegistryState {
       requests: this.#requests.all(),
       tokens: this.tokens.all(),
       tokenChanges: this.tokens.changes,
+      clusterEvents: this.#executor.cluster.events.entries,
     };
     return { header, ...sections, instances: yield* this.#catalog.reading() };
   }
@@ -179,11 +195,13 @@ export class RegistryState {
   *applying(index: number, committed: Uint8Array | DecodedCommand): Generator<readonly RegistryEvent[], ApplyOutcome> {
     const { requestId, stamp, command } = committed instanceof Uint8Array ? decodeCommand(committed) : committed;
     this.#begin(index, stamp);
+    const lastWriteMs = this.#executor.wallMs;
     // The wall clock may go backwards, so that displayed times recover after a leader with a wrong clock.
     this.#executor.wallMs = stamp.wallMs;
     this.#executor.leaseMs = Math.max(this.#executor.leaseMs, stamp.leaseMs);
     this.#tombstones.forget(this.#executor.leaseMs);
     this.#requests.forget(this.#executor.leaseMs);
+    this.#executor.cluster.events.forget(this.#executor.leaseMs);
 
     const remembered = requestId === null ? undefined : this.#requests.find(requestId);
     if (remembered) {
@@ -192,7 +210,7 @@ export class RegistryState {
     }
 
     this.#executor.events = [];
-    const executing = this.#executor.execute(command);
+    const executing = this.#executor.execute(command, lastWriteMs);
     let step = executing.next();
     for (; !step.done; step = executing.next()) {
       yield this.#executor.events;

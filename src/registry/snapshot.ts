@@ -1,12 +1,14 @@
 import { createHash } from 'node:crypto';
 import { memoize } from '../base/memoize.ts';
 import { inOneGo, type Sliced, slice } from '../base/slices.ts';
+import { clusterEventTypes } from '../model/causes/cluster-events.ts';
 import { type CheckState, checkStatuses } from '../model/checks/checks.ts';
-import type { CommandResult, Instance, Refusal, Tombstone } from '../model/machine.ts';
+import type { CommandResult, Instance, NotedMember, Refusal, Tombstone } from '../model/machine.ts';
 import { defaultWeight, orDefault } from '../model/maintenance.ts';
 import type { Status } from '../model/records.ts';
 import { registrationFromJson, registrationToJson } from '../model/stored/logged-registration.ts';
 import type { StoredToken } from '../model/tokens.ts';
+import type { StoredClusterEvent } from './journal/cluster-journal.ts';
 import type { StoredChanges } from './last-changes.ts';
 import { checkLevel, checksLevel, firstLevel, latestLevel } from './levels.ts';
 import type { RememberedRequest } from './memories.ts';
@@ -36,6 +38,8 @@ export interface CaptureHeader {
   readonly fingerprint: number;
   /** The revisions of the last changes. They are present from feature level 8 on. */
   readonly changes?: StoredChanges | undefined;
+  /** The members as a leader last noted them. They are present from feature level 9 on. */
+  readonly members?: readonly NotedMember[] | undefined;
 }
 
 /**
@@ -48,6 +52,7 @@ const sections = {
   requests: { read: requestIn, isOptional: false },
   tokens: { read: withRightsIn<StoredToken>, isOptional: true },
   tokenChanges: { read: withRightsIn<TokenChange>, isOptional: true },
+  clusterEvents: { read: clusterEventIn, isOptional: true },
 } satisfies Record<string, { readonly read: (line: string) => unknown; readonly isOptional: boolean }>;
 
 export type SectionName = keyof typeof sections;
@@ -90,8 +95,10 @@ type Own = readonly [
 /** The optional parts of an instance that feature level 8 added to snapshots. */
 interface Extras {
   readonly checks?: readonly CheckState[] | undefined;
-  /** The reason why the instance is draining. */
+  /** The reason of Consul's maintenance mode. */
   readonly reason?: string | undefined;
+  /** The reason of a drain through Manifest's own API, from feature level 9 on. */
+  readonly note?: string | undefined;
 }
 
 /** Encodes a snapshot lazily, in chunks of about `chunkBytes`. The same state always gives the same bytes. */
@@ -140,7 +147,8 @@ export function lineOf(instance: Instance, registrationJson = registrationToJson
   const { leaseId, status, registeredAtMs, lastHeartbeatMs, leaseRenewedAtMs, lastHeartbeatIndex, revision } = instance;
   const { maintenance, checks } = instance;
   const reason = maintenance?.reason;
-  const extras = checks || reason ? `\t${JSON.stringify({ checks, reason } satisfies Extras)}` : '';
+  const note = maintenance?.note;
+  const extras = checks || reason || note ? `\t${JSON.stringify({ checks, reason, note } satisfies Extras)}` : '';
   const set = maintenance ? `,${maintenance.draining ? 1 : 0},${maintenance.weight}` : '';
   // A template is faster than `JSON.stringify`, which matters with a million instances.
   return `[${leaseId},"${status}",${registeredAtMs},${lastHeartbeatMs},${leaseRenewedAtMs},${lastHeartbeatIndex},${revision}${set},${registrationJson}]${extras}\n`;
@@ -252,6 +260,8 @@ function headerIn(line: string, supported: number): SnapshotHeader {
     const { since, registrations, extinction, removals } = header.changes ?? {};
     checkCounts(since, registrations, extinction, removals?.length);
   }
+  if (header.members !== undefined && !(Array.isArray(header.members) && header.members.every((each) => each?.id)))
+    throw new Error('The snapshot is damaged: its list of members is not valid.');
   return header;
 }
 
@@ -261,7 +271,7 @@ const noExtras: Extras = {};
 export function instanceIn(text: string, known?: Instance['registration']): Instance {
   const tab = text.endsWith('}') ? text.lastIndexOf('\t') : -1;
   const line = tab < 0 ? text : text.slice(0, tab);
-  const { checks, reason } = tab < 0 ? noExtras : parsed<Extras>(text.slice(tab + 1));
+  const { checks, reason, note } = tab < 0 ? noExtras : parsed<Extras>(text.slice(tab + 1));
   // The registration begins at the first brace, because none of the values before it is an object.
   const at = line.indexOf(',{');
   if (at < 0 || !line.endsWith(']')) throw new Error('The snapshot is damaged: an instance is cut short.');
@@ -294,7 +304,7 @@ export function instanceIn(text: string, known?: Instance['registration']): Inst
     leaseRenewedAtMs,
     lastHeartbeatIndex,
     revision,
-    maintenance: orDefault({ draining: draining === 1, weight, ...(reason && { reason }) }),
+    maintenance: orDefault({ draining: draining === 1, weight, ...(reason && { reason }), ...(note && { note }) }),
     checks,
   };
 }
@@ -307,6 +317,13 @@ function tombstoneIn(line: string): Tombstone {
     throw new Error(`The snapshot is damaged: a tombstone of '${name}/${id}' with the cause '${cause}' is not valid.`);
   }
   return tombstone;
+}
+
+function clusterEventIn(line: string): StoredClusterEvent {
+  const event = parsed<StoredClusterEvent>(line);
+  checkCounts(event.number, event.atMs, event.atLeaseMs, event.revision, event.sinceMs ?? 0, event.backupMs ?? 0);
+  if (clusterEventTypes.includes(event.type)) return event;
+  throw new Error(`The snapshot is damaged: an event of the registry has the unknown type '${event.type}'.`);
 }
 
 function withRightsIn<T extends StoredToken | TokenChange>(line: string): T {

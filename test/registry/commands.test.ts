@@ -57,8 +57,18 @@ const makers: Record<Command['type'], () => Command> = {
     term: random.count(),
     coldStart: random.boolean(),
     ...(random.boolean() ? { featureLevel: 1 + random.integer(100) } : {}),
+    ...(random.boolean() ? { leaderlessMs: random.oneOf([0, 5_000]) } : {}),
   }),
   'advance-clock': () => ({ type: 'advance-clock' }),
+  'note-cluster': () => ({
+    type: 'note-cluster',
+    ...(random.boolean()
+      ? { members: [{ id: random.text(), role: random.text(), generation: random.integer(3) }] }
+      : {}),
+    ...(random.boolean()
+      ? { slowClock: { sinceMs: random.count(), untilMs: random.count(), slowest: random.text() } }
+      : {}),
+  }),
   'set-maintenance': () => ({
     type: 'set-maintenance',
     name: random.text(),
@@ -126,13 +136,24 @@ const completeCommands: { readonly [C in Command as C['type']]: Complete<Omit<C,
     actor: 'x',
   },
   heartbeats: { leaseIds: [1, 3] },
-  deregister: { name: 'a', id: 'b', leaseId: 1, actor: 'x' },
+  deregister: { name: 'a', id: 'b', leaseId: 1, actor: 'x', reason: 'exit code 7' },
   expire: { term: 1, items: [{ leaseId: 2, heartbeatIndex: 3, to: 'removed' }] },
-  'open-term': { term: 1, coldStart: true, featureLevel: 5 },
+  'open-term': {
+    term: 1,
+    coldStart: true,
+    featureLevel: 5,
+    leader: 'node-1',
+    leaderlessMs: 4_000,
+    members: [{ id: 'node-1', role: 'voter', generation: 1 }],
+  },
+  'note-cluster': {
+    members: [{ id: 'node-1', role: 'voter', generation: 1 }],
+    slowClock: { sinceMs: 1, untilMs: 2, slowest: 'node-2' },
+  },
   'advance-clock': {},
   'raise-level': { featureLevel: 5 },
-  'set-maintenance': { name: 'a', id: 'b', draining: true, weight: 2, reason: 'c', actor: 'x' },
-  'set-check': { name: 'a', id: 'b', check: 'c', status: 'warning', output: 'd' },
+  'set-maintenance': { name: 'a', id: 'b', draining: true, weight: 2, reason: 'c', actor: 'x', note: 'kernel update' },
+  'set-check': { name: 'a', id: 'b', check: 'c', status: 'warning', output: 'd', actor: 'ops' },
   'report-checks': {
     reports: [{ leaseId: 1, position: 2, revision: 3, status: 'warning', output: 'a', removes: true }],
   },

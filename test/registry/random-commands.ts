@@ -76,7 +76,11 @@ export class RandomLog {
     heartbeats: [30, (state) => ({ leaseIds: this.#someLeases(state) })],
     deregister: [
       10,
-      () => ({ ...this.#key(), leaseId: this.random.boolean() ? null : this.random.oneOf(this.#leases) }),
+      () => ({
+        ...this.#key(),
+        leaseId: this.random.boolean() ? null : this.random.oneOf(this.#leases),
+        ...(this.random.boolean() && { reason: 'exit code 7' }),
+      }),
     ],
     expire: [
       14,
@@ -85,7 +89,31 @@ export class RandomLog {
         items: this.#someLeases(state).map((leaseId) => this.#expiry(state, leaseId)),
       }),
     ],
-    'open-term': [3, () => ({ term: ++this.#term, coldStart: this.random.integer(3) === 0 })],
+    'open-term': [
+      3,
+      () => ({
+        term: ++this.#term,
+        coldStart: this.random.integer(3) === 0,
+        ...this.random.oneOf<object>([
+          {},
+          { leader: 'node-1', leaderlessMs: 0 },
+          { leader: 'node-2', leaderlessMs: 4_000, members: this.#members() },
+        ]),
+      }),
+    ],
+    'note-cluster': [
+      2,
+      () =>
+        this.random.boolean()
+          ? { members: this.#members() }
+          : {
+              slowClock: {
+                sinceMs: this.#wallMs - 9_000,
+                untilMs: this.#wallMs,
+                slowest: this.random.oneOf(['', 'node-2']),
+              },
+            },
+    ],
     'advance-clock': [2, () => ({})],
     'raise-level': [
       2,
@@ -98,6 +126,7 @@ export class RandomLog {
         ...this.random.oneOf<object>([
           { draining: this.random.boolean() },
           { draining: true, reason: this.random.oneOf(['repair', 'a\tnew "disk"']) },
+          { draining: this.random.boolean(), note: this.random.oneOf(['kernel', 'a\tnew "rack"']) },
           { weight: this.random.oneOf([1, 100, 65_535]) },
         ]),
       }),
@@ -125,6 +154,13 @@ export class RandomLog {
   #command(state: RegistryState): Command {
     const type = this.#lots[this.random.integer(this.#lots.length)] ?? 'advance-clock';
     return { type, ...this.#generators[type][1](state) } as Command;
+  }
+
+  #members() {
+    const { random } = this;
+    return ['node-1', 'node-2', 'node-3']
+      .filter((id) => id === 'node-1' || random.boolean())
+      .map((id) => ({ id, role: random.oneOf(['voter', 'standby']), generation: random.integer(2) }));
   }
 
   #key() {

@@ -18,6 +18,7 @@ const skipped = new Set([
   // These fields only live while one entry is applied.
   'CommandExecutor.events',
   'CommandExecutor.#actor',
+  'CommandExecutor.#reason',
   // These fields are other names for parts of the executor.
   'RegistryState.position',
   'RegistryState.tokens',

@@ -26,7 +26,7 @@ import type { InstanceKey, ServedOptions, ServedRegistry } from '../../model/ser
 import { isPlain } from '../../model/stored/fields.ts';
 import { sortedJson } from '../../model/validation/json-values.ts';
 import {
-  parseHeartbeatTarget,
+  parseDeregistration,
   parseMaintenance,
   parseRegistration,
   parseUpdate,
@@ -34,7 +34,7 @@ import {
 } from '../../model/validation/validation.ts';
 import { formatTimestamp } from '../../registry/catalog/views.ts';
 import { maxActorCharacters } from '../../registry/commands.ts';
-import { levelOf, withChecksOfLevel } from '../../registry/levels.ts';
+import { causesLevel, levelOf, withChecksOfLevel } from '../../registry/levels.ts';
 import type { CheckKeeper } from '../checks/check-keeper.ts';
 import type { MemberContext } from '../context/member-context.ts';
 import type { WriteOptions } from '../context/members-service.ts';
@@ -226,8 +226,11 @@ export class LocalRegistry extends LocalReads implements ServedRegistry {
   }
 
   async deregister(input: unknown, options: WriteOptions = {}): Promise<DeregistrationResult> {
-    const { name, id, lease_id } = parseHeartbeatTarget(input);
-    const result = await this.#submit({ type: 'deregister', name, id, leaseId: lease_id ?? null }, options);
+    const { name, id, lease_id, reason } = parseDeregistration(input);
+    const write = { type: 'deregister', name, id, leaseId: lease_id ?? null } as const;
+    const command = reason && (await this.#recordsReasons(options)) ? { ...write, reason } : write;
+    // The idempotency key does not cover the reason, because the feature level can rise between two attempts.
+    const result = await this.#submit(command, options, write);
     if (result.type !== 'deregistered') throw refusal(result, { name, id });
     return {
       message: `Instance '${id}' of service '${name}' is deregistered.`,
@@ -251,12 +254,23 @@ export class LocalRegistry extends LocalReads implements ServedRegistry {
   }
 
   async setMaintenance(input: unknown, options: WriteOptions = {}): Promise<MaintenanceResult> {
-    return this.#setMaintenance({ type: 'set-maintenance', ...parseMaintenance(input) }, options);
+    const { reason, ...update } = parseMaintenance(input);
+    const note = reason && (await this.#recordsReasons(options)) ? { note: reason } : {};
+    return this.#setMaintenance({ type: 'set-maintenance', ...update, ...note }, options);
+  }
+
+  /** Returns whether the log can carry a reason. Until all members are upgraded, a write succeeds without its reason. */
+  async #recordsReasons(options: WriteOptions): Promise<boolean> {
+    const hasLevel = (): boolean => this.#context.state.position.featureLevel >= causesLevel;
+    if (!hasLevel() && !this.#readiness.isUpToDate) await this.#readiness.catchUp(options);
+    return hasLevel();
   }
 
   async #setMaintenance(command: SetMaintenanceCommand, options: WriteOptions): Promise<MaintenanceResult> {
     await this.#checkLevel(command, options);
-    const result = await this.#submit(command, options);
+    // The idempotency key does not cover the note, because the feature level can rise between two attempts.
+    const { note: _note, ...write } = command;
+    const result = await this.#submit(command, options, write);
     if (result.type !== 'maintenance') throw refusal(result, command);
     const { draining, weight, revision } = result;
     return { name: command.name, id: command.id, draining, weight, revision };
@@ -264,7 +278,8 @@ export class LocalRegistry extends LocalReads implements ServedRegistry {
 
   async #setCheck(update: CheckUpdate, options: WriteOptions): Promise<void> {
     const command = { type: 'set-check', ...update, output: asOutput(update.output) } as const;
-    const result = await this.#parts.log.write(command, this.#readiness.timeoutMs(options));
+    const actor = this.#actorOf(options);
+    const result = await this.#parts.log.write({ ...command, actor }, this.#readiness.timeoutMs(options));
     if (result.type !== 'check-set') throw refusal(result, update);
   }
 
@@ -291,12 +306,12 @@ export class LocalRegistry extends LocalReads implements ServedRegistry {
     }
     const { idempotencyKey } = options;
     const requestId = idempotencyKey === undefined ? undefined : requestIdOf(write, idempotencyKey);
-    const actor = options.isMember ? `member ${this.#context.settings.nodeId}` : (options.actor ?? options.client);
-    return this.#parts.log.write(
-      { ...command, actor: actor?.slice(0, maxActorCharacters) },
-      this.#readiness.timeoutMs(options),
-      requestId,
-    );
+    const actor = this.#actorOf(options);
+    return this.#parts.log.write({ ...command, actor }, this.#readiness.timeoutMs(options), requestId);
+  }
+
+  #actorOf({ isMember, actor, client }: WriteOptions): string | undefined {
+    return (isMember ? `member ${this.#context.settings.nodeId}` : (actor ?? client))?.slice(0, maxActorCharacters);
   }
 }
 

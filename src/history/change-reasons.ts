@@ -1,0 +1,52 @@
+import { type CheckState, isProbed } from '../model/checks/checks.ts';
+import type { RegistryEvent } from '../model/machine.ts';
+import { heartbeatsMissing, noResult } from '../registry/check-states.ts';
+
+export const noHeartbeat = 'no heartbeat';
+export const registryRestarted = 'the registry restarted';
+
+/**
+ * Returns why a change happened: the reason that was recorded with it, or else what the instance itself shows.
+ * @param withOutput if false, the output of a failing check is omitted, because it can differ for each instance
+ */
+export function reasonOf(event: RegistryEvent, withOutput = true): string | undefined {
+  const { type, instance, previous, reason } = event;
+  if (reason !== undefined) return reason;
+  if (!previous || type === 'deregistered' || previous.leaseId !== instance.leaseId) return undefined;
+  if (type === 'expired') return failingCheck(event, () => true, withOutput) ?? noHeartbeat;
+  const { status, checks, maintenance } = instance;
+  // Consul's reason is stored with the drain, so it is also known below the feature level that records reasons.
+  if (maintenance?.reason !== previous.maintenance?.reason) return maintenance?.reason;
+  if (!checks) {
+    if (type !== 'status' || status === 'up') return undefined;
+    return status === 'unhealthy' ? noHeartbeat : registryRestarted;
+  }
+  const hasChanged = ({ revision }: CheckState): boolean => revision === event.revision;
+  const isForgotten = (state: CheckState): boolean => state.status === noResult.status && state.output === '';
+  if (checks.some(hasChanged) && checks.every(isForgotten)) return registryRestarted;
+  return failingCheck(event, hasChanged, withOutput);
+}
+
+/** Describes the worst of the selected checks, unless all of them pass. */
+function failingCheck(
+  { type, instance }: RegistryEvent,
+  isSelected: (state: CheckState) => boolean,
+  withOutput: boolean,
+): string | undefined {
+  const { checks = [], registration } = instance;
+  for (const [status, verb] of type === 'expired' ? verbs.slice(0, 1) : verbs) {
+    const position = checks.findIndex((state) => state.status === status && isSelected(state));
+    const [check, state] = [registration.checks?.[position], checks[position]];
+    if (!check || !state) continue;
+    if (!isProbed(check) && state.output === heartbeatsMissing.output) return noHeartbeat;
+    return `check ${check.id} ${verb}${withOutput && state.output ? `: ${state.output}` : ''}`;
+  }
+  return undefined;
+}
+
+/** The statuses are listed with the worst first. */
+const verbs = [
+  ['critical', 'failed'],
+  ['unknown', 'has no result'],
+  ['warning', 'has a warning'],
+] as const;

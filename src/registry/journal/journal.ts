@@ -1,0 +1,49 @@
+/** The values that every entry of a journal has. */
+export interface JournalEntry {
+  /** The number grows by one with each entry. */
+  readonly number: number;
+  readonly type: string;
+  /** The lease clock when the entry was added. Entries age by this clock, so a wrong wall clock cannot erase them. */
+  readonly atLeaseMs: number;
+}
+
+/** The limits are part of the replicated state's rules, so a change of them needs a new feature level. */
+export interface JournalLimits {
+  /** Each type has its own limit, so that frequent entries cannot displace rare entries. */
+  readonly entriesPerType: number;
+  readonly maxAgeMs: number;
+}
+
+/** A bounded list of entries in the replicated state. The latest entry never ages out, because it carries the numbering. */
+export class Journal<Entry extends JournalEntry> {
+  readonly #limits: JournalLimits;
+  #entries: readonly Entry[] = [];
+
+  constructor(limits: JournalLimits) {
+    this.#limits = limits;
+  }
+
+  /** The entries, oldest first. A change replaces the list, so a reader or a snapshot needs no copy of it. */
+  get entries(): readonly Entry[] {
+    return this.#entries;
+  }
+
+  restore(entries: readonly Entry[]): void {
+    this.#entries = entries;
+  }
+
+  add(entry: Omit<Entry, 'number'>): void {
+    const number = (this.#entries.at(-1)?.number ?? 0) + 1;
+    const ofType = this.#entries.filter(({ type }) => type === entry.type);
+    const displaced = ofType.length >= this.#limits.entriesPerType ? ofType[0] : undefined;
+    this.#entries = [...this.#entries.filter((each) => each !== displaced), { number, ...entry } as Entry];
+  }
+
+  /** Drops the entries that are too old at this time of the lease clock. */
+  forget(leaseMs: number): void {
+    const oldestMs = leaseMs - this.#limits.maxAgeMs;
+    const last = this.#entries.length - 1;
+    if (last < 1 || (this.#entries[0]?.atLeaseMs ?? 0) >= oldestMs) return;
+    this.#entries = this.#entries.filter(({ atLeaseMs }, position) => atLeaseMs >= oldestMs || position === last);
+  }
+}
