@@ -5,9 +5,8 @@ import type { ServiceNode } from '../model/dependencies.ts';
 import type { Instance } from '../model/machine.ts';
 import type { Registration } from '../model/records.ts';
 import type { CapabilityQuery } from '../model/service.ts';
-import { descriptionIn } from '../model/tasks/description.ts';
-import { toolsIn } from '../model/tasks/listed-tools.ts';
 import { rankForAgents } from '../model/tasks/rank.ts';
+import { searchedTextOf } from '../model/tasks/searched-text.ts';
 import { termsOf, weightedTermsOf } from '../model/tasks/terms.ts';
 import { conditionOf, never } from '../model/traffic.ts';
 import type { ReadonlyCatalog } from '../registry/catalog/catalog.ts';
@@ -16,6 +15,9 @@ import type { ListedService } from '../registry/catalog/listed-service.ts';
 /** The estimated heap that the index needs for each distinct term, and for each character of the indexed terms. */
 const bytesPerTerm = 700;
 const bytesPerCharacter = 6;
+
+/** These are the usual parameters of BM25. MiniSearch's default `d` rewards every match, which favours long texts. */
+const bm25 = { k: 1.2, b: 0.75, d: 0 };
 
 /**
  * A document of the search index. It describes the instances of one service that have the same version, environment and
@@ -95,7 +97,7 @@ export class TaskIndex {
       if (old) this.#change(old, -1);
       before.delete(id);
       const isFull = bytesPerTerm * this.#uses.size + bytesPerCharacter * this.#characters > this.#maxBytes;
-      const offer = { id, terms: termsOf(isFull ? service.name : textOf(registration)).join(' ') };
+      const offer = { id, terms: termsOf(isFull ? service.name : searchedTextOf(registration)).join(' ') };
       this.#change(offer, 1);
       offers.push(offer);
       if (slice.isOver(longStep)) yield;
@@ -161,7 +163,7 @@ export class TaskIndex {
         // Rejecting every hit saves MiniSearch the work of sorting the results.
         return false;
       };
-      this.#index.search(term, { filter: add });
+      this.#index.search(term, { filter: add, bm25 });
       if (slice.isOver(longStep)) yield;
     }
     return scores;
@@ -169,15 +171,9 @@ export class TaskIndex {
 }
 
 function rankOf(instance: Instance): number {
-  return rankForAgents(conditionOf(instance), instance.registration.metadata);
+  return rankForAgents(conditionOf(instance), instance.registration);
 }
 
 function offerIdOf({ name, version, interfaces, metadata }: Registration): string {
   return `${name} ${version} ${metadata.environment} ${Object.keys(interfaces)}`;
-}
-
-/** Returns the text to index for a registration. The service name appears twice to give it more weight. */
-function textOf({ name, metadata }: Registration): string {
-  const tools = toolsIn(metadata).flatMap((tool) => [tool.name, tool.description]);
-  return [name, name, descriptionIn(metadata), ...(metadata.tags ?? []), ...tools].join(' ');
 }

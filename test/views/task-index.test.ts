@@ -60,6 +60,21 @@ test('prefers an instance that is not draining, then production, then the highes
   }
 });
 
+test('returns a pre-release only if no stable version matches', () => {
+  const { machine, find } = start();
+  for (const [id, version] of Object.entries({ stable: '1.0.0+build-7', candidate: '2.0.0-rc.1' })) {
+    const withVersion = { ...registration('shop', id), version };
+    machine.apply({ type: 'register', registration: withVersion, validateDependencies: false });
+  }
+  expect([find('shop'), find('shop', { version: '2.0.0-rc.1' })]).toEqual([['stable'], ['candidate']]);
+});
+
+test('finds a service by its examples, and skips examples that are not text', () => {
+  const { machine, find } = start();
+  machine.register('one', 'x', { examples: ['Where is my parcel?', { text: 'zebra' }, null] });
+  expect([find('parcel'), find('zebra object')]).toEqual([['x'], []]);
+});
+
 test('finds words of other languages', () => {
   const { machine, find } = start();
   machine.register('one', 'x', { description: 'Überweisungen, 发送邮件' });

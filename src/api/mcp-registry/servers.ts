@@ -61,7 +61,7 @@ export async function* serversByService(call: Call, from?: string, services?: st
 
 function serverOf(record: InstanceRecord, updatedAt: string): Server | [] {
   const { name, version, lease_id, registered_at, interfaces, metadata } = record;
-  const rank = rankForAgents(conditionOfRecord(record), metadata);
+  const rank = rankForAgents(conditionOfRecord(record), record);
   const address = interfaces.MCP ?? '';
   if (rank === never || version.length > maxVersionCharacters || address.length > maxUrlCharacters) return [];
   // Editors replace variables in braces, which could send a user's secrets to the server.

@@ -8,6 +8,9 @@ const topicMark = '#';
 
 const commonWeight = 0.35;
 
+/** A shared topic is weaker evidence than a shared word. With the full weight, topics lower the recall on public data. */
+const topicWeight = 0.5;
+
 const ignored: ReadonlySet<string> = new Set(fillers.split(/\s/));
 
 const common: ReadonlySet<string> = new Set(commonWords.split(/\s/).map((word) => stem(word)));
@@ -62,7 +65,13 @@ export function weightedTermsOf(task: string): ReadonlyMap<string, number> {
     const weight = common.has(word) ? commonWeight : 1;
     weights.set(word, weight);
     const own = topicsOf(word);
-    for (const topic of own) weights.set(topic, (weights.get(topic) ?? 0) + weight / Math.sqrt(own.length));
+    const share = (topicWeight * weight) / Math.sqrt(own.length);
+    for (const topic of own) weights.set(topic, (weights.get(topic) ?? 0) + share);
   }
   return weights;
+}
+
+/** Scores a text without an index, as the sum of the weights of the task's terms that the text contains. */
+export function fitOf(text: string, weights: ReadonlyMap<string, number>): number {
+  return [...new Set(termsOf(text))].reduce((sum, term) => sum + (weights.get(term) ?? 0), 0);
 }

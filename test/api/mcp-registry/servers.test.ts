@@ -115,6 +115,13 @@ test('keeps the URL until its instance drains, and uses a draining instance last
   expect(await host()).toBe('m.test');
 });
 
+test('calls a pre-release the latest version only if there is no stable version', async () => {
+  await register('early', 'candidate', { version: '2.0.0-rc.1' });
+  expect((await get('early')).version).toBe('2.0.0-rc.1');
+  await register('early', 'stable');
+  expect((await get('early')).version).toBe('1.0.0');
+});
+
 test('omits an instance whose lease has run out', async () => {
   const ttl = { heartbeat_interval: 1, unhealthy_after: 2, remove_after: 600 };
   await register('silent', 'a', { permanent: false, ttl });
