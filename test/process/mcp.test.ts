@@ -65,6 +65,27 @@ test('an agent finds a server by a tool that a check has listed, and calls it', 
   expect((await client.callTool({ name: found.tools[0].name })).content).toEqual([{ type: 'text', text: 'sunny' }]);
 });
 
+test('the command gives the same answers as a member', async () => {
+  const metadata = { owner: 'team-shop', dependencies: ['stock'] };
+  await registry.register(registration('shop', 'shop-1', { metadata, permanent: true }));
+  await registry.register(registration('stock', 'stock-1', { permanent: true }));
+  await call(cluster.url(0), 'DELETE', '/v1/services/stock/stock-1?reason=exit%20code%201', undefined, { headers });
+  const overHttp = await connectAgent(`${cluster.url(0)}/mcp`, '2026-07-28', headers);
+  const { ask } = await connectAgent(command(cluster.urls));
+  for (const [tool, input, expected] of [
+    ['list_services', { owner: 'team-shop' }, { services: [{ service: 'shop' }] }],
+    ['find_capability', { task: 'stock' }, { down: [{ service: 'stock', reason: 'exit code 1' }] }],
+    ['get_service', { service: 'shop' }, { dependency_status: { stock: 'missing' } }],
+    ['what_breaks', { service: 'stock' }, { dependents: [{ owner: 'team-shop' }] }],
+    ['why', { service: 'stock' }, { cause: 'crash' }],
+  ] as const) {
+    const result = await ask(tool, input);
+    expect(result).toMatchObject(expected);
+    expect(result).toEqual(await overHttp.ask(tool, input));
+  }
+  expect((await ask('cluster_status')).problems).toContainEqual(expect.objectContaining({ service: 'stock' }));
+});
+
 test('agents learn that a lease has run out, after the leader was killed', async ({ annotate }) => {
   const leader = await cluster.leader();
   const [lost, other] = [cluster.url(leader), cluster.url((leader + 1) % 3)];
@@ -93,5 +114,22 @@ test('agents learn that a lease has run out, after the leader was killed', async
     await expect.poll(notified).toBeDefined();
     await annotate(`notified after ${Number(notified()) - expiredMs} ms`);
     expect((await ask('find_capability', { task: 'mailer' })).services).toEqual([]);
+    expect((await ask('list_changes')).cluster_events).toContainEqual(
+      expect.objectContaining({ type: 'leader_changed' }),
+    );
   }
+});
+
+test('cluster_status names the last known problems while the registry has no leader', async () => {
+  const survivor = await cluster.leader();
+  for (const offset of [1, 2]) await cluster.kill((survivor + offset) % 3);
+  const { ask } = await connectAgent(command([cluster.url(survivor)]));
+  const statusOfSurvivor = async () =>
+    (await call(cluster.url(survivor), 'GET', '/v1/health', undefined, { headers })).body.status;
+  await expect.poll(statusOfSurvivor).toBe('unhealthy');
+  expect(await ask('cluster_status')).toMatchObject({
+    status: 'unhealthy',
+    problems: expect.arrayContaining([expect.objectContaining({ service: 'mailer' })]),
+    hint: expect.stringContaining('out of date'),
+  });
 });

@@ -3,13 +3,13 @@
  * room in the agent's context, so all texts and lists are cut.
  */
 
+import semver from 'semver';
 import { shortLine } from '../../base/text/printable.ts';
 import type { McpTool } from '../../model/checks/mcp-findings.ts';
-import type { PastChange } from '../../model/history.ts';
-import type { InstanceRecord, Metadata } from '../../model/records.ts';
+import type { InstanceRecord, Metadata, WatchedRecord } from '../../model/records.ts';
 import { descriptionIn } from '../../model/tasks/description.ts';
 import { toolCountIn, toolsIn } from '../../model/tasks/listed-tools.ts';
-import { termsOf, weightedTermsOf } from '../../model/tasks/terms.ts';
+import { fitOf, weightedTermsOf } from '../../model/tasks/terms.ts';
 
 export type Result = Record<string, unknown>;
 
@@ -22,9 +22,9 @@ const maxMatchingTools = 3;
 /** The most items of any list that has no limit of its own. */
 export const maxItems = 30;
 
-const cut = (text = '', most = maxTextCharacters) => shortLine(text, most) || undefined;
+export const cut = (text = '', most = maxTextCharacters) => shortLine(text, most) || undefined;
 
-const cutName = (name: string | undefined) => cut(name, maxNameCharacters);
+export const cutName = (name: string | undefined) => cut(name, maxNameCharacters);
 
 /** Returns a field with the first items. If there are more, the field `<field>_omitted` counts them. */
 export function listOf<T>(field: string, items: readonly T[], show: (item: T) => unknown, most = maxItems): Result {
@@ -36,6 +36,10 @@ function toolOf({ name, description }: McpTool): Result {
   return { name: cutName(name), description: cut(description) };
 }
 
+export function failingCheckOf({ checks }: Pick<WatchedRecord, 'checks'>): string | undefined {
+  return cut(checks?.find((check) => check.status === 'critical')?.output);
+}
+
 export function instanceOf({ id, version, status, draining, interfaces, metadata, checks }: InstanceRecord): Result {
   const addresses = Object.entries(interfaces).slice(0, maxItems);
   return {
@@ -44,8 +48,9 @@ export function instanceOf({ id, version, status, draining, interfaces, metadata
     status,
     draining,
     environment: metadata.environment,
+    region: cutName(metadata.region),
     interfaces: Object.fromEntries(addresses.map(([type, at]) => [cutName(type), cut(at, maxAddressCharacters)])),
-    failing_check: cut(checks?.find((check) => check.status === 'critical')?.output),
+    failing_check: failingCheckOf({ checks }),
   };
 }
 
@@ -61,10 +66,7 @@ function rankedTools(metadata: Metadata, text: string): (McpTool & { readonly sc
   const scoreOf = ({ name, description }: McpTool) => {
     if (name === text) return Number.MAX_VALUE;
     const ofName = name.toLowerCase().includes(text.toLowerCase()) ? 1 : 0;
-    return [...new Set(termsOf(`${name} ${description}`))].reduce(
-      (sum, term) => sum + (weights.get(term) ?? 0),
-      ofName,
-    );
+    return ofName + fitOf(`${name} ${description}`, weights);
   };
   return toolsIn(metadata)
     .map((tool) => ({ ...tool, score: scoreOf(tool) }))
@@ -96,9 +98,33 @@ export function matchOf(record: InstanceRecord, task: string): Result {
   return {
     service: record.name,
     description: cut(descriptionIn(record.metadata)),
+    owner: cutName(record.metadata.owner),
     ...instanceOf(record),
     ...toolFields(record.metadata, rankedTools(record.metadata, task).slice(0, maxMatchingTools)),
   };
+}
+
+/** Counts the instances of each version, with the newest version first. The counts show how far a rollout has come. */
+export function versionsOf(instances: readonly InstanceRecord[]): Result {
+  const counts = new Map<string, { instances: number; instances_up: number }>();
+  for (const { version, status } of instances) {
+    const count = counts.get(version) ?? { instances: 0, instances_up: 0 };
+    count.instances++;
+    if (status === 'up') count.instances_up++;
+    counts.set(version, count);
+  }
+  const newestFirst = [...counts.keys()].map((version) => ({ version, parsed: new semver.SemVer(version) }));
+  newestFirst.sort((one, other) => other.parsed.compare(one.parsed));
+  return listOf('versions', newestFirst, ({ version }) => ({ version: cutName(version), ...counts.get(version) }));
+}
+
+/** Instances that are not up get up to half of the places, so that many healthy instances cannot hide them. */
+function instanceFields(instances: readonly InstanceRecord[]): Result {
+  const up = instances.filter(({ status }) => status === 'up');
+  const failing = instances.filter(({ status }) => status !== 'up');
+  const placesOfUp = maxInstances - Math.min(failing.length, maxInstances / 2);
+  const ordered = [...up.slice(0, placesOfUp), ...failing, ...up.slice(placesOfUp)];
+  return { instances_up: up.length, ...listOf('instances', ordered, instanceOf, maxInstances) };
 }
 
 /** @param instances sorted with the healthy instances first */
@@ -108,23 +134,10 @@ export function serviceOf(instances: readonly [InstanceRecord, ...InstanceRecord
     service: name,
     description: cut(descriptionIn(metadata)),
     owner: cutName(metadata.owner),
-    instances_up: instances.filter(({ status }) => status === 'up').length,
-    ...listOf('instances', instances, instanceOf, maxInstances),
+    ...instanceFields(instances),
+    ...versionsOf(instances),
     ...listOf('tags', metadata.tags ?? [], cutName),
     ...listOf('dependencies', metadata.dependencies ?? [], cutName),
     ...toolPage(metadata, toolQuery),
-  };
-}
-
-export function changeOf({ at, type, record, before, instances }: PastChange): Result {
-  return {
-    at,
-    type,
-    service: record.name,
-    ...(instances > 1 ? { instances } : { id: record.id }),
-    status: record.status,
-    version: cutName(record.version),
-    previous_version: cutName(before?.version),
-    changed: record.changed,
   };
 }

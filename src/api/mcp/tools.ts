@@ -1,19 +1,22 @@
 import type { Tool } from '@modelcontextprotocol/server';
 import { z } from 'zod';
 import { processScheduler } from '../../base/runtime/scheduler.ts';
-import { nearestName } from '../../base/text/nearest-name.ts';
 import { secondsOf } from '../../model/consul/go-duration.ts';
 import { findingRelated } from '../../model/dependencies.ts';
 import { RegistryError } from '../../model/errors.ts';
 import { defaultCapabilityLimit } from '../../model/queries/queries.ts';
 import { querySchemas } from '../../model/queries/query-schemas.ts';
-import { chosenRecords } from '../../model/traffic.ts';
 import { serviceName } from '../../model/validation/registration-schemas.ts';
 import { parseWith } from '../../model/validation/validation.ts';
 import { operations } from '../operations.ts';
-import { stopping } from '../stopping.ts';
+import { downMatches } from './down-matches.ts';
+import { notRegistered, ownersOf, unlessUnavailable } from './lookups.ts';
+import { changeOf, clusterEventOf, explanationOf } from './past.ts';
+import { readProblems } from './problems.ts';
 import type { Reader } from './reader.ts';
-import { changeOf, instanceOf, listOf, matchOf, maxItems, type Result, serviceOf, type ToolQuery } from './results.ts';
+import { cutName, listOf, matchOf, maxItems, type Result, serviceOf, type ToolQuery } from './results.ts';
+import { listedStatuses, listServices, servicesPerPage } from './service-list.ts';
+import { waitFor } from './waiting.ts';
 
 export interface AgentTool {
   readonly definition: Tool;
@@ -29,6 +32,10 @@ const usualInterfaces = ['MCP', 'REST', 'gRPC', 'CLI'];
 const service = serviceName.describe('Exact name of the service');
 const version = querySchemas.version.optional().describe('Version or range, such as ^2.1');
 const environment = querySchemas.environment.optional();
+const ageOrTime = z
+  .string()
+  .optional()
+  .describe('An age such as 15m, 2h or 7d, or a time such as 2026-01-01T12:00:00Z');
 
 function tool<Shape extends z.ZodRawShape>(
   name: string,
@@ -55,7 +62,7 @@ function tool<Shape extends z.ZodRawShape>(
 export const tools: readonly AgentTool[] = [
   tool(
     'find_capability',
-    'Finds running services that can do a task, best first, with their addresses and most fitting tools. Start here if you do not know the name of a service. It matches words and topics, so try other words if no result fits.',
+    'Finds running services that can do a task, best first, with their addresses and most fitting tools, and names fitting services that are down. Start here if you do not know the name of a service. It matches words and topics, so if no result fits, choose from list_services.',
     {
       task: querySchemas.task.describe(
         'The kind of task in general terms, with synonyms and without names or values, such as "refund a card payment, billing"',
@@ -64,22 +71,42 @@ export const tools: readonly AgentTool[] = [
       version,
       environment,
     },
-    async (reader, query) => {
-      const usual = usualInterfaces.find((type) => type.toLowerCase() === query.interface?.toLowerCase());
-      const { value } = await reader.run(operations.capabilities, {
-        ...query,
-        interface: usual ?? query.interface,
-        limit: defaultCapabilityLimit,
-      });
-      const hint =
-        'No running service matches. Try more general words or fewer filters, or see list_changes for failures.';
-      return { services: value.map((record) => matchOf(record, query.task)), ...(value.length === 0 && { hint }) };
+    async (reader, input) => {
+      const usual = usualInterfaces.find((type) => type.toLowerCase() === input.interface?.toLowerCase());
+      const query = { ...input, interface: usual ?? input.interface, limit: defaultCapabilityLimit };
+      const { value } = await reader.run(operations.capabilities, query);
+      const down = (await unlessUnavailable(downMatches(reader, query, value))) ?? [];
+      const hints = [
+        value.length === 0 &&
+          'No running service matches. Choose from list_services, try fewer filters, or see list_changes for failures.',
+        down.length > 0 &&
+          'The services in down also fit the task, but have no instance that is up. Call why for the cause.',
+      ].filter(Boolean);
+      return {
+        services: value.map((record) => matchOf(record, query.task)),
+        ...(down.length > 0 && { down }),
+        ...(hints.length > 0 && { hint: hints.join(' ') }),
+      };
     },
   ),
 
   tool(
+    'list_services',
+    `Lists the services with their status and a short description, ${servicesPerPage} at a time. Services with a problem come first. Use it to see what exists or what a team owns, or to choose a service yourself.`,
+    {
+      status: z
+        .enum(listedStatuses, { error: `must be one of ${listedStatuses.join(', ')}` })
+        .optional()
+        .describe('down selects all services with no instance that is up'),
+      owner: querySchemas.q.optional().describe('Exact name of a team or person'),
+      cursor: querySchemas.cursor.optional().describe('For the next page: next_cursor of the previous result'),
+    },
+    listServices,
+  ),
+
+  tool(
     'get_service',
-    'Returns the instances of one service with their status and addresses, healthy ones first, and its tools and dependencies.',
+    'Returns the instances of one service with their status, region and addresses, healthy ones first. Also returns its owner, its tools, its counts by version, and the status of its dependencies.',
     {
       service,
       tool_search: querySchemas.task.optional().describe('Returns only the tools that fit these words, best first'),
@@ -93,8 +120,18 @@ export const tools: readonly AgentTool[] = [
   ),
 
   tool(
+    'why',
+    'Explains the current or latest outage of a service from the history: when it began, its recorded cause, what changed shortly before and who changed it, and which services were affected.',
+    { service, at: ageOrTime, environment },
+    async (reader, { at, ...query }) => {
+      const { value } = await reader.run(operations.why, { ...query, at: at && timeOf('at', at) });
+      return explanationOf(value);
+    },
+  ),
+
+  tool(
     'what_breaks',
-    'Lists the services that depend on a service, directly or through others. They may fail if it stops.',
+    'Lists the services that depend on a service, directly or through others, with their owners. They may fail if it stops.',
     { service },
     async (reader, { service: name }) => {
       const { value: graph } = await reader.run(operations.dependencies, undefined);
@@ -102,61 +139,74 @@ export const tools: readonly AgentTool[] = [
       const own = graph.services.find((each) => each.name === name);
       if (!own && found.length === 0) throw await notRegistered(reader, name);
       const directFirst = found.toSorted((one, other) => Number(other.direct) - Number(one.direct));
+      const owners = await ownersOf(reader, [name, ...directFirst.slice(0, maxItems).map((each) => each.name)]);
+      const ownerOf = (each: string) => cutName(owners.get(each));
       return {
         service: name,
+        owner: ownerOf(name),
         status: own?.status ?? 'missing',
         instances_up: own?.instances_up ?? 0,
-        ...listOf('dependents', directFirst, ({ name, status, direct }) => ({ service: name, status, direct })),
+        ...listOf('dependents', directFirst, ({ name, status, direct }) => ({
+          service: name,
+          status,
+          direct,
+          owner: ownerOf(name),
+        })),
       };
     },
   ),
 
   tool(
     'list_changes',
-    'Lists registrations, updates, failures and removals, latest first.',
+    'Lists registrations, updates, failures and removals with who made them and why, latest first. Also lists events of the registry itself, such as a restart.',
     {
-      since: z.string().optional().describe('An age such as 15m, 2h or 7d, or a time such as 2026-01-01T12:00:00Z'),
+      since: ageOrTime,
       service: service.optional(),
       before: querySchemas.before.optional().describe('For older changes: next_before of the previous result'),
     },
     async (reader, { since, service: name, before }) => {
-      const query = { since: since && timeOf(since), services: name ? [name] : undefined, before: before || undefined };
-      const { value } = await reader.run(operations.history, { ...query, grouped: true, limit: maxItems });
-      return { changes: value.changes.map(changeOf), next_before: value.next ?? undefined };
+      const query = {
+        since: since && timeOf('since', since),
+        services: name ? [name] : undefined,
+        before: before || undefined,
+      };
+      const page = { grouped: true, limit: maxItems, cluster_events: true };
+      const {
+        changes,
+        cluster_events = [],
+        next,
+      } = (await reader.run(operations.history, { ...query, ...page })).value;
+      return {
+        changes: changes.map(changeOf),
+        ...(cluster_events.length > 0 && listOf('cluster_events', cluster_events, clusterEventOf)),
+        next_before: next ?? undefined,
+      };
     },
   ),
 
   tool(
     'wait_for',
-    'Waits until a service has an instance that is up, and returns its addresses. Use it after a start or a deployment, instead of polling.',
+    'Waits until a service has an instance that is up, and returns its addresses and the counts by version. Use it after a start or a deployment, instead of polling.',
     {
       service,
       version,
       environment,
       timeout_seconds: z.number('must be a number').default(30).describe(`At most ${maxWaitSeconds}`),
     },
-    async (reader, { service: name, timeout_seconds, ...filter }) => {
-      const query = { name, filter: { ...filter, status: 'up' } } as const;
-      const untilMs = performance.now() + Math.min(timeout_seconds, maxWaitSeconds) * 1_000;
-      for (let found = await reader.run(operations.instances, query); ; ) {
-        const [chosen] = chosenRecords(found.value, 'mcp');
-        if (chosen) return { service: name, ready: true, ...instanceOf(chosen) };
-        const waitMs = Math.floor(untilMs - performance.now());
-        const hint = 'No such instance is up yet. Call wait_for again, or get_service to see why.';
-        if (waitMs <= 0) return { service: name, ready: false, hint };
-        if (reader.signal.aborted) throw stopping();
-        found = await reader.run(operations.instances, query, { longPoll: { after: found.revision, waitMs } });
-      }
-    },
+    (reader, { service: name, timeout_seconds, ...wanted }) =>
+      waitFor(reader, name, wanted, Math.min(timeout_seconds, maxWaitSeconds) * 1_000),
   ),
 
   tool(
     'cluster_status',
-    'Says whether the registry itself works, and counts the instances by status. Use it if other tools fail.',
+    'Names the services that are down or have another problem, worst first, with their owners. Also says whether the registry itself works. Use it to see what is wrong, or if other tools fail.',
     {},
     async (reader) => {
       const { leader, failures_tolerated, advice, members } = await reader.run(operations.status, undefined);
       const health = await reader.run(operations.health, undefined);
+      const problems = await unlessUnavailable(
+        readProblems(reader, health.status === 'healthy' ? 'linearizable' : 'stale'),
+      );
       return {
         status: health.status,
         advice: advice ?? health.reason,
@@ -168,6 +218,7 @@ export const tools: readonly AgentTool[] = [
           unhealthy: health.services_unhealthy,
           unknown: health.services_unknown,
         },
+        ...(problems ?? { hint: 'The problems of services cannot be read now. Try again in a few seconds.' }),
       };
     },
   ),
@@ -177,27 +228,31 @@ export const tools: readonly AgentTool[] = [
 export async function readService(reader: Reader, name: string, toolQuery: ToolQuery = {}): Promise<Result> {
   const [first, ...others] = (await reader.run(operations.instances, { name, filter: {} })).value;
   if (!first) throw await notRegistered(reader, name);
-  return serviceOf([first, ...others], toolQuery);
+  const records = [first, ...others] as const;
+  const hasDependencies = records.some(({ metadata }) => metadata.dependencies?.length);
+  const dependencies = hasDependencies ? await unlessUnavailable(readDependencies(reader, name)) : undefined;
+  return { ...serviceOf(records, toolQuery), ...dependencies };
 }
 
-async function notRegistered(reader: Reader, name: string): Promise<RegistryError> {
-  const { services } = (await reader.run(operations.catalog, { name: name.charAt(0), limit: 200 })).value;
-  const similar_service = nearestName(
-    name,
-    services.map((each) => each.name),
-  );
-  return new RegistryError(
-    'service_not_found',
-    `No instance of service '${name}' is registered. Use find_capability to search, list_changes to see whether it has stopped, or wait_for if it is starting.`,
-    { details: { similar_service: similar_service ?? undefined } },
-  );
+/** Returns the status of each direct dependency, and the dependencies at any depth that have no instance that is up. */
+async function readDependencies(reader: Reader, name: string): Promise<Result> {
+  const { value: graph } = await reader.run(operations.dependencies, undefined);
+  const found = await processScheduler.inSlices(findingRelated(graph, name, 'dependencies', true), reader);
+  const direct = found.filter((each) => each.direct).slice(0, maxItems);
+  const down = found.filter(({ status }) => status !== 'up');
+  return {
+    dependency_status: Object.fromEntries(direct.map((each) => [each.name, each.status])),
+    ...(down.length > 0 &&
+      listOf('dependencies_down', down, ({ name, status, direct }) => ({ service: name, status, direct }))),
+  };
 }
 
-function timeOf(since: string): string {
-  const time = [since, `${since}T00:00:00Z`].find((each) => querySchemas.since.safeParse(each).success);
+/** Converts an age, a date or a time into a time in the format of RFC 3339. */
+function timeOf(argument: string, text: string): string {
+  const time = [text, `${text}T00:00:00Z`].find((each) => querySchemas.since.safeParse(each).success);
   if (time) return time;
-  const seconds = secondsOf(since.replace(/^(\d{1,6})d/, (_, days) => `${24 * days}h`));
+  const seconds = secondsOf(text.replace(/^(\d{1,6})d/, (_, days) => `${24 * days}h`));
   if (seconds !== null) return new Date(Math.max(0, Date.now() - seconds * 1_000)).toISOString();
-  const message = 'since must be an age such as 15m, 2h or 7d, or a time such as 2026-01-01T12:00:00Z.';
+  const message = `${argument} must be an age such as 15m, 2h or 7d, or a time such as 2026-01-01T12:00:00Z.`;
   throw new RegistryError('invalid_parameter', message);
 }

@@ -20,17 +20,21 @@ beforeEach(async () => {
 });
 afterEach(() => registry.close());
 
-test.each(revisions)('%s: has six short tools that only read, and finds a service by its task', async (revision) => {
+test.each(revisions)('%s: has eight short tools that only read, and finds a service by its task', async (revision) => {
   const { client, ask } = await connect(revision);
   const { tools } = await client.listTools();
-  expect(tools.map(({ annotations }) => annotations?.readOnlyHint)).toEqual(Array(6).fill(true));
-  expect(JSON.stringify(tools).length).toBeLessThan(6_000);
+  expect(tools.map(({ annotations }) => annotations?.readOnlyHint)).toEqual(Array(8).fill(true));
+  expect(JSON.stringify(tools).length).toBeLessThan(8_000);
   const task = { task: 'return the money of a buyer', interface: 'mcp', version: null };
   expect((await ask('find_capability', task)).services).toMatchObject([
     { service: 'billing', interfaces, tools: [{ name: 'refund' }, {}, {}], tools_omitted: 1 },
   ]);
   await registry.advance(30_000);
-  expect(await ask('find_capability', task)).toEqual({ services: [], hint: expect.stringContaining('list_changes') });
+  expect(await ask('find_capability', task)).toEqual({
+    services: [],
+    down: [{ service: 'billing', description: 'Charges cards', status: 'unhealthy' }],
+    hint: expect.stringMatching(/list_services.*list_changes/),
+  });
   expect(await ask('get_service', { service: 'billing' })).toMatchObject({ instances: [{ status: 'unhealthy' }] });
   expect(await ask('cluster_status')).toMatchObject({ status: 'healthy', instances: { up: 0, unhealthy: 1 } });
 });
@@ -47,6 +51,35 @@ test('names direct dependents first, and lists changes', async () => {
     { type: 'registered', id: 'shop-1' },
   ]);
   expect((await ask('list_changes', { since: '2999-01-01' })).changes).toEqual([]);
+});
+
+test('lists every service once over several pages, with the problems first', async () => {
+  const namesOf = (prefix: string) => Array.from({ length: 210 }, (_, at) => `${prefix}-${100 + at}`);
+  const [failing, healthy] = [namesOf('z'), namesOf('a')];
+  const metadata = { description: 'x'.repeat(100) };
+  await Promise.all(failing.map((name) => register(name, metadata)));
+  await registry.advance(30_000);
+  await Promise.all(healthy.map((name) => register(name, metadata)));
+  await Promise.all(namesOf('copy').map((id) => register('a-100', metadata, { id })));
+  const { ask } = await connect();
+  const pages = [await ask('list_services')];
+  while (pages.at(-1).next_cursor) pages.push(await ask('list_services', { cursor: pages.at(-1).next_cursor }));
+  expect(pages.map(({ services }) => services.length)).toEqual([200, 200, 21]);
+  const [first, ...rows] = pages.flatMap(({ services }) => services);
+  expect(first).toEqual({ service: 'billing', status: 'unhealthy', problem: 'down', description: 'Charges cards' });
+  expect(rows.map(({ service }) => service)).toEqual([...failing, ...healthy]);
+  expect(new Set(rows.map(({ description }) => description))).toEqual(new Set([`${'x'.repeat(79)}…`]));
+  expect(await ask('cluster_status')).toMatchObject({ problems_omitted: 181 });
+});
+
+test('names a service as down only if no instance that meets the filters is up', async () => {
+  await register('mailer', { environment: 'production' });
+  await registry.advance(30_000);
+  await register('mailer', { environment: 'staging' }, { id: 'mailer-2' });
+  const { ask } = await connect();
+  expect((await ask('find_capability', { task: 'mailer' })).down).toBeUndefined();
+  const inProduction = await ask('find_capability', { task: 'mailer', environment: 'production' });
+  expect(inProduction.down).toMatchObject([{ service: 'mailer' }]);
 });
 
 test('waits for a version', async () => {
@@ -67,6 +100,9 @@ test.each([
   ['find_capability', { task: 'x'.repeat(513) }, /at most 512/],
   ['find_capability', { task: 'pay', version: 'newest' }, /such as/],
   ['list_changes', { since: 'yesterday' }, /such as 15m/],
+  ['why', { service: 'billing', at: 'yesterday' }, /at must be an age/],
+  ['list_services', { status: 'broken' }, /one of up, down/],
+  ['list_services', { cursor: 'next' }, /cursor of a response/],
 ])('an error of %s says what to try next', async (tool, input, advice) => {
   const result = await (await connect()).ask(tool, input);
   expect(result.isError).toBe(true);

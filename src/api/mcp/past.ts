@@ -1,0 +1,59 @@
+/** This file shapes what an agent sees of the history: changes, events of the registry itself, and explanations. */
+
+import { isDeepStrictEqual } from 'node:util';
+import type { ClusterEvent } from '../../model/causes/cluster-events.ts';
+import type { Explanation } from '../../model/causes/explanation.ts';
+import type { PastChange } from '../../model/history.ts';
+import { defaultWeight } from '../../model/maintenance.ts';
+import { cut, cutName, failingCheckOf, listOf, type Result } from './results.ts';
+
+/** The registry's own sentences quote texts of clients, so they are cleaned too. This limit leaves them whole. */
+const maxSentenceCharacters = 2_000;
+
+export function changeOf(change: PastChange): Result {
+  const { at, type, record, before, instances, actor, reason } = change;
+  const keys = changedKeysOf(change);
+  return {
+    at,
+    type,
+    service: record.name,
+    ...(instances > 1 ? { instances } : { id: record.id, region: cutName(record.metadata.region) }),
+    status: record.status,
+    version: cutName(record.version),
+    previous_version: cutName(before?.version),
+    changed: record.changed,
+    ...(keys.length > 0 && listOf('changed_keys', keys, cutName)),
+    ...(record.changed?.includes('draining') && { draining: record.draining === true }),
+    ...(record.changed?.includes('weight') && { weight: record.weight ?? defaultWeight }),
+    actor: cutName(actor ?? undefined),
+    reason: cut(reason),
+    failing_check: failingCheckOf(record),
+  };
+}
+
+/** Returns the keys that were added, removed or given another value, such as `metadata.owner`. */
+function changedKeysOf({ record, before }: PastChange): string[] {
+  return (['interfaces', 'metadata'] as const).flatMap((field) => {
+    const [earlier, later] = [before?.[field], record[field]];
+    if (!earlier || !record.changed?.includes(field)) return [];
+    return Object.keys({ ...earlier, ...later })
+      .filter((key) => !isDeepStrictEqual(earlier[key], later[key]))
+      .map((key) => `${field}.${key}`);
+  });
+}
+
+export function clusterEventOf({ at, since, type, member, text }: ClusterEvent): Result {
+  return { at, since, type, member, text: cut(text, maxSentenceCharacters) };
+}
+
+export function explanationOf(explanation: Explanation): Result {
+  return {
+    ...explanation,
+    summary: cut(explanation.summary, maxSentenceCharacters),
+    facts: explanation.facts.map((fact) => ({
+      ...fact,
+      actor: cut(fact.actor),
+      text: cut(fact.text, maxSentenceCharacters),
+    })),
+  };
+}

@@ -1,0 +1,46 @@
+import type { Problem } from '../../model/overview.ts';
+import type { Consistency } from '../../model/service.ts';
+import { operations } from '../operations.ts';
+import { ownersOf, unlessUnavailable } from './lookups.ts';
+import type { Reader } from './reader.ts';
+import { cutName, maxItems, type Result } from './results.ts';
+
+/**
+ * Returns the fields of `cluster_status` that name the services with a problem, with the worst first.
+ * @param consistency `stale` lets a member without a leader report what it knew last
+ */
+export async function readProblems(reader: Reader, consistency: Consistency): Promise<Result> {
+  const { value } = await reader.run(operations.overview, undefined, { consistency });
+  const problems = value.problems.slice(0, maxItems);
+  const names = problems.map(({ service }) => service);
+  const isStale = consistency === 'stale';
+  const owners = isStale ? undefined : await unlessUnavailable(ownersOf(reader, names));
+  const omitted = value.problems_total - problems.length;
+  const regions = value.failed_regions.map((each) => ({ ...each, region: cutName(each.region) }));
+  const hints = [
+    isStale && 'The registry is not healthy, so the problems can be out of date.',
+    problems.length > 0 && 'Call why for the cause of a problem.',
+    omitted > 0 && 'list_services names all services with a problem.',
+  ].filter(Boolean);
+  return {
+    problems: problems.map((problem) => problemOf(problem, owners?.get(problem.service))),
+    ...(omitted > 0 && { problems_omitted: omitted }),
+    ...(regions.length > 0 && { failed_regions: regions }),
+    ...(hints.length > 0 && { hint: hints.join(' ') }),
+  };
+}
+
+function problemOf(problem: Problem, owner: string | undefined): Result {
+  const { service, kind, since, instances, instances_up, dependents, dependents_total } = problem;
+  const omitted = dependents_total - dependents.length;
+  return {
+    service,
+    kind,
+    since: since ?? undefined,
+    owner: cutName(owner),
+    instances,
+    instances_up,
+    dependents,
+    ...(omitted > 0 && { dependents_omitted: omitted }),
+  };
+}

@@ -1,0 +1,109 @@
+/** This file builds the pages of `list_services`: first the services with a problem, then the others, each part by name. */
+
+import type { ServiceHealth } from '../../model/dependencies.ts';
+import type { ProblemKind } from '../../model/overview.ts';
+import { cursorAfter, parseCursor } from '../../model/queries/cursor.ts';
+import type { Metadata } from '../../model/records.ts';
+import type { CatalogConditions } from '../../model/service.ts';
+import { descriptionIn } from '../../model/tasks/description.ts';
+import { operations } from '../operations.ts';
+import { latestRemovals, oneOfEachService, summariesOf } from './lookups.ts';
+import type { Reader } from './reader.ts';
+import { cut, cutName, maxItems, type Result } from './results.ts';
+
+export const servicesPerPage = 200;
+const maxDescriptionCharacters = 80;
+
+/** `down` selects every service that has no instance that is up. */
+export const listedStatuses = ['up', 'down', 'unhealthy', 'unknown', 'missing'] as const;
+
+export interface ServiceListQuery {
+  readonly status?: (typeof listedStatuses)[number] | undefined;
+  readonly owner?: string | undefined;
+  readonly cursor?: string | undefined;
+}
+
+/** A cursor has this text in place of an instance id while the list is still in the part with the problems. */
+const amongProblems = 'problem';
+
+interface Row {
+  readonly service: string;
+  readonly status: ServiceHealth;
+  readonly problem?: ProblemKind | undefined;
+  /** The metadata of the last instance, if the service has no instance now. */
+  readonly lastMetadata?: Metadata | undefined;
+}
+
+export async function listServices(reader: Reader, query: ServiceListQuery): Promise<Result> {
+  const rows: Row[] = [];
+  // One row more than a page shows whether there is a next page.
+  for await (const row of rowsOf(reader, query)) if (rows.push(row) > servicesPerPage) break;
+  const page = rows.slice(0, servicesPerPage);
+  const last = rows.length > page.length ? page.at(-1) : undefined;
+  const records = await oneOfEachService(reader, { services: page.map(({ service }) => service) });
+  const services = page.map(({ lastMetadata = {}, ...row }) => ({
+    ...row,
+    description: cut(descriptionIn(records.get(row.service)?.metadata ?? lastMetadata), maxDescriptionCharacters),
+  }));
+  return {
+    services,
+    next_cursor: last && cursorAfter({ name: last.service, id: last.problem ? amongProblems : '' }),
+    ...(rows.length === 0 && query.owner !== undefined && (await ownerHint(reader, query.owner))),
+  };
+}
+
+async function* rowsOf(reader: Reader, query: ServiceListQuery): AsyncGenerator<Row> {
+  const { problems } = (await reader.run(operations.overview, undefined)).value;
+  const kinds = new Map(problems.map(({ service, kind }) => [service, kind]));
+  const after = query.cursor === undefined ? { name: '', id: amongProblems } : parseCursor(query.cursor);
+  if (after?.id !== amongProblems) return yield* otherRows(reader, query, kinds);
+  const names = [...kinds.keys()].filter((name) => name > after.name).sort();
+  for (let begin = 0; begin < names.length; begin += servicesPerPage) {
+    const services = names.slice(begin, begin + servicesPerPage);
+    for (const row of await rowsOfOwner(reader, services, query.owner)) {
+      if (hasStatus(row.status, query)) yield { ...row, problem: kinds.get(row.service) };
+    }
+  }
+  yield* otherRows(reader, { ...query, cursor: undefined }, kinds);
+}
+
+/** Returns the rows of those of the services that have the owner. It includes services without instances. */
+async function rowsOfOwner(reader: Reader, services: readonly string[], owner: string | undefined): Promise<Row[]> {
+  const summaries = await summariesOf(reader, services);
+  const removals = await latestRemovals(reader, { services: services.filter((name) => !summaries.has(name)) });
+  return services.flatMap((service): Row | [] => {
+    const [summary, lastMetadata] = [summaries.get(service), removals.get(service)?.record.metadata];
+    const owners = summary?.owners ?? [lastMetadata?.owner];
+    if (owner !== undefined && !owners.includes(owner)) return [];
+    return { service, status: summary?.status ?? 'missing', lastMetadata };
+  });
+}
+
+async function* otherRows(
+  reader: Reader,
+  query: ServiceListQuery,
+  problems: ReadonlyMap<string, ProblemKind>,
+): AsyncGenerator<Row> {
+  const conditions: CatalogConditions = query.owner === undefined ? {} : { metadata: { owner: query.owner } };
+  for (let cursor: string | null = query.cursor ?? ''; cursor !== null; ) {
+    const { services, next } = (await reader.run(operations.catalog, { ...conditions, cursor })).value;
+    for (const { name, status } of services) {
+      if (!problems.has(name) && hasStatus(status, query)) yield { service: name, status };
+    }
+    cursor = next as string | null;
+  }
+}
+
+function hasStatus(actual: ServiceHealth, { status }: ServiceListQuery): boolean {
+  return status === undefined || status === actual || (status === 'down' && actual !== 'up');
+}
+
+/** An agent often knows a team only as "payments", while the registrations say "team-payments". */
+async function ownerHint(reader: Reader, owner: string): Promise<Result> {
+  const { value: hits } = await reader.run(operations.search, { text: owner, limit: 100 });
+  const similar = hits.filter(({ kind, match }) => kind === 'owner' && match !== owner).slice(0, maxItems);
+  return {
+    hint: 'No service matches. The owner must be written exactly as in the registrations.',
+    ...(similar.length > 0 && { similar_owners: similar.map(({ match }) => cutName(match)) }),
+  };
+}

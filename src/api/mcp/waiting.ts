@@ -1,0 +1,59 @@
+import semver from 'semver';
+import type { InstanceRecord } from '../../model/records.ts';
+import type { InstanceFilter } from '../../model/service.ts';
+import { isPreRelease } from '../../model/tasks/rank.ts';
+import { chosenRecords } from '../../model/traffic.ts';
+import { operations } from '../operations.ts';
+import { stopping } from '../stopping.ts';
+import { similarService } from './lookups.ts';
+import type { Reader } from './reader.ts';
+import { instanceOf, type Result, versionsOf } from './results.ts';
+
+type Wanted = Pick<InstanceFilter, 'version' | 'environment'>;
+
+/** Returns the result of `wait_for`: an instance as soon as one is up, or what is registered when the time is over. */
+export async function waitFor(reader: Reader, name: string, wanted: Wanted, timeoutMs: number): Promise<Result> {
+  const chosen = await instanceThatIsUp(reader, name, wanted, timeoutMs);
+  const { value: all } = await reader.run(operations.instances, { name, filter: {} });
+  const { environment } = wanted;
+  const present = all.filter(({ metadata }) => environment === undefined || metadata.environment === environment);
+  if (chosen) return { service: name, ready: true, ...instanceOf(chosen), ...versionsOf(present) };
+  const waiting = { service: name, ready: false, ...versionsOf(present) };
+  if (all.length > 0) return { ...waiting, hint: hintFor(present, wanted) };
+  return {
+    ...waiting,
+    similar_service: await similarService(reader, name),
+    hint: 'No instance of this service is registered. Check the name, or call wait_for again if the service is starting.',
+  };
+}
+
+async function instanceThatIsUp(
+  reader: Reader,
+  name: string,
+  wanted: Wanted,
+  timeoutMs: number,
+): Promise<InstanceRecord | undefined> {
+  const query = { name, filter: { ...wanted, status: 'up' } } as const;
+  const untilMs = performance.now() + timeoutMs;
+  for (let found = await reader.run(operations.instances, query); ; ) {
+    const chosen = chosenRecords(found.value, 'mcp');
+    const waitMs = Math.floor(untilMs - performance.now());
+    if (chosen.length > 0 || waitMs <= 0) return chosen.find(({ version }) => !isPreRelease(version)) ?? chosen[0];
+    if (reader.signal.aborted) throw stopping();
+    found = await reader.run(operations.instances, query, { longPoll: { after: found.revision, waitMs } });
+  }
+}
+
+/** @param present the instances in the wanted environment, of all versions */
+function hintFor(present: readonly InstanceRecord[], { version: range }: Wanted): string {
+  if (present.length === 0) return 'The service has instances, but none in this environment. See get_service.';
+  const isExcluded = ({ version }: InstanceRecord) =>
+    range !== undefined &&
+    isPreRelease(version) &&
+    !semver.satisfies(version, range) &&
+    semver.satisfies(version.replace(/-.*/, ''), range);
+  if (present.some(isExcluded)) {
+    return 'No such instance is up yet. A pre-release is registered, but a range excludes pre-releases. To accept it, pass its exact version from versions.';
+  }
+  return 'No such instance is up yet. Call wait_for again, or get_service to see why.';
+}
