@@ -1,6 +1,7 @@
 import { RecentMap } from '../base/recent-map.ts';
 import { OneAtATime } from '../base/runtime/one-at-a-time.ts';
 import type { Requester, Scheduler } from '../base/runtime/scheduler.ts';
+import type { ClusterEvent } from '../model/causes/cluster-events.ts';
 import type { HistoryQuery } from '../model/history.ts';
 import type { RegistryEvent } from '../model/machine.ts';
 import { matchingCost } from '../model/queries/filters.ts';
@@ -8,6 +9,7 @@ import type { InstanceFilter, ServedOptions } from '../model/service.ts';
 import { memoryOfEvents } from './archive/archive-pages.ts';
 import { maxFoundBytes, searchArchive } from './archive/archive-search.ts';
 import type { EventArchive } from './archive/event-archive.ts';
+import { clusterEventsOfPage } from './cluster-event-reads.ts';
 import { EventHistory, type HistoryStart } from './event-history.ts';
 import { defaultHistoryLimit, PastChanges, type ReadPage } from './past-changes.ts';
 import { concerns } from './watching.ts';
@@ -61,6 +63,7 @@ export class History {
   readonly limits: HistoryLimits;
   readonly #archive: EventArchive | undefined;
   readonly #scheduler: Scheduler;
+  readonly #clusterEvents: () => readonly ClusterEvent[];
   #recent: EventHistory;
   /** Searches run one at a time, because each builds a list of all matching changes. */
   readonly #searches = new OneAtATime();
@@ -68,8 +71,18 @@ export class History {
   /** The cached result pages. Equal queries share one page until the next change. */
   #pages: ReturnType<typeof newPages> | null = null;
 
-  /** @param scheduler runs searches in slices, so that they do not block the event loop */
-  constructor(start: HistoryStart, scheduler: Scheduler, limits: Partial<HistoryLimits> = {}, archive?: EventArchive) {
+  /**
+   * @param scheduler runs searches in slices, so that they do not block the event loop
+   * @param clusterEvents returns the events of the registry itself, which the replicated state keeps
+   */
+  constructor(
+    start: HistoryStart,
+    scheduler: Scheduler,
+    limits: Partial<HistoryLimits> = {},
+    archive?: EventArchive,
+    clusterEvents: () => readonly ClusterEvent[] = () => [],
+  ) {
+    this.#clusterEvents = clusterEvents;
     this.limits = { historyEvents: 50_000, historyBytes: 256 * 1024 ** 2, ...limits };
     this.#scheduler = scheduler;
     this.#archive = archive;
@@ -145,6 +158,13 @@ export class History {
 
   /** Returns a page of changes, latest first. It reserves memory before it reads changes from the archive. */
   async search(query: HistoryQuery, requester: Requester & Pick<ServedOptions, 'reserve'> = {}): Promise<ReadPage> {
+    const { cluster_events, ...ofChanges } = query;
+    const read = await this.#searchChanges(ofChanges, requester);
+    if (!cluster_events) return read;
+    return { ...read, page: { ...read.page, cluster_events: clusterEventsOfPage(this.#clusterEvents(), query, read) } };
+  }
+
+  async #searchChanges(query: HistoryQuery, requester: Requester & Pick<ServedOptions, 'reserve'>): Promise<ReadPage> {
     const read = await this.#searchRecent(query, requester);
     const { changes, next, begins_after, begins_at } = read.page;
     if (next !== null || !this.#archive || this.#archive.startRevision >= begins_after) return read;

@@ -85,6 +85,7 @@ export function instanceFilterOf(query: HistoryQuery): InstanceFilter {
     before: _before,
     grouped: _grouped,
     limit: _limit,
+    cluster_events: _clusterEvents,
     ...filter
   } = query;
   return filter;

@@ -25,6 +25,7 @@ import { OperatorRequests } from './membership/operator-requests.ts';
 import { LocalRegistry } from './service/local-registry.ts';
 import { WatchHub } from './service/watch-hub.ts';
 import { AdviceLog } from './status/advice-log.ts';
+import { ClusterNotes } from './status/cluster-notes.ts';
 import { LoadMeter } from './status/load-meter.ts';
 import { LocalCluster } from './status/local-cluster.ts';
 import { RecentClients } from './status/recent-clients.ts';
@@ -44,6 +45,7 @@ export class Parts implements StateMachine {
   readonly founding: FoundingDriver;
   readonly membership: MembershipKeeper;
   readonly levels: LevelKeeper;
+  readonly notes: ClusterNotes;
   readonly pauses: PauseDetector;
   readonly history: History;
   readonly watches: WatchHub;
@@ -79,13 +81,16 @@ export class Parts implements StateMachine {
     this.served = new ServedTime(nowMs, settings);
     this.leases = new LeaseKeeper(context, this.served);
 
-    this.proposals = new Proposals(context, { quotas, levels, leases: this.leases });
+    this.notes = new ClusterNotes(context);
+    this.proposals = new Proposals(context, { quotas, levels, notes: this.notes, leases: this.leases });
     this.snapshots = new SnapshotKeeper(context);
     const { proposals, snapshots } = this;
     this.replica = new Replica(context, { machine: this, proposals, snapshots, founding, load });
 
     const limits = { historyBytes: memoryBudget(settings.heapLimitBytes).history, ...settings.watchLimits };
-    this.history = new History(context.state.position, context.scheduler, limits, archive);
+    this.history = new History(context.state.position, context.scheduler, limits, archive, () =>
+      context.state.clusterEvents(),
+    );
     this.watches = new WatchHub(this.history, context.scheduler, limits.queuedEvents);
     this.historyCopier = archive && new HistoryCopier(archive, context);
     this.checks = new CheckKeeper(context, this.replica, this.localCluster, (update) =>
@@ -125,6 +130,7 @@ export class Parts implements StateMachine {
     for (const event of events) this.#notice(event);
     // The first entry sets the revision at which the cluster was founded.
     if (entry.index === 1) this.#resetHistory();
+    if (entry.kind === 'term-opening' || decoded.command.type === 'note-cluster') this.watches.clusterChanged();
     return requestId === null ? null : { requestId, command: decoded.command, result };
   }
 
@@ -155,6 +161,7 @@ export class Parts implements StateMachine {
   async restore(): Promise<void> {
     this.#context.state = await this.snapshots.restored();
     this.#resetHistory();
+    this.watches.clusterChanged();
     this.local.restored();
     this.checks.restored();
     this.#context.environment.logger.info({ index: this.appliedIndex }, 'restored a snapshot received from the leader');

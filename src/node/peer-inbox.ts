@@ -69,6 +69,10 @@ export function receive(
       // backup.
       if (message.lastLogIndex >= founding.firstIndex) raft.step(message);
       break;
+    case 'vote-response':
+      parts.notes.voteReceived(message);
+      raft.step(message);
+      break;
     case 'heartbeat-response':
       if (message.served) parts.served.heard(from, message.served);
       else parts.served.forget(from);

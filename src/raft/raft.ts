@@ -223,6 +223,7 @@ export class Raft implements RaftCore {
       roomBytes: roles.roomBytes,
       leaderContactAgeTicks: roles.leaderContactAgeTicks,
       vouches: roles.vouches,
+      servingAgeTicks: roles.servingAgeTicks,
       transferTarget: roles.transferTarget,
       progress: roles.progress,
     };

@@ -152,6 +152,8 @@ export interface VoteResponse extends Addressed, Acknowledged {
    * this.
    */
   readonly vouches: boolean;
+  /** How long ago the voter last saw a working leader. The node adds and reads this field, and the core ignores it. */
+  readonly leaderlessMs?: number | undefined;
   /**
    * The index of the last entry that the voter knows to be committed. Without it, a restarted candidate may not know
    * that a membership change is complete, and wait in vain for the vote of a member that left.
@@ -392,6 +394,8 @@ export interface RaftStatus extends RaftStanding {
    * term.
    */
   readonly vouches: boolean;
+  /** Ticks since this member last saw a working leader; `null` if it has seen none since its process started. */
+  readonly servingAgeTicks: number | null;
   readonly transferTarget: NodeId | null;
   /** The progress of each peer, sorted by id. The list is empty unless this member leads. */
   readonly progress: readonly PeerProgress[];

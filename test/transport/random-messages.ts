@@ -79,6 +79,7 @@ const voteResponse = (random: SeededRandom) => ({
   term: random.count(),
   granted: random.boolean(),
   vouches: random.boolean(),
+  ...(random.boolean() ? { leaderlessMs: random.count() } : {}),
   commitIndex: random.count(),
   commitTerm: random.count(),
   acknowledgedTerm: random.count(),

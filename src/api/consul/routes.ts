@@ -221,7 +221,7 @@ function clusterRoutes(options: CompatOptions): ServedRoute[] {
       const { host = '', port = 0 } = endpoint(members.find(({ id }) => id === nodeId)) ?? {};
       return {
         Config: { Datacenter: datacenter, NodeName: nodeId, NodeID: '', Server: true, Version: consulVersion },
-        DebugConfig: {},
+        DebugConfig: { DNSPort: options.dnsPort ?? -1 },
         Member: { Name: nodeId, Addr: host, Port: port, Status: 1, Tags: { dc: datacenter, role: 'consul' } },
         Meta: {},
         // Consul has no such field. It tells a caller whose ids it uses, and which address its services get by default.

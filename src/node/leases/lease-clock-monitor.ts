@@ -1,16 +1,16 @@
 import type { NodeId } from '../../raft/types.ts';
 import type { LeaseClockReport } from '../../transport/transport.ts';
 
-const sampleMs = 1_000;
+export const sampleMs = 1_000;
 
 /** The lease clock counts as slow below this share of real time. */
-const slowSpeed = 0.75;
+export const slowSpeed = 0.75;
 
 /**
  * The warning about a slow clock begins or ends after this many consecutive samples, so a single pause does not trigger
  * it.
  */
-const samplesToChange = 3;
+export const samplesToChange = 3;
 
 export const normalLeaseClock: LeaseClockReport = { speed: 1, slowSinceMs: 0, heldSinceMs: 0, slowest: '' };
 

@@ -2,6 +2,7 @@ import type { Command, ExpiryItem, Instance } from '../../model/machine.ts';
 import type { RaftStatus } from '../../raft/types.ts';
 import { maxCommandBytes } from '../../registry/commands.ts';
 import { type Deadline, deadline } from '../../registry/leases.ts';
+import { causesLevel } from '../../registry/levels.ts';
 import type { RegistryState } from '../../registry/registry-state.ts';
 import type { LeaseClockReport } from '../../transport/transport.ts';
 import type { MemberContext } from '../context/member-context.ts';
@@ -9,6 +10,7 @@ import { clockEntryMs, maxTickCreditMs, ticksOf } from '../context/settings.ts';
 import { DeadlineWheel } from './deadline-wheel.ts';
 import { LeaseClockMonitor } from './lease-clock-monitor.ts';
 import type { ServedTime } from './served-time.ts';
+import { SlowPeriods } from './slow-periods.ts';
 
 /**
  * One tick proposes at most this many expiries, in one log entry, so that a mass expiry blocks neither the event loop
@@ -43,6 +45,7 @@ interface Leadership {
   stampedMs: number;
   ticks: number;
   readonly clockMonitor: LeaseClockMonitor;
+  readonly slowPeriods: SlowPeriods;
 }
 
 /**
@@ -128,7 +131,10 @@ export class LeaseKeeper {
     // If the log has no room for the largest command, heartbeats may be rejected, so the clock must stop.
     const cannotServe = contactAgeTicks > this.#maxContactAgeTicks || !moves || raft.roomBytes < maxCommandBytes;
     const servedMs = this.#served.take(cannotServe ? 0 : Math.min(Math.max(0, elapsedMs), maxTickCreditMs));
-    leadership.clockMonitor.ticked(elapsedMs, servedMs, this.#served.slowest, this.#context.environment.clock.wallMs());
+    const wallMs = this.#context.environment.clock.wallMs();
+    leadership.clockMonitor.ticked(elapsedMs, servedMs, this.#served.slowest, wallMs);
+    const slowClock = leadership.slowPeriods.ticked(elapsedMs, servedMs, this.#served.slowest, wallMs);
+    if (slowClock && state.position.featureLevel >= causesLevel) this.#propose({ type: 'note-cluster', slowClock });
     if (cannotServe) return;
     leadership.nowMs += servedMs;
     for (const leaseId of leadership.wheel.takeDue(leadership.nowMs)) this.#overdue.push(leaseId);
@@ -162,6 +168,7 @@ export class LeaseKeeper {
       stampedMs: nowMs,
       ticks: 0,
       clockMonitor: new LeaseClockMonitor(),
+      slowPeriods: new SlowPeriods(),
     };
     this.#leadership = leadership;
     this.#overdue = [];

@@ -13,11 +13,13 @@ import {
   requestIdOf,
   stamping,
 } from '../../registry/commands.ts';
+import { causesLevel } from '../../registry/levels.ts';
 import { defaultRegistryLimits } from '../../registry/memories.ts';
 import type { RegistryState } from '../../registry/registry-state.ts';
 import { rebuildAdvice } from '../../storage/failures.ts';
 import type { ForwardCommands, ForwardedCommand, ForwardedError, ForwardRejected } from '../../transport/transport.ts';
 import type { MemberContext } from '../context/member-context.ts';
+import type { ClusterNotes } from '../status/cluster-notes.ts';
 import { type Amount, memoryOfCommand, nothing, type Quotas, sizeOfRegistration, sum } from './quotas.ts';
 
 /** A member that has sent commands within this time probably has clients that still wait for their commit. */
@@ -55,6 +57,7 @@ export const shareOf: Readonly<Record<ClientCommand['type'], number>> = {
 interface ProposalsParts {
   readonly quotas: Quotas;
   readonly levels: { readonly next: number | undefined; check(command: Command): void };
+  readonly notes: Pick<ClusterNotes, 'opening'>;
   readonly leases: { stampMs(state: RegistryState): number };
 }
 
@@ -133,7 +136,9 @@ export class Proposals {
   /** The payload of a new leader's first entry. */
   openTerm({ term, vouched }: TermOpening): Uint8Array {
     const featureLevel = this.#parts.levels.next;
-    return encodeCommand('', { type: 'open-term', term, coldStart: !vouched, featureLevel }, this.#stamp());
+    const hasNotes = (featureLevel ?? this.#context.state.position.featureLevel) >= causesLevel;
+    const notes = hasNotes ? this.#parts.notes.opening() : {};
+    return encodeCommand('', { type: 'open-term', term, coldStart: !vouched, featureLevel, ...notes }, this.#stamp());
   }
 
   /** Proposes a command of the leader itself. The core may refuse it: the lease keeper proposes it again later. */

@@ -40,6 +40,10 @@ export class WatchHub {
   readonly #waiting = new Map<Topic, Set<Watch>>();
   /** All open watches, with the oldest first. */
   readonly #watches = new Set<Watch>();
+  /** The open watches that also want the events of the registry itself. */
+  readonly #clusterWatches = new Set<Watch>();
+  /** If set, those watches must be woken as soon as the changes up to this revision have been offered. */
+  #clusterNewsAt: number | null = null;
   readonly #scheduler: Scheduler;
   #woken = 0;
   #offeredRevision: number;
@@ -96,6 +100,27 @@ export class WatchHub {
     if (!this.#isOffering) void this.#scheduler.inSlices(this.#offering());
   }
 
+  /** Lets `clusterChanged` wake this watch. */
+  followCluster(watch: Watch): void {
+    this.#clusterWatches.add(watch);
+  }
+
+  /** Notifies the watches that the registry may have recorded an event about itself. */
+  clusterChanged(): void {
+    if (this.#clusterWatches.size === 0) return;
+    this.#clusterNewsAt = this.history.recent.lastRevision;
+    if (!this.#isOffering) void this.#scheduler.inSlices(this.#offering());
+  }
+
+  /** A watch delivers an event of the registry only after the changes before it, so it is not woken earlier. */
+  *#offeringClusterNews(): Sliced<void> {
+    this.#clusterNewsAt = null;
+    for (const watch of this.#clusterWatches) {
+      watch.clusterChanged();
+      if (++this.#woken % wokenPerSlice === 0) yield;
+    }
+  }
+
   #countReplaced(event: RegistryEvent): void {
     if (this.#deliveries.size === 0) return;
     this.#replacedBytes += memoryReplacedBy(event);
@@ -123,12 +148,19 @@ export class WatchHub {
    */
   *#offering(): Sliced<void> {
     this.#isOffering = true;
-    while (this.#offeredRevision < this.history.recent.lastRevision) {
+    while (this.#offeredRevision < this.history.recent.lastRevision || this.#clusterNewsAt !== null) {
+      if (
+        this.#clusterNewsAt !== null &&
+        Math.min(this.#clusterNewsAt, this.history.recent.lastRevision) <= this.#offeredRevision
+      ) {
+        yield* this.#offeringClusterNews();
+        continue;
+      }
       const event = this.history.eventOf(this.#offeredRevision + 1);
       if (!event) {
         // The history dropped events from memory faster than they could be offered.
         this.skipToLatest();
-        break;
+        continue;
       }
       const isUrgent = this.#isUrgent(event);
       for (const topic of this.#waiting.size === 0 ? [] : topicsOf(event)) {
@@ -187,6 +219,7 @@ export class WatchHub {
   remove(watch: Watch): void {
     this.setWaiting(watch, false);
     this.#watches.delete(watch);
+    this.#clusterWatches.delete(watch);
   }
 
   /** Subscribes the watch to the events of its topics, or unsubscribes it. */

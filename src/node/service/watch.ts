@@ -28,6 +28,8 @@ export class Watch {
    * themselves would keep them in memory after the history has dropped them.
    */
   #due: number[] | null = null;
+  /** True if the registry may have recorded an event about itself since the last `take`. */
+  #hasClusterNews = false;
   #failure: RegistryError | null = null;
   #wake: (() => void) | null = null;
 
@@ -67,6 +69,7 @@ export class Watch {
    */
   take(): NextEvents | Promise<NextEvents | null> {
     if (this.#failure) throw this.#failure;
+    this.#hasClusterNews = false;
     const revisions = this.#due;
     if (!revisions) return this.#catchUp();
     this.#due = [];
@@ -95,9 +98,15 @@ export class Watch {
     return true;
   }
 
+  /** Wakes the watch, so that it looks for new events of the registry itself. */
+  clusterChanged(): void {
+    this.#hasClusterNews = true;
+    this.#notify();
+  }
+
   /** Wakes the watch if it has events to deliver. */
   wake(): void {
-    if (this.#due?.length !== 0 || this.#failure) this.#notify();
+    if (this.#due?.length !== 0 || this.#failure || this.#hasClusterNews) this.#notify();
   }
 
   /**

@@ -1,10 +1,17 @@
 import { andThen } from '../../base/eventually.ts';
+import { ClusterEventCursor } from '../../history/cluster-event-reads.ts';
 import type { NextEvents } from '../../history/history.ts';
 import { toChangeEvent } from '../../history/watching.ts';
 import { RegistryError } from '../../model/errors.ts';
 import type { Instance, RegistryEvent } from '../../model/machine.ts';
-import type { ChangeType, WatchEvent } from '../../model/records.ts';
-import type { InstanceFilter, LongPoll, ServedOptions, WatchQuery } from '../../model/service.ts';
+import type { AnyWatchEvent, ChangeType, WatchEvent } from '../../model/records.ts';
+import type {
+  ClusterWatchQuery,
+  InstanceFilter,
+  InstanceWatchQuery,
+  LongPoll,
+  ServedOptions,
+} from '../../model/service.ts';
 import { toRecord } from '../../registry/catalog/views.ts';
 import type { MemberContext } from '../context/member-context.ts';
 import type { Readiness } from './readiness.ts';
@@ -69,8 +76,10 @@ export class Watching {
     this.#hub = hub;
   }
 
-  async *watch(query: WatchQuery, options: ServedOptions): AsyncGenerator<WatchEvent, void> {
-    const { from, initial, ...filter } = query;
+  watch(query: InstanceWatchQuery, options: ServedOptions): AsyncGenerator<WatchEvent, void>;
+  watch(query: ClusterWatchQuery, options: ServedOptions): AsyncGenerator<AnyWatchEvent, void>;
+  async *watch(query: ClusterWatchQuery, options: ServedOptions): AsyncGenerator<AnyWatchEvent, void> {
+    const { from, initial, cluster_events, ...filter } = query;
     const { client } = options;
     const withState = from === undefined && initial === true;
     if (withState) await this.#context.scheduler.inSlices(this.#context.state.catalog.tidying(), { client });
@@ -78,6 +87,7 @@ export class Watching {
     if (withState) await this.#context.scheduler.turn('watch', client);
     // No `await` may come between adding the watch and reading the state, or a change could be missed.
     const watch = this.#add(filter, from ?? this.#context.state.position.revision, options);
+    const cluster = cluster_events ? this.#followCluster(watch, from) : null;
     // A watch that does not begin with the state gets a progress event at once, which tells its client the revision.
     let isProgressDue = !withState;
     const waiter = new WatchWaiter(watch, this.#context.environment.clock, options.signal);
@@ -104,12 +114,14 @@ export class Watching {
           const isBehind = options.consistency === 'stale' && position >= foundingRevision;
           const new_cluster = isBehind || state.hasReached(position) ? undefined : true;
           watch.moveTo(revision);
+          cluster?.jumpedTo(revision);
           isProgressDue = false;
           yield* this.#deliverState(filter, options, { type: 'compacted', revision, new_cluster });
           continue;
         }
         const hasEvents = next.revisions.length > 0;
-        if (hasEvents && (yield* this.#deliver(next, watch))) isProgressDue = false;
+        if (hasEvents && (yield* this.#deliver(next, watch, cluster))) isProgressDue = false;
+        if (cluster) yield* cluster.take(watch.position);
         const isSearching = !hasEvents && watch.isBehind;
         if (isSearching && this.#context.nowMs() - quietSinceMs < searchProgressMs) continue;
         if (isSearching) yield { type: 'progress', revision: watch.position };
@@ -129,9 +141,14 @@ export class Watching {
    * waits.
    * @returns whether it yielded any event
    */
-  async *#deliver({ revisions, eventOf }: NextEvents, watch: Watch): AsyncGenerator<WatchEvent, boolean> {
+  async *#deliver(
+    { revisions, eventOf }: NextEvents,
+    watch: Watch,
+    cluster: ClusterEventCursor | null,
+  ): AsyncGenerator<AnyWatchEvent, boolean> {
     let delivered = 0;
     for (const revision of revisions) {
+      if (cluster) yield* cluster.take(revision - 1);
       const event = eventOf(revision);
       if (!event) {
         watch.moveTo(revision - 1);
@@ -182,6 +199,15 @@ export class Watching {
     yield { type: 'synced', revision };
   }
 
+  /** @param from see `ClusterEventCursor` */
+  #followCluster(watch: Watch, from: number | undefined): ClusterEventCursor {
+    this.#hub.followCluster(watch);
+    const { state } = this.#context;
+    // The events in a restored backup have revisions from before the founding of this cluster.
+    const first = from === undefined ? undefined : Math.max(from, state.position.foundingRevision);
+    return new ClusterEventCursor(() => this.#context.state.clusterEvents(), first);
+  }
+
   /** @param from the revision after which the watch begins; 0 stands for the founding of the cluster */
   #add(filter: InstanceFilter, from: number, { client, consistency, keep }: ServedOptions, isLongPoll = false): Watch {
     const topics = filter.services?.length ?? 1;
@@ -194,12 +220,14 @@ export class Watching {
   /**
    * Waits until a change that matches `filter` has happened after the revision `after`, or until `waitMs` has passed.
    * @param types the types of change that end the wait; all types by default
+   * @param withClusterEvents if true, a new event of the registry itself ends the wait too
    */
   async longPoll(
     filter: InstanceFilter,
     { after, waitMs, signal }: LongPoll,
     options: ServedOptions,
     types?: readonly ChangeType[],
+    withClusterEvents = false,
   ): Promise<void> {
     // A revision that this registry has not reached comes from another cluster, so the client's data is outdated
     // already.
@@ -207,6 +235,8 @@ export class Watching {
     const jitterMs = this.#context.environment.random.integer(Math.ceil(waitMs * jitterShare) + 1);
     const untilMs = this.#context.nowMs() + waitMs + jitterMs;
     const watch = this.#add(filter, after, options, true);
+    // The client may already have the events with the revision `after`. Returning for them would make it poll in a loop.
+    const cluster = withClusterEvents ? this.#followCluster(watch, after + 1) : null;
     const waiter = new WatchWaiter(watch, this.#context.environment.clock, signal);
     const { client } = options;
     try {
@@ -215,6 +245,7 @@ export class Watching {
         const next = await watch.take();
         const leftMs = untilMs - this.#context.nowMs();
         const hasChanged = !next || next.revisions.some((revision) => isOfTypes(next.eventOf(revision), types));
+        if (cluster?.take(Number.POSITIVE_INFINITY).length) return;
         if (hasChanged || leftMs <= 0 || signal?.aborted) return;
         if (!watch.isBehind) await waiter.wait(untilMs);
       }

@@ -79,6 +79,10 @@ export class LeaderContact {
     this.#pause = { ticks: ticksBefore + count, endTick: nowTick, untilTick: nowTick + 2 * electionTicks };
   }
 
+  servingAgeTicks(nowTick: number): number | null {
+    return this.#servingTick === null ? null : nowTick - this.#servingTick;
+  }
+
   vouches(nowTick: number): boolean {
     return this.#servingTick !== null && nowTick - this.#servingTick <= this.#config.vouchTicks;
   }

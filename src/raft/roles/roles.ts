@@ -483,6 +483,7 @@ export class Roles {
     | 'roomBytes'
     | 'leaderContactAgeTicks'
     | 'vouches'
+    | 'servingAgeTicks'
     | 'transferTarget'
     | 'progress'
   > {
@@ -493,6 +494,7 @@ export class Roles {
       roomBytes: leader?.roomBytes() ?? 0,
       leaderContactAgeTicks: leader === null ? this.#contact.ageTicks(this.#nowTick) : 0,
       vouches: this.#contact.vouches(this.#nowTick),
+      servingAgeTicks: this.#contact.servingAgeTicks(this.#nowTick),
       transferTarget: leader?.transferTarget ?? null,
       progress: leader?.view(this.#nowTick) ?? [],
     };

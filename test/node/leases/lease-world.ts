@@ -42,6 +42,7 @@ export class LeaseWorld {
     roomBytes: Number.POSITIVE_INFINITY,
     leaderContactAgeTicks: 0,
     vouches: true,
+    servingAgeTicks: 0,
     transferTarget: null,
     progress: [],
   };

@@ -63,6 +63,7 @@ class Core {
   });
   readonly quotas = new Quotas(this.context, this.reports);
   readonly proposals = new Proposals(this.context, {
+    notes: { opening: () => ({}) },
     leases: { stampMs: () => stamp.leaseMs },
     levels: {
       next: undefined,

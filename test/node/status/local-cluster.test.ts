@@ -34,6 +34,7 @@ const raftOf = (parts: Partial<RaftStatus>): RaftStatus => ({
   roomBytes: 0,
   leaderContactAgeTicks: 0,
   vouches: true,
+  servingAgeTicks: 0,
   transferTarget: null,
   progress: [],
   ...parts,

@@ -1,0 +1,57 @@
+/**
+ * Places the events of the registry itself among the changes. An event with the revision R happened after the change R
+ * and before the change R + 1.
+ */
+
+import type { ClusterEvent } from '../model/causes/cluster-events.ts';
+import type { HistoryQuery } from '../model/history.ts';
+import type { ClusterWatchEvent } from '../model/records.ts';
+import { timesOf } from './event-index.ts';
+import type { ReadPage } from './past-changes.ts';
+
+/**
+ * Returns the events that belong to a page, latest first. The pages of a query divide the revisions between them, so each
+ * event is on exactly one page. An event with a duration matches if any part of it lies in the query's time span.
+ */
+export function clusterEventsOfPage(
+  events: readonly ClusterEvent[],
+  query: HistoryQuery,
+  { page, revision: latest }: ReadPage,
+): readonly ClusterEvent[] {
+  const [sinceMs, untilMs] = timesOf(query);
+  const [first, end] = [page.next ?? 0, Math.min(query.before ?? latest + 1, latest + 1)];
+  return events
+    .filter(({ revision }) => first <= revision && revision < end)
+    .filter(({ at, since = at }) => sinceMs <= Date.parse(at) && Date.parse(since) < untilMs)
+    .reverse();
+}
+
+/** The position of one watch among the events of the registry itself. */
+export class ClusterEventCursor {
+  readonly #events: () => readonly ClusterEvent[];
+  #number: number;
+  #leastRevision = 0;
+
+  /**
+   * @param from if set, the cursor begins at the first event with at least this revision; otherwise it takes only new events
+   */
+  constructor(events: () => readonly ClusterEvent[], from?: number) {
+    this.#events = events;
+    this.#number = events().findLast(({ revision }) => from === undefined || revision < from)?.number ?? 0;
+  }
+
+  /** Notes that the watch has jumped to a revision. No later event may report a lower revision to its client. */
+  jumpedTo(revision: number): void {
+    this.#leastRevision = revision;
+  }
+
+  /** Returns the events that the watch has not delivered, and that happened before the change after `position`. */
+  take(position: number): readonly ClusterWatchEvent[] {
+    const events = this.#events();
+    const next = events.findLastIndex(({ number }) => number <= this.#number) + 1;
+    if (next === events.length || (events[next]?.revision ?? 0) > position) return [];
+    const due = events.slice(next).filter(({ revision }) => revision <= position);
+    this.#number = due.at(-1)?.number ?? this.#number;
+    return due.map((event) => ({ type: 'cluster', revision: Math.max(event.revision, this.#leastRevision), event }));
+  }
+}
