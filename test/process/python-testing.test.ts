@@ -128,6 +128,21 @@ describe.each(['a member', 'the test registry for Python'])('%s', (kind) => {
     expect(body).toMatchObject([{ versions: ['1.0.0'], instances: 1, instances_up: 1 }]);
   });
 
+  test('lists a service in the overview if some interface has no instance of it to return', async () => {
+    const services = { rest: { REST: 'http://billing' }, sql: { SQL: 'db:5432' }, tool: { CLI: 'tool:1' } };
+    for (const [name, interfaces] of Object.entries(services)) {
+      await send(url, { ...registration, json: { name, id: 'a', version: '1.0.0', interfaces } });
+      await send(url, { method: 'PATCH', path: `/v1/services/${name}/a/maintenance`, json: { draining: true } });
+    }
+    const problem = { kind: 'unserved', unserved: { interfaces: ['consul'], states: ['draining'] } };
+    expect((await send(url, { path: '/v1/overview' })).body).toMatchObject({
+      problems: [
+        { service: 'rest', ...problem },
+        { service: 'sql', ...problem },
+      ],
+    });
+  });
+
   test('responds to a repeated write with the instance as it is now', async () => {
     const headers = { 'idempotency-key': 'one' };
     const update = { method: 'PATCH', path: instance, json: { version: '2.0.0' } };

@@ -561,7 +561,7 @@ class Interrupted(Base):
         self.assertEqual(self.watched_ids(), ["s-2"])
         # The stream stays open and silent, like that of a machine that was switched off.
         with state.changed:
-            state.revision = state.first_revision = state._founding_revision = earlier_revision
+            state.revision = state.first_revision = state.founding_revision = earlier_revision
             state.history, state.instances = [], {}
         self.registry.list_instance("s", "s-3")
         self.assertEqual(self.ids("other"), [])

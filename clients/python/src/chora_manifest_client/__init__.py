@@ -6,6 +6,7 @@
 
 from ._version import __version__
 from .cached_registry import CachedRegistry
+from .causes import ClusterEvent, Explanation, Fact
 from .client import ManifestClient
 from .errors import (
     DependenciesNotReadyError,
@@ -62,9 +63,12 @@ __all__ = [
     "ChangesInInterval",
     "Check",
     "CheckRecord",
+    "ClusterEvent",
     "DependenciesNotReadyError",
     "DependencyGraph",
     "DependencyNotFoundError",
+    "Explanation",
+    "Fact",
     "FailedRegion",
     "FigureHistory",
     "FigureValues",

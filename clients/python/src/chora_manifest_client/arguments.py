@@ -12,6 +12,9 @@ from .suggestions import question_for
 _NAME = re.compile(r"[a-z0-9-]{1,64}")
 _INSTANCE_ID = re.compile(r"[a-zA-Z0-9-]{1,128}")
 _TOKEN = re.compile(r"[\x21-\x7e]+")
+_SURROGATE = re.compile(r"[\ud800-\udfff]")
+
+MAX_REASON_LENGTH = 200
 
 
 def plain(text: str) -> str:
@@ -56,6 +59,21 @@ def auth_token(value: Any) -> Optional[str]:
         "validation_error",
         "auth_token must be printable ASCII without spaces or line breaks. Check how it was copied.",
         field="auth_token",
+    )
+
+
+def reason(value: Any) -> Optional[str]:
+    """The reason of a write, or ``None`` for an empty one. The client validates it, because it repeats a write without the
+    reason if a member rejects the reason."""
+    if value is None or value == "":
+        return None
+    if isinstance(value, str) and len(value) <= MAX_REASON_LENGTH and not _SURROGATE.search(value):
+        return plain(value)
+    raise ValidationError(
+        "validation_error",
+        f"reason must be valid Unicode text of at most {MAX_REASON_LENGTH} characters; got {_shown(value)}.",
+        field="reason",
+        value=value,
     )
 
 

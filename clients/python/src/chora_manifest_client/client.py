@@ -23,6 +23,7 @@ from typing import (
 
 from .ca_file import FilePath
 from .call_threads import CallThreads
+from .causes import Explanation
 from .environment import Environment
 from .filters import Filters, InstanceFilters
 from .heartbeat_schedule import HookResult
@@ -179,16 +180,24 @@ class ManifestClient(SyncManifestClient):
         )
 
     async def set_maintenance_async(
-        self, name: str, instance_id: str, *, draining: Optional[bool] = None, weight: Optional[int] = None
+        self,
+        name: str,
+        instance_id: str,
+        *,
+        draining: Optional[bool] = None,
+        weight: Optional[int] = None,
+        reason: Optional[str] = None,
     ) -> Maintenance:
         """See ``set_maintenance``."""
         return await self._in_thread(
-            functools.partial(self.set_maintenance, name, instance_id, draining=draining, weight=weight)
+            functools.partial(self.set_maintenance, name, instance_id, draining=draining, weight=weight, reason=reason)
         )
 
-    async def deregister_async(self, name: str, instance_id: str, lease_id: Optional[int] = None) -> None:
+    async def deregister_async(
+        self, name: str, instance_id: str, lease_id: Optional[int] = None, *, reason: Optional[str] = None
+    ) -> None:
         """See ``deregister``."""
-        await self._in_thread(functools.partial(self.deregister, name, instance_id, lease_id))
+        await self._in_thread(functools.partial(self.deregister, name, instance_id, lease_id, reason=reason))
 
     async def get_service_async(self, name: str, *, consistency: Optional[str] = None) -> ServiceRecord:
         """See ``get_service``."""
@@ -234,12 +243,21 @@ class ManifestClient(SyncManifestClient):
         before: Optional[int] = None,
         grouped: bool = False,
         limit: int = 100,
+        cluster_events: bool = False,
         consistency: Optional[str] = None,
         **filters: Unpack[Filters],
     ) -> HistoryPage:
         """See ``history``."""
-        page = functools.partial(self.history, type=type, before=before, grouped=grouped, limit=limit)
+        page = functools.partial(
+            self.history, type=type, before=before, grouped=grouped, limit=limit, cluster_events=cluster_events
+        )
         return await self._in_thread(functools.partial(page, since=since, until=until, consistency=consistency, **filters))
+
+    async def why_async(
+        self, name: str, *, at: Optional[str] = None, environment: Optional[str] = None, consistency: Optional[str] = None
+    ) -> Explanation:
+        """See ``why``."""
+        return await self._in_thread(lambda: self.why(name, at=at, environment=environment, consistency=consistency))
 
     async def search_async(self, text: str, limit: int = 10, *, consistency: Optional[str] = None) -> List[SearchHit]:
         """See ``search``."""
@@ -289,10 +307,15 @@ class ManifestClient(SyncManifestClient):
         initial: bool = False,
         from_revision: Optional[int] = None,
         patience: Optional[float] = None,
+        cluster_events: bool = False,
         **filters: Unpack[Filters],
     ) -> AsyncWatch:
         """See ``watch``; for ``async with`` and ``async for``."""
-        return AsyncWatch(self.watch(initial=initial, from_revision=from_revision, patience=patience, **filters))
+        return AsyncWatch(
+            self.watch(
+                initial=initial, from_revision=from_revision, patience=patience, cluster_events=cluster_events, **filters
+            )
+        )
 
     async def health_async(self) -> HealthReport:
         """See ``health``."""

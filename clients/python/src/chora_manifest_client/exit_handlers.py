@@ -15,6 +15,7 @@ from contextlib import contextmanager
 from types import FrameType
 from typing import TYPE_CHECKING, Any, Callable, Iterator, List, Optional
 
+from .end_reasons import reason_of_exception, reason_of_signal, uncaught_exception
 from .errors import OutcomeUnknownError
 from .loop_signals import LoopSignals
 
@@ -80,7 +81,7 @@ class _SignalHandler:
         is_repeated = any(each.is_releasing or each.is_propagating for each in registrations)
         if not self._is_delayed:
             for each in registrations:
-                each.on_signal()
+                each.on_signal(self._number)
         if is_repeated:
             self._pass_on(frame)  # because the program should end at once
         else:
@@ -136,16 +137,26 @@ class _SignalHandler:
 class ExitHandlers:
     """Calls ``release`` at the exit of the interpreter and, optionally, on SIGTERM and SIGINT."""
 
-    def __init__(self, release: Callable[[], bool], give_back: Callable[[], object], handle_signals: bool) -> None:
+    def __init__(
+        self,
+        release: Callable[[], bool],
+        give_back: Callable[[], object],
+        handle_signals: bool,
+        note_reason: Callable[[Optional[str]], None] = lambda reason: None,
+    ) -> None:
         """Prepares the handlers. ``while_registering`` installs them.
 
         Args:
             release: deregisters an instance whose heartbeats have started, or whose registration got no response. Returns
                 false if there was none.
             give_back: deregisters one whose heartbeats have not started.
+            note_reason: is told why the program ends, before the instance is deregistered.
         """
         self._release = release
         self._give_back = give_back
+        self._note_reason = note_reason
+        #: The program has survived this exception, so it is not the reason of a later exit.
+        self._earlier_exception = uncaught_exception()
         self._handle_signals = handle_signals
         self._is_active = False
         self._signal_handlers: List[_SignalHandler] = []
@@ -203,18 +214,25 @@ class ExitHandlers:
             handler.leave(self)
         self._pass_on_delayed(handlers)
 
-    def on_signal(self) -> None:
+    def on_signal(self, number: int) -> None:
         """Deregisters the instance, or prepares that."""
+        self._note_reason(reason_of_signal(number))
         self.is_signalled = True
         if not self.is_registering:
             self._end()
 
-    def _at_exit(self) -> bool:
+    def _at_exit(self) -> None:
+        error = uncaught_exception()
+        if error is not self._earlier_exception:
+            self._note_reason(reason_of_exception(error))
+        self._release_if_active()
+
+    def _release_if_active(self) -> bool:
         # A forked child has these handlers too. The manager ignores them there.
         return self._is_active and self._release()
 
     def _end(self) -> None:
-        if self._at_exit():
+        if self._release_if_active():
             self.is_propagating = True
 
     def _pass_on_delayed(self, handlers: List[_SignalHandler]) -> None:
@@ -228,7 +246,7 @@ class AsyncExitHandlers(ExitHandlers):
     _loop_signals: Optional[LoopSignals] = None
 
     def __init__(self, manager: AsyncHeartbeatManager, handle_signals: bool) -> None:
-        super().__init__(manager.release, manager.give_back, handle_signals)
+        super().__init__(manager.release, manager.give_back, handle_signals, manager.note_reason)
         self._manager = manager
 
     def install(self) -> None:

@@ -97,6 +97,11 @@ def filter_query(filters: Mapping[str, Any], known: type = Filters) -> Query:
     return encodable(tuple(query))
 
 
+def query_of(**parameters: Optional[str]) -> Query:
+    """The query parameters that are not ``None``."""
+    return encodable(tuple((key, value) for key, value in parameters.items() if value is not None))
+
+
 def encodable(query: Query) -> Query:
     """The same parameters. Raises ``ValidationError`` for text that a URL cannot contain."""
     for name, value in query:

@@ -8,6 +8,7 @@ import threading
 from typing import TYPE_CHECKING, Any, Callable, Optional
 
 from . import arguments
+from .end_reasons import reason_of_exception
 from .errors import ManifestError
 from .heartbeat_schedule import HeartbeatHooks, HeartbeatSchedule, HookResult
 from .kept_registration import KeptRegistration
@@ -106,6 +107,14 @@ class HeartbeatManagerBase:
         """Another process registered the same instance. This manager registers it again when that one has ended."""
         return self._kept.is_superseded
 
+    def note_reason(self, reason: Optional[str]) -> None:
+        """Sets the reason that the history will show for the deregistration, unless an earlier call has set one.
+
+        Raises:
+            ValidationError: the reason is not a text of at most 200 characters.
+        """
+        self._kept.note_reason(arguments.reason(reason))
+
     def release(self) -> bool:
         """Deregisters in a signal handler or at exit. Returns false if there was nothing to deregister."""
         return (self.is_owner or self.is_unconfirmed) and self._kept.release()
@@ -192,7 +201,8 @@ class HeartbeatManager(HeartbeatManagerBase):
         self.start()
         return self
 
-    def __exit__(self, *_: Any) -> None:
+    def __exit__(self, kind: object = None, error: Optional[BaseException] = None, *_: Any) -> None:
+        self.note_reason(reason_of_exception(error))
         self.stop()
 
     def _run(self) -> None:

@@ -8,6 +8,7 @@ from concurrent.futures import Future, wait
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any, Callable, List, Optional
 
+from .end_reasons import reason_of_exception
 from .errors import ManifestError
 from .heartbeats import HeartbeatManagerBase
 from .heartbeat_schedule import HookResult
@@ -108,7 +109,8 @@ class AsyncHeartbeatManager(HeartbeatManagerBase):
         await self.start()
         return self
 
-    async def __aexit__(self, *_: Any) -> None:
+    async def __aexit__(self, kind: object = None, error: Optional[BaseException] = None, *_: Any) -> None:
+        self.note_reason(reason_of_exception(error))
         await self.stop()
 
     async def _run(self) -> None:

@@ -41,6 +41,7 @@ class KeptRegistration:
         # The client remembers a limited number of registrations. This one is needed to register again.
         self.registration = leases.registration_of(name, instance_id)
         self._is_ending = False
+        self._reason: Optional[str] = None
         self._superseded_lease_id: Optional[int] = None
         self._planned_seconds = 0.0
         self._wake: Callable[[], object] = lambda: None
@@ -102,6 +103,10 @@ class KeptRegistration:
         """Prevents that the instance is registered again."""
         self._is_ending = True
 
+    def note_reason(self, reason: Optional[str]) -> None:
+        """Sets the reason of the deregistration. The first reason stays: an exception after a signal is only its effect."""
+        self._reason = self._reason or reason
+
     def begin(self) -> None:
         """Takes over the instance from an earlier manager or, in a forked child, from the parent."""
         self._is_ending = False
@@ -135,7 +140,7 @@ class KeptRegistration:
         registration = self._latest()
         fence = None if registration is None else registration.lease_id
         try:
-            self._leases.remove(self.name, self.instance_id, fence, _MAX_END_SECONDS)
+            self._leases.remove(self.name, self.instance_id, fence, _MAX_END_SECONDS, self._reason)
             return True
         except LeaseMismatchError:
             _logger.info("%s belongs to a later registration and stays listed", self)

@@ -13,6 +13,7 @@ from typing import Any, ContextManager, Dict, Mapping, Optional, Protocol, Set, 
 
 from . import arguments
 from .errors import LeaseMismatchError, ManifestError, OutcomeUnknownError, ServiceNotFoundError, UnavailableError
+from .filters import query_of
 from .member import Request
 from .records import ServiceRecord
 from .registry_calls import LEAST_ATTEMPT_SECONDS, RegistryCalls
@@ -177,7 +178,12 @@ class Leases:
         return record
 
     def remove(
-        self, name: str, instance_id: str, lease_id: Optional[int] = None, max_seconds: float = float("inf")
+        self,
+        name: str,
+        instance_id: str,
+        lease_id: Optional[int] = None,
+        max_seconds: float = float("inf"),
+        reason: Optional[str] = None,
     ) -> None:
         """Deregisters an instance. Deregistering it again does nothing.
 
@@ -187,14 +193,14 @@ class Leases:
         Args:
             max_seconds: limit for the client's timeout.
         """
-        key, path = (name, instance_id), _path(name, instance_id)
+        key, path, reason = (name, instance_id), _path(name, instance_id), arguments.reason(reason)
         with self.turn(name, instance_id):
             is_own = lease_id in (None, self._own_lease_id(key))
             unconfirmed = self._unconfirmed.get(key) if is_own else None
             members = self.calls.members
             limit_seconds = LEAST_ATTEMPT_SECONDS if members.is_outage else min(self.calls.timeout_seconds, max_seconds)
             try:
-                self._delete(key, path, self._lease_id_for(key, lease_id), unconfirmed, limit_seconds)
+                self._delete(key, path, self._lease_id_for(key, lease_id), unconfirmed, limit_seconds, reason)
             except (ServiceNotFoundError, UnavailableError, LeaseMismatchError) as error:
                 if isinstance(error, UnavailableError):
                     members.note_outage()
@@ -213,15 +219,23 @@ class Leases:
                 self._unconfirmed.pop(key, None)
 
     def _delete(
-        self, key: _Key, path: str, lease_id: Optional[int], unconfirmed: Optional[Unconfirmed], limit_seconds: float
+        self,
+        key: _Key,
+        path: str,
+        lease_id: Optional[int],
+        unconfirmed: Optional[Unconfirmed],
+        limit_seconds: float,
+        reason: Optional[str],
     ) -> None:
         now = self.calls.environment.monotonic
         deadline = now() + limit_seconds
         if unconfirmed is not None:
             lease_id = lease_id or _NO_LEASE_ID
         first_error: Optional[ManifestError] = None
+        query = _fence(lease_id) + query_of(reason=reason)
+        request = Request("DELETE", path, query, returns=("deregistered_at",), dispensable="reason")
         try:
-            self.calls.call(Request("DELETE", path, _fence(lease_id), returns=("deregistered_at",)), limit_seconds)
+            self.calls.call(request, limit_seconds)
         except (LeaseMismatchError, ServiceNotFoundError) as error:
             if unconfirmed is None:
                 raise
@@ -233,7 +247,7 @@ class Leases:
         # repetition from taking the instance from another process.
         try:
             registration = self.register(*key, unconfirmed.body, max(LEAST_ATTEMPT_SECONDS, deadline - now()), lease_id)
-            self._delete(key, path, registration.lease_id, None, max(LEAST_ATTEMPT_SECONDS, deadline - now()))
+            self._delete(key, path, registration.lease_id, None, max(LEAST_ATTEMPT_SECONDS, deadline - now()), reason)
         except ManifestError as error:
             # After a final rejection, the registration has left nothing behind, and a late copy is rejected as well.
             if error.retryable or error.error_code == "client_closed":

@@ -3,16 +3,16 @@
 from __future__ import annotations
 
 import json
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any, Callable, Dict, Mapping, Optional, Tuple, cast
 from urllib.parse import urlencode
 
 from ._version import __version__
 from .address import Address
-from .arguments import plain
+from .arguments import json_body, plain
 from .ca_file import Trust
 from .connections import Connections, HttpResponse, NoResponseError, NotHttpError, NotSentError, StaleConnectionError
-from .errors import ManifestError, UnauthorizedError, error_in, error_of
+from .errors import ManifestError, UnauthorizedError, ValidationError, error_in, error_of
 from .event_stream import EventStream
 
 #: Names and values of a query string.
@@ -35,6 +35,16 @@ class Request:
     returns: Tuple[str, ...] = ()
     #: The registry carries out requests with the same key and body once.
     idempotency_key: Optional[str] = None
+    #: A query parameter or a field of the body that members of earlier releases reject, and that the call can do without.
+    dispensable: Optional[str] = None
+
+    def for_earlier_release(self, error: ManifestError) -> Optional[Request]:
+        """The request without its dispensable part, or ``None`` if the member has rejected something else."""
+        name = self.dispensable
+        if name is None or not isinstance(error, ValidationError) or error.field != name:
+            return None
+        body = self.body and json_body({field: value for field, value in json.loads(self.body).items() if field != name})
+        return replace(self, query=tuple(each for each in self.query if each[0] != name), body=body, dispensable=None)
 
     @property
     def target(self) -> str:

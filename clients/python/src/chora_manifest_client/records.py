@@ -2,17 +2,10 @@
 
 from __future__ import annotations
 
-import sys
-from typing import TYPE_CHECKING, Any, Dict, List, Optional
+from typing import Any, Dict, List, Optional
 
-if TYPE_CHECKING or sys.version_info >= (3, 12):
-    from typing import TypedDict
-else:
-    try:
-        # FastAPI and Pydantic accept only this one before Python 3.12. It is installed with them.
-        from typing_extensions import TypedDict
-    except ImportError:
-        from typing import TypedDict
+from .causes import ClusterEvent
+from .typed_dict import TypedDict
 
 
 class _CheckBase(TypedDict):
@@ -297,7 +290,12 @@ class WatchedRecord(ServiceRecord, total=False):
     matches: bool
 
 
-class PastChange(TypedDict):
+class _OptionalOfPastChange(TypedDict, total=False):
+    #: Why the change happened, as its requester said or as the registry observed. It is absent if nothing says why.
+    reason: str
+
+
+class PastChange(_OptionalOfPastChange):
     """One change, or several equal ones of a service. ``type`` is as in the events of a watch."""
 
     type: str
@@ -328,7 +326,12 @@ class ChangesInInterval(TypedDict):
     failures: int
 
 
-class HistoryPage(TypedDict):
+class _OptionalOfHistoryPage(TypedDict, total=False):
+    #: The events of the registry itself in the time span of this page, latest first, if the call asked for them.
+    cluster_events: List[ClusterEvent]
+
+
+class HistoryPage(_OptionalOfHistoryPage):
     """Past changes, latest first. ``total``, ``failures`` and ``intervals`` count those on all pages."""
 
     changes: List[PastChange]

@@ -7,6 +7,7 @@ import logging
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, Callable, Iterator, List, Optional, Type
 
+from .end_reasons import reason_of_exception
 from .errors import ManifestError
 from .exit_handlers import AsyncExitHandlers, ExitHandlers
 from .heartbeats import HeartbeatManager, HeartbeatManagerBase
@@ -86,7 +87,7 @@ class RegisteredInstance(_Block):
         self._keep_trying = keep_trying
         self._leases = client._leases
         self._body = body
-        self._exit_handlers = ExitHandlers(manager.release, manager.give_back, handle_signals)
+        self._exit_handlers = ExitHandlers(manager.release, manager.give_back, handle_signals, manager.note_reason)
         self.manager = manager
         self.name = manager.service_name
         self.id = manager.instance_id
@@ -135,6 +136,7 @@ class RegisteredInstance(_Block):
     ) -> None:
         # In this order, so that a signal during the deregistration is still handled.
         try:
+            self.manager.note_reason(reason_of_exception(error))
             self.manager.stop()
         finally:
             self._exit_handlers.remove()
@@ -208,6 +210,7 @@ class AsyncRegisteredInstance(_Block):
         traceback: Optional[TracebackType],
     ) -> None:
         try:
+            self.manager.note_reason(reason_of_exception(error))
             await self.manager.stop()
         finally:
             self._exit_handlers.remove()

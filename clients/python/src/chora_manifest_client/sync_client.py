@@ -13,9 +13,10 @@ from .address import DEFAULT_URL, parse_addresses
 from .ca_file import FilePath, trust_of
 from .environment import Environment
 from .errors import ServiceNotFoundError, ValidationError
-from .filters import Filters, InstanceFilters, encodable, filter_query, matches_nothing
+from .filters import Filters, InstanceFilters, filter_query, matches_nothing, query_of
 from .heartbeat_schedule import HookResult
 from .heartbeats import HeartbeatManager
+from .history_calls import HistoryCalls
 from .leases import Leases
 from .member import Query, Request, Response, not_a_registry
 from .records import (
@@ -23,7 +24,6 @@ from .records import (
     DependencyGraph,
     FigureHistory,
     HealthReport,
-    HistoryPage,
     Maintenance,
     Overview,
     SearchHit,
@@ -54,7 +54,7 @@ UNSTATED_VERSION = "0.0.0"
 PAGE_SIZE = 1_000
 
 
-class SyncManifestClient:
+class SyncManifestClient(HistoryCalls):
     """See ``ManifestClient``."""
 
     def __init__(
@@ -172,7 +172,8 @@ class SyncManifestClient:
         ...     serve(instance.id)
 
         The instance is also deregistered if the interpreter exits inside the block. A forked child neither sends heartbeats
-        nor deregisters: the instance belongs to its parent.
+        nor deregisters: the instance belongs to its parent. The history shows the signal, exit code or type of exception that
+        ended the block.
 
         With ``checks``, the block begins whatever their results are, so it can start the server that they probe. Heartbeats
         are sent all the same: they keep an instance whose check fails listed, and notice if the registry has lost it.
@@ -244,7 +245,13 @@ class SyncManifestClient:
         return self._leases.update(name, instance_id, changes, lease_id)
 
     def set_maintenance(
-        self, name: str, instance_id: str, *, draining: Optional[bool] = None, weight: Optional[int] = None
+        self,
+        name: str,
+        instance_id: str,
+        *,
+        draining: Optional[bool] = None,
+        weight: Optional[int] = None,
+        reason: Optional[str] = None,
     ) -> Maintenance:
         """Drains an instance or changes its weight: for operators and deployment tools.
 
@@ -255,6 +262,7 @@ class SyncManifestClient:
         Args:
             draining: whether clients should use another instance while one is up.
             weight: share of the requests, relative to the other instances of the service, from 1 to 65535. The default is 100.
+            reason: why the instance is drained, in at most 200 characters. The history shows it.
 
         Returns:
             The values of the instance. What you do not give stays as it is.
@@ -265,23 +273,24 @@ class SyncManifestClient:
             UnavailableError: no member could be reached.
         """
         path = f"/v1/services/{arguments.service_name(name)}/{arguments.instance_id(instance_id)}/maintenance"
-        given = {"draining": draining, "weight": weight}
+        given = {"draining": draining, "weight": weight, "reason": arguments.reason(reason)}
         body = arguments.json_body({field: value for field, value in given.items() if value is not None})
-        request = Request("PATCH", path, body=body, returns=("draining", "weight"))
+        request = Request("PATCH", path, body=body, returns=("draining", "weight"), dispensable="reason")
         return cast(Maintenance, self._calls.call(request).content)
 
-    def deregister(self, name: str, instance_id: str, lease_id: Optional[int] = None) -> None:
+    def deregister(self, name: str, instance_id: str, lease_id: Optional[int] = None, *, reason: Optional[str] = None) -> None:
         """Removes an instance. Repeating this is no error, and leaves a successor of this client's own instance listed.
 
         Args:
             lease_id: must be that of the latest registration. The default is the lease of this client, if it has one.
+            reason: why the instance is removed, in at most 200 characters. The history shows it.
 
         Raises:
             ServiceNotFoundError: the instance is not registered.
             LeaseMismatchError: another process registered the same instance.
             UnavailableError: no member could be reached; the instance stays until it expires, if it can.
         """
-        self._leases.remove(name, instance_id, lease_id)
+        self._leases.remove(name, instance_id, lease_id, reason=reason)
 
     def get_service(self, name: str, *, consistency: Optional[str] = None) -> ServiceRecord:
         """Returns one instance of a service. It chooses the instances that are ``up`` in turn, or the best of the others.
@@ -296,7 +305,7 @@ class SyncManifestClient:
             UnavailableError: no member could be reached.
         """
         path = f"/v1/services/{arguments.service_name(name)}"
-        found = self._get(path, _query(consistency=consistency))
+        found = self._get(path, query_of(consistency=consistency))
         records = cast(List[ServiceRecord], found if isinstance(found, list) else [found])
         if not all(isinstance(record, dict) and "status" in record for record in records):
             raise not_a_registry("The server")
@@ -344,7 +353,7 @@ class SyncManifestClient:
         arguments.whole_number(limit, "limit", 1)
         if matches_nothing(query):
             return []
-        page = _query(consistency=consistency, limit=str(limit), offset=str(offset))
+        page = query_of(consistency=consistency, limit=str(limit), offset=str(offset))
         return _records_in(self._calls.call(Request("GET", "/v1/services", query + page)))[0]
 
     def get_catalog(
@@ -364,55 +373,8 @@ class SyncManifestClient:
             ValidationError: ``field`` names the wrong filter.
             UnavailableError: no member could be reached.
         """
-        query = filter_query({"name": name, "service": service}) + _query(consistency=consistency)
+        query = filter_query({"name": name, "service": service}) + query_of(consistency=consistency)
         return cast(List[ServiceSummary], self._pages("/v1/catalog", query)[0])
-
-    def history(
-        self,
-        *,
-        type: Union[str, Iterable[str], None] = None,
-        since: Optional[str] = None,
-        until: Optional[str] = None,
-        before: Optional[int] = None,
-        grouped: bool = False,
-        limit: int = 100,
-        consistency: Optional[str] = None,
-        **filters: Unpack[Filters],
-    ) -> HistoryPage:
-        """Returns past changes, latest first, and how many there were over time.
-
-        Args:
-            type: ``registered``, ``updated``, ``status``, ``deregistered`` or ``expired``, or several of them.
-            since: only changes from this time on, such as ``"2026-01-01T12:00:00Z"``.
-            until: only changes before this time.
-            before: only changes before this revision. For the next page, use ``next`` of the previous one.
-            grouped: combine equal changes of one service that are at most 60 seconds apart.
-            limit: at most this many, up to 1000.
-            filters: see ``Filters``. They apply to the instance before or after the change.
-
-        Raises:
-            ValidationError: ``field`` names the wrong argument.
-            UnavailableError: no member could be reached.
-        """
-        query = filter_query(filters)
-        types = tuple(("type", kind) for kind in arguments.one_or_many(type, "type"))
-        arguments.whole_number(limit, "limit", 1)
-        if before is not None:
-            arguments.whole_number(before, "before", 0)
-        if matches_nothing(query):
-            return {
-                "changes": [], "total": 0, "failures": 0, "begins_after": 0, "begins_at": "1970-01-01T00:00:00.000Z",
-                "next": None, "searched_back_to": "1970-01-01T00:00:00.000Z", "intervals": [], "interval_seconds": 1,
-            }  # fmt: skip
-        page = _query(
-            since=since,
-            until=until,
-            before=None if before is None else str(before),
-            grouped="true" if grouped else None,
-            limit=str(limit),
-            consistency=consistency,
-        )
-        return cast(HistoryPage, self._get("/v1/history", query + types + page, returns=("changes", "intervals")))
 
     def search(self, text: str, limit: int = 10, *, consistency: Optional[str] = None) -> List[SearchHit]:
         """Returns the services, instances, tags, owners and regions that contain a text, best matches first.
@@ -427,7 +389,7 @@ class SyncManifestClient:
             UnavailableError: no member could be reached.
         """
         arguments.whole_number(limit, "limit", 1)
-        hits = self._get("/v1/search", _query(q=text, limit=str(limit), consistency=consistency))
+        hits = self._get("/v1/search", query_of(q=text, limit=str(limit), consistency=consistency))
         if not isinstance(hits, list):
             raise not_a_registry("The server")
         return cast(List[SearchHit], hits)
@@ -436,7 +398,7 @@ class SyncManifestClient:
         self, name: Optional[str], filters: Query, consistency: Optional[str] = None
     ) -> Tuple[List[ServiceRecord], int]:
         """The instances of one service, or all pages of all services, and a revision that they show at least."""
-        query = filters + _query(consistency=consistency)
+        query = filters + query_of(consistency=consistency)
         if name is not None:
             path = f"/v1/services/{arguments.service_name(name)}/instances"
             return _records_in(self._calls.call(Request("GET", path, query)))
@@ -485,7 +447,7 @@ class SyncManifestClient:
             UnavailableError: no member could be reached.
         """
         if name is None:
-            query = _query(consistency=consistency)
+            query = query_of(consistency=consistency)
             return cast(DependencyGraph, self._get("/v1/dependencies", query, returns=("services", "edges")))
         return cast(ServiceDependencies, self._related(name, "dependencies", transitive, consistency))
 
@@ -496,7 +458,7 @@ class SyncManifestClient:
         return cast(ServiceDependents, self._related(name, "dependents", transitive, consistency))
 
     def _related(self, name: str, direction: str, transitive: bool, consistency: Optional[str]) -> Any:
-        query = _query(transitive="true" if transitive else None, consistency=consistency)
+        query = query_of(transitive="true" if transitive else None, consistency=consistency)
         return self._get(f"/v1/services/{arguments.service_name(name)}/{direction}", query, returns=(direction,))
 
     def resolve(self, names: Iterable[str]) -> Dict[str, ServiceRecord]:
@@ -560,6 +522,7 @@ class SyncManifestClient:
         initial: bool = False,
         from_revision: Optional[int] = None,
         patience: Optional[float] = None,
+        cluster_events: bool = False,
         **filters: Unpack[Filters],
     ) -> Watch:
         """Returns an endless iterator of changes. It continues at another member when one fails, and loses no event.
@@ -575,6 +538,7 @@ class SyncManifestClient:
             from_revision: begin after this revision, such as the ``revision`` of an earlier watch. If the registry no longer
                 has all changes since then, it sends ``compacted`` and the current state.
             patience: seconds without any member after which the watch fails with ``UnavailableError``. By default it does not.
+            cluster_events: also deliver the events of the registry itself, with the type ``cluster``.
             filters: see ``Filters``. If an instance no longer meets them, ``matches`` of the event is false. A watch of an
                 empty list of services ends at once.
 
@@ -587,7 +551,8 @@ class SyncManifestClient:
         if from_revision is not None:
             arguments.whole_number(from_revision, "from_revision", 0)
         patience_seconds = arguments.optional_seconds(patience, "patience")
-        return Watch(self._calls, filter_query(filters), initial, from_revision, patience_seconds)
+        query = filter_query(filters) + query_of(cluster_events="true" if cluster_events else None)
+        return Watch(self._calls, query, initial, from_revision, patience_seconds)
 
     def health(self) -> HealthReport:
         """Returns the health of one member and its cluster.
@@ -603,7 +568,7 @@ class SyncManifestClient:
         Raises:
             UnavailableError: no member could be reached.
         """
-        return cast(Overview, self._get("/v1/overview", _query(consistency=consistency), returns=("problems",)))
+        return cast(Overview, self._get("/v1/overview", query_of(consistency=consistency), returns=("problems",)))
 
     def get_watchers(self, name: str) -> List[WatcherRecord]:
         """Returns the clients that watch or long-poll a service at the member that responds.
@@ -679,10 +644,6 @@ def _given(version: Optional[str], **objects: Optional[Mapping[str, Any]]) -> Di
             raise ValidationError("validation_error", message, field=field)
         fields[field] = dict(value)
     return fields
-
-
-def _query(**parameters: Optional[str]) -> Query:
-    return encodable(tuple((key, value) for key, value in parameters.items() if value is not None))
 
 
 def _records_in(response: Response) -> Tuple[List[ServiceRecord], int]:

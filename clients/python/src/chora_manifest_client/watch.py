@@ -17,7 +17,7 @@ from .filters import matches_nothing
 from .member import Query, Request
 from .members import KnownMember
 from .registry_calls import RegistryCalls
-from .watch_events import PROGRESS, EventOrder, WatchEvent
+from .watch_events import PROGRESS, EventOrder, RepeatedClusterEvents, WatchEvent
 
 _logger = logging.getLogger("chora_manifest_client")
 
@@ -58,6 +58,7 @@ class Watch:
         self._monotonic = calls.environment.monotonic
         self._ready: Deque[WatchEvent] = deque()
         self._order = EventOrder()
+        self._repetitions = RepeatedClusterEvents()
         self._known: Optional[KnownMember] = None
         #: Addresses where something that does not know the path responded, such as a proxy without its member.
         self._foreign: Set[Address] = set()
@@ -169,7 +170,7 @@ class Watch:
             if stream is None or self._is_closed:
                 return
             for sent in stream.read():
-                self._ready.extend(self._order.take(sent, self._delivered()))
+                self._ready.extend(filter(self._repetitions.is_new, self._order.take(sent, self._delivered())))
                 self._note_event()
         except (ManifestError, ValueError) as problem:
             self._interrupted(problem)
@@ -187,11 +188,15 @@ class Watch:
         if self._is_closed:
             return
         self._sent_at = self._monotonic()
-        self._calls.watch(known, Request("GET", "/v1/watch", self._query + self._position()), self._opened, self._max_seconds)
+        request = Request("GET", "/v1/watch", self._query + self._position(), dispensable="cluster_events")
+        self._calls.watch(known, request, self._opened, self._max_seconds)
         self._has_begun = True
 
     def _opened(self, stream: EventStream) -> None:
-        self._stream = stream
+        # A member of an earlier release can have rejected a first request.
+        rejected, self._stream = self._stream, stream
+        if rejected is not None:
+            rejected.close()
         if self._is_closed:
             stream.abort()
 

@@ -6,6 +6,7 @@ import json
 from dataclasses import dataclass
 from typing import Any, List, Optional, cast
 
+from .causes import ClusterEvent
 from .errors import ManifestError, error_in
 from .event_stream import SentEvent
 from .records import WatchedRecord
@@ -27,17 +28,20 @@ class WatchEvent:
             ``current``: an instance of the current state;
             ``synced``: the end of the current state;
             ``compacted``: the registry does not have the changes that were missed. The whole current state follows and
-            replaces everything that was known; see ``new_cluster``.
+            replaces everything that was known; see ``new_cluster``;
+            ``cluster``: an event of the registry itself, if the watch asked for ``cluster_events``.
         record: the instance after the change, or in the current state. Otherwise ``None``.
         revision: of the change, or of the state that is ``synced``; ``None`` for ``current``.
         new_cluster: only in ``compacted``: the registry lost its data and started again. Running services may not have
             registered again yet.
+        cluster_event: only in ``cluster``: what happened to the registry.
     """
 
     type: str
     record: Optional[WatchedRecord] = None
     revision: Optional[int] = None
     new_cluster: bool = False
+    cluster_event: Optional[ClusterEvent] = None
 
     @property
     def name(self) -> Optional[str]:
@@ -51,7 +55,7 @@ class WatchEvent:
 
     @property
     def is_change(self) -> bool:
-        """Whether an instance changed. Otherwise the event belongs to the current state."""
+        """Whether an instance changed. Otherwise the event belongs to the current state, or is about the registry."""
         return self.type in CHANGES
 
     @property
@@ -98,6 +102,8 @@ class EventOrder:
             state = self._state + [WatchEvent("synced", None, _revision(sent.id))]
             self._state = []
             return state
+        if sent.event == "cluster":
+            return [WatchEvent("cluster", None, max(_revision(sent.id), delivered or 0), cluster_event=_cluster_event(data))]
         if sent.event == PROGRESS or sent.event in CHANGES:
             revision = _revision(sent.id)
             if sent.event == PROGRESS:
@@ -106,6 +112,30 @@ class EventOrder:
                 return []
             return [WatchEvent(sent.event, _record(data), revision)]
         return []  # an event of a later version
+
+
+class RepeatedClusterEvents:
+    """Events of the registry itself take no revision, so a member sends the latest ones again when a watch resumes."""
+
+    def __init__(self) -> None:
+        self._last: Optional[ClusterEvent] = None
+
+    def is_new(self, event: WatchEvent) -> bool:
+        """Notes the event, and returns whether the watch should deliver it."""
+        latest, last = event.cluster_event, self._last
+        if latest is None:
+            return True
+        # After a restore or a loss of data, new events have numbers that were used before.
+        if last is not None and latest["number"] <= last["number"] and latest["at"] <= last["at"]:
+            return False
+        self._last = latest
+        return True
+
+
+def _cluster_event(data: Any) -> ClusterEvent:
+    if isinstance(data.get("number"), int) and isinstance(data.get("at"), str):
+        return cast(ClusterEvent, data)
+    raise ValueError("an event of the registry without a number or a time")
 
 
 def _revision(value: Any) -> int:

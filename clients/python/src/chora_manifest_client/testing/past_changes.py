@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import math
 from datetime import datetime
 from typing import Any, Dict, List, Optional, Sequence, Set, Tuple
 
@@ -23,16 +24,25 @@ def history_page(
     before: Optional[int],
     grouped: bool,
     limit: int,
+    cluster_events: bool,
 ) -> Record:
     # Times are shown in whole milliseconds.
-    in_time = [event for event in state.history if times[0] <= _shown_seconds(event) < times[1]]
+    in_time = [event for event in state.history if times[0] <= _seconds_of(time_text(event.seconds)) < times[1]]
     matching = [event for event in in_time if concerns(event, conditions) and (not types or event.type in types)]
     earlier = [event for event in reversed(matching) if before is None or event.revision < before]
     groups = _grouped(earlier, grouped, limit)
     taken = sum(map(len, groups))
     last = earlier[taken - 1] if taken < len(earlier) else None
+    # An event follows the change that has its revision.
+    revisions = (last.revision if last else 0, math.inf if before is None else before)
+    own = [
+        event
+        for event in reversed(state.journal.events)
+        if revisions[0] <= event["revision"] < revisions[1] and times[0] <= _seconds_of(event["at"]) < times[1]
+    ]
     return {
         "changes": [_change(state, group, conditions) for group in groups],
+        **({"cluster_events": own} if cluster_events else {}),
         "total": len(matching),
         "failures": len(_failures(matching)),
         "begins_after": state.first_revision,
@@ -43,8 +53,8 @@ def history_page(
     }
 
 
-def _shown_seconds(event: Event) -> float:
-    return datetime.strptime(time_text(event.seconds), "%Y-%m-%dT%H:%M:%S.%f%z").timestamp()
+def _seconds_of(time: str) -> float:
+    return datetime.strptime(time, "%Y-%m-%dT%H:%M:%S.%f%z").timestamp()
 
 
 def _grouped(events: Sequence[Event], combines: bool, limit: int) -> List[List[Event]]:
@@ -71,7 +81,7 @@ def _kind(event: Event) -> str:
     fields = ("status", "version", "metadata", "ttl", "draining", "weight")
     pairs = [[name, previous.get(name), record.get(name)] for name in fields]
     values = [[name, before, after] for name, before, after in pairs if before != after]
-    return json.dumps([event.type, record["name"], values], sort_keys=True)
+    return json.dumps([event.type, record["name"], event.reason, values], sort_keys=True)
 
 
 def _size_after(state: State, latest: Event) -> int:
@@ -90,6 +100,7 @@ def _change(state: State, group: Sequence[Event], conditions: Filter) -> Record:
         "type": kind, "revision": revision, "at": time_text(latest.seconds), "record": record,
         # This registry has only clients on loopback.
         "actor": None if latest.type in ("status", "expired") else "127.0.0.1",
+        **({"reason": latest.reason} if latest.reason else {}),
         "before": previous and {name: previous[name] for name in record["changed"] if name in previous},
         "count": len(group), "instances": len({event.record["id"] for event in group}),
         "service_instances": _size_after(state, latest),

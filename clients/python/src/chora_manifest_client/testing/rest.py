@@ -19,11 +19,13 @@ from .. import clock
 from .._version import __version__
 from ..records import FigureValues
 from .json_body import parse_json
+from .overview import failed_regions, problems_of
 from .past_changes import history_page
 from .search import search_hits
 from .state import READ_ONLY, Filter, Record, Rejection, State, invalid, time_text, valid_id, valid_name
 from .versions import is_range, precedence
 from .warnings import warnings_for
+from .watches import watch
 
 Query = Mapping[str, List[str]]
 
@@ -165,6 +167,8 @@ class RestApi:
         if not key or method not in ("POST", "PATCH", "DELETE") or path == ["heartbeats"]:
             return operations[method](call)
         content = call.json()
+        if isinstance(content, dict):
+            content.pop("reason", None)  # a client repeats a write without its reason if an earlier release rejects that
         if method == "POST" and isinstance(content, dict):
             content = {**content, "lease_id": None}  # a repeated registration can have a lease
         write = (self.state.identity, key, method, *call.path, json.dumps(content, sort_keys=True))
@@ -195,6 +199,8 @@ class RestApi:
             return {"GET": getattr(self, f"_{path[0]}")}
         if path == ["cluster", "figures"]:
             return {"GET": self._figures}
+        if len(path) == 2 and path[0] == "why":
+            return {"GET": self._why}
         if len(path) < 2 or path[0] != "services":
             return {}
         name, rest = path[1], list(path[2:])
@@ -250,18 +256,19 @@ class RestApi:
     def _maintain(self, call: Call, key: Record) -> Reply:
         _refuse_unknown(call.query, ())
         fields = ("draining", "weight")
-        target = self._target(call, key, fields)
-        result = self.state.set_maintenance(target["name"], target["id"], _only(target, fields))
+        target = self._target(call, key, (*fields, "reason"))
+        result = self.state.set_maintenance(target["name"], target["id"], _only(target, fields), target.get("reason"))
         return Reply(200, result, {"X-Manifest-Index": str(result["revision"])})
 
-    def _target(self, call: Call, key: Record, more: Sequence[str] = ()) -> Record:
+    def _target(self, call: Call, key: Record, more: Sequence[str] = (), parameters: Sequence[str] = ()) -> Record:
         """The instance in the path or in the request body, with its lease id and ``more`` fields of the body."""
-        _refuse_unknown(call.query, ("lease_id",) if key else ())
+        _refuse_unknown(call.query, ("lease_id", *parameters) if key else ())
         body = call.json()
         body = {} if body is None and key else body
         if not isinstance(body, dict):
             raise Rejection(400, "validation_error", "The request body must be a JSON object.")
         target = {**key, **({"lease_id": _number(call.query, "lease_id", 1)} if "lease_id" in call.query else {})}
+        target.update({name: _one(call.query, name) for name in parameters if name in call.query})
         for name, value in body.items():
             if name not in ("name", "id", "lease_id", *more):
                 raise invalid(name, "is not a known field; omit it")
@@ -294,8 +301,8 @@ class RestApi:
         return Reply(200, {"renewed": len(instances) - len(failed), "failed": failed})
 
     def _remove(self, call: Call, key: Record) -> Reply:
-        target = self._target(call, key)
-        at = self.state.deregister(target["name"], target["id"], _lease_of(target))
+        target = self._target(call, key, ("reason",), parameters=("reason",))
+        at = self.state.deregister(target["name"], target["id"], _lease_of(target), target.get("reason"))
         message = f"Instance '{target['id']}' of service '{target['name']}' is deregistered."
         return _acknowledged(call, {"message": message, "deregistered_at": at})
 
@@ -416,7 +423,7 @@ class RestApi:
         return headers
 
     def _watch(self, call: Call) -> Reply:
-        _refuse_unknown(call.query, (*_FILTERS, *_OF_ALL, "from", "initial", "consistency"))
+        _refuse_unknown(call.query, (*_FILTERS, *_OF_ALL, "from", "initial", "cluster_events", "consistency"))
         conditions = _filter(call.query)
         begin: Optional[int] = _number(call.query, "from", 0) if "from" in call.query else None
         last = call.headers.get("last-event-id", "")
@@ -424,8 +431,8 @@ class RestApi:
             if not (last.isascii() and last.isdigit()):
                 raise invalid("last-event-id", "must be the id of an event of this watch", last, "invalid_parameter")
             begin = int(last)
-        initial = _choice(call.query, "initial", ("true", "false")) == "true"
-        events = itertools.chain(["retry: 1000\n\n"], map(_event_text, self.state.watch(conditions, begin, initial)))
+        sent = watch(self.state, conditions, begin, _is_true(call.query, "initial"), _is_true(call.query, "cluster_events"))
+        events = itertools.chain(["retry: 1000\n\n"], map(_event_text, sent))
         headers = {"Content-Type": "text/event-stream; charset=utf-8", "Cache-Control": "no-store", "X-Accel-Buffering": "no"}
         return Reply(200, None, headers, events)
 
@@ -480,7 +487,7 @@ class RestApi:
         return self._shown(call, graph)
 
     def _history(self, call: Call) -> Reply:
-        own = ("type", "since", "until", "before", "grouped", "limit")
+        own = ("type", "since", "until", "before", "grouped", "cluster_events", "limit")
         _refuse_unknown(call.query, (*_FILTERS, *_OF_ALL, *own, "consistency", *_POLL))
         conditions = _filter(call.query)
         types = call.query.get("type", [])
@@ -488,11 +495,11 @@ class RestApi:
             if kind not in _CHANGE_TYPES:
                 raise invalid("type", f"must be one of {', '.join(_CHANGE_TYPES)}", kind, "invalid_parameter")
         before = _number(call.query, "before", 0) if "before" in call.query else None
-        grouped = _choice(call.query, "grouped", ("true", "false")) == "true"
+        grouped, cluster_events = _is_true(call.query, "grouped"), _is_true(call.query, "cluster_events")
         limit = _number(call.query, "limit", 1, 1_000, 100)
         times = (_seconds(call.query, "since", -math.inf), _seconds(call.query, "until", math.inf))
         self._poll(call, conditions)
-        return self._shown(call, history_page(self.state, conditions, types, times, before, grouped, limit))
+        return self._shown(call, history_page(self.state, conditions, types, times, before, grouped, limit, cluster_events))
 
     def _search(self, call: Call) -> Reply:
         _refuse_unknown(call.query, ("q", "limit", "consistency"))
@@ -508,37 +515,25 @@ class RestApi:
     def _overview(self, call: Call) -> Reply:
         _refuse_unknown(call.query, ("consistency", *_POLL))
         self._poll(call, Filter())
-        services, needs = self._services()
+        by_name, needs = self._by_name(Filter()), self._services()[1]
         statuses = [record["status"] for record in self.state.find(Filter())]
-        by_name = {service["name"]: service for service in services}
         missing = {name for names in needs.values() for name in names} - set(by_name)
-        down = [service["name"] for service in services if service["status"] == "unhealthy"]
-        unhealthy = sorted({record["name"] for record in self.state.find(Filter(status="unhealthy"))} - set(down))
-        problems = [
-            self._problem(name, kind, by_name.get(name, {"instances": 0, "instances_up": 0}), needs)
-            for kind, names in (("missing", sorted(missing)), ("down", down), ("unhealthy", unhealthy))
-            for name in names
-        ]
+        problems = problems_of(by_name, {name: _dependents(name, needs) for name in (*by_name, *missing)})
         return self._shown(call, {
-            "at": time_text(self.state.now()), "services": len(services), "services_missing": len(missing),
-            "instances": len(statuses), **_counts(statuses), "failed_regions": _failed_regions(self.state.find(Filter())),
+            "at": time_text(self.state.now()), "services": len(by_name), "services_missing": len(missing),
+            "instances": len(statuses), **_counts(statuses), "failed_regions": failed_regions(self.state.find(Filter())),
             "problems": problems[:100], "problems_total": len(problems), "failures_known_since": None,
         })  # fmt: skip
 
-    def _problem(self, name: str, kind: str, counts: Record, needs: Mapping[str, Sequence[str]]) -> Record:
-        """A real registry also knows when it began, what happened before, and the numbers of each environment."""
-        affected = [record["id"] for record in self.state.find(Filter(services=(name,), status="unhealthy"))]
-        dependents = _dependents(name, needs)
-        return {
-            "service": name, "kind": kind, **_only(counts, ("instances", "instances_up")), "instances_expired": 0,
-            "environments": [], "affected": affected[:10], "affected_total": len(affected), "since": None, "removal_at": None,
-            "dependents": dependents[:10], "dependents_total": len(dependents), "last_seen": None, "up_history": [],
-        }  # fmt: skip
+    def _why(self, call: Call) -> Reply:
+        """A second implementation would explain outages differently from a member, and tests would rely on that."""
+        message = "A registry for tests does not explain outages. Read the reasons in its history, or use a real member."
+        raise Rejection(501, "not_implemented", message)
 
     def _related(self, call: Call, name: str, direction: str) -> Reply:
         valid_name(name)
         _refuse_unknown(call.query, ("transitive", "consistency"))
-        is_transitive = _choice(call.query, "transitive", ("true", "false")) == "true"
+        is_transitive = _is_true(call.query, "transitive")
         services, needs = self._services()
         following: Dict[str, List[str]] = dict(needs)
         if direction == "dependents":
@@ -599,24 +594,6 @@ def _summary(name: str, records: Sequence[Record], environment: Optional[str] = 
 
 def _counts(statuses: Sequence[str]) -> Record:
     return {f"instances_{status}": statuses.count(status) for status in ("up", "unhealthy", "unknown")}
-
-
-def _failed_regions(records: Sequence[Record]) -> List[Record]:
-    by_region: Dict[str, List[Record]] = {}
-    for record in records:
-        if "region" in record["metadata"]:
-            by_region.setdefault(record["metadata"]["region"], []).append(record)
-    total = sum(map(len, by_region.values()))
-    total_left = sum(record["status"] != "unhealthy" for found in by_region.values() for record in found)
-    failed: List[Record] = []
-    for region, found in by_region.items():
-        names = [record["name"] for record in found if record["status"] == "unhealthy"]
-        left = len(found) - len(names)
-        elsewhere, left_elsewhere = total - len(found), total_left - left
-        if len(set(names)) > 2 and left_elsewhere and left / len(found) <= left_elsewhere / elsewhere / 2:
-            counts = {"instances": len(names), "instances_left": left, "services": len(set(names))}
-            failed.append({"region": region, **counts, "since": None})
-    return sorted(failed, key=lambda each: -int(each["instances"]))[:10]
 
 
 def _dependents(name: str, needs: Mapping[str, Sequence[str]]) -> List[str]:
@@ -760,6 +737,10 @@ def _choice(query: Query, name: str, allowed: Sequence[str]) -> Optional[str]:
     if text is None or text in allowed:
         return text
     raise invalid(name, f"must be one of {', '.join(allowed)}", text, "invalid_parameter")
+
+
+def _is_true(query: Query, name: str) -> bool:
+    return _choice(query, name, ("true", "false")) == "true"
 
 
 def _filter(query: Query, service: Optional[str] = None) -> Filter:

@@ -14,8 +14,10 @@ from typing import Any, Dict, Iterator, List, Mapping, NamedTuple, Optional, Tup
 from urllib.parse import unquote, urlsplit
 
 from .. import clock
+from ..arguments import MAX_REASON_LENGTH
 from ..filters import text_of
 from ..suggestions import question_for
+from .causes import Journal, observed_reason
 from .versions import is_version, is_within
 
 Record = Dict[str, Any]
@@ -49,7 +51,7 @@ _NOT_PROBED = ("passing", "Not probed: this is a registry for tests.")
 _TTL_RESULTS = {"up": ("passing", ""), "unhealthy": ("critical", "TTL expired"), "unknown": ("unknown", "")}
 
 #: Members send an event at least this often.
-_PROGRESS_SECONDS = 15.0
+PROGRESS_SECONDS = 15.0
 
 #: After a longer outage, the status of all instances is unknown.
 _LONGEST_KNOWN_OUTAGE_SECONDS = 60.0
@@ -125,6 +127,7 @@ class Event(NamedTuple):
     previous: Optional[Record]
     #: When it happened, in seconds since the Unix epoch.
     seconds: float
+    reason: Optional[str] = None
 
 
 class State:
@@ -137,12 +140,13 @@ class State:
         self.revision = revision
         self.instances: Dict[Key, Record] = {}
         self.history: List[Event] = []
+        self.journal = Journal()
         #: Time of the last change of each service.
         self.changed_at: Dict[str, str] = {}
         #: Only of the instances that need heartbeats.
         self._beats: Dict[Key, float] = {}
         self._tombstones: Dict[Key, Tuple[str, str]] = {}
-        self._founding_revision = revision
+        self.founding_revision = revision
         #: ``history`` has all changes after this revision.
         self.first_revision = revision
         self._skipped_seconds = 0.0
@@ -163,7 +167,7 @@ class State:
 
     def expire(self) -> float:
         """Carries out what is due. Returns the seconds until the next lease changes."""
-        next_seconds = _PROGRESS_SECONDS
+        next_seconds = PROGRESS_SECONDS
         if not self.is_available:
             return next_seconds
         for key, beat_at in sorted(self._beats.items(), key=lambda item: item[1]):
@@ -250,9 +254,9 @@ class State:
             updated = {**record, **_validated(_merged(own, changes), self.ttl), "ttl": record["ttl"]}
             return record if updated == record else self._change("updated", updated)
 
-    def set_maintenance(self, name: Any, instance_id: Any, changes: Record) -> Record:
+    def set_maintenance(self, name: Any, instance_id: Any, changes: Record, reason: Any = None) -> Record:
         """Sets ``draining``, ``weight`` or both. Fields with their default are not in the record."""
-        key = (valid_name(name), valid_id(instance_id))
+        key, reason = (valid_name(name), valid_id(instance_id)), _valid_reason(reason)
         draining, weight = changes.get("draining"), changes.get("weight")
         if draining is None and weight is None:
             raise Rejection(400, "validation_error", "Set draining, weight or both.", field="draining")
@@ -275,12 +279,12 @@ class State:
             if after != before:
                 others = {name: value for name, value in record.items() if name not in _MAINTENANCE}
                 shown = {name: value for name, value in after.items() if value != _MAINTENANCE[name]}
-                record = self._change("updated", {**others, **shown})
+                record = self._change("updated", {**others, **shown}, reason)
             return {"name": key[0], "id": key[1], **after, "revision": record["revision"]}
 
-    def deregister(self, name: Any, instance_id: Any, lease_id: Any = None) -> str:
+    def deregister(self, name: Any, instance_id: Any, lease_id: Any = None, reason: Any = None) -> str:
         """Returns the time."""
-        key = (valid_name(name), valid_id(instance_id))
+        key, reason = (valid_name(name), valid_id(instance_id)), _valid_reason(reason)
         with self.changed:
             self.expire()
             record = self.instances.get(key)
@@ -288,7 +292,7 @@ class State:
                 message = f"Instance '{instance_id}' of service '{name}' is not registered."
                 raise Rejection(404, "service_not_found", message)
             _check_lease(record, lease_id)
-            self._remove(key, "deregistered")
+            self._remove(key, "deregistered", reason)
             return self._tombstones[key][0]
 
     @contextmanager
@@ -306,12 +310,14 @@ class State:
                 now = self.now()
                 self._beats = {key: min(now, beat_at + now - began) for key, beat_at in self._beats.items()}
                 self.is_available = True
+                self.journal.add("no_leader", time_text(now), self.revision, since=time_text(began))
                 if now - began > _LONGEST_KNOWN_OUTAGE_SECONDS:
                     self.restart()
 
     def restart(self) -> None:
         """As if all members had been down: instances are ``unknown`` until their next heartbeat. Streams end."""
         with self.changed:
+            self.journal.add("restarted", time_text(self.now()), self.revision)
             for key in list(self._beats):
                 self._change("status", {**self.instances[key], "status": "unknown"})
                 self._beats[key] = self.now()
@@ -321,9 +327,9 @@ class State:
         """Starts again without data. As in a registry, revisions continue far above all earlier ones. Streams end."""
         with self.changed:
             self.identity = secrets.token_hex(16)
-            self.instances, self._beats, self._tombstones = {}, {}, {}
+            self.instances, self._beats, self._tombstones, self.journal = {}, {}, {}, Journal()
             self.revision += 1_000_000_000
-            self._founding_revision = self.revision
+            self.founding_revision = self.revision
             self._forget_history()
             self.end_streams()
 
@@ -342,14 +348,14 @@ class State:
             self.generation += 1
             self.changed.notify_all()
 
-    def _remove(self, key: Key, cause: str) -> None:
+    def _remove(self, key: Key, cause: str, reason: Optional[str] = None) -> None:
         record = self.instances[key]
         self._beats.pop(key, None)
         self._tombstones[key] = (time_text(self.now()), cause)
-        self._change(cause, {**record, "status": "down"})
+        self._change(cause, {**record, "status": "down"}, reason)
         del self.instances[key]
 
-    def _change(self, kind: str, record: Record) -> Record:
+    def _change(self, kind: str, record: Record, reason: Optional[str] = None) -> Record:
         key = (record["name"], record["id"])
         previous = self.instances.get(key)
         self.revision += 1
@@ -360,7 +366,8 @@ class State:
         changed["lease_id"] = record["lease_id"]
         changed.update({name: record[name] for name in _MAINTENANCE if name in record})
         self.instances[key] = changed
-        self.history.append(Event(self.revision, kind, changed, previous, self.now()))
+        reason = reason or observed_reason(kind, record["status"])
+        self.history.append(Event(self.revision, kind, changed, previous, self.now(), reason))
         self.changed_at[record["name"]] = time_text(self.now())
         self.changed.notify_all()
         return changed
@@ -377,50 +384,15 @@ class State:
         with self.changed:
             generation = self.generation
             while self.first_revision <= after <= self.revision and generation == self.generation:
-                if any(concerns(event, conditions) for event in self._events_after(after)):
+                if any(concerns(event, conditions) for event in self.events_after(after)):
                     return
                 left_seconds = deadline - clock.monotonic()
                 if left_seconds <= 0:
                     return
                 self.changed.wait(min(left_seconds, self.expire()))
 
-    def _events_after(self, revision: int) -> List[Event]:
+    def events_after(self, revision: int) -> List[Event]:
         return self.history[max(0, revision - self.first_revision) :]
-
-    def watch(self, conditions: Filter, begin: Optional[int], initial: bool) -> Iterator[Tuple[str, Optional[int], Record]]:
-        """Type, id and data of each event. Comments have the type ``""``."""
-        with self.changed:
-            generation = self.generation
-            self.expire()
-            position = self.revision if begin is None else begin or self._founding_revision
-            is_known = self.first_revision <= position <= self.revision
-            pending: List[Tuple[str, Optional[int], Record]] = []
-            if not is_known:
-                is_own = self._founding_revision <= position <= self.revision
-                new_cluster = {} if is_own else {"new_cluster": True}
-                pending.append(("compacted", None, {"revision": self.revision, **new_cluster}))
-            if not is_known or (begin is None and initial):
-                pending += [("current", None, record) for record in self.find(conditions)]
-                position = self.revision
-                pending.append(("synced", position, {"revision": position}))
-        has_begun = bool(pending)
-        while True:
-            yield from pending
-            with self.changed:
-                due_at = clock.monotonic() + _PROGRESS_SECONDS
-                pending = []
-                while not pending and generation == self.generation:
-                    wait_seconds = self.expire()
-                    events = self._events_after(position)
-                    pending = [shown(event, conditions) for event in events if concerns(event, conditions)]
-                    position = self.revision
-                    if not pending and (not has_begun or clock.monotonic() >= due_at):
-                        pending = [("progress", position, {"revision": position})]
-                    elif not pending:
-                        self.changed.wait(min(wait_seconds, max(0.01, due_at - clock.monotonic())))
-                has_begun = True
-                if not pending:
-                    return
 
 
 _FIELDS = (
@@ -488,6 +460,12 @@ def _merged(target: Any, patch: Any) -> Any:
         else:
             merged[key] = _merged(merged.get(key), value)
     return merged
+
+
+def _valid_reason(value: Any) -> Optional[str]:
+    if value is None or (isinstance(value, str) and len(value) <= MAX_REASON_LENGTH):
+        return value
+    raise invalid("reason", f"must be a text of at most {MAX_REASON_LENGTH} characters")
 
 
 def _check_lease_value(lease_id: Any) -> None:

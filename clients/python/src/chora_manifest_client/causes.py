@@ -1,0 +1,77 @@
+"""Types of the responses that say why something happened. They are plain dictionaries at run time."""
+
+from __future__ import annotations
+
+from typing import List
+
+from .typed_dict import TypedDict
+
+
+class _ClusterEventBase(TypedDict):
+    #: The position among the cluster's events. It grows by one with each event, and is the same on all members.
+    number: int
+    type: str
+    #: The time of the event, or the end of the period that it describes.
+    at: str
+    #: The revision of the registry at the event. The changes that the event caused have greater revisions.
+    revision: int
+    #: One sentence that describes the event for people.
+    text: str
+
+
+class ClusterEvent(_ClusterEventBase, total=False):
+    """An event of the registry itself.
+
+    ``type`` is ``leader_changed``, ``no_leader``, ``restarted``, ``restored``, ``member_added``, ``member_removed``,
+    ``member_changed`` or ``lease_clock_slow``. A later release can add types.
+    """
+
+    #: The start of the period that the event describes. It is absent for an event without a duration.
+    since: str
+    #: The member that the event is about, such as the new leader.
+    member: str
+
+
+class _FactBase(TypedDict):
+    kind: str
+    at: str
+    #: One sentence, without the time. It can contain text from clients, such as the output of a check.
+    text: str
+
+
+class Fact(_FactBase, total=False):
+    """One recorded fact of an explanation.
+
+    ``kind`` is ``evidence`` for the first sign of the outage, ``change`` for what happened shortly before it, and ``effect``
+    for what followed from it.
+    """
+
+    #: The service that the fact is about. It is absent for an event of the registry itself.
+    service: str
+    #: Who requested the change. It is absent if nobody did.
+    actor: str
+
+
+class _ExplanationBase(TypedDict):
+    service: str
+    #: The answer in one or two sentences. It also says so if there was no outage, or if the history has no cause.
+    summary: str
+    #: The oldest fact comes first.
+    facts: List[Fact]
+    #: The services that depend on this service, directly or not, and that failed during its outage.
+    affected: List[str]
+
+
+class Explanation(_ExplanationBase, total=False):
+    """Explains an outage of a service from the history.
+
+    ``cause`` is ``crash``, ``release``, ``check``, ``dependency``, ``drain``, ``deregistration``, ``heartbeats`` or
+    ``registry``. A later release can add causes.
+    """
+
+    #: The cause is absent if there was no outage, or if the history has no cause.
+    cause: str
+    #: This time is absent if there was no outage, or if the outage began before the history.
+    began_at: str
+    #: This time is absent while the outage lasts.
+    ended_at: str

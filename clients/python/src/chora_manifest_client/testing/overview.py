@@ -1,0 +1,77 @@
+"""What needs attention in a registry for tests, as ``GET /v1/overview`` returns it."""
+
+from __future__ import annotations
+
+import re
+from typing import Dict, List, Mapping, Optional, Sequence
+
+from .state import Record
+
+#: An address that has a host and a port, or a scheme that implies the port.
+_ENDPOINT = re.compile(
+    r"((https?|wss?)://[^/?#]+|(dns:///|[a-z][a-z\d+.-]*://([^/?#@]*@)?)?(\[[\da-f:.]+\]|[\w.-]+):\d{1,5})([/?#]|$)",
+    re.IGNORECASE,
+)
+
+
+def problems_of(by_name: Mapping[str, Sequence[Record]], dependents: Mapping[str, Sequence[str]]) -> List[Record]:
+    """The worst problems come first.
+
+    Args:
+        dependents: has a key for each service that is registered, or on which a registered service depends.
+    """
+    problems = [_problem(name, by_name.get(name, ()), dependents[name]) for name in sorted(dependents)]
+    return [each for kind in ("missing", "down", "unhealthy", "unserved") for each in problems if each["kind"] == kind]
+
+
+def _problem(name: str, records: Sequence[Record], dependents: Sequence[str]) -> Record:
+    """A real registry also knows when the problem began, what happened before, and the numbers of each environment."""
+    affected = [record["id"] for record in records if record["status"] == "unhealthy"]
+    is_down = len(affected) == len(records)
+    unserved = None if is_down else _unserved(records)
+    kind = "missing" if not records else "down" if is_down else "unhealthy" if affected else unserved and "unserved"
+    return {
+        "service": name, "kind": kind, "instances": len(records),
+        "instances_up": sum(record["status"] == "up" for record in records), "instances_expired": 0,
+        "environments": [], "affected": affected[:10], "affected_total": len(affected), "since": None, "removal_at": None,
+        "dependents": dependents[:10], "dependents_total": len(dependents), "last_seen": None, "up_history": [],
+        **({"unserved": unserved} if unserved else {}),
+    }  # fmt: skip
+
+
+def _unserved(records: Sequence[Record]) -> Optional[Record]:
+    """The interfaces of a real registry that would have no instance to return, by the table in ``docs/traffic.md``."""
+    with_port = [record for record in records if _has_port(record)]
+    is_served = {
+        "dns": not with_port or any(record["status"] != "unhealthy" for record in with_port),
+        "consul": not with_port or any(_state_of(record) == "up" for record in with_port),
+        "mcp": any(record["status"] == "up" for record in records),
+    }
+    interfaces = [name for name in is_served if not is_served[name]]
+    return {"interfaces": interfaces, "states": sorted(set(map(_state_of, records)))} if interfaces else None
+
+
+def _state_of(record: Record) -> str:
+    return "draining" if "draining" in record else str(record["status"])
+
+
+def _has_port(record: Record) -> bool:
+    return any(kind != "CLI" and _ENDPOINT.match(address) for kind, address in record["interfaces"].items())
+
+
+def failed_regions(records: Sequence[Record]) -> List[Record]:
+    by_region: Dict[str, List[Record]] = {}
+    for record in records:
+        if "region" in record["metadata"]:
+            by_region.setdefault(record["metadata"]["region"], []).append(record)
+    total = sum(map(len, by_region.values()))
+    total_left = sum(record["status"] != "unhealthy" for found in by_region.values() for record in found)
+    failed: List[Record] = []
+    for region, found in by_region.items():
+        names = [record["name"] for record in found if record["status"] == "unhealthy"]
+        left = len(found) - len(names)
+        elsewhere, left_elsewhere = total - len(found), total_left - left
+        if len(set(names)) > 2 and left_elsewhere and left / len(found) <= left_elsewhere / elsewhere / 2:
+            counts = {"instances": len(names), "instances_left": left, "services": len(set(names))}
+            failed.append({"region": region, **counts, "since": None})
+    return sorted(failed, key=lambda each: -int(each["instances"]))[:10]

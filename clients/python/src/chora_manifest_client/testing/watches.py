@@ -1,0 +1,51 @@
+"""The watches of a registry for tests."""
+
+from __future__ import annotations
+
+from typing import Iterator, List, Optional, Tuple
+
+from .. import clock
+from .state import PROGRESS_SECONDS, Filter, Record, State, concerns, shown
+
+#: The type, the id and the data of an event.
+Sent = Tuple[str, Optional[int], Record]
+
+
+def watch(state: State, conditions: Filter, begin: Optional[int], initial: bool, cluster_events: bool) -> Iterator[Sent]:
+    """The events of one stream, until the state ends its streams."""
+    with state.changed:
+        generation = state.generation
+        state.expire()
+        position = state.revision if begin is None else begin or state.founding_revision
+        is_known = state.first_revision <= position <= state.revision
+        pending: List[Sent] = []
+        if not is_known:
+            is_own = state.founding_revision <= position <= state.revision
+            new_cluster = {} if is_own else {"new_cluster": True}
+            pending.append(("compacted", None, {"revision": state.revision, **new_cluster}))
+        if not is_known or (begin is None and initial):
+            pending += [("current", None, record) for record in state.find(conditions)]
+            position = state.revision
+            pending.append(("synced", position, {"revision": position}))
+        # Each event of the registry itself ends all streams, so a watch can get one only when it begins.
+        journal = state.journal.events if cluster_events and begin is not None and is_known else []
+        own: List[Sent] = [("cluster", event["revision"], event) for event in journal if event["revision"] >= position]
+    has_begun = bool(pending)
+    while True:
+        yield from pending
+        with state.changed:
+            due_at = clock.monotonic() + PROGRESS_SECONDS
+            pending = []
+            while not pending and generation == state.generation:
+                wait_seconds = state.expire()
+                events = state.events_after(position)
+                pending = [shown(event, conditions) for event in events if concerns(event, conditions)]
+                pending, own = sorted(pending + own, key=lambda sent: sent[1] or 0), []
+                position = state.revision
+                if not pending and (not has_begun or clock.monotonic() >= due_at):
+                    pending = [("progress", position, {"revision": position})]
+                elif not pending:
+                    state.changed.wait(min(wait_seconds, max(0.01, due_at - clock.monotonic())))
+            has_begun = True
+            if not pending:
+                return
