@@ -35,6 +35,7 @@ void runCommandLine(process.argv.slice(2), {
   readInput: () => readFileSync(standardInput),
   colour: wantsColour(process.stdout, process.env),
   isTerminal: process.stdout.isTTY === true,
+  columns: process.stdout.columns,
   watchReader: watchOutputReader,
   signals: process,
 }).then((exitCode) => {

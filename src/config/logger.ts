@@ -1,5 +1,5 @@
 import { type DestinationStream, type Logger, pino } from 'pino';
-import { LogOutput } from './log-output.ts';
+import { standardLog } from './readable-log.ts';
 
 const secretNames = [
   'authorization',
@@ -23,7 +23,7 @@ const secretPaths = secretNames.flatMap((name) => {
 
 /**
  * Creates every logger of the program. It writes JSON lines with times in RFC 3339, and redacts the fields that can hold a
- * secret. Without a destination, it writes to standard output.
+ * secret. Without a destination, it writes to standard output, where a terminal gets readable lines instead of JSON.
  */
 export function createLogger(
   level: string,
@@ -36,5 +36,5 @@ export function createLogger(
     timestamp: pino.stdTimeFunctions.isoTime,
     redact: { paths: secretPaths, censor: (value: unknown) => (withoutSecret.has(value) ? value : '(secret)') },
   };
-  return pino(options, destination ?? new LogOutput(process.stdout.fd));
+  return pino(options, destination ?? standardLog());
 }

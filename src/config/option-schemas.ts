@@ -1,5 +1,6 @@
 import { z } from 'zod';
 import { isNetwork } from '../base/networks.ts';
+import { durationSecondsOf } from './duration.ts';
 
 /** The valid values of a numeric option. Like every option, it arrives as text from a flag, a variable or a file. */
 interface NumberRange {
@@ -9,12 +10,24 @@ interface NumberRange {
   readonly maximum: number;
 }
 
+/** An option that counts one of these units also accepts a duration, such as the example. */
+const timeUnits: ReadonlyMap<string, { readonly ms: number; readonly example: string }> = new Map([
+  ['milliseconds', { ms: 1, example: '50ms' }],
+  ['seconds', { ms: 1_000, example: '10s' }],
+  ['days', { ms: 86_400_000, example: '7d' }],
+]);
+
 /** Accepts only decimal digits. A reader of the configuration could misread a sign, an exponent or a hexadecimal number. */
 function numberIn({ unit, minimum, maximum }: NumberRange, pattern: RegExp, kind: string) {
+  const time = timeUnits.get(unit);
   return z.string().transform((text, context) => {
-    const value = Number(text);
-    if (pattern.test(text) && value >= minimum && value <= maximum) return value;
-    context.addIssue({ code: 'custom', message: `must be a ${kind} of ${unit} from ${minimum} to ${maximum}` });
+    const seconds = time ? durationSecondsOf(text) : null;
+    const digits = time && seconds !== null ? String(Math.round(seconds * 1e6) / (time.ms * 1e3)) : text;
+    const value = Number(digits);
+    if (pattern.test(digits) && value >= minimum && value <= maximum) return value;
+    const withUnit = time ? `; you can also write it with a unit, such as ${time.example}` : '';
+    const message = `must be a ${kind} of ${unit} from ${minimum} to ${maximum}${withUnit}`;
+    context.addIssue({ code: 'custom', message });
     return z.NEVER;
   });
 }

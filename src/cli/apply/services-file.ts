@@ -1,8 +1,8 @@
 import { printable } from '../../base/text/printable.ts';
-import { secondsOf } from '../../model/consul/go-duration.ts';
 import { RegistryError } from '../../model/errors.ts';
 import type { Registration, RegistrationBody } from '../../model/records.ts';
 import { isName } from '../../model/validation/registration-schemas.ts';
+import { withTimesInSeconds } from '../options/file-times.ts';
 import { validRegistration } from '../options/valid-registration.ts';
 import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
 import { type InputFile, isObject, type Place, pastedIn, placesIn, type ValuePath } from './input-files.ts';
@@ -70,23 +70,7 @@ function bodyOf(value: unknown, nextId: (name: string) => string): Fields {
   const ignored = ['draining', 'weight'].find((field) => field in given && !('revision' in given));
   if (ignored) throw invalid(`${ignored} is no part of a registration. Omit it, and use "drain".`);
   const id = isName(given.name) && !('id' in given) ? nextId(given.name) : undefined;
-  const times = {
-    ...('ttl' in given && { ttl: inSeconds(given.ttl) }),
-    ...(Array.isArray(given.checks) && { checks: given.checks.map(inSeconds) }),
-  };
-  return { id, version: '0.0.0', permanent: true, ...given, ...times };
-}
-
-const timeFields = ['interval', 'timeout', 'heartbeat_interval', 'unhealthy_after', 'remove_after'];
-
-/** The API takes only seconds, but people write `10s` or `1m30s` into a file. */
-function inSeconds(object: unknown): unknown {
-  if (!isObject(object)) return object;
-  const converted = Object.entries(object).map(([field, value]) => [
-    field,
-    timeFields.includes(field) && typeof value === 'string' ? (secondsOf(value) ?? value) : value,
-  ]);
-  return Object.fromEntries(converted);
+  return { id, version: '0.0.0', permanent: true, ...withTimesInSeconds(given) };
 }
 
 /** Valid values for the required fields. Checks take their targets from the interfaces, so they go with them. */
@@ -100,9 +84,7 @@ const replacements: Readonly<Record<string, Fields>> = {
 function errorsAfter(first: RegistryError, body: Fields): readonly RegistryError[] {
   const errors: RegistryError[] = [];
   for (let [last, rest] = [first, body]; errors.length < maxShownMistakes; errors.push(last)) {
-    const [field = ''] = last.field?.split('.') ?? [];
-    const { [field]: _wrong, ...others } = rest;
-    rest = { ...others, ...replacements[field] };
+    rest = withoutMistake(rest, last.field?.split('.') ?? []);
     try {
       validRegistration(rest);
       break;
@@ -114,6 +96,20 @@ function errorsAfter(first: RegistryError, body: Fields): readonly RegistryError
   return errors;
 }
 
+/** Removes as little as possible, so that a second mistake in the same check or in the metadata is found, too. */
+function withoutMistake(body: Fields, [field = '', key = '', inner = '']: readonly string[]): Fields {
+  const { [field]: value, ...others } = body;
+  const without = (object: Fields, wrong: string) =>
+    Object.fromEntries(Object.entries(object).filter(([each]) => each !== wrong));
+  if (field !== 'interfaces' && isObject(value) && key in value) return { ...others, [field]: without(value, key) };
+  if (field !== 'checks' || !Array.isArray(value) || !(key in value)) return { ...others, ...replacements[field] };
+  const check: unknown = value[Number(key)];
+  const isOptional = isObject(check) && inner in check && inner !== 'type' && inner !== 'target';
+  // A valid check takes the place of the wrong check, so that the later checks keep their positions.
+  const valid = isOptional ? without(check, inner) : { id: `valid-${key}`, type: 'tcp', target: 'localhost:1' };
+  return { ...others, checks: value.with(Number(key), valid) };
+}
+
 interface Mistake {
   readonly label: string;
   /** Leads to the entry. The error names the field in it. */
@@ -123,13 +119,21 @@ interface Mistake {
 
 function linesOf(mistakes: readonly Mistake[], file: InputFile): readonly string[] {
   const placeOf = placesIn(file);
-  const lines = mistakes.slice(0, maxShownMistakes).map(({ label, path, error }) => {
-    const place = placeOf([...path, ...(error.field?.split('.') ?? [])]);
-    return printable(`line ${place.line}, ${label}: ${error.message}${versionHint(error, place)}`);
-  });
+  const lines = mistakes
+    .slice(0, maxShownMistakes)
+    .map(({ label, path, error }) => ({ label, error, place: placeOf([...path, ...(error.field?.split('.') ?? [])]) }))
+    .sort((a, b) => a.place.line - b.place.line)
+    .map(({ label, error, place }) =>
+      printable(`line ${place.line}, ${label}: ${messageOf(error)}${versionHint(error, place)}`),
+    );
   const more = mistakes.length - lines.length;
   const pasted = file.format === 'yaml' ? pastedIn(file.text) : undefined;
   return [...(pasted ? [pasted] : []), ...lines, ...(more > 0 ? [`and ${more} more`] : [])];
+}
+
+/** The validation describes the API, which takes only seconds. A file can also have units. */
+function messageOf({ message }: RegistryError): string {
+  return message.replace(/must be a number of seconds\.$/, 'must be a number of seconds, or a time such as 10s or 2m.');
 }
 
 /** Suggests `"16.4.0"` for `16.4`, and `"2.1.0"` for `v2.1.0`. */

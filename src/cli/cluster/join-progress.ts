@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { DestinationStream } from 'pino';
-import { LogOutput } from '../../config/log-output.ts';
 import type { MemberOptions } from '../../config/options.ts';
+import { standardLog } from '../../config/readable-log.ts';
 import { removeCommand } from '../../model/advice/advice-text.ts';
 import type { ClusterStatus } from '../../model/service.ts';
 import { memberInstance } from '../../node/context/members-service.ts';
@@ -20,10 +20,10 @@ const errorLevel = 50;
 
 /**
  * Returns the log destination for `join` in a terminal. Until the member has joined, only errors are shown, as plain
- * text, so that the JSON log does not hide the progress.
+ * text, so that the log does not hide the progress.
  */
 export function logAfterJoining(isJoining: () => boolean, show: (line: string) => void): DestinationStream {
-  const output = new LogOutput(process.stdout.fd);
+  const output = standardLog();
   return {
     write(line) {
       if (!isJoining()) return output.write(line);

@@ -1,4 +1,5 @@
 import { InvalidArgumentError } from 'commander';
+import { durationSecondsOf } from '../../config/duration.ts';
 import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
 
 /** Collects the values of an option that can be repeated. */
@@ -13,16 +14,15 @@ export function once(value: string, earlier?: string): string {
 }
 
 const dayMs = 86_400_000;
-const unitsMs: Readonly<Record<string, number>> = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: dayMs };
 
 /**
- * Parses a duration such as `500ms` or `2h` into milliseconds. A number without a unit means seconds.
+ * Parses a duration such as `500ms` or `1h30m` into milliseconds. A number without a unit means seconds.
  * @param longestMs the upper limit; the default is the longest delay that `setTimeout` supports
  * @throws CommandError that names the option
  */
 export function durationMsOf(text: string, flag: string, longestMs = 2 ** 31 - 1): number {
-  const [, amount, unit = 's'] = /^(\d+(?:\.\d+)?)(ms|s|m|h|d)?$/.exec(text) ?? [];
-  const ms = Number(amount) * (unitsMs[unit] ?? Number.NaN);
+  const seconds = /^\d+(\.\d+)?$/.test(text) ? Number(text) : (durationSecondsOf(text) ?? Number.NaN);
+  const ms = Math.round(seconds * 1e6) / 1e3;
   if (ms >= 1 && ms <= longestMs) return ms;
   if (ms > longestMs) {
     throw new CommandError(`${flag} must be at most ${Math.floor(longestMs / dayMs)}d, not "${text}"`, exitCodes.usage);

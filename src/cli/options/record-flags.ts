@@ -4,11 +4,12 @@ import { errorText } from '../../base/text/error-text.ts';
 import { parseJsonText } from '../../base/text/json-text.ts';
 import { decodeSavedText } from '../../base/text/saved-text.ts';
 import { warnFirst } from '../../client/calls/warnings.ts';
+import { durationSecondsOf } from '../../config/duration.ts';
 import { readSavedFile } from '../../config/saved-file.ts';
 import { checkTypes, isProbed } from '../../model/checks/checks.ts';
-import { secondsOf } from '../../model/consul/go-duration.ts';
 import type { CommandIo } from '../terminal/command-io.ts';
 import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
+import { withTimesInSeconds } from './file-times.ts';
 import { collect, once, pairOf, withoutCommas } from './flag-values.ts';
 
 /** The options for properties that can change while an instance is registered. */
@@ -152,7 +153,7 @@ function unlessEmpty(object: Readonly<Record<string, unknown>>): Readonly<Record
 function seconds(text: string | undefined, flag: string): number | undefined {
   if (text === undefined) return undefined;
   if (/^\d+(\.\d+)?$/.test(text)) return Number(text);
-  const withUnit = secondsOf(text);
+  const withUnit = durationSecondsOf(text);
   if (withUnit !== null) return withUnit;
   throw new CommandError(
     `${flag} must be a number of seconds or a time such as 5s or 2m, not "${text}"`,
@@ -176,7 +177,7 @@ function recordIn(file: string, name: string | undefined, io: CommandIo): Record
     throw new CommandError('use either NAME or --file: the file contains the name', exitCodes.usage);
   const text = textIn(file, `--file ${file}`, io);
   if (text.trim() === '') throw new CommandError(`--file ${file} is empty; it must be a JSON object`, exitCodes.usage);
-  return parseObject(text, `--file ${file}`);
+  return withTimesInSeconds(parseObject(text, `--file ${file}`));
 }
 
 /**

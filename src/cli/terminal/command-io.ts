@@ -13,6 +13,8 @@ export interface CommandIo {
   readonly colour: boolean;
   /** Whether the output is a terminal. Scripts get no hints. */
   readonly isTerminal: boolean;
+  /** The width of the terminal in characters, if it is known. */
+  readonly columns?: number | undefined;
   /** Calls `onGone` when the program that reads standard output has ended, if the platform can detect that. */
   watchReader(onGone: () => void): void;
   /** This emitter delivers signals such as SIGINT. Outside tests, it is `process`. */
@@ -31,6 +33,11 @@ export function wantsColour(
 export function printWarnings(source: EventEmitter, write: (text: string) => void): void {
   source.removeAllListeners('warning');
   source.on('warning', ({ message }: Error) => write(printableLines(`warning: ${message}\n`)));
+}
+
+/** Returns the width at which text wraps. Output for pipes never wraps, so that `grep` finds whole rows. */
+export function widthOf({ isTerminal, columns }: CommandIo): number {
+  return isTerminal ? columns || 100 : Number.POSITIVE_INFINITY;
 }
 
 /** Prints a hint, but only to a terminal. */

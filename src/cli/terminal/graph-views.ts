@@ -1,6 +1,6 @@
 import type { DependencyGraph, ServiceHealth } from '../../model/dependencies.ts';
 import { paint, printable } from './output.ts';
-import { colourOfStatus } from './records.ts';
+import { colourOfStatus, serviceState } from './records.ts';
 
 type Direction = 'dependencies' | 'dependents';
 
@@ -32,7 +32,7 @@ export function renderTree(graph: DependencyGraph, root: string | null, directio
   const lines: string[] = [];
   const label = (name: string, more: string) => {
     const health = status(name);
-    return `${printable(name)} ${paint(printable(health), colourOfStatus(health), colour)}${paint(more, 'dim', colour)}`;
+    return `${printable(name)} ${paint(printable(serviceState(health)), colourOfStatus(health), colour)}${paint(more, 'dim', colour)}`;
   };
   // The traversal uses an explicit stack, because recursion would overflow on a long chain of dependencies.
   const show = (start: string) => {
@@ -84,7 +84,7 @@ export function renderDot(graph: DependencyGraph): string {
   const quoted = (text: string) => JSON.stringify(text);
   const nodes = nodesOf(graph).map(
     ([name, health]) =>
-      `  ${quoted(name)} [label=${quoted(`${name}\n${health}`)}, color=${dotColours[health] ?? 'gray'}];`,
+      `  ${quoted(name)} [label=${quoted(`${name}\n${serviceState(health)}`)}, color=${dotColours[health] ?? 'gray'}];`,
   );
   const edges = graph.edges.map(({ from, to }) => `  ${quoted(from)} -> ${quoted(to)};`);
   return `${['digraph services {', '  rankdir=LR;', '  node [shape=box];', ...nodes, ...edges, '}'].join('\n')}\n`;
@@ -101,7 +101,7 @@ const dotColours: Readonly<Record<ServiceHealth, string>> = {
 export function renderMermaid(graph: DependencyGraph): string {
   const nodes = nodesOf(graph);
   const ids = new Map(nodes.map(([name], i) => [name, `s${i}`]));
-  const boxes = nodes.map(([name, health]) => `  ${ids.get(name)}["${name}<br/>${health}"]:::${health}`);
+  const boxes = nodes.map(([name, health]) => `  ${ids.get(name)}["${name}<br/>${serviceState(health)}"]:::${health}`);
   const arrows = graph.edges.map(({ from, to }) => `  ${ids.get(from)} --> ${ids.get(to)}`);
   const classes = [
     'classDef up stroke:#2da44e',

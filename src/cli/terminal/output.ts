@@ -27,21 +27,53 @@ export interface Column<T> {
   readonly colour?: (row: T) => Colour | null;
 }
 
-/** Renders a line of titles and a line for each row. Each column is as wide as its widest value. */
-export function renderTable<T>(columns: readonly Column<T>[], rows: readonly T[], colour = false): string {
+/** If less room than this is left for the last column of a table, a long value goes below its row. */
+const narrowestColumn = 24;
+
+/**
+ * Renders a line of titles and a line for each row. Each column is as wide as its widest value.
+ * @param lineWidth the last column wraps, so that lines have at most this many characters
+ */
+export function renderTable<T>(
+  columns: readonly Column<T>[],
+  rows: readonly T[],
+  colour = false,
+  lineWidth = Number.POSITIVE_INFINITY,
+): string {
   const table = columns.map((column, position) => {
     const values = rows.map((row) => printable(column.value(row)));
     const isLast = position === columns.length - 1;
     const width = isLast ? 0 : [column.title, ...values].reduce((most, value) => Math.max(most, [...value].length), 0);
-    return { ...column, values, width };
+    return { ...column, values, width, isLast };
   });
+  const indent = table.slice(0, -1).reduce((sum, { width }) => sum + width + 2, 0);
+  const fit = (text: string) => {
+    if (indent + [...text].length <= lineWidth) return text;
+    const room = lineWidth - indent;
+    const fitsBeside = room >= narrowestColumn && text.split(' ').every((word) => word.length <= room);
+    return fitsBeside ? wrap(text, indent, lineWidth) : `\n    ${wrap(text, 4, lineWidth)}`;
+  };
   const heading = table.map(({ title, width }) => paint(pad(title, width), 'bold', colour));
   const body = rows.map((row, i) =>
-    table.map(({ values, width, colour: colourOf }) =>
-      paint(pad(values[i] ?? '', width), colourOf?.(row) ?? null, colour),
+    table.map(({ values, width, isLast, colour: colourOf }) =>
+      paint(isLast ? fit(values[i] ?? '') : pad(values[i] ?? '', width), colourOf?.(row) ?? null, colour),
     ),
   );
   return [heading, ...body].map((line) => line.join('  ').trimEnd()).join('\n');
+}
+
+/**
+ * Wraps text that begins at the column `indent`, and indents its further lines to that column. A word is never split, so
+ * that an address can be copied.
+ */
+export function wrap(text: string, indent: number, lineWidth: number): string {
+  const lines: string[] = [];
+  for (const word of text.split(' ')) {
+    const longer = `${lines.at(-1)} ${word}`;
+    if (lines.length > 0 && indent + [...longer].length <= lineWidth) lines[lines.length - 1] = longer;
+    else lines.push(word);
+  }
+  return lines.join(`\n${' '.repeat(indent)}`);
 }
 
 export function paint(text: string, colour: Colour | null, enabled: boolean): string {

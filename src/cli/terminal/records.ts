@@ -20,6 +20,19 @@ export function colourOfStatus(status: string): Colour | null {
   return statusColours.get(status) ?? null;
 }
 
+/**
+ * Returns the word for the status of a whole service. The API calls a service `unhealthy` if no instance is up, but people
+ * read `down` everywhere.
+ */
+export function serviceState(status: string): string {
+  return status === 'unhealthy' ? 'down' : status;
+}
+
+/** Returns the word for the status of an instance. The API calls an instance `down` when it has left the registry. */
+export function instanceState(status: string): string {
+  return status === 'down' ? 'removed' : status;
+}
+
 const columns: readonly Column<InstanceRecord>[] = [
   { title: 'NAME', value: ({ name }) => name },
   { title: 'ID', value: ({ id }) => id },

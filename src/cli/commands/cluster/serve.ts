@@ -9,7 +9,7 @@ export function addServeCommand(program: Command): void {
     .command('serve')
     .summary('run one member of a cluster, for production')
     .description(
-      'Runs one member of a cluster until SIGTERM or Ctrl+C. Its log is written to standard output as JSON lines.',
+      'Runs one member of a cluster until SIGTERM or Ctrl+C. It writes its log to standard output: readable lines to a terminal, and JSON lines to a pipe or a file.',
     )
     .option('--config <FILE>', `JSON or YAML file with options [${configVariable}]`)
     .addOption(new Option(exitWithParentFlag).hideHelp());
@@ -33,6 +33,7 @@ Examples:
 
 You can set each option on the command line, as a variable (in brackets above) or in the --config file.
 The command line has priority over variables, and variables over the file.
+A time can have a unit, such as 500ms, 10s, 1m30s or 7d. A number without a unit has the unit shown above.
 
 Exit codes:
   0 stopped   1 could not start, or failed   2 invalid options

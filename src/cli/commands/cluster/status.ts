@@ -163,7 +163,7 @@ export function addStatusCommand(program: Command, io: CommandIo): void {
       'Shows the members of the cluster, its leader, how far each member has replicated the log, and the services that need ' +
         'attention. JSON and YAML output has only the status of the cluster. Sends the request to ' +
         'all addresses in --url, shows the response of a member that has a leader, and warns about members that do not respond, ' +
-        'report another leader or have a problem of their own.',
+        'report another leader or have a problem of their own. "chora-manifest why NAME" explains why a service is down.',
     )
     .addHelpText(
       'after',

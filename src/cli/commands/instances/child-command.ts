@@ -77,6 +77,7 @@ export class ChildCommand {
   #child: ChildProcess | null = null;
   #beforeStop = async () => {};
   #stoppedBy: string | null = null;
+  #endedBySignal: string | null = null;
 
   /**
    * Installs signal handlers, so that signals no longer end this process until `release` is called.
@@ -126,8 +127,20 @@ export class ChildCommand {
         // user.
         else report(`cannot signal your service, which continues to run: ${error.message}`);
       });
-      child.once('exit', (code, signal) => resolve(exitCodeOf(code, signal)));
+      child.once('exit', (code, signal) => {
+        this.#endedBySignal = signal;
+        resolve(exitCodeOf(code, signal));
+      });
     });
+  }
+
+  /**
+   * Returns the reason for the deregistration. `why` tells a crash from a clean stop by this exact wording.
+   * @param exitCode the result of `run`; it is absent only while the command still runs after a stop signal
+   */
+  reasonForEnd(exitCode?: number): string {
+    if (this.#stoppedBy !== null) return `stopped by ${this.#stoppedBy}`;
+    return this.#endedBySignal === null ? `exit code ${exitCode}` : `signal ${this.#endedBySignal}`;
   }
 
   /** Removes the signal handlers, so that signals end this process again. */
@@ -140,7 +153,10 @@ export class ChildCommand {
       this.#stoppedBy ??= name;
       return;
     }
-    if (this.#stopSignals.has(name)) await this.#beforeStop();
+    if (this.#stopSignals.has(name)) {
+      this.#stoppedBy ??= name;
+      await this.#beforeStop();
+    }
     if (!this.#fromKeys.has(name)) this.#child.kill(name);
   }
 }

@@ -5,6 +5,10 @@ import type { CommandIo } from '../../terminal/command-io.ts';
 import { exitCodesHelp } from '../../terminal/exit-codes.ts';
 import { renderData } from '../../terminal/output.ts';
 
+interface DeregisterFlags extends ConnectionFlags {
+  readonly reason?: string;
+}
+
 export function addDeregisterCommand(program: Command, io: CommandIo): void {
   addConnectionOptions(program.command('deregister'))
     .argument('<NAME>', 'name of the service, or NAME/ID')
@@ -14,21 +18,22 @@ export function addDeregisterCommand(program: Command, io: CommandIo): void {
       'Removes an instance from the registry. A service that sends heartbeats registers again with its next heartbeat. ' +
         'To take it out of use, stop it, or see "chora-manifest drain".',
     )
+    .option('--reason <TEXT>', 'why you do this, in at most 200 characters; "history" and "why" show it')
     .addHelpText(
       'after',
       `
 Examples:
-  $ chora-manifest deregister billing billing-1a2b3c4d
+  $ chora-manifest deregister billing billing-1a2b3c4d --reason "the host was retired"
   $ chora-manifest deregister billing billing-1a2b3c4d --token-file /run/secrets/manifest-token
 ${exitCodesHelp}`,
     )
-    .action((name: string, id: string | undefined, flags: ConnectionFlags) =>
+    .action((name: string, id: string | undefined, flags: DeregisterFlags) =>
       deregister(...instanceOf(name, id), flags, io),
     );
 }
 
-async function deregister(name: string, id: string, flags: ConnectionFlags, io: CommandIo): Promise<void> {
+async function deregister(name: string, id: string, flags: DeregisterFlags, io: CommandIo): Promise<void> {
   const client = await clientFor(flags);
-  await client.deregister({ name, id });
+  await client.deregister({ name, id, reason: flags.reason });
   io.write((await renderData({ name, id, deregistered: true }, flags.output)) ?? `deregistered ${name}/${id}\n`);
 }

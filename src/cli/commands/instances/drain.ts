@@ -13,6 +13,7 @@ import { printable, renderData } from '../../terminal/output.ts';
 
 interface DrainFlags extends ConnectionFlags {
   readonly weight?: string;
+  readonly reason?: string;
   readonly undo?: boolean;
 }
 
@@ -32,12 +33,13 @@ export function addDrainCommand(program: Command, io: CommandIo): void {
       '--weight <NUMBER>',
       `do not drain the instance, but change its share of the requests; the default is ${defaultWeight}`,
     )
+    .option('--reason <TEXT>', 'why you do this, in at most 200 characters; "history" and "why" show it')
     .option('--undo', 'let clients use the instance again; its weight stays the same')
     .addHelpText(
       'after',
       `
 Examples:
-  $ chora-manifest drain billing billing-1
+  $ chora-manifest drain billing billing-1 --reason "kernel update"
   $ chora-manifest drain billing billing-1 --undo
 
   Give a new version a tenth of the requests of the others:
@@ -49,7 +51,7 @@ ${exitCodesHelp}`,
 
 async function drain(name: string, id: string, flags: DrainFlags, io: CommandIo): Promise<void> {
   const client = await clientFor(flags);
-  const update = { name, id, ...changesIn(flags) };
+  const update = { name, id, ...changesIn(flags), reason: flags.reason };
   const result = await client.setMaintenance(update).catch(async (error: unknown) => {
     if (!(error instanceof RegistryError) || error.code !== 'service_not_found') throw error;
     throw new CommandError(`${error.message} [${error.code}]`, exitCodes.notFound, await idsHint(client, name));

@@ -11,7 +11,7 @@ import { exitCodesHelp } from '../../terminal/exit-codes.ts';
 import { recordFormats, renderRecords } from '../../terminal/records.ts';
 
 const downHint =
-  'Instances that are down are no longer registered. To see them, run "chora-manifest history --status down".\n';
+  'The status "down" selects removed instances, which are no longer registered. To see them, run "chora-manifest history --status down".\n';
 
 interface ListFlags extends ConnectionFlags, FilterFlags {
   readonly limit?: string;

@@ -102,22 +102,22 @@ export function addRegisterCommand(program: Command, io: CommandIo, trailing: re
     command.on('option:keep-alive', () => command.showHelpAfterError(`hint: ${separatorHint}`));
   }
   addMetadataOptions(command)
-    .option('--heartbeat-interval <SECONDS>', 'time between heartbeats (default: 10)')
+    .option('--heartbeat-interval <TIME>', 'time between heartbeats (default: 10s)')
     .option(
-      '--unhealthy-after <SECONDS>',
-      'time without a heartbeat after which the instance is unhealthy; an instance with checks needs a ttl check for this (default: 30)',
+      '--unhealthy-after <TIME>',
+      'time without a heartbeat after which the instance is unhealthy; an instance with checks needs a ttl check for this (default: 30s)',
     )
     .option(
-      '--remove-after <SECONDS>',
-      'time without a heartbeat after which the instance is removed; an instance with checks is removed only if a check has failed for this long (default: 60)',
+      '--remove-after <TIME>',
+      'time without a heartbeat after which the instance is removed; an instance with checks is removed only if a check has failed for this long (default: 60s)',
     )
     .option(
       '--check <TYPE[=TARGET]>',
       'health check that the members run: http, tcp, grpc or mcp. The default target is the interface of the instance. Add ttl to require heartbeats, too (can be repeated)',
       collect,
     )
-    .option('--check-interval <SECONDS>', 'time between two probes (default: 10)')
-    .option('--check-timeout <SECONDS>', 'time for one probe (default: 5, or the interval if that is less)')
+    .option('--check-interval <TIME>', 'time between two probes (default: 10s)')
+    .option('--check-timeout <TIME>', 'time for one probe (default: 5s, or the interval if that is less)')
     .option(
       '--check-failures-before-critical <COUNT>',
       'failed probes in a row that make a check critical (default: 1)',
@@ -163,6 +163,7 @@ Examples:
 
 With --keep-alive:
   - Signals are forwarded to your service, and its exit code is returned (128 + N after signal N).
+  - The history records the exit code or the signal with which your service ended.
   - Your service is deregistered before it receives SIGTERM or SIGINT, so that it can finish its requests.
   - With systemd, set KillMode=mixed. Otherwise, your service gets the signal twice.
   - If the registry is not available or rejects the registration, your service starts anyway. It is registered later.
@@ -262,9 +263,9 @@ async function runRegistered(
     const ready = conditions.length > 0 ? Promise.all(conditions) : null;
     const registering = await startRegistration(client, registration, ready, stopping.signal, report);
     let ending: Promise<void> | undefined;
-    const deregister = () => {
+    const deregister = (exitCode?: number) => {
       stopping.abort();
-      ending ??= endRegistration(registering, registration, report);
+      ending ??= endRegistration(registering, registration, child.reasonForEnd(exitCode), report);
       return ending;
     };
     // The instance is deregistered before the service gets a stop signal, because a stopping service accepts no new
@@ -276,7 +277,7 @@ async function runRegistered(
         undefined,
       ),
     );
-    await within(deregister(), registryGraceMs, undefined);
+    await within(deregister(exitCode), registryGraceMs, undefined);
     // Closing the client ends the retries of a pending deregistration, so that its failure is reported.
     client.close();
     await deregister();
@@ -374,16 +375,17 @@ async function startRegistration(
 async function endRegistration(
   { kept }: { readonly kept: Promise<KeptRegistration> },
   { permanent, checks = [] }: RegistrationBody,
+  reason: string,
   report: (text: string) => void,
 ): Promise<void> {
   const result = await kept.then(
-    (registration) => registration.stop(),
+    (registration) => registration.stop({ reason }),
     // An error that is not a RegistryError means that the instance was never registered, so nothing has to be removed.
     (error) => (error instanceof RegistryError ? ({ outcome: 'failed', error } as const) : null),
   );
   if (result?.outcome !== 'failed') return;
   const isLate = result.error instanceof RegistryError && result.error.code === 'client_closed';
-  const reason = isLate ? 'the registry did not respond' : errorText(result.error);
+  const problem = isLate ? 'the registry did not respond' : errorText(result.error);
   const end = permanent ? 'you deregister it' : checks.length > 0 ? 'a check keeps failing' : 'its lease ends';
-  report(`could not deregister; the instance may stay listed until ${end}: ${reason}`);
+  report(`could not deregister; the instance may stay listed until ${end}: ${problem}`);
 }

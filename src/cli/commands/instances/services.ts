@@ -6,13 +6,13 @@ import { addFilterOptions, type FilterFlags, filterFrom } from '../../options/fi
 import { type CommandIo, hint } from '../../terminal/command-io.ts';
 import { exitCodesHelp } from '../../terminal/exit-codes.ts';
 import { type Column, printable, renderData, renderTable } from '../../terminal/output.ts';
-import { colourOfStatus } from '../../terminal/records.ts';
+import { colourOfStatus, serviceState } from '../../terminal/records.ts';
 
 interface ServicesFlags extends ConnectionFlags, FilterFlags {}
 
 const columns: readonly Column<ServiceSummary>[] = [
   { title: 'NAME', value: ({ name }) => name },
-  { title: 'STATUS', value: ({ status }) => status, colour: ({ status }) => colourOfStatus(status) },
+  { title: 'STATUS', value: ({ status }) => serviceState(status), colour: ({ status }) => colourOfStatus(status) },
   { title: 'UP', value: ({ instances_up }) => String(instances_up) },
   { title: 'UNHEALTHY', value: ({ instances_unhealthy }) => String(instances_unhealthy) },
   { title: 'UNKNOWN', value: ({ instances_unknown }) => String(instances_unknown) },

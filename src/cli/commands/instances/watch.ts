@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import type { WatchEvent, WatchedRecord } from '../../../model/records.ts';
+import type { AnyWatchEvent, WatchedRecord } from '../../../model/records.ts';
 import { addConnectionOptions, type ConnectionFlags, lastingClientFor } from '../../options/connection-options.ts';
 import { addFilterOptions, type FilterFlags, filterFrom } from '../../options/filter-options.ts';
 import { wholeNumberOf } from '../../options/flag-values.ts';
@@ -7,11 +7,12 @@ import { checkProblem } from '../../terminal/checks.ts';
 import { type CommandIo, hint } from '../../terminal/command-io.ts';
 import { exitCodesHelp } from '../../terminal/exit-codes.ts';
 import { type Colour, paint, printable, toJson } from '../../terminal/output.ts';
-import { colourOfStatus, interfacesIn } from '../../terminal/records.ts';
+import { colourOfStatus, instanceState, interfacesIn } from '../../terminal/records.ts';
 import { watchStopSignals } from '../../terminal/stop-signals.ts';
 
 interface WatchFlags extends ConnectionFlags, FilterFlags {
   readonly initial?: boolean;
+  readonly clusterEvents?: boolean;
   readonly from?: string;
 }
 
@@ -28,6 +29,7 @@ export function addWatchCommand(program: Command, io: CommandIo): void {
   addConnectionOptions(
     addFilterOptions(command)
       .option('--initial', 'show the matching instances first')
+      .option('--cluster-events', 'also show the events of the registry itself, such as a new leader')
       .option('--from <REVISION>', 'show the changes after this revision first'),
     ['lines', 'json'],
   )
@@ -51,6 +53,7 @@ Events:
   current     an instance that existed before (--initial)
   synced      all existing instances were shown; changes follow
   compacted   old changes are no longer stored; all existing instances follow
+  cluster     an event of the registry itself (--cluster-events); its text follows #, and JSON has it in "cluster_event"
 
 An instance that no longer matches the filters is shown once more, with "matches": false.
 ${exitCodesHelp}`,
@@ -60,7 +63,7 @@ ${exitCodesHelp}`,
 
 async function watch(names: readonly string[], flags: WatchFlags, io: CommandIo): Promise<void> {
   const from = flags.from === undefined ? undefined : wholeNumberOf(flags.from, '--from', 0);
-  const query = { ...filterFrom(flags, names), from, initial: flags.initial };
+  const query = { ...filterFrom(flags, names), from, initial: flags.initial, cluster_events: flags.clusterEvents };
   const client = await lastingClientFor(flags);
   const end = new AbortController();
   void watchStopSignals(io.signals).first.then(() => end.abort());
@@ -82,8 +85,11 @@ async function watch(names: readonly string[], flags: WatchFlags, io: CommandIo)
   }
 }
 
-function render(event: WatchEvent, { output }: WatchFlags, io: CommandIo): string {
+function render(event: AnyWatchEvent, { output }: WatchFlags, io: CommandIo): string {
   if (output === 'json') {
+    if (event.type === 'cluster') {
+      return `${toJson({ event: event.type, revision: event.revision, cluster_event: event.event })}\n`;
+    }
     const { type, ...rest } = event;
     return `${toJson({ event: type, ...rest })}\n`;
   }
@@ -93,8 +99,9 @@ function render(event: WatchEvent, { output }: WatchFlags, io: CommandIo): strin
 /**
  * Formats an event for scripts as `REVISION EVENT NAME/ID STATUS VERSION CHANGED-FIELDS`, with `-` for a missing value.
  */
-function plainLine(event: WatchEvent): string {
+function plainLine(event: AnyWatchEvent): string {
   const revision = 'revision' in event ? event.revision : '-';
+  if (event.type === 'cluster') return `${revision} cluster - - - - # ${printable(event.event.text)}\n`;
   if (!('record' in event)) return `${revision} ${event.type} - - - -\n`;
   const { name, id, status, version, changed, matches }: WatchedRecord = event.record;
   const parts = [revision, event.type, `${name}/${id}`, status, version, changed?.join(',') || '-'];
@@ -105,12 +112,12 @@ function plainLine(event: WatchEvent): string {
 }
 
 /** Describes the failing check. The result is empty if all checks pass, and for a deregistration, which no check causes. */
-function reasonIn({ type, record }: Extract<WatchEvent, { record: unknown }>): string {
+function reasonIn({ type, record }: Extract<AnyWatchEvent, { record: unknown }>): string {
   const problem = type === 'deregistered' ? '' : checkProblem(record);
   return problem && `check ${problem}`;
 }
 
-const eventColours: Readonly<Record<WatchEvent['type'], Colour | null>> = {
+const eventColours: Readonly<Record<AnyWatchEvent['type'], Colour | null>> = {
   registered: 'green',
   updated: 'bold',
   status: null,
@@ -120,16 +127,18 @@ const eventColours: Readonly<Record<WatchEvent['type'], Colour | null>> = {
   synced: 'dim',
   compacted: 'yellow',
   progress: null,
+  cluster: 'yellow',
 };
 
 const longestType = Math.max(...Object.keys(eventColours).map((type) => type.length));
 
-function terminalLine(event: WatchEvent, time: string, colour: boolean): string {
+function terminalLine(event: AnyWatchEvent, time: string, colour: boolean): string {
   const type = paint(event.type.padEnd(longestType), eventColours[event.type], colour);
   return `${paint(time, 'dim', colour)}  ${type}  ${describe(event, colour)}\n`;
 }
 
-function describe(event: WatchEvent, colour: boolean): string {
+function describe(event: AnyWatchEvent, colour: boolean): string {
+  if (event.type === 'cluster') return printable(event.event.text);
   if (event.type === 'compacted' && event.new_cluster) return 'this is a new cluster; all existing instances follow';
   if (event.type === 'compacted') return 'old changes are no longer stored; all existing instances follow';
   if (!('record' in event)) return `these are all instances at revision ${event.revision}; changes follow`;
@@ -137,7 +146,7 @@ function describe(event: WatchEvent, colour: boolean): string {
   const { status, version, changed = [], matches } = record;
   const parts = [
     paint(printable(`${record.name}/${record.id}`), 'bold', colour),
-    paint(printable(status), colourOfStatus(status), colour),
+    paint(printable(instanceState(status)), colourOfStatus(status), colour),
   ];
   if (event.type === 'updated') parts.push(printable(version), printable(`changed: ${changed.join(', ')}`));
   if (event.type === 'registered' || event.type === 'current') {

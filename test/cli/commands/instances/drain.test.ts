@@ -101,3 +101,11 @@ it('says that options belong after the command', async () => {
   const { code, err } = await run(['--url', registry.url, 'drain', 'billing', 'billing-1']);
   expect([code, err]).toEqual([2, expect.stringContaining('write options after the command')]);
 });
+
+it.each(['drain', 'deregister'])('%s --reason is shown in the history', async (command) => {
+  const reason = `a reason to ${command} & more`;
+  expect(await run([command, 'billing/billing-1', '--reason', reason, '--url', registry.url])).toMatchObject({
+    code: 0,
+  });
+  await expect.poll(async () => (await run(['history', 'billing', '--url', registry.url])).out).toContain(reason);
+});

@@ -46,9 +46,9 @@ describe('graph', () => {
   it('names what is missing and every cycle, and gets to an end', async () => {
     const { out } = await graph(graphOf({ a: ['b'], b: ['a', 'nobody'] }, 'unhealthy'));
     expect(out.split('\n')).toEqual([
-      'a unhealthy',
-      '└── b unhealthy',
-      '    ├── a unhealthy (a cycle)',
+      'a down',
+      '└── b down',
+      '    ├── a down (a cycle)',
       '    └── nobody missing',
       '',
       'missing: nobody, required by b',

@@ -1,4 +1,5 @@
 import { afterEach, describe, expect, it } from 'vitest';
+import type { ClusterEvent } from '../../../../src/model/causes/cluster-events.ts';
 import type { PastChange } from '../../../../src/model/history.ts';
 import { run } from '../../command-line.ts';
 import { recordOf, ScriptedMember } from '../../scripted-member.ts';
@@ -19,7 +20,7 @@ function change(revision: number, more: Partial<PastChange> = {}): PastChange {
 }
 
 /** A member with these changes, the latest first. */
-async function start(changes: readonly PastChange[]): Promise<void> {
+async function start(changes: readonly PastChange[], events: readonly ClusterEvent[] = []): Promise<void> {
   member = await ScriptedMember.start(({ url }) => {
     const before = Number(url.searchParams.get('before') ?? Number.POSITIVE_INFINITY);
     const since = url.searchParams.get('since') ?? '';
@@ -27,7 +28,18 @@ async function start(changes: readonly PastChange[]): Promise<void> {
     const page = earlier.slice(0, Number(url.searchParams.get('limit')));
     const next = page.length < earlier.length ? page.at(-1)?.revision : null;
     const searched_back_to = next === null ? beginsAt : page.at(-1)?.first_at;
-    return { body: { changes: page, total: changes.length, failures: 0, next, searched_back_to, intervals: [] } };
+    const cluster_events = url.searchParams.has('cluster_events') ? events : undefined;
+    return {
+      body: {
+        changes: page,
+        cluster_events,
+        total: changes.length,
+        failures: 0,
+        next,
+        searched_back_to,
+        intervals: [],
+      },
+    };
   });
 }
 
@@ -48,7 +60,7 @@ describe('history', () => {
     const registered = { type: 'registered', before: null, record: instance } as const;
     const several = [change(14, { count: 3, instances: 2, actor: null }), change(12, { count: 2 })];
     await start([...several, change(10), change(7, registered)]);
-    const { code, out, err } = await history();
+    const { code, out, err } = await history(['-o', 'wide']);
     expect({ code, err }).toEqual({ code: 0, err: '' });
     expect(out.split('\n')).toEqual([
       'TIME                      REVISION  EVENT       NAME     ID            BY        CHANGES',
@@ -105,6 +117,7 @@ describe('history', () => {
     });
     expect(member.last.url.pathname).toBe('/v1/history');
     expect([...member.last.url.searchParams].map((pair) => pair.join('=')).toSorted()).toEqual([
+      'cluster_events=true',
       'grouped=true',
       'limit=50',
       'service=billing',
@@ -159,16 +172,61 @@ describe('history', () => {
     expect(member.requests).toHaveLength(4);
   });
 
-  it.each(['2026-01-01', '2026-01-01T12:00:00', '2026-02-30T12:00:00Z'])(
-    'shows how to write the time %s',
-    async (time) => {
-      await start([]);
-      expect(await history(['--until', time])).toMatchObject({
-        code: 2,
-        err: `error: --until must be a time with a time zone, such as 2026-01-01T12:00:00Z, not "${time}"\n`,
-      });
-    },
-  );
+  it('takes a local time', async () => {
+    await start([]);
+    await history(['--since', '2026-01-02 04:00']);
+    expect(member.last.url.searchParams.get('since')).toBe(new Date(2026, 0, 2, 4).toISOString());
+  });
+
+  it('shows the reason of a change, and calls an instance that left removed', async () => {
+    const left = { record: { ...instance, status: 'down', changed: ['status'] }, before: { status: 'up' } } as const;
+    await start([change(7, { ...left, type: 'deregistered', reason: 'exit code 7\u001b[2J' })]);
+    const { out } = await history();
+    expect(out).toMatch(/\n\S{10} \S{8} {2}deregistered .* status: up → removed, exit code 7/);
+    expect(out).not.toContain('\u001b');
+  });
+
+  it.each(['b-1', 'billing-7d9f8b6c5d-x2k4p-production'])('fits a terminal with the id %s', async (id) => {
+    const reason = 'the disk of this host is replaced '.repeat(5).trim();
+    await start([change(7, { reason, record: { ...instance, id, changed: [] } })]);
+    const { out } = await history([], true);
+    expect(out.split('\n').filter((line) => line.length > 100)).toEqual([]);
+    expect(out.replaceAll(/\s+/g, ' ')).toContain(reason);
+    expect((await history()).out.trim().split('\n')).toHaveLength(2);
+  });
+
+  describe('with events of the registry itself', () => {
+    const event = (type: ClusterEvent['type'], revision: number): ClusterEvent => {
+      return { number: revision, type, revision, at: change(revision).at, text: `text-of-${type}` };
+    };
+    const events = [event('no_leader', 12), event('restarted', 10), event('leader_changed', 9)];
+    const changes = [change(12, { type: 'status', actor: null }), change(10)];
+    const rows = async (...args: string[]) => {
+      await start(changes, events);
+      return (await history(args)).out.match(/text-of-\w+|status|updated/g);
+    };
+    const all = ['text-of-no_leader', 'status', 'text-of-restarted', 'updated', 'text-of-leader_changed'];
+
+    it.each([
+      [[], all],
+      [['billing'], ['status', 'text-of-restarted', 'updated']],
+      [
+        ['--metadata', 'zone=b'],
+        ['status', 'text-of-restarted', 'updated'],
+      ],
+      [['billing', '--cluster-events'], all],
+      [['--no-cluster-events'], ['status', 'updated']],
+    ])('shows the right rows for %j', async (args, expected) => {
+      expect(await rows(...args)).toEqual(expected);
+    });
+
+    it('adds the events to JSON only on request', async () => {
+      await start(changes, events);
+      expect(JSON.parse((await history(['-o', 'json'])).out)).toEqual(changes);
+      const { out } = await history(['-o', 'json', '--cluster-events']);
+      expect(JSON.parse(out)).toEqual({ changes, cluster_events: events });
+    });
+  });
 
   it('rejects --since after --until', async () => {
     await start([]);
@@ -176,9 +234,9 @@ describe('history', () => {
     expect([code, err]).toEqual([2, 'error: --since must be earlier than --until\n']);
   });
 
-  it('rejects a time that is no duration', async () => {
+  it('rejects a time that it cannot parse', async () => {
     await start([]);
-    expect(await history(['--since', 'yesterday'])).toMatchObject({
+    expect(await history(['--since', 'lately'])).toMatchObject({
       code: 2,
       err: expect.stringContaining('--since must be a time'),
     });

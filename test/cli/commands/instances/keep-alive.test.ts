@@ -34,9 +34,11 @@ async function member(script: Script = () => undefined): Promise<ScriptedMember>
   return started;
 }
 
-/** The writes that it received, such as `POST /v1/services`. */
+/** The writes that it received, such as `POST /v1/services`, without the reason of a deregistration. */
 const writes = ({ requests }: ScriptedMember) =>
-  requests.filter(({ method }) => method !== 'GET').map(({ method, url }) => `${method} ${url.pathname}${url.search}`);
+  requests
+    .filter(({ method }) => method !== 'GET')
+    .map(({ method, url }) => `${method} ${url.pathname}${url.search.replace(/&reason=[^&]*/, '')}`);
 
 const register = 'POST /v1/services';
 const heartbeat = 'POST /v1/heartbeats';
@@ -63,6 +65,27 @@ describe('register --keep-alive', () => {
     expect({ code: outcome.code, out: outcome.out }).toEqual({ code, out: '' });
     expect(writes(registry)[0]).toBe(register);
     expect(writes(registry).at(-1)).toBe(deregister);
+  });
+
+  it.each([
+    ['exit code 0', ''],
+    ['exit code 7', 'process.exit(7)'],
+    ['exit code 137', 'process.exit(137)'],
+    ['signal SIGKILL', 'process.kill(process.pid, "SIGKILL")'],
+  ])('deregisters with the reason "%s"', async (reason, code) => {
+    const registry = await member();
+    await run([...flags, '--url', registry.url, '--', ...command(code)]);
+    expect(registry.requests.find(({ method }) => method === 'DELETE')?.url.searchParams.get('reason')).toBe(reason);
+  });
+
+  it.each(['SIGTERM', 'SIGQUIT'])('deregisters with the reason "stopped by %s"', async (signal) => {
+    const signals = new EventEmitter();
+    const registry = await member(({ url }) => void (url.pathname === '/v1/heartbeats' && signals.emit(signal)));
+    const service = command('setInterval(() => {}, 1000)');
+    const line = ['sh', '-c', 'ulimit -c 0; exec "$@"', 'sh', ...service];
+    await run([...flags, '--stop-signal', signal, '--url', registry.url, '--', ...line], { signals });
+    const { url } = registry.requests.find(({ method }) => method === 'DELETE') ?? {};
+    expect(url?.searchParams.get('reason')).toBe(`stopped by ${signal}`);
   });
 
   it.each<[string, string, number, string]>([

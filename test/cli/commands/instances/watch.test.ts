@@ -169,3 +169,14 @@ describe('a watch that is interrupted', () => {
     expect(err).toMatch(/^watch interrupted, reconnecting: .*\nwatch continues\n$/);
   });
 });
+
+it('watch --cluster-events shows the events of the registry itself', async () => {
+  const event = { number: 1, type: 'leader_changed', at: '2026-01-01T00:00:00.000Z', revision: 7, text: 'New leader.' };
+  const registry = await member(stream(eventOf('cluster', 7, event)));
+  const args = ['--cluster-events', '--url', registry.url];
+  expect((await watchLines(args, 1)).out).toBe('7 cluster - - - - # New leader.\n');
+  expect((await watchLines(args, 1, { isTerminal: true })).out).toMatch(/ cluster +New leader\.\n$/);
+  const { out } = await watchLines([...args, '-o', 'json'], 1);
+  expect(JSON.parse(out)).toEqual({ event: 'cluster', revision: 7, cluster_event: event });
+  expect(registry.requests.some(({ url }) => url.searchParams.get('cluster_events') === 'true')).toBe(true);
+});

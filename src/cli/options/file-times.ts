@@ -1,0 +1,27 @@
+import { durationSecondsOf } from '../../config/duration.ts';
+
+type Fields = Readonly<Record<string, unknown>>;
+
+const timeFields = ['interval', 'timeout', 'heartbeat_interval', 'unhealthy_after', 'remove_after'];
+
+/**
+ * Converts the times in a registration from a file to seconds. The API takes only seconds, but people write `10s` or
+ * `1m30s`. Invalid values stay as they are, so that the validation reports them.
+ */
+export function withTimesInSeconds(registration: Fields): Fields {
+  const { ttl, checks } = registration;
+  return {
+    ...registration,
+    ...(ttl !== undefined && { ttl: inSeconds(ttl) }),
+    ...(Array.isArray(checks) && { checks: checks.map(inSeconds) }),
+  };
+}
+
+function inSeconds(object: unknown): unknown {
+  if (typeof object !== 'object' || object === null || Array.isArray(object)) return object;
+  const converted = Object.entries(object).map(([field, value]) => [
+    field,
+    timeFields.includes(field) && typeof value === 'string' ? (durationSecondsOf(value) ?? value) : value,
+  ]);
+  return Object.fromEntries(converted);
+}

@@ -1,0 +1,94 @@
+import type { ClusterEvent } from '../../model/causes/cluster-events.ts';
+import { commonDifferences } from '../../model/differences.ts';
+import type { PastChange } from '../../model/history.ts';
+import { localTime } from '../options/points-in-time.ts';
+import { checkProblem } from './checks.ts';
+import { type CommandIo, widthOf } from './command-io.ts';
+import { type Column, renderTable } from './output.ts';
+import { colourOfStatus, instanceState, interfacesIn } from './records.ts';
+
+/** A row shows a change of an instance, or an event of the registry itself. */
+type Row = PastChange | ClusterEvent;
+
+const isChange = (row: Row): row is PastChange => 'record' in row;
+
+const commonColumns: readonly Column<Row>[] = [
+  {
+    title: 'EVENT',
+    value: (row) => (isChange(row) ? row.type : 'cluster'),
+    colour: (row) => (isChange(row) ? colourOfStatus(row.record.status) : 'yellow'),
+  },
+  { title: 'NAME', value: (row) => (isChange(row) ? row.record.name : '-') },
+  { title: 'ID', value: (row) => (isChange(row) ? whatChanged(row) : '-') },
+  { title: 'BY', value: (row) => (isChange(row) && row.actor) || '-' },
+  { title: 'CHANGES', value: (row) => (isChange(row) ? changesIn(row) : row.text) },
+];
+
+const columns: readonly Column<Row>[] = [{ title: 'TIME', value: ({ at }) => localTime(at) }, ...commonColumns];
+
+const wideColumns: readonly Column<Row>[] = [
+  { title: 'TIME', value: ({ at }) => at },
+  { title: 'REVISION', value: (row) => (isChange(row) ? String(row.revision) : '-') },
+  ...commonColumns,
+];
+
+/** Renders changes and events in one table, the latest first. Both lists must have that order, too. */
+export function renderHistory(
+  changes: readonly PastChange[],
+  events: readonly ClusterEvent[],
+  isWide: boolean,
+  io: CommandIo,
+): string {
+  // An event happened after the change that has the same revision. The sort is stable, so the event stays above it.
+  const rows = [...events, ...changes].sort((a, b) => b.revision - a.revision);
+  if (rows.length === 0) return '';
+  return `${renderTable(isWide ? wideColumns : columns, rows, io.colour, isWide ? undefined : widthOf(io))}\n`;
+}
+
+/** These events change the status of instances, or delay such changes. */
+const disturbances: ReadonlySet<string> = new Set(['no_leader', 'restarted', 'restored', 'lease_clock_slow']);
+
+/** A change that happens more than this time after an event is not attributed to the event. */
+const aftermathMs = 120_000;
+
+/** Selects the events that were soon followed by a change that nobody requested, such as `up → unknown`. */
+export function eventsBehind(changes: readonly PastChange[], events: readonly ClusterEvent[]): readonly ClusterEvent[] {
+  const observed = changes.filter(({ type }) => type === 'status' || type === 'expired');
+  return events.filter(
+    (event) =>
+      disturbances.has(event.type) &&
+      observed.some(
+        ({ revision, first_at }) =>
+          revision > event.revision && Date.parse(first_at) - Date.parse(event.at) <= aftermathMs,
+      ),
+  );
+}
+
+function whatChanged({ count, instances, record }: PastChange): string {
+  if (instances > 1) return `${instances} instances`;
+  return count > 1 ? `${record.id}, ${count} times` : record.id;
+}
+
+/** Describes the values that a change replaced, and its reason. For a new instance, describes its version and interfaces. */
+function changesIn(change: PastChange): string {
+  const { version, interfaces } = change.record;
+  if (change.before === null) return change.count === 1 ? `${version} ${interfacesIn(interfaces)}` : version;
+  const differences = commonDifferences(change);
+  const parts = differences.map(({ field, before, after }) => {
+    const [earlier, later] = [before ?? '-', after ?? '-'].map((text) =>
+      field === 'status' ? instanceState(text) : text,
+    );
+    return `${field}: ${earlier} → ${later}`;
+  });
+  // If a check has changed the status, the reason would only repeat the result of that check.
+  const showsCheck = change.type === 'status' && differences.some(({ after }) => after?.startsWith('critical'));
+  return [...parts, showsCheck ? '' : reasonOf(change)].filter(Boolean).join(', ');
+}
+
+/** Members of earlier releases send no reason, so the failing check is also taken from the record. */
+function reasonOf({ reason, type, count, record }: PastChange): string {
+  if (reason) return reason;
+  const isGroup = count > 1;
+  const problem = type === 'expired' || (isGroup && record.changed?.includes('checks')) ? checkProblem(record) : '';
+  return problem && `${isGroup ? 'latest: ' : ''}check ${problem}`;
+}

@@ -1,0 +1,26 @@
+import { expect, it } from 'vitest';
+import { createLogger } from '../../src/config/logger.ts';
+import { readableLine } from '../../src/config/readable-log.ts';
+
+function logged(write: (logger: ReturnType<typeof createLogger>) => void): string {
+  let text = '';
+  write(createLogger('info', { node: 'node-1' }, { write: (line) => void (text += readableLine(line)) }));
+  return text.replace(/^\d\d:\d\d:\d\d {2}/, '');
+}
+
+it('shows the level as a word, then the message and the fields, without secrets', () => {
+  const fields = { rest: 'http://a:8500', reason: 'two words', token: 'hush' };
+  expect(logged((logger) => logger.warn(fields, 'serving'))).toBe(
+    'WARN   serving  rest=http://a:8500 reason="two words" token=(secret)\n',
+  );
+});
+
+it('shows an error with its stack', () => {
+  expect(logged((logger) => logger.error({ err: new Error('full') }, 'failed'))).toMatch(
+    /^ERROR {2}failed {2}err.type=Error err.message=full\n +at /,
+  );
+});
+
+it('escapes the control characters of clients', () => {
+  expect(logged((logger) => logger.info({ path: '\u001b[2J' }, 'a\nb')).trimEnd()).not.toMatch(/\p{Cc}/u);
+});
