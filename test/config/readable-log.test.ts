@@ -3,9 +3,9 @@ import { createLogger } from '../../src/config/logger.ts';
 import { readableLine } from '../../src/config/readable-log.ts';
 
 function logged(write: (logger: ReturnType<typeof createLogger>) => void): string {
-  let text = '';
-  write(createLogger('info', { node: 'node-1' }, { write: (line) => void (text += readableLine(line)) }));
-  return text.replace(/^\d\d:\d\d:\d\d {2}/, '');
+  const lines: string[] = [];
+  write(createLogger('info', { node: 'node-1' }, { write: (line) => void lines.push(readableLine(line)) }));
+  return lines.join('').replace(/^\d\d:\d\d:\d\d {2}/, '');
 }
 
 it('shows the level as a word, then the message and the fields, without secrets', () => {

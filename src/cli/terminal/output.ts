@@ -47,7 +47,7 @@ export function renderTable<T>(
     return { ...column, values, width, isLast };
   });
   const indent = table.slice(0, -1).reduce((sum, { width }) => sum + width + 2, 0);
-  const fit = (text: string) => {
+  const wrapped = (text: string) => {
     if (indent + [...text].length <= lineWidth) return text;
     const room = lineWidth - indent;
     const fitsBeside = room >= narrowestColumn && text.split(' ').every((word) => word.length <= room);
@@ -56,7 +56,7 @@ export function renderTable<T>(
   const heading = table.map(({ title, width }) => paint(pad(title, width), 'bold', colour));
   const body = rows.map((row, i) =>
     table.map(({ values, width, isLast, colour: colourOf }) =>
-      paint(isLast ? fit(values[i] ?? '') : pad(values[i] ?? '', width), colourOf?.(row) ?? null, colour),
+      paint(isLast ? wrapped(values[i] ?? '') : pad(values[i] ?? '', width), colourOf?.(row) ?? null, colour),
     ),
   );
   return [heading, ...body].map((line) => line.join('  ').trimEnd()).join('\n');
