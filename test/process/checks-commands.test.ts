@@ -102,7 +102,7 @@ it('shows why a check fails, and no heartbeat as the reason', async () => {
   const waited = await call(['wait', 'web', '--timeout', '100ms']);
   expect(waited.err).toContain(`web is unhealthy because check ${reason}`);
   expect(waited.err).not.toContain('heartbeat');
-  await expect.poll(() => out('history', 'web')).toContain(`status: unhealthy → removed, check ${reason}`);
+  await expect.poll(() => out('history', 'web')).toContain('status: unhealthy → removed, check http failed: HTTP 503');
   expect(await out('history', 'web')).toContain(
     'status: up → unhealthy, checks.http: passing (HTTP 200) → critical (HTTP 503)',
   );

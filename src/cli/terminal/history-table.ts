@@ -80,15 +80,19 @@ function changesIn(change: PastChange): string {
     );
     return `${field}: ${earlier} → ${later}`;
   });
-  // If a check has changed the status, the reason would only repeat the result of that check.
-  const showsCheck = change.type === 'status' && differences.some(({ after }) => after?.startsWith('critical'));
-  return [...parts, showsCheck ? '' : reasonOf(change)].filter(Boolean).join(', ');
+  const reason = reasonOf(change);
+  // The reason is omitted if it only repeats the result of a check that the differences show.
+  const isRepeated = differences.some(
+    ({ field }) => reason.startsWith(`${field.replace(/^checks\./, 'check ')} `) && field.startsWith('checks.'),
+  );
+  return [...parts, isRepeated ? '' : reason].filter(Boolean).join(', ');
 }
 
 /** Members of earlier releases send no reason, so the failing check is also taken from the record. */
 function reasonOf({ reason, type, count, record }: PastChange): string {
-  if (reason) return reason;
   const isGroup = count > 1;
+  // The instances of a group can have different outputs of the same check.
+  if (reason) return isGroup && record.checks && reason.startsWith('check ') ? `latest: ${reason}` : reason;
   const problem = type === 'expired' || (isGroup && record.changed?.includes('checks')) ? checkProblem(record) : '';
   return problem && `${isGroup ? 'latest: ' : ''}check ${problem}`;
 }

@@ -264,8 +264,9 @@ async function runRegistered(
     const registering = await startRegistration(client, registration, ready, stopping.signal, report);
     let ending: Promise<void> | undefined;
     const deregister = (exitCode?: number) => {
-      stopping.abort();
       ending ??= endRegistration(registering, registration, child.reasonForEnd(exitCode), report);
+      // The abort would deregister without the reason, so it waits until a finished registration has been stopped.
+      queueMicrotask(() => stopping.abort());
       return ending;
     };
     // The instance is deregistered before the service gets a stop signal, because a stopping service accepts no new
