@@ -1,6 +1,5 @@
 import { expect, it } from 'vitest';
-import { createLogger } from '../../src/config/logger.ts';
-import { readableLine } from '../../src/config/readable-log.ts';
+import { createLogger, readableLine } from '../../src/config/logger.ts';
 
 function logged(write: (logger: ReturnType<typeof createLogger>) => void): string {
   const lines: string[] = [];

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { DestinationStream } from 'pino';
+import { standardLog } from '../../config/logger.ts';
 import type { MemberOptions } from '../../config/options.ts';
-import { standardLog } from '../../config/readable-log.ts';
 import { removeCommand } from '../../model/advice/advice-text.ts';
 import type { ClusterStatus } from '../../model/service.ts';
 import { memberInstance } from '../../node/context/members-service.ts';

@@ -1,6 +1,7 @@
 import { durationSecondsOf } from '../../config/duration.ts';
 import { isTime } from '../../model/queries/query-parameters.ts';
 import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
+import { localTime } from '../terminal/output.ts';
 
 /** Help texts and errors show these examples of a point in time. */
 export const timeExamples = '30m (ago), 04:00, yesterday, "2026-01-01 04:00" (local time) or 2026-01-01T04:00:00Z';
@@ -41,11 +42,4 @@ function calendarMsOf(words: string, nowMs: number): number {
   // In another time zone, the latest occurrence can have the date of tomorrow.
   if (day === undefined) return [-1, 0, 1, 2].map(daysAgo).find((ms) => ms <= nowMs) ?? Number.NaN;
   return day === 'today' ? daysAgo(0) : day === 'yesterday' ? daysAgo(1) : on(day);
-}
-
-/** Formats a time in the local time zone as `2026-01-01 04:00:00`, which `timeMsOf` accepts. */
-export function localTime(time: string | number): string {
-  const date = new Date(time);
-  const shifted = new Date(date.getTime() - date.getTimezoneOffset() * 60_000);
-  return shifted.toISOString().slice(0, 19).replace('T', ' ');
 }

@@ -1,10 +1,9 @@
 import type { ClusterEvent } from '../../model/causes/cluster-events.ts';
 import { commonDifferences } from '../../model/differences.ts';
 import type { PastChange } from '../../model/history.ts';
-import { localTime } from '../options/points-in-time.ts';
 import { checkProblem } from './checks.ts';
 import { type CommandIo, widthOf } from './command-io.ts';
-import { type Column, renderTable } from './output.ts';
+import { type Column, localTime, renderTable } from './output.ts';
 import { colourOfStatus, instanceState, interfacesIn } from './records.ts';
 
 /** A row shows a change of an instance, or an event of the registry itself. */

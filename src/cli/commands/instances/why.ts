@@ -3,10 +3,19 @@ import type { Explanation, Fact } from '../../../model/causes/explanation.ts';
 import { RegistryError } from '../../../model/errors.ts';
 import { addConnectionOptions, type ConnectionFlags, clientFor } from '../../options/connection-options.ts';
 import { once } from '../../options/flag-values.ts';
-import { localTime, timeExamples, timeMsOf } from '../../options/points-in-time.ts';
+import { timeExamples, timeMsOf } from '../../options/points-in-time.ts';
 import { type CommandIo, widthOf } from '../../terminal/command-io.ts';
 import { CommandError, exitCodes, exitCodesHelp } from '../../terminal/exit-codes.ts';
-import { type Column, paint, printable, renderData, renderDuration, renderTable, wrap } from '../../terminal/output.ts';
+import {
+  type Column,
+  localTime,
+  paint,
+  printable,
+  renderData,
+  renderDuration,
+  renderTable,
+  wrap,
+} from '../../terminal/output.ts';
 
 interface WhyFlags extends ConnectionFlags {
   readonly at?: string;
