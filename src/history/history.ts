@@ -96,6 +96,11 @@ export class History {
     return this.#recent;
   }
 
+  /** The older events, for a reader that limits its own work. It is `undefined` if the member stores no history. */
+  get archive(): Pick<EventArchive, 'startRevision' | 'startMs' | 'index' | 'pageOf' | 'around'> | undefined {
+    return this.#archive;
+  }
+
   #recentFrom(start: HistoryStart): EventHistory {
     return new EventHistory(start, this.limits.historyEvents, this.limits.historyBytes);
   }
