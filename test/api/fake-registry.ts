@@ -46,6 +46,7 @@ import type {
   WatchQuery,
 } from '../../src/model/service.ts';
 import {
+  parseDeregistration,
   parseHeartbeatTarget,
   parseHeartbeatTargets,
   parseMaintenance,
@@ -228,7 +229,7 @@ export class FakeRegistry implements RegistryService, ClusterService {
 
   async deregister(input: unknown, options: CallOptions = {}): Promise<DeregistrationResult> {
     await this.#enter(options);
-    const { name, id, lease_id } = parseHeartbeatTarget(input);
+    const { name, id, lease_id } = parseDeregistration(input);
     const instance = this.#instances.get(keyOf(name, id));
     if (!instance) throw new RegistryError('service_not_found', 'It is not registered.');
     this.#checkLease(instance, lease_id);

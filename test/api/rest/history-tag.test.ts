@@ -2,7 +2,7 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 import { send } from '../http.ts';
 import { startInside } from '../servers.ts';
 
-test('the tag of the history changes when older pages arrive without a new revision', async () => {
+test('the tag of the history changes when older pages or cluster events arrive without a new revision', async () => {
   const server = await startInside();
   onTestFinished(() => server.close());
   const before = await server.fake.history({});
@@ -10,7 +10,14 @@ test('the tag of the history changes when older pages arrive without a new revis
   const { headers } = await send(server.url, { path: '/v1/history' });
   const again = { path: '/v1/history', headers: { 'if-none-match': headers.etag ?? '' } };
   expect((await send(server.url, again)).status).toBe(304);
-  for (const copied of [{ next: 7 }, { searched_back_to: '2001-01-01T00:00:00.000Z' }]) {
+  const restart = {
+    number: 1,
+    type: 'restarted',
+    at: before.value.begins_at,
+    revision: 0,
+    text: 'Restarted.',
+  } as const;
+  for (const copied of [{ next: 7 }, { cluster_events: [restart] }, { searched_back_to: '2001-01-01T00:00:00.000Z' }]) {
     history.mockResolvedValue({ ...before, value: { ...before.value, ...copied } });
     expect((await send(server.url, again)).status).toBe(200);
   }

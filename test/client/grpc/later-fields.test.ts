@@ -35,8 +35,9 @@ async function startOlderMember(missing: readonly string[] | null) {
     received.push(request);
     respond(null, {});
   };
-  const { Register, Update } = serviceOf(registryServiceName);
-  server.addService({ Register, Update } as ServiceDefinition, { Register: accept, Update: accept });
+  const { Register, Update, Deregister, SetMaintenance } = serviceOf(registryServiceName);
+  const methods = { Register: accept, Update: accept, Deregister: accept, SetMaintenance: accept };
+  server.addService({ Register, Update, Deregister, SetMaintenance } as ServiceDefinition, methods);
   const address = `127.0.0.1:${await freePorts(1)}`;
   await new Promise((bound) => server.bindAsync(address, ServerCredentials.createInsecure(), bound));
   onTestFinished(() => server.forceShutdown());
@@ -63,6 +64,13 @@ test('an older member gets a registration that needs none of the fields that it 
   const { member, received } = await startOlderMember(['RegisterRequest.permanent', 'Check.remove_after']);
   await member.register({ ...body, permanent: false, checks: [{ type: 'tcp' }] });
   expect(received).toHaveLength(1);
+});
+
+test('an older member gets a drain and a deregistration although it skips their reasons', async () => {
+  const { member, received } = await startOlderMember(['DeregisterRequest.reason', 'SetMaintenanceRequest.reason']);
+  await member.setMaintenance({ name: 'billing', id: 'one', draining: true, reason: 'kernel update' });
+  await member.deregister({ name: 'billing', id: 'one', reason: 'exit code 1' });
+  expect(received).toHaveLength(2);
 });
 
 test('a registration is sent if a proxy does not pass reflection on', async () => {
