@@ -13,6 +13,7 @@ import type { Overview, SearchQuery, WatcherRecord } from '../../src/model/overv
 import { cursorAfter, parseCursor } from '../../src/model/queries/cursor.ts';
 import { matchesAs } from '../../src/model/queries/filters.ts';
 import type {
+  AnyWatchEvent,
   ChangeType,
   DeregistrationResult,
   HeartbeatFailure,
@@ -80,7 +81,7 @@ export class FakeRegistry implements RegistryService, ClusterService {
   /** Done before a deregistration is refused or carried out; may throw. */
   afterDeregistration: () => void = () => {};
   /** What each watch delivers. */
-  watched: readonly WatchEvent[] = [{ type: 'progress', revision: 1 }];
+  watched: readonly AnyWatchEvent[] = [{ type: 'progress', revision: 1 }];
   /** Ends each watch behind what it delivers. */
   watchFailure: Error | null = null;
   /** A watch is over. */
@@ -394,7 +395,8 @@ export class FakeRegistry implements RegistryService, ClusterService {
     this.watches.push(query);
     await this.#enter(options);
     try {
-      yield* this.watched;
+      // Only a test of the registry's own events puts such events into `watched`.
+      yield* this.watched as readonly WatchEvent[];
       if (this.watchFailure) throw this.watchFailure;
       await new Promise<void>((resolve) => {
         options.signal?.addEventListener('abort', () => resolve());

@@ -305,6 +305,11 @@ test('describes the events of a watch, each with its data', async () => {
     { type: 'current', record },
     { type: 'synced', revision: 5 },
     { type: 'progress', revision: 6 },
+    {
+      type: 'cluster',
+      revision: 6,
+      event: { number: 1, type: 'restarted', at: record.registered_at, revision: 6, text: 'Restarted.' },
+    },
     change('registered'),
     change('updated', { changed: ['version'] }),
     change('status', { changed: ['status'], status: 'unhealthy' }),

@@ -6,6 +6,7 @@ import type { ClusterEvent } from '../../../src/model/causes/cluster-events.ts';
 import type { Explanation } from '../../../src/model/causes/explanation.ts';
 import { RegistryError } from '../../../src/model/errors.ts';
 import type { AnyWatchEvent, WatchEvent } from '../../../src/model/records.ts';
+import { startTestRegistry } from '../../../src/testing/index.ts';
 import { FakeRegistry } from '../../api/fake-registry.ts';
 import { errorOf, send } from '../../api/http.ts';
 import { startInFront, startInside } from '../../api/servers.ts';
@@ -130,6 +131,18 @@ describe.each(['REST', 'gRPC', 'a gateway'] as const)('through %s', (way) => {
     expect(fake.watches).toMatchObject([{ cluster_events: true }, { cluster_events: true, from: 7 }]);
     await events.return();
   });
+});
+
+test.each(['REST', 'gRPC'] as const)('the test registry records reasons and explains over %s', async (protocol) => {
+  speak(protocol);
+  await using registry = await startTestRegistry();
+  const client = clientOf([{ address: protocol === 'REST' ? registry.url : registry.grpcAddress }]);
+  await client.register(body);
+  await client.setMaintenance({ ...target, weight: 5, reason: 'canary' });
+  await client.deregister({ ...target, reason: 'exit code 1' });
+  const { changes } = await client.history({ services: ['billing'] });
+  expect(changes.map(({ reason }) => reason)).toEqual(['exit code 1', 'canary', undefined]);
+  expect(await client.why('billing')).toMatchObject({ service: 'billing', summary: expect.stringContaining('down') });
 });
 
 test('only a watch that asks for cluster events has the wider type', () => {
