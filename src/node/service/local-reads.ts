@@ -14,7 +14,7 @@ import type { Overview, SearchQuery } from '../../model/overview.ts';
 import { cursorAfter, parseCursor } from '../../model/queries/cursor.ts';
 import { defaultLimit, defaultSearchLimit } from '../../model/queries/queries.ts';
 import { maxLimit } from '../../model/queries/query-parameters.ts';
-import type { AnyWatchEvent, ChangeType, InstanceRecord, WatchEvent } from '../../model/records.ts';
+import type { AnyWatchEvent, InstanceRecord, WatchEvent } from '../../model/records.ts';
 import type {
   CapabilityQuery,
   CatalogPage,
@@ -158,7 +158,7 @@ export class LocalReads {
   }
 
   async history(query: HistoryQuery, options: ServedOptions = {}): Promise<ReadResponse<HistoryPage>> {
-    await this.#longPoll(() => instanceFilterOf(query), options, query.types);
+    await this.#longPoll(() => instanceFilterOf(query), options, query);
     await this.#readiness.ready(options);
     const reader = { ...this.#requesterOf(options), reserve: options.reserve };
     // Memory is reserved for two records per change, because each change includes the previous values.
@@ -266,12 +266,12 @@ export class LocalReads {
 
   /**
    * Waits for a change if the request is a long poll.
-   * @param types the types of change that end the wait; all types by default
+   * @param query for the history: the types of change that end the wait, and whether a cluster event ends it too
    */
-  async #longPoll(filter: () => InstanceFilter, options: ServedOptions, types?: readonly ChangeType[]): Promise<void> {
+  async #longPoll(filter: () => InstanceFilter, options: ServedOptions, query: HistoryQuery = {}): Promise<void> {
     if (!options.longPoll) return;
     await this.#readiness.ready(options);
-    await this.#watching.longPoll(filter(), options.longPoll, options, types);
+    await this.#watching.longPoll(filter(), options.longPoll, options, query.types, query.cluster_events);
   }
 
   /** Returns a `Requester` that aborts the request's work when the request times out or the client disconnects. */
