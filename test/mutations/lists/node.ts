@@ -608,7 +608,7 @@ export const memberMutations: readonly Mutation[] = [
     problem: null,
     title: 'A member stops responding, and does not end, when the disk of its log is full',
     file: 'src/config/logger.ts',
-    search: 'return pino(options, destination ?? new LogOutput(process.stdout.fd));',
+    search: 'return pino(options, destination ?? standardLog());',
     replacement: 'return destination ? pino(options, destination) : pino(options);',
     caughtBy: [{ test: 'test/config/log-output.test.ts', named: 'while the disk of its log is full' }],
   },
