@@ -1,4 +1,5 @@
 import { completeLimits } from '../../src/api/api-options.ts';
+import { maxReasonCharacters } from '../../src/model/causes/reasons.ts';
 import { maxMissing } from '../../src/model/dependencies.ts';
 import { maxWeight } from '../../src/model/maintenance.ts';
 import { maxLimit } from '../../src/model/queries/query-parameters.ts';
@@ -9,6 +10,7 @@ import {
   maxNameCharacters,
 } from '../../src/model/validation/registration-schemas.ts';
 import { maxIndexedValues, maxRecordBytes } from '../../src/model/validation/validation.ts';
+import { clusterJournalLimits } from '../../src/registry/journal/cluster-journal.ts';
 import { defaultRegistryLimits } from '../../src/registry/memories.ts';
 import { markdownTable } from './markdown.ts';
 
@@ -28,6 +30,7 @@ export function limitsTable(): string {
     ['description', `${maxDescriptionCharacters} characters`],
     ['interfaces, tags and dependencies of an instance', `${maxIndexedValues} each`],
     ['weight', `1 to ${count(maxWeight)}`],
+    ['reason of a deregistration or a drain', `${maxReasonCharacters} characters`],
     ['request body', size(api.bodyBytes)],
     ['a batch of heartbeats', `${count(api.heartbeatsPerRequest)} entries, ${size(api.heartbeatsBodyBytes)}`],
     ['time to send a request', time(api.receiveTimeoutMs)],
@@ -37,5 +40,9 @@ export function limitsTable(): string {
     ['missing services in the dependency graph', count(maxMissing)],
     ['an idempotency key is remembered for', `${time(requestMemoryMs)}, or ${count(requestMemoryMax)} writes`],
     ['a removed instance is remembered for', `${time(tombstoneMs)}, or ${count(tombstoneMax)} removals`],
+    [
+      'an event of the registry itself is kept for',
+      `${clusterJournalLimits.maxAgeMs / 86_400_000} days, or ${clusterJournalLimits.entriesPerType} events of its type`,
+    ],
   ]);
 }

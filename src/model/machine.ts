@@ -122,8 +122,8 @@ export interface OpenTermCommand {
   /** The new leader. This field and the following fields are present from feature level 9 on. */
   readonly leader?: string | undefined;
   /**
-   * How long the cluster had no leader, or 0 if the gap was too short to count as an outage. It is absent if no voter
-   * of this election has seen a leader since its process started.
+   * How long the cluster had no leader, or 0 if the gap was too short to count as an outage. It is absent after a
+   * restart of the members that elected the leader.
    */
   readonly leaderlessMs?: number | undefined;
   readonly members?: readonly NotedMember[] | undefined;

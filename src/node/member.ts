@@ -383,7 +383,8 @@ export class Member {
       const { servedMs, cleanMs } = this.#context.scheduler.backlog;
       Object.assign(message, { served: { servedMs, cleanMs } });
     }
-    if (message.type === 'vote-response') Object.assign(message, { leaderlessMs: this.#parts.notes.leaderlessMs });
+    if (message.type === 'vote-response' || message.type === 'pre-vote-response')
+      Object.assign(message, { leaderlessMs: this.#parts.notes.leaderlessMs });
     // Waking a follower costs more than a write. So a new commit index waits for the next message, unless a client of
     // that follower is waiting for it.
     const mayWait = message.type === 'append-request' && message.commitOnly && !this.#parts.proposals.hasWriters(to);

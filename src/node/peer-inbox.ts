@@ -69,6 +69,7 @@ export function receive(
       // backup.
       if (message.lastLogIndex >= founding.firstIndex) raft.step(message);
       break;
+    case 'pre-vote-response':
     case 'vote-response':
       parts.notes.voteReceived(message);
       raft.step(message);

@@ -137,7 +137,7 @@ export class Proposals {
   openTerm({ term, vouched }: TermOpening): Uint8Array {
     const featureLevel = this.#parts.levels.next;
     const hasNotes = (featureLevel ?? this.#context.state.position.featureLevel) >= causesLevel;
-    const notes = hasNotes ? this.#parts.notes.opening() : {};
+    const notes = hasNotes ? this.#parts.notes.opening(vouched) : {};
     return encodeCommand('', { type: 'open-term', term, coldStart: !vouched, featureLevel, ...notes }, this.#stamp());
   }
 

@@ -3,6 +3,7 @@ import { memberIds } from '../../raft/membership.ts';
 import type { Membership, VoteResponse } from '../../raft/types.ts';
 import { causesLevel } from '../../registry/levels.ts';
 import type { MemberContext } from '../context/member-context.ts';
+import { vouchMs } from '../context/settings.ts';
 
 /** A shorter time without a leader is recorded only as a change of the leader. */
 const shortestOutageMs = 1_000;
@@ -13,7 +14,7 @@ const shortestOutageMs = 1_000;
  */
 export class ClusterNotes {
   readonly #context: MemberContext;
-  /** The latest time, on this member's monotonic clock, at which any of its voters saw a working leader. */
+  /** The latest time, on this member's monotonic clock, at which any other voter is known to have seen a working leader. */
   #seenByVotersMs: number | null = null;
 
   constructor(context: MemberContext) {
@@ -33,12 +34,17 @@ export class ClusterNotes {
     this.#seenByVotersMs = Math.max(this.#seenByVotersMs ?? seenMs, seenMs);
   }
 
-  /** Returns the fields that this member adds to the first command of its term. */
-  opening(): Pick<OpenTermCommand, 'leader' | 'leaderlessMs' | 'members'> {
+  /**
+   * Returns the fields that this member adds to the first command of its term.
+   * @param vouched see `TermOpening`
+   */
+  opening(vouched: boolean): Pick<OpenTermCommand, 'leader' | 'leaderlessMs' | 'members'> {
     const { settings, raft, nowMs } = this.#context;
     const byVotersMs = this.#seenByVotersMs === null ? undefined : Math.round(nowMs() - this.#seenByVotersMs);
     const gapsMs = [this.leaderlessMs, byVotersMs].filter((gapMs) => gapMs !== undefined);
-    const gapMs = gapsMs.length === 0 ? undefined : Math.min(...gapsMs);
+    // A cold start after a short gap means that all members of the electing majority have restarted.
+    const hasRestarted = gapsMs.length === 0 || (!vouched && Math.min(...gapsMs) < vouchMs - shortestOutageMs);
+    const gapMs = hasRestarted ? undefined : Math.min(...gapsMs);
     // A follower hears from a working leader only once in each heartbeat interval.
     const isShort = gapMs !== undefined && gapMs < Math.max(shortestOutageMs, 2 * settings.raftHeartbeatMs);
     return { leader: settings.nodeId, leaderlessMs: isShort ? 0 : gapMs, members: membersOf(raft.status().membership) };

@@ -53,7 +53,7 @@ export class ClusterJournal {
   }
 
   #noteOutage({ coldStart, leaderlessMs }: OpenTermCommand, { lastWriteMs, wasWriting }: BeforeTerm, now: Now): void {
-    if (coldStart && leaderlessMs === undefined) {
+    if (coldStart && !leaderlessMs) {
       this.#add('restarted', now, wasWriting && lastWriteMs < now.wallMs ? { sinceMs: lastWriteMs } : {});
     } else if (leaderlessMs) {
       // A later write proves that there was a leader which the voters of this election did not see. A write that seems

@@ -60,6 +60,18 @@ async function restoredCluster(restored: string): Promise<MemoryCluster> {
   return next;
 }
 
+test('a restored cluster keeps the events of the old cluster, and records the restore and no restart', async () => {
+  await cluster.start();
+  await cluster.member('a').registry.register(record('one'));
+  await save(await cluster.member('a').backUp());
+  await cluster.stop();
+  cluster = await restoredCluster('b');
+  await cluster.start();
+  const { value } = await cluster.member('a').registry.history({ cluster_events: true });
+  expect(value.cluster_events?.map(({ type }) => type)).toEqual(['leader_changed', 'restored', 'leader_changed']);
+  expect(value.changes.map(({ reason }) => reason)).toEqual(['the registry was restored from a backup']);
+});
+
 test('a new cluster begins with the state at one revision, whichever member has the backup', async () => {
   await cluster.start();
   const { registry } = cluster.member('a');
