@@ -1,5 +1,6 @@
 /** The table of command types. Each row says how the log stores a type, from which feature level on, and who may send it. */
 
+import { maxReasonCharacters } from '../model/causes/reasons.ts';
 import { type CheckResult, checkStatuses, maxOutputBytes } from '../model/checks/checks.ts';
 import type { CheckUpdate } from '../model/compat.ts';
 import type {
@@ -26,8 +27,8 @@ export const maxHashesPerCommand = 1_000;
 /** One command carries at most this many check results. With the longest outputs, they take 75 KB. */
 export const maxReportsPerCommand = 250;
 
-/** The APIs limit a reason to 200 characters, and a character takes at most four bytes. */
-const maxReasonBytes = 800;
+/** A character takes at most four bytes. */
+const maxReasonBytes = 4 * maxReasonCharacters;
 
 /** The leader creates these commands itself, and accepts none of them from another member. */
 type LeaderCommand = Extract<

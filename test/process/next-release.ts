@@ -26,10 +26,7 @@ const changes: Readonly<Record<string, readonly Change[]>> = {
       `$& 'add-note': { field: 'addNote', level: ${latestLevel + 1}, check: null,
          toWire: (command) => command, fromWire: (body) => ({ type: 'add-note', ...body }) },`,
     ],
-    [
-      'toWire: ({ term, coldStart, featureLevel }) => ({',
-      'toWire: ({ term, coldStart, featureLevel, note }) => ({ note,',
-    ],
+    ['} = opening;\n  return {', '$& note: opening.note,'],
   ],
   'src/node/membership/level-keeper.ts': [
     ['import { firstLevel,', '$& latestLevel,'],
@@ -45,7 +42,7 @@ const changes: Readonly<Record<string, readonly Change[]>> = {
   'src/registry/command-executor.ts': [
     ['export class CommandExecutor {', '$& notes = [];'],
     [
-      '*execute(command: Command): Sliced<CommandResult> {',
+      '*execute(command: Command, lastWriteMs: number): Sliced<CommandResult> {',
       `$& if (command.note) this.notes = [...this.notes, command.note];
        if (command.type === 'add-note') return { type: 'done' };`,
     ],

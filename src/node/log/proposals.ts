@@ -19,7 +19,7 @@ import type { RegistryState } from '../../registry/registry-state.ts';
 import { rebuildAdvice } from '../../storage/failures.ts';
 import type { ForwardCommands, ForwardedCommand, ForwardedError, ForwardRejected } from '../../transport/transport.ts';
 import type { MemberContext } from '../context/member-context.ts';
-import type { ClusterNotes } from '../status/cluster-notes.ts';
+import type { ClusterNotes } from './cluster-notes.ts';
 import { type Amount, memoryOfCommand, nothing, type Quotas, sizeOfRegistration, sum } from './quotas.ts';
 
 /** A member that has sent commands within this time probably has clients that still wait for their commit. */
