@@ -1,0 +1,73 @@
+import type { ClusterEvent } from '../../model/causes/cluster-events.ts';
+import type { Cause } from '../../model/causes/explanation.ts';
+import { isFailureKind, type Loss, type LossKind } from './losses.ts';
+import type { Outage } from './outages.ts';
+import { clauseOf, releaseClauseOf, timeOf } from './sentences.ts';
+
+/** A restart and the changes of status that it causes are recorded at most this far apart. */
+const restartSpanMs = 10_000;
+
+const causeOfKind: Readonly<Record<LossKind, Cause | undefined>> = {
+  crash: 'crash',
+  check: 'check',
+  heartbeats: 'heartbeats',
+  drain: 'drain',
+  stop: 'deregistration',
+  restart: 'registry',
+  unchecked: undefined,
+};
+
+export interface OwnCause {
+  readonly cause: Cause | undefined;
+  /** A clause that can follow "because". */
+  readonly clause: string;
+}
+
+/** Names the cause of an outage without regard to the dependencies of the service. */
+export function ownCauseOf(outage: Outage, clusterEvents: readonly ClusterEvent[]): OwnCause {
+  const { loss, losses } = outage;
+  const { kind, release, instance } = loss;
+  if (kind === 'restart') return { cause: 'registry', clause: restartClauseOf(loss, clusterEvents) };
+  const gap = kind === 'heartbeats' ? clusterEvents.findLast((event) => endedHeartbeats(event, loss)) : undefined;
+  if (gap) return { cause: 'registry', clause: `${gapClauseOf(gap)}, and ${clauseOf(loss)}` };
+  // The new version is not the cause if instances of another version failed in the same way after its release.
+  const failsToo = (other: Loss) =>
+    isFailureKind(other.kind) &&
+    other.kind === kind &&
+    other.instance.registration.version !== instance.registration.version &&
+    other.instance.lastHeartbeatMs > (release?.event.atMs ?? 0);
+  if (release && !losses.some(failsToo)) {
+    const clause = `${releaseClauseOf(release)} at ${timeOf(release.event.atMs)}, and then ${clauseOf(loss)}`;
+    return { cause: 'release', clause };
+  }
+  return { cause: causeOfKind[kind], clause: clauseOf(loss) };
+}
+
+function restartClauseOf(loss: Loss, clusterEvents: readonly ClusterEvent[]): string {
+  const { event, removal, instance } = loss;
+  const isRestored = clusterEvents.some(
+    ({ type, at }) => type === 'restored' && event && Math.abs(Date.parse(at) - event.atMs) <= restartSpanMs,
+  );
+  const restart = `the registry ${isRestored ? 'was restored from a backup' : 'restarted'}`;
+  if (removal?.type !== 'expired') return `${restart}, and ${clauseOf(loss)}`;
+  return `${restart}, and instance ${instance.registration.id} sent no heartbeat after that`;
+}
+
+/** Returns whether the registry could accept no request during the period of this event. */
+export function isGap({ type, since }: ClusterEvent): boolean {
+  return since !== undefined && (type === 'no_leader' || type === 'restarted');
+}
+
+export function gapClauseOf({ type, at, since = at }: ClusterEvent): string {
+  const state = type === 'no_leader' ? 'had no leader' : 'was down';
+  return `the registry ${state} from ${timeOf(Date.parse(since))} to ${timeOf(Date.parse(at))}`;
+}
+
+/** Returns whether the heartbeats of an instance ended just when the registry could not accept them. */
+function endedHeartbeats(event: ClusterEvent, { instance, event: noticed }: Loss): boolean {
+  if (!isGap(event) || !noticed) return false;
+  const [sinceMs, atMs] = [Date.parse(event.since ?? ''), Date.parse(event.at)];
+  const intervalMs = instance.registration.ttl.heartbeat_interval * 1_000;
+  const dueMs = instance.lastHeartbeatMs + intervalMs;
+  return atMs - sinceMs >= intervalMs && sinceMs <= dueMs && dueMs <= atMs && atMs <= noticed.atMs;
+}

@@ -1,0 +1,117 @@
+import type { Instance } from '../../model/machine.ts';
+import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
+import type { Budget } from './event-reader.ts';
+import { investigate, noticeMs, type Sources } from './investigation.ts';
+import { cameFirst, earliestMsOf, isFailureKind, type Loss, latestMsOf } from './losses.ts';
+import { isPassing, type Outage } from './outages.ts';
+import { shortlyMs } from './timeline.ts';
+
+/** The most dependencies, direct or not, that one explanation examines. */
+const maxDependencies = 100;
+
+/** The events of a dependency are read this far back, which is enough for its own cause. */
+const lookBackMs = 3_600_000;
+
+/** A dependency that failed before the service that needs it. */
+export interface FailedDependency {
+  readonly service: string;
+  /** The services between the dependent and this dependency, which had not failed by then. */
+  readonly through: readonly string[];
+  readonly outage: Outage;
+}
+
+type Path = Pick<FailedDependency, 'service' | 'through'>;
+
+/** Follows the dependencies that failed first, and returns them in that order. The last one is the root cause. */
+export async function findFailedDependencies(
+  sources: Sources,
+  outage: Outage,
+  nowMs: number,
+  budget: Budget,
+): Promise<readonly FailedDependency[]> {
+  const chain: FailedDependency[] = [];
+  const visited = new Set([outage.loss.instance.registration.name]);
+  for (let loss = firstFailureOf(outage); loss; ) {
+    const found = await findFailedBefore(sources, loss, visited, nowMs, budget);
+    if (!found) break;
+    chain.push(found);
+    loss = firstFailureOf(found.outage);
+  }
+  return chain;
+}
+
+/** A drain or a clean stop is somebody's decision, which no dependency explains. */
+function firstFailureOf({ loss }: Outage): Loss | undefined {
+  return isFailureKind(loss.kind) && loss.event ? loss : undefined;
+}
+
+/** Searches the dependencies level by level, because a service in between can stay up while it passes errors on. */
+async function findFailedBefore(
+  sources: Sources,
+  loss: Loss,
+  visited: Set<string>,
+  nowMs: number,
+  budget: Budget,
+): Promise<FailedDependency | undefined> {
+  let level: Path[] = dependenciesOf(loss.instance).map((service) => ({ service, through: [] }));
+  if (level.length === 0) return undefined;
+  const atMs = latestMsOf(loss);
+  const inquiry = {
+    atMs,
+    nowMs,
+    budget,
+    revision: await sources.reader.revisionAt(atMs),
+    environment: loss.instance.registration.metadata.environment,
+    isForDependent: true,
+    fromMs: atMs - lookBackMs,
+    untilMs: atMs + noticeMs,
+  };
+  const examined = new Set(visited);
+  while (level.length > 0) {
+    const next: Path[] = [];
+    let first: FailedDependency | undefined;
+    // Dependencies that are down now come first, in case there are too many to examine them all.
+    const isDown = ({ service }: Path) => !sources.catalog.service(service)?.counts.up;
+    for (const { service, through } of [...level.filter(isDown), ...level.filter((path) => !isDown(path))]) {
+      if (examined.has(service) || examined.size > maxDependencies) continue;
+      examined.add(service);
+      const { outage, timeline } = await investigate(sources, { ...inquiry, service });
+      if (outage && explains(outage, loss) && (!first || cameFirst(outage.loss, first.outage.loss))) {
+        first = { service, through, outage };
+      }
+      for (const name of dependenciesOf(timeline.latest).slice(0, maxDependencies)) {
+        if (next.length < 10 * maxDependencies) next.push({ service: name, through: [...through, service] });
+      }
+    }
+    if (first) {
+      for (const service of [...first.through, first.service]) visited.add(service);
+      return first;
+    }
+    level = next;
+  }
+  return undefined;
+}
+
+function dependenciesOf(instance: Instance | undefined): readonly string[] {
+  return instance?.registration.metadata.dependencies ?? [];
+}
+
+/** A dependency is no cause if it failed later, or if the instance had long been running without it. */
+function explains(outage: Outage, loss: Loss): boolean {
+  if (outage.isPartial || isPassing(outage.loss) || !cameFirst(outage.loss, loss)) return false;
+  const latest = outage.loop?.latest ?? outage.loss;
+  return earliestMsOf(loss) - Math.max(latestMsOf(latest), loss.instance.registeredAtMs) <= shortlyMs;
+}
+
+/** Returns the direct and indirect dependencies that have no instance that is up or unknown now, nearest first. */
+export function dependenciesDownNow(catalog: ReadonlyCatalog, instance: Instance | undefined): readonly string[] {
+  const names = new Set(dependenciesOf(instance).slice(0, maxDependencies));
+  const down: string[] = [];
+  for (const name of names) {
+    const listed = catalog.service(name);
+    if (name !== instance?.registration.name && (!listed || listed.counts.unhealthy === listed.size)) down.push(name);
+    const [entry] = listed?.entries() ?? [];
+    for (const each of dependenciesOf(entry?.instance)) if (names.size < maxDependencies) names.add(each);
+  }
+  return down;
+}

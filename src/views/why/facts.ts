@@ -1,0 +1,108 @@
+import { longStep, type Sliced, slice } from '../../base/slices.ts';
+import type { ClusterEvent } from '../../model/causes/cluster-events.ts';
+import type { Fact } from '../../model/causes/explanation.ts';
+import type { RegistryEvent } from '../../model/machine.ts';
+import { formatTimestamp } from '../../registry/catalog/views.ts';
+import type { FailedDependency } from './dependencies.ts';
+import { earliestMsOf, type Loss } from './losses.ts';
+import { findingLast, type Outage } from './outages.ts';
+import { clauseOf, releaseClauseOf, removalClauseOf, sentence, updateClauseOf } from './sentences.ts';
+import { shortlyMs } from './timeline.ts';
+
+/** An explanation has at most this many facts of each sort, so that it stays a few lines long. */
+const maxOfSort = 3;
+const maxEffects = 5;
+const maxDependencies = 10;
+
+export interface Findings {
+  readonly outage: Outage;
+  /** The events of the service, oldest first. */
+  readonly events: readonly RegistryEvent[];
+  readonly chain: readonly FailedDependency[];
+  readonly affected: readonly Loss[];
+  readonly clusterEvents: readonly ClusterEvent[];
+}
+
+/** Selects the facts that explain an outage, oldest first. */
+export function* collectingFacts({
+  outage,
+  events,
+  chain,
+  affected,
+  clusterEvents,
+}: Findings): Sliced<readonly Fact[]> {
+  const facts = new Map<RegistryEvent, Fact>();
+  const add = (kind: Fact['kind'], event: RegistryEvent | undefined, clause: string) => {
+    if (!event || facts.has(event)) return;
+    const { atMs, actor, instance } = event;
+    const service = instance.registration.name;
+    facts.set(event, { kind, at: formatTimestamp(atMs), service, ...(actor && { actor }), text: sentence(clause) });
+  };
+  const addLoss = (kind: Fact['kind'], loss: Loss) => add(kind, loss.event, clauseOf(loss));
+  const { loss, losses, loop, end, timeline } = outage;
+  const [first = loss] = losses;
+  addLoss('evidence', first);
+  for (const each of [loss, ...losses.slice(1).slice(1 - maxOfSort)]) addLoss('evidence', each);
+  if (loop) addLoss('effect', loop.latest);
+  if (loss.removal) add('effect', loss.removal, removalClauseOf(loss.removal));
+  if (end) add('effect', end, endClauseOf(end));
+
+  const lastRevision = Math.max(outage.begin?.revision ?? 0, loss.event?.revision ?? 0);
+  const beganMs = outage.begin?.atMs ?? Number.NaN;
+  const fromMs = Math.min(beganMs, earliestMsOf(loss)) - shortlyMs;
+  const isBefore = (event: RegistryEvent | undefined) =>
+    !!event && event.revision <= lastRevision && event.atMs >= fromMs;
+  const release =
+    loss.release ?? timeline.releases[yield* findingLast(timeline.releases, ({ event }) => isBefore(event))];
+  if (release) add('change', release.event, releaseClauseOf(release));
+  const isPlanned = ({ kind, event }: Loss) => (kind === 'stop' || kind === 'drain') && isBefore(event);
+  const planned =
+    timeline.losses[
+      yield* findingLast(timeline.losses, (each) => isPlanned(each) && !losses.slice(-maxOfSort).includes(each))
+    ];
+  if (planned) addLoss('change', planned);
+  for (
+    let at = (yield* findingLast(events, isBefore)) + 1, updates = 0;
+    updates < maxOfSort && isBefore(events[--at]);
+  ) {
+    if (slice.isOver(events[at]?.type === 'updated' ? longStep : 1)) yield;
+    const event = events[at] as RegistryEvent;
+    const isInScope = !outage.environment || event.instance.registration.metadata.environment === outage.environment;
+    const clause = isInScope && updateClauseOf(event);
+    if (clause) add('change', event, clause);
+    if (clause) updates++;
+  }
+
+  for (const {
+    outage: { loss: cause },
+  } of chain.slice(-maxDependencies)) {
+    addLoss('change', cause);
+    if (cause.release) add('change', cause.release.event, releaseClauseOf(cause.release));
+  }
+  for (const failure of affected.slice(0, maxEffects)) addLoss('effect', failure);
+
+  const ofRegistry = clusterEvents.filter((event) => startMsOf(event) <= beganMs && Date.parse(event.at) >= fromMs);
+  const ofServices = [...facts].sort(([one], [other]) => one.revision - other.revision).map(([, fact]) => fact);
+  return [...factsOfRegistry(ofRegistry), ...ofServices].sort(
+    (one, other) => Date.parse(one.at) - Date.parse(other.at),
+  );
+}
+
+function endClauseOf({ type, instance, previous, actor }: RegistryEvent): string {
+  const { id, version } = instance.registration;
+  if (type === 'deregistered' || type === 'expired') return `instance ${id} was removed, and other instances served`;
+  if (previous?.maintenance?.draining) return `instance ${id} was undrained${actor ? ` by ${actor}` : ''}`;
+  return `instance ${id} was up${previous ? ' again' : ''}, with version ${version}`;
+}
+
+export function startMsOf({ at, since = at }: ClusterEvent): number {
+  return Date.parse(since);
+}
+
+/** Returns the latest problems of the registry. A change of the leader or of the members alone harms no service. */
+export function factsOfRegistry(events: readonly ClusterEvent[]): readonly Fact[] {
+  return events
+    .filter(({ type }) => ['no_leader', 'restarted', 'restored', 'lease_clock_slow'].includes(type))
+    .slice(-maxOfSort)
+    .map(({ at, text }) => ({ kind: 'change', at, text }));
+}

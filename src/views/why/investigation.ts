@@ -1,0 +1,114 @@
+import { type Sliced, slice } from '../../base/slices.ts';
+import type { Instance, RegistryEvent } from '../../model/machine.ts';
+import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
+import type { Budget, EventReader } from './event-reader.ts';
+import { earliestMsOf } from './losses.ts';
+import { type Finding, findingOutage, isPassing, type Question } from './outages.ts';
+import { type ServicePast, shortlyMs } from './timeline.ts';
+
+/** The most events of one service that are replayed, in each direction from the time of the question. */
+const maxEvents = 20_000;
+const firstEvents = 16;
+
+/** Missing heartbeats are normally noticed within this time. */
+export const noticeMs = 120_000;
+
+export interface Sources {
+  readonly catalog: ReadonlyCatalog;
+  readonly reader: EventReader;
+}
+
+export interface Inquiry extends Question {
+  readonly service: string;
+  /** The revision at `atMs`, or the last revision. */
+  readonly revision: number;
+  readonly budget: Budget;
+  /** Events outside these times are not needed. */
+  readonly fromMs?: number | undefined;
+  readonly untilMs?: number | undefined;
+}
+
+export interface Investigation extends Finding {
+  readonly past: ServicePast;
+  /** True if the history has earlier events that were not read, because of the limits of the work. */
+  readonly hasEarlier: boolean;
+  /** True if the history has later events that were not read. */
+  readonly hasLater: boolean;
+}
+
+/** The events that one walk has returned so far. */
+class Cursor {
+  readonly events: RegistryEvent[] = [];
+  isComplete = false;
+  #isOver = false;
+  readonly #walk: ReturnType<EventReader['walk']>;
+
+  constructor(walk: ReturnType<EventReader['walk']>) {
+    this.#walk = walk;
+  }
+
+  get canContinue(): boolean {
+    return !this.#isOver && this.events.length < maxEvents;
+  }
+
+  /** Reads until it has four times as many events as before, so that all replays together stay cheap. */
+  async readMore(): Promise<void> {
+    const wanted = Math.max(firstEvents, 4 * this.events.length);
+    while (this.canContinue && this.events.length < wanted) {
+      const step = await this.#walk.next();
+      if (step.done) [this.#isOver, this.isComplete] = [true, step.value];
+      else this.events.push(...step.value);
+    }
+  }
+}
+
+/** Reads the events of a service outwards from the time of the question, until they show the whole outage. */
+export async function investigate({ catalog, reader }: Sources, inquiry: Inquiry): Promise<Investigation> {
+  const { service, revision, budget, atMs, nowMs } = inquiry;
+  const listed = catalog.service(service)?.sorted() ?? [];
+  const earlier = new Cursor(reader.walk({ service, budget, from: revision, direction: -1, limitMs: inquiry.fromMs }));
+  const later = new Cursor(
+    reader.walk({ service, budget, from: revision + 1, direction: 1, limitMs: inquiry.untilMs }),
+  );
+  for (let cursors = [earlier, later]; ; ) {
+    for (const cursor of cursors) await cursor.readMore();
+    const events = earlier.events.toReversed().concat(later.events);
+    const past = await reader.run(reconstructing(events, listed, revision));
+    const finding = await reader.run(findingOutage(past, inquiry));
+    const { outage } = finding;
+    const askedMs = atMs ?? nowMs;
+    // The latest outage can be of any age, so the search for it goes on until it finds a real one.
+    const isFound = atMs !== undefined || (outage && (outage.isCurrent || !isPassing(outage.loss)));
+    const signsMs = outage ? Math.min(outage.begin?.atMs ?? 0, earliestMsOf(outage.loss)) : askedMs;
+    const hasStart = isFound && past.unseen === 0 && (events[0]?.atMs ?? askedMs) < signsMs - shortlyMs;
+    const hasEnd = (!outage || outage.end) && (events.at(-1)?.atMs ?? 0) > (outage?.end?.atMs ?? askedMs) + noticeMs;
+    cursors = [...(hasStart ? [] : [earlier]), ...(hasEnd ? [] : [later])].filter(({ canContinue }) => canContinue);
+    if (cursors.length === 0) return { ...finding, past, hasEarlier: !earlier.isComplete, hasLater: !later.isComplete };
+  }
+}
+
+/**
+ * Finds the instances that were listed before some events. An instance is known from its first event, or from the
+ * catalog if it has not changed since `revision`. The events also say how many instances there were in all.
+ */
+function* reconstructing(
+  events: readonly RegistryEvent[],
+  listed: readonly Instance[],
+  revision: number,
+): Sliced<ServicePast> {
+  const seen = new Set<string>();
+  const initial: Instance[] = [];
+  for (const { instance, previous } of events) {
+    if (slice.isOver()) yield;
+    if (previous && !seen.has(instance.registration.id)) initial.push(previous);
+    seen.add(instance.registration.id);
+  }
+  for (const instance of listed) {
+    if (slice.isOver()) yield;
+    if (instance.revision <= revision && !seen.has(instance.registration.id)) initial.push(instance);
+  }
+  const [first] = events;
+  if (first?.serviceSize === undefined) return { events, initial, unseen: 0 };
+  const growth = { registered: 1, deregistered: -1, expired: -1, status: 0, updated: 0 }[first.type];
+  return { events, initial, unseen: Math.max(0, first.serviceSize - growth - initial.length) };
+}

@@ -1,0 +1,94 @@
+import type { Instance, RegistryEvent } from '../../model/machine.ts';
+
+/**
+ * Why an instance does not serve. Besides the kinds that are also causes:
+ *
+ * - `stop`: it was deregistered, and nothing indicates a crash.
+ * - `restart`: a restart of the registry made its status `unknown`.
+ * - `unchecked`: one of its checks has no result.
+ */
+export type LossKind = 'crash' | 'check' | 'heartbeats' | 'drain' | 'stop' | 'restart' | 'unchecked';
+
+/** The first registration of a version that replaces another version. */
+export interface Release {
+  readonly event: RegistryEvent;
+  readonly previousVersion: string;
+}
+
+/** A period in which one instance did not serve. */
+export interface Loss {
+  readonly kind: LossKind;
+  readonly instance: Instance;
+  /** The change that began the loss. It is absent if the loss began before the events that were read. */
+  readonly event: RegistryEvent | undefined;
+  /** The release of the instance's version, if the instance failed soon after it. */
+  readonly release: Release | undefined;
+  /** The removal of the instance, if it came later than `event`. */
+  removal?: RegistryEvent;
+  /** The change with which the instance served again or was replaced, or with which another loss took over. */
+  end?: RegistryEvent;
+}
+
+const crashReason = /^(exit code (?!0$)-?\d+$|signal [A-Z0-9]+$|exception \S+$)/;
+
+export function isRemoval({ type }: RegistryEvent): boolean {
+  return type === 'deregistered' || type === 'expired';
+}
+
+export function isServing(instance: Instance | null | undefined): boolean {
+  return instance?.status === 'up' && !instance.maintenance?.draining;
+}
+
+/** Returns whether the instance itself failed, as opposed to an act of an operator or a problem of the registry. */
+export function isFailureKind(kind: LossKind | null): boolean {
+  return kind === 'crash' || kind === 'check' || kind === 'heartbeats';
+}
+
+/** Returns the first critical check. A `ttl` check that has only run out is a matter of heartbeats, and is omitted. */
+export function failingCheckOf({ registration, checks = [] }: Instance) {
+  const position = checks.findIndex(
+    ({ status, output }, at) =>
+      status === 'critical' && !(registration.checks?.[at]?.type === 'ttl' && output === 'TTL expired'),
+  );
+  const [check, state] = [registration.checks?.[position], checks[position]];
+  return check && state && { ...check, ...state };
+}
+
+/** Returns why a listed instance does not serve, or `null` if it serves. */
+export function kindOfState(instance: Instance): LossKind | null {
+  if (instance.status === 'unhealthy') return failingCheckOf(instance) ? 'check' : 'heartbeats';
+  if (instance.maintenance?.draining) return 'drain';
+  if (instance.status === 'up') return null;
+  return instance.checks ? 'unchecked' : 'restart';
+}
+
+/** Returns why the instance does not serve after a change, or `null` if it serves. */
+export function kindOfChange({ type, instance, reason }: RegistryEvent): LossKind | null {
+  if (type === 'deregistered') return crashReason.test(reason ?? '') ? 'crash' : 'stop';
+  if (type === 'expired') return failingCheckOf(instance) ? 'check' : 'heartbeats';
+  const kind = kindOfState(instance);
+  // Only a restart erases the results of all checks. A member that cannot probe a check says why in the output.
+  const isErased = instance.checks?.every(({ status, output }) => status === 'unknown' && output === '');
+  return kind === 'unchecked' && type === 'status' && isErased ? 'restart' : kind;
+}
+
+type Failure = Pick<Loss, 'kind' | 'instance' | 'event'>;
+
+/** Returns the earliest time at which the loss can have begun. Missing heartbeats are noticed much later. */
+export function earliestMsOf({ kind, instance, event }: Failure): number {
+  if (kind === 'heartbeats') return instance.lastHeartbeatMs;
+  return event?.atMs ?? failingCheckOf(instance)?.sinceMs ?? Number.NEGATIVE_INFINITY;
+}
+
+/** Returns the time by which the loss had certainly begun. */
+export function latestMsOf(loss: Failure): number {
+  if (loss.kind !== 'heartbeats') return earliestMsOf(loss);
+  const dueMs = loss.instance.lastHeartbeatMs + loss.instance.registration.ttl.heartbeat_interval * 1_000;
+  return Math.min(dueMs, loss.event?.atMs ?? dueMs);
+}
+
+/** Returns whether the first loss began before the second, as far as the recorded times can show. */
+export function cameFirst(one: Failure, other: Failure): boolean {
+  const otherMs = one.kind === 'heartbeats' ? earliestMsOf(other) : latestMsOf(other);
+  return (earliestMsOf(one) - otherMs || (one.event?.revision ?? 0) - (other.event?.revision ?? 0)) < 0;
+}

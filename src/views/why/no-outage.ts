@@ -1,0 +1,86 @@
+import { longStep, type Sliced, slice } from '../../base/slices.ts';
+import { nearestName } from '../../base/text/nearest-name.ts';
+import type { ClusterEvent } from '../../model/causes/cluster-events.ts';
+import type { Explanation } from '../../model/causes/explanation.ts';
+import type { Instance } from '../../model/machine.ts';
+import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
+import { gapClauseOf, isGap } from './causes.ts';
+import { factsOfRegistry, startMsOf } from './facts.ts';
+import type { Inquiry, Investigation } from './investigation.ts';
+import { isRemoval } from './losses.ts';
+import { findingLast } from './outages.ts';
+import { sentence, timeOf } from './sentences.ts';
+import { shortlyMs } from './timeline.ts';
+
+/** The most names of services that are compared with an unknown name. */
+const maxComparedNames = 20_000;
+
+/** Says what the history shows for a service that had no outage: that it was up, or that it is not known. */
+export function* explainingNoOutage(
+  catalog: ReadonlyCatalog,
+  { service, atMs, nowMs, environment }: Inquiry,
+  { timeline, past, hasEarlier }: Investigation,
+  searchedMs: number,
+  clusterEvents: readonly ClusterEvent[],
+): Sliced<Explanation> {
+  const where = environment ? ` in ${environment}` : '';
+  const askedMs = atMs ?? nowMs;
+  const near = clusterEvents.filter(
+    (event) => startMsOf(event) <= askedMs && Date.parse(event.at) >= askedMs - shortlyMs,
+  );
+  const answer = (summary: string) => ({
+    service,
+    summary,
+    facts: timeline.latest ? factsOfRegistry(near) : [],
+    affected: [],
+  });
+  const since = `since ${timeOf(searchedMs)}`;
+  if (!timeline.latest) {
+    const similar = catalog.has(service) || past.events.length > 0 ? null : yield* findingSimilar(catalog, service);
+    const unknown = `${service} has no instance${where}, and the history shows none ${since}.`;
+    return answer(similar ? `${unknown} Did you mean ${similar}?` : unknown);
+  }
+  const isThere = ({ registration }: Instance) => !environment || registration.metadata.environment === environment;
+  if (atMs === undefined) {
+    const listed = catalog.service(service);
+    const { up = 0, unknown = 0 } = (environment ? listed?.countsIn(environment) : listed?.counts) ?? {};
+    const state = up > 0 ? 'is up' : unknown > 0 ? 'waits for the first result of its checks' : 'has no instance';
+    const rest = hasEarlier ? ' Earlier changes were not searched: ask for a time to see an earlier outage.' : '';
+    return answer(`${service} ${state}${where}, and the history shows no outage ${since}.${rest}`);
+  }
+  const gap = near.findLast((event) => isGap(event) && atMs <= Date.parse(event.at));
+  if (gap) {
+    const summary = `${sentence(gapClauseOf(gap))} It recorded nothing about ${service} in that time.`;
+    return { ...answer(summary), cause: 'registry', began_at: gap.since, ended_at: gap.at };
+  }
+  const hadInstance =
+    past.unseen > 0 ||
+    (yield* findingLast(past.initial, isThere)) >= 0 ||
+    (yield* findingLast(past.events, (event) => event.atMs <= atMs && !isRemoval(event) && isThere(event.instance))) >=
+      0;
+  const { downtimes } = timeline;
+  const position = yield* findingLast(downtimes, ({ end }) => end !== undefined && end.atMs <= atMs);
+  const [before, after] = [downtimes[position]?.begin, downtimes[position + 1]?.begin];
+  const sentences = [
+    hadInstance
+      ? `The history shows no outage of ${service}${where} at ${timeOf(atMs)}.`
+      : `${service} had no instance${where} at ${timeOf(atMs)}, and the history shows none before that.`,
+    ...(before ? [`An earlier outage began at ${timeOf(before.atMs)}.`] : []),
+    ...(after ? [`A later outage began at ${timeOf(after.atMs)}.`] : []),
+  ];
+  return answer(sentences.join(' '));
+}
+
+function* findingSimilar(catalog: ReadonlyCatalog, service: string): Sliced<string | null> {
+  // Two swapped letters have a distance of 2, which the default allows only in long names.
+  const maxDistance = Math.max(service.length > 3 ? 2 : 1, Math.floor(service.length / 3));
+  let best: string | null = null;
+  let left = maxComparedNames;
+  for (const { name } of catalog.allServices()) {
+    if (left-- === 0) break;
+    if (slice.isOver(longStep / 4)) yield;
+    if (nearestName(service, [name], maxDistance))
+      best = nearestName(service, best ? [best, name] : [name], maxDistance);
+  }
+  return best;
+}

@@ -1,0 +1,210 @@
+import { type Sliced, slice } from '../../base/slices.ts';
+import type { Instance, RegistryEvent } from '../../model/machine.ts';
+import type { Environment } from '../../model/records.ts';
+import { expiredMs } from '../service-past.ts';
+import { earliestMsOf, isFailureKind, type Loss } from './losses.ts';
+import { type Downtime, hasLeft, type ServicePast, shortlyMs, Timeline } from './timeline.ts';
+
+/** Failures belong to one crash loop if the service was up for at most this long between them. */
+const loopGapMs = 60_000;
+const leastLoopFailures = 3;
+
+/** People give times in whole seconds, so an outage that began within the given second counts. */
+const roundingMs = 999;
+
+/** A period in which a service had no serving instance, or had lost some of its instances. */
+export interface Outage {
+  readonly isPartial: boolean;
+  /** It is set if only the instances of this environment were considered. */
+  readonly environment: Environment | undefined;
+  /** The loss that explains the outage best. */
+  readonly loss: Loss;
+  /** The losses of all instances that did not serve when the outage began, oldest first. */
+  readonly losses: readonly Loss[];
+  /** It is absent if the outage began before the events that were read. */
+  readonly begin: RegistryEvent | undefined;
+  readonly end: RegistryEvent | undefined;
+  /** True if the outage lasted at the time that was asked for. */
+  readonly isCurrent: boolean;
+  /** The number of failures in a crash loop, and the latest of them. */
+  readonly loop?: { readonly failures: number; readonly latest: Loss } | undefined;
+  readonly timeline: Timeline;
+}
+
+export interface Question {
+  /** Without a time, the question is about the current or latest outage. */
+  readonly atMs: number | undefined;
+  readonly nowMs: number;
+  readonly environment: Environment | undefined;
+  /** If true, instances without an environment also belong to `environment`, because they may serve it. */
+  readonly isForDependent?: boolean | undefined;
+}
+
+export interface Finding {
+  readonly outage: Outage | undefined;
+  readonly timeline: Timeline;
+}
+
+/** Finds the outage that a question is about. One environment can be down while the service as a whole is not. */
+export function* findingOutage(past: ServicePast, question: Question): Sliced<Finding> {
+  const environments = new Set<Environment | undefined>();
+  for (const instance of past.initial) {
+    if (slice.isOver()) yield;
+    environments.add(environmentOf(instance));
+  }
+  for (const { instance } of past.events) {
+    if (slice.isOver()) yield;
+    environments.add(environmentOf(instance));
+  }
+  const { environment, isForDependent } = question;
+  const whole = yield* findingIn(
+    past,
+    question,
+    isForDependent && !environments.has(environment) ? undefined : environment,
+  );
+  if (environment !== undefined || environments.size < 2) return whole;
+  let best = whole;
+  for (const each of ['production', 'staging', 'development'] as const) {
+    if (!environments.has(each) || (isForDependent && each !== 'production')) continue;
+    const found = yield* findingIn(past, question, each);
+    if (found.outage && isMoreTelling(found.outage, best.outage)) best = found;
+  }
+  return best;
+}
+
+function environmentOf({ registration }: Instance): Environment | undefined {
+  return registration.metadata.environment;
+}
+
+/** Returns whether the outage of one environment answers the question better than the best outage so far. */
+function isMoreTelling(outage: Outage, best: Outage | undefined): boolean {
+  if (outage.isPartial) return false;
+  if (!best) return true;
+  if (best.isCurrent && !best.isPartial) return false;
+  if (outage.environment === 'production' && outage.isCurrent) return true;
+  return (
+    best.isPartial && best.isCurrent === outage.isCurrent && environmentOf(best.loss.instance) === outage.environment
+  );
+}
+
+function* findingIn(past: ServicePast, question: Question, environment: Environment | undefined): Sliced<Finding> {
+  const isIncluded = (instance: Instance) =>
+    environment === undefined ||
+    (environmentOf(instance) ?? (question.isForDependent ? environment : undefined)) === environment;
+  const timeline = yield* new Timeline(isIncluded).replaying(past);
+  const { atMs, nowMs } = question;
+  const found = yield* atMs === undefined ? findingLatest(timeline, nowMs) : findingAt(timeline, atMs);
+  return { timeline, outage: found && { ...found, environment, timeline } };
+}
+
+type Found = Omit<Outage, 'environment' | 'timeline'>;
+
+function* findingAt(timeline: Timeline, atMs: number): Sliced<Found | undefined> {
+  const { downtimes, losses } = timeline;
+  const lasts = ({ end }: Downtime | Loss) => !end || end.atMs > atMs;
+  const begun = yield* findingLast(downtimes, (each) => beginMsOf(each) <= atMs && lasts(each));
+  if (begun >= 0) return yield* describingDowntime(timeline, begun, true);
+  const signsMs = (each: Downtime) => Math.min(beginMsOf(each) - roundingMs, earliestMsOf(each.loss));
+  const near = yield* findingLast(downtimes, (each) => signsMs(each) <= atMs && lasts(each));
+  if (near >= 0) return yield* describingDowntime(timeline, near, true);
+  const lost = yield* findingLast(losses, (loss) => lacksAt(loss, atMs + roundingMs) && lasts(loss));
+  return yield* describingPartial(timeline, losses[lost], true, atMs);
+}
+
+function* findingLatest(timeline: Timeline, nowMs: number): Sliced<Found | undefined> {
+  const { downtimes, losses } = timeline;
+  if (downtimes.length > 0 && !downtimes.at(-1)?.end)
+    return yield* describingDowntime(timeline, downtimes.length - 1, true);
+  const real = yield* findingLast(downtimes, ({ loss }) => !isPassing(loss));
+  const endRevision = downtimes[real]?.end?.revision ?? -1;
+  const isLater = ({ event }: Loss) => (event?.revision ?? 0) > endRevision;
+  const isLacking = (loss: Loss) => !loss.end && lacksAt(loss, nowMs);
+  // A failure that is still open comes first. A drain of some instances does not hide a failure that came later.
+  const open = yield* findingLast(
+    losses,
+    (loss) => isLacking(loss) && isFailureKind(loss.kind) && (isLater(loss) || !hasLeft(loss)),
+  );
+  if (open >= 0) return yield* describingPartial(timeline, losses[open], true, nowMs);
+  const isTelling = (loss: Loss) => isFailureKind(loss.kind) || (isLacking(loss) && !isPassing(loss));
+  const latest = losses[yield* findingLast(losses, (loss) => isLater(loss) && isTelling(loss))];
+  if (latest) return yield* describingPartial(timeline, latest, isLacking(latest), latest.event?.atMs ?? nowMs);
+  return downtimes.length > 0
+    ? yield* describingDowntime(timeline, real >= 0 ? real : downtimes.length - 1, false)
+    : undefined;
+}
+
+/** Returns whether the status of an instance was only unknown for a while, as after each restart of the registry. */
+export function isPassing(loss: Loss): boolean {
+  return (loss.kind === 'restart' || loss.kind === 'unchecked') && !hasLeft(loss);
+}
+
+/** A removed instance is missed for an hour, as in the overview. After that, the service counts as scaled down. */
+function lacksAt(loss: Loss, atMs: number): boolean {
+  if (loss.kind === 'stop' || (loss.event?.atMs ?? 0) > atMs) return false;
+  return !hasLeft(loss) || atMs - ((loss.removal ?? loss.event)?.atMs ?? 0) < expiredMs;
+}
+
+function beginMsOf({ begin }: Downtime): number {
+  return begin?.atMs ?? Number.NEGATIVE_INFINITY;
+}
+
+function* describingDowntime(timeline: Timeline, position: number, isCurrent: boolean): Sliced<Found | undefined> {
+  const { downtimes } = timeline;
+  const continuesAt = (at: number) => {
+    const [earlier, later] = [downtimes[at - 1], downtimes[at]];
+    if (!earlier?.end || !later || !isFailureKind(later.loss.kind) || earlier.loss.kind !== later.loss.kind)
+      return false;
+    const isSameVersion = earlier.loss.instance.registration.version === later.loss.instance.registration.version;
+    return isSameVersion && earliestMsOf(later.loss) - earlier.end.atMs <= loopGapMs;
+  };
+  let [from, to] = [position, position];
+  for (; continuesAt(from); from--) if (slice.isOver()) yield;
+  for (; continuesAt(to + 1); to++) if (slice.isOver()) yield;
+  if (to - from + 1 < leastLoopFailures) [from, to] = [position, position];
+  const [first, last] = [downtimes[from], downtimes[to]];
+  if (!first || !last) return undefined;
+  const { begin } = first;
+  const revision = begin?.revision ?? 0;
+  const losses: Loss[] = [];
+  for (const loss of timeline.losses) {
+    if (slice.isOver()) yield;
+    const isOpen = (loss.event?.revision ?? 0) <= revision && (!loss.end || loss.end.revision > revision);
+    const isRecent = !hasLeft(loss) || (begin?.atMs ?? 0) - ((loss.removal ?? loss.event)?.atMs ?? 0) <= shortlyMs;
+    if (isOpen && isRecent) losses.push(loss);
+  }
+  // A deployment can go on to stop the old instances after the new ones have failed.
+  const isPlanned = first.loss.kind === 'stop' || first.loss.kind === 'drain';
+  const failedRelease = (each: Loss) =>
+    each.release && each.instance.registration.version !== first.loss.instance.registration.version;
+  const loss = (isPlanned && losses.find(failedRelease)) || first.loss;
+  const loop = to > from ? { failures: to - from + 1, latest: last.loss } : undefined;
+  return { isPartial: false, loss, losses, begin, end: last.end, isCurrent, loop };
+}
+
+/** Describes the partial outage that consists of a loss and of the similar losses that were open at the same time. */
+function* describingPartial(
+  timeline: Timeline,
+  chosen: Loss | undefined,
+  isCurrent: boolean,
+  atMs: number,
+): Sliced<Found | undefined> {
+  if (!chosen) return undefined;
+  const losses: Loss[] = [];
+  let { end } = chosen;
+  for (const loss of timeline.losses) {
+    if (slice.isOver()) yield;
+    const isOpen = lacksAt(loss, atMs) && (!loss.end || loss.end.atMs > atMs);
+    if (loss !== chosen && !(isOpen && loss.kind === chosen.kind)) continue;
+    losses.push(loss);
+    end = end && loss.end && (loss.end.revision > end.revision ? loss.end : end);
+  }
+  const [loss = chosen] = losses;
+  return { isPartial: true, loss, losses, begin: loss.event, end, isCurrent };
+}
+
+/** Works like `findLastIndex`, in slices. */
+export function* findingLast<T>(items: readonly T[], isWanted: (item: T) => boolean): Sliced<number> {
+  let at = items.length - 1;
+  for (; at >= 0 && !isWanted(items[at] as T); at--) if (slice.isOver()) yield;
+  return at;
+}

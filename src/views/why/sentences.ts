@@ -1,0 +1,95 @@
+import { shortLine } from '../../base/text/printable.ts';
+import type { RegistryEvent } from '../../model/machine.ts';
+import { defaultWeight } from '../../model/maintenance.ts';
+import { formatTimestamp } from '../../registry/catalog/views.ts';
+import { failingCheckOf, type Loss, type Release } from './losses.ts';
+
+const maxQuotedCharacters = 200;
+const maxNames = 5;
+
+/** Formats a time for a sentence, in a form that `--at` accepts. */
+export function timeOf(epochMs: number): string {
+  return formatTimestamp(epochMs).replace(/\.\d+Z$/, 'Z');
+}
+
+export function sentence(clause: string): string {
+  return `${clause.charAt(0).toUpperCase()}${clause.slice(1)}.`;
+}
+
+export function counted(count: number, noun: string): string {
+  return `${count} ${noun}${count === 1 ? '' : 's'}`;
+}
+
+export function listOf(names: readonly string[]): string {
+  const shown = names.length > maxNames ? [...names.slice(0, maxNames), `${names.length - maxNames} more`] : names;
+  return shown.length > 1 ? `${shown.slice(0, -1).join(', ')} and ${shown.at(-1)}` : shown.join('');
+}
+
+/** Marks text from a client as a quotation on one line. */
+export function quoted(text: string): string {
+  return `"${shortLine(text, maxQuotedCharacters)}"`;
+}
+
+function byWhom(event: RegistryEvent | undefined): string {
+  return event?.actor ? ` by ${event.actor}` : '';
+}
+
+function withReason(reason: string | undefined): string {
+  return reason ? ` with the reason ${quoted(reason)}` : '';
+}
+
+/** Describes why an instance stopped serving, as a clause that begins in lower case. */
+export function clauseOf({ kind, instance, event }: Loss): string {
+  const subject = `instance ${instance.registration.id}`;
+  switch (kind) {
+    case 'crash':
+      return `${subject} crashed with ${shortLine(event?.reason ?? '', maxQuotedCharacters)}`;
+    case 'check': {
+      const { type, target, output } = failingCheckOf(instance) ?? {};
+      const where = target ? ` (${shortLine(target, maxQuotedCharacters)})` : '';
+      return `the ${type} check of ${subject}${where} failed${output ? ` with ${quoted(output)}` : ''}`;
+    }
+    case 'heartbeats':
+      return `${subject} sent no heartbeat after ${timeOf(instance.lastHeartbeatMs)}`;
+    case 'drain':
+      return `${subject} was drained${byWhom(event)}${withReason(event?.reason ?? instance.maintenance?.reason)}`;
+    case 'stop':
+      return event ? removalClauseOf(event) : `${subject} was removed`;
+    case 'restart':
+      return `the status of ${subject} became unknown`;
+    case 'unchecked': {
+      const output = instance.checks?.find(({ status }) => status === 'unknown')?.output;
+      return `a check of ${subject} had no result${output ? `: ${quoted(output)}` : ''}`;
+    }
+  }
+}
+
+export function removalClauseOf(event: RegistryEvent): string {
+  const { type, instance, reason } = event;
+  const subject = `instance ${instance.registration.id}`;
+  if (type === 'expired') {
+    return `${subject} was removed, because ${failingCheckOf(instance) ? 'its check kept failing' : 'it sent no heartbeat'}`;
+  }
+  if (type !== 'deregistered') return `${subject} was moved to another environment${byWhom(event)}`;
+  if (reason === 'exit code 0') return `${subject} ended with exit code 0, and was deregistered${byWhom(event)}`;
+  if (/^stopped by SIG[A-Z0-9]+$/.test(reason ?? ''))
+    return `${subject} was ${reason}, and deregistered${byWhom(event)}`;
+  return `${subject} was deregistered${byWhom(event)}${withReason(reason)}`;
+}
+
+export function releaseClauseOf({ event, previousVersion }: Release): string {
+  return `version ${event.instance.registration.version} was registered${byWhom(event)} to follow ${previousVersion}`;
+}
+
+/** Describes an update of a listed instance that somebody requested, or returns `null` if the event is none. */
+export function updateClauseOf(event: RegistryEvent): string | null {
+  const { type, instance, previous } = event;
+  if (type !== 'updated' || !previous) return null;
+  const fields: string[] = (['interfaces', 'metadata', 'checks', 'ttl'] as const).filter(
+    (field) => JSON.stringify(instance.registration[field]) !== JSON.stringify(previous.registration[field]),
+  );
+  const [weight, previousWeight] = [instance, previous].map(({ maintenance }) => maintenance?.weight ?? defaultWeight);
+  if (weight !== previousWeight) fields.push('weight');
+  if (fields.length === 0) return null;
+  return `instance ${instance.registration.id} got a change of its ${listOf(fields)}${byWhom(event)}`;
+}

@@ -1,0 +1,166 @@
+import { type Sliced, slice } from '../../base/slices.ts';
+import type { RegistryEvent } from '../../model/machine.ts';
+import type { ReadonlyCatalog } from '../../registry/catalog/catalog.ts';
+import type { Budget, Walk } from './event-reader.ts';
+import { noticeMs, type Sources } from './investigation.ts';
+import { cameFirst, isFailureKind, kindOfChange, type Loss, latestMsOf } from './losses.ts';
+import type { Outage } from './outages.ts';
+
+/** The most events of other services that one walk examines. */
+const maxEvents = 20_000;
+
+/** The most dependents, direct or not, that are considered. */
+const maxDependents = 1_000;
+
+/** The most dependents whose own events are read, if the outage spans too many events to read them all. */
+const maxReadDependents = 30;
+
+/** Failures within this time of each other count as simultaneous. */
+const togetherMs = 60_000;
+
+/** A region is named only if this many services failed there together, as in the overview. */
+const leastServicesOfRegion = 3;
+
+/** What happened to other services during an outage. */
+export interface Surroundings {
+  /** The first failure of each dependent that failed during the outage, oldest first. */
+  readonly affected: readonly Loss[];
+  /** It is set if the instances of several services failed together, and mostly in the region of the outage. */
+  readonly region: { readonly name: string; readonly others: readonly string[] } | undefined;
+}
+
+export async function findSurroundings(sources: Sources, outage: Outage, budget: Budget): Promise<Surroundings> {
+  const { reader, catalog } = sources;
+  const { loss } = outage;
+  const event = outage.begin ?? loss.event;
+  if (!event) return { affected: [], region: undefined };
+  const endMs = outage.end?.atMs ?? Number.POSITIVE_INFINITY;
+  const share = (part: number) => ({ left: budget.left * part });
+  const from = event.revision;
+  const before = await readFailures(sources, {
+    from,
+    direction: -1,
+    limitMs: event.atMs - noticeMs,
+    budget: share(0.2),
+  });
+  const onward = { from: from + 1, direction: 1, limitMs: endMs + noticeMs } as const;
+  const after = await readFailures(sources, { ...onward, budget: share(0.4) });
+  const failures = before.failures.reverse().concat(after.failures);
+  const dependents = await reader.run(findingDependents(catalog, loss.instance.registration.name, failures));
+  const isAffected = (failure: Loss) => {
+    const [own, other] = [loss, failure].map(({ instance }) => instance.registration.metadata.environment);
+    return (
+      (!own || !other || own === other || (!outage.isPartial && !outage.environment)) &&
+      cameFirst(loss, failure) &&
+      latestMsOf(failure) <= endMs
+    );
+  };
+  const affected = await reader.run(
+    findingFirstOfEach(failures, (each) => dependents.has(nameOf(each)) && isAffected(each)),
+  );
+  const unread = after.isComplete ? [] : [...dependents].filter((name) => !affected.has(name));
+  const rest = share(0.4);
+  for (const service of unread.slice(0, maxReadDependents)) {
+    const failure = (await readFailures(sources, { ...onward, service, budget: rest }, isAffected)).failures.find(
+      isAffected,
+    );
+    if (failure) affected.set(service, failure);
+  }
+  return { affected: [...affected.values()], region: await reader.run(findingRegion(loss, failures, affected)) };
+}
+
+function nameOf({ instance }: Loss): string {
+  return instance.registration.name;
+}
+
+/** @param isEnough ends the walk at the first failure that it accepts */
+async function readFailures({ reader }: Sources, walk: Walk, isEnough: (failure: Loss) => boolean = () => false) {
+  const failures: Loss[] = [];
+  const batches = reader.walk(walk);
+  // A check that was failing before a restart of the registry fails again after it, which is no new failure.
+  const failing = new Set<number>();
+  for (let read = 0; read < maxEvents; ) {
+    const step = await batches.next();
+    if (step.done) return { failures, isComplete: step.value };
+    read += step.value.length;
+    const found = step.value.flatMap((event) => {
+      const { instance, previous } = event;
+      if (walk.direction > 0 && previous?.status === 'unhealthy' && instance.status === 'unknown')
+        failing.add(instance.leaseId);
+      else if (failing.delete(instance.leaseId)) return [];
+      return failureOf(event);
+    });
+    failures.push(...found);
+    if (found.some(isEnough)) break;
+  }
+  return { failures, isComplete: false };
+}
+
+/** Returns the failure with which an event takes an instance out of service, if it does. */
+function failureOf(event: RegistryEvent): Loss[] {
+  const { instance, previous } = event;
+  // An instance that is `unknown` after a restart may have failed long before, and its removal says nothing new.
+  if (previous?.status === 'unhealthy' || (previous?.status === 'unknown' && event.type === 'expired')) return [];
+  const kind = kindOfChange(event);
+  return kind && isFailureKind(kind) ? [{ kind, instance, event, release: undefined }] : [];
+}
+
+/** A dependent that is gone has left the catalog, so its dependencies are taken from the event of its failure. */
+function* findingDependents(
+  catalog: ReadonlyCatalog,
+  service: string,
+  failures: readonly Loss[],
+): Sliced<ReadonlySet<string>> {
+  const failed = new Map<string, string[]>();
+  for (const [name, { instance }] of yield* findingFirstOfEach(failures, () => true)) {
+    for (const dependency of instance.registration.metadata.dependencies ?? []) {
+      if (slice.isOver()) yield;
+      const names = failed.get(dependency) ?? [];
+      names.push(name);
+      failed.set(dependency, names);
+    }
+  }
+  const found = new Set([service]);
+  for (const name of found) {
+    for (const dependent of [...(failed.get(name) ?? []), ...(catalog.dependents.of(name) ?? [])]) {
+      if (slice.isOver()) yield;
+      if (found.size <= maxDependents) found.add(dependent);
+    }
+  }
+  found.delete(service);
+  return found;
+}
+
+function* findingFirstOfEach(
+  failures: readonly Loss[],
+  isWanted: (failure: Loss) => boolean,
+): Sliced<Map<string, Loss>> {
+  const first = new Map<string, Loss>();
+  for (const failure of failures) {
+    if (slice.isOver()) yield;
+    if (!first.has(nameOf(failure)) && isWanted(failure)) first.set(nameOf(failure), failure);
+  }
+  return first;
+}
+
+function* findingRegion(
+  loss: Loss,
+  failures: readonly Loss[],
+  affected: ReadonlyMap<string, Loss>,
+): Sliced<Surroundings['region']> {
+  const regionOf = ({ instance }: Loss) => instance.registration.metadata.region;
+  const name = regionOf(loss);
+  if (name === undefined || (loss.kind !== 'heartbeats' && loss.kind !== 'check')) return undefined;
+  const isTogether = (other: Loss) =>
+    other.kind !== 'crash' &&
+    nameOf(other) !== nameOf(loss) &&
+    Math.abs(latestMsOf(other) - latestMsOf(loss)) <= togetherMs;
+  const there = yield* findingFirstOfEach(failures, (other) => isTogether(other) && regionOf(other) === name);
+  const elsewhere = yield* findingFirstOfEach(
+    failures,
+    (other) => isTogether(other) && (regionOf(other) ?? name) !== name,
+  );
+  const others = [...there.keys()];
+  const isRegional = there.size + 1 >= leastServicesOfRegion && there.size > 2 * elsewhere.size;
+  return isRegional && others.some((other) => !affected.has(other)) ? { name, others } : undefined;
+}

@@ -1,0 +1,198 @@
+import { type Sliced, slice } from '../../base/slices.ts';
+import type { Instance, RegistryEvent } from '../../model/machine.ts';
+import {
+  isFailureKind,
+  isRemoval,
+  isServing,
+  kindOfChange,
+  kindOfState,
+  type Loss,
+  type LossKind,
+  type Release,
+} from './losses.ts';
+
+/** A change counts as "shortly before" an outage for this long. A release that ran well for longer is no cause. */
+export const shortlyMs = 600_000;
+
+/** The known past of one service. */
+export interface ServicePast {
+  /** Consecutive events of the service, oldest first. */
+  readonly events: readonly RegistryEvent[];
+  /** The instances that were listed before the first of the events. */
+  readonly initial: readonly Instance[];
+  /** The number of further instances that were listed then. They have no event here, and count as serving. */
+  readonly unseen: number;
+}
+
+/** A period in which no instance served. */
+export interface Downtime {
+  /** The loss of the last instance that served, or a later loss that says more about the cause. */
+  loss: Loss;
+  /** It is absent if the downtime began before the events that were read. */
+  readonly begin: RegistryEvent | undefined;
+  end?: RegistryEvent;
+}
+
+/** Replays the events of a service, and notes when its instances stopped serving. All lists have the oldest item first. */
+export class Timeline {
+  readonly losses: Loss[] = [];
+  readonly downtimes: Downtime[] = [];
+  readonly releases: Release[] = [];
+  /** The latest known instance, whose registration names the dependencies even if the service is gone. */
+  latest: Instance | undefined;
+  readonly #isIncluded: (instance: Instance) => boolean;
+  #serving = 0;
+  readonly #open = new Map<string, Loss>();
+  /** The losses of removed instances. Each new instance replaces the latest of them. */
+  readonly #vacancies: Loss[] = [];
+  /** When instances were added that replaced no removed instance. */
+  readonly #additionsMs: number[] = [];
+  /** The ids of new instances that have not served yet. */
+  readonly #starting = new Set<string>();
+  readonly #instancesOfVersion = new Map<string, number>();
+  /** A release stays suspect while its instances keep failing. */
+  readonly #suspects = new Map<string, { readonly release: Release; untilMs: number }>();
+  #version: string | undefined;
+
+  constructor(isIncluded: (instance: Instance) => boolean) {
+    this.#isIncluded = isIncluded;
+  }
+
+  *replaying({ events, initial, unseen }: ServicePast): Sliced<this> {
+    this.#serving = unseen;
+    for (const instance of initial) {
+      if (slice.isOver()) yield;
+      if (!this.#isIncluded(instance)) continue;
+      this.latest = instance;
+      this.#version = instance.registration.version;
+      this.#count(instance, 1);
+      const kind = kindOfState(instance);
+      if (kind) this.#begin(kind, instance, undefined);
+    }
+    const loss = this.losses.at(-1);
+    if (loss && this.#serving === 0) this.downtimes.push({ loss, begin: undefined });
+    for (const event of events) {
+      if (slice.isOver()) yield;
+      this.#apply(event);
+    }
+    return this;
+  }
+
+  #apply(event: RegistryEvent): void {
+    const { instance } = event;
+    const before = event.previous && this.#isIncluded(event.previous) ? event.previous : null;
+    const isIncluded = this.#isIncluded(instance);
+    if (!before && !isIncluded) return;
+    const after = isIncluded && !isRemoval(event) ? instance : null;
+    this.latest = instance;
+    if (after && after.registration.version !== before?.registration.version) this.#noteVersion(event);
+    if (before) this.#count(before, -1);
+    if (after) this.#count(after, 1);
+    if (!before) this.#starting.add(instance.registration.id);
+    // An instance that moves to another environment has left this one.
+    const kind = isIncluded ? kindOfChange(event) : 'stop';
+    const loss = kind ? this.#lose(kind, event, isServing(before)) : this.#serve(event);
+    if (!after) this.#remove(event);
+    this.#noteDowntime(event, loss);
+  }
+
+  #count(instance: Instance, change: 1 | -1): void {
+    const { version } = instance.registration;
+    this.#instancesOfVersion.set(version, (this.#instancesOfVersion.get(version) ?? 0) + change);
+    if (isServing(instance)) this.#serving += change;
+  }
+
+  #noteVersion(event: RegistryEvent): void {
+    const { version } = event.instance.registration;
+    const previousVersion = this.#version;
+    const instances = this.#instancesOfVersion.get(version);
+    if (instances) return;
+    this.#version = version;
+    if (previousVersion === undefined || previousVersion === version) return;
+    const release = { event, previousVersion };
+    this.releases.push(release);
+    const isRollback = instances === 0 && version.localeCompare(previousVersion, 'en', { numeric: true }) < 0;
+    if (isRollback) this.#suspects.delete(version);
+    else this.#suspects.set(version, { release, untilMs: event.atMs + shortlyMs });
+  }
+
+  #serve(event: RegistryEvent): undefined {
+    const { id } = event.instance.registration;
+    const isNew = this.#starting.delete(id);
+    const own = this.#open.get(id);
+    if (own) this.#end(own, event);
+    if (!isNew || (own && hasLeft(own))) return;
+    let vacancy = this.#vacancies.pop();
+    while (vacancy?.end) vacancy = this.#vacancies.pop();
+    if (vacancy) this.#end(vacancy, event);
+    else this.#additionsMs.push(event.atMs);
+  }
+
+  /** Returns the loss that the event begins, or `undefined` if the event only continues an earlier loss. */
+  #lose(kind: LossKind, event: RegistryEvent, hasServed: boolean): Loss | undefined {
+    const { instance, previous } = event;
+    const open = this.#open.get(instance.registration.id);
+    // A new instance that waits for its first check has not failed.
+    if (!open) return hasServed || kind !== 'unchecked' ? this.#begin(kind, instance, event) : undefined;
+    if (kind === 'restart' || kind === 'unchecked') return undefined;
+    const isNewProcess = previous === null || previous.registration.version !== instance.registration.version;
+    const isUndrained = open.kind === 'drain' && !instance.maintenance?.draining;
+    const isDrainLeft = kind === 'drain' && instance.status === 'up' && open.kind !== 'drain';
+    // An instance that stays silent after a restart may have lost the registry, so the restart remains the cause.
+    const saysMore = open.kind === 'unchecked' || (open.kind === 'restart' && kind !== 'heartbeats');
+    if (!isNewProcess && !isUndrained && !isDrainLeft && !saysMore && !hasLeft(open)) return undefined;
+    this.#end(open, event);
+    return this.#begin(kind, instance, event);
+  }
+
+  #begin(kind: LossKind, instance: Instance, event: RegistryEvent | undefined): Loss {
+    const suspect = this.#suspects.get(instance.registration.version);
+    const isSuspect = event && suspect && isFailureKind(kind) && event.atMs <= suspect.untilMs;
+    if (isSuspect) suspect.untilMs = event.atMs + shortlyMs;
+    const loss = { kind, instance, event, release: isSuspect ? suspect.release : undefined };
+    this.losses.push(loss);
+    this.#open.set(instance.registration.id, loss);
+    return loss;
+  }
+
+  #end(loss: Loss, event: RegistryEvent): void {
+    loss.end = event;
+    this.#open.delete(loss.instance.registration.id);
+  }
+
+  #remove(event: RegistryEvent): void {
+    const { instance } = event;
+    const loss = this.#open.get(instance.registration.id);
+    this.#starting.delete(instance.registration.id);
+    if (!loss) return;
+    if (loss.event !== event) loss.removal = event;
+    // A supervisor can start the replacement before the registry notices that the heartbeats have stopped.
+    const silentMs = instance.lastHeartbeatMs + instance.registration.ttl.heartbeat_interval * 1_000;
+    const isReplaced = loss.kind === 'heartbeats' && (this.#additionsMs.at(-1) ?? 0) > silentMs;
+    if (isReplaced) this.#additionsMs.pop();
+    const isPlanned = loss.kind === 'stop' || loss.kind === 'drain';
+    if (this.#serving > 0 && (isPlanned || isReplaced)) this.#end(loss, event);
+    else this.#vacancies.push(loss);
+  }
+
+  #noteDowntime(event: RegistryEvent, loss: Loss | undefined): void {
+    const last = this.downtimes.at(-1);
+    if (!last || last.end) {
+      if (loss && this.#serving === 0) this.downtimes.push({ loss, begin: event });
+    } else if (this.#serving > 0) last.end = event;
+    else if (loss && explainsBetter(loss, last)) last.loss = loss;
+  }
+}
+
+/** Returns whether the instance of a loss has been removed. */
+export function hasLeft({ removal, event }: Loss): boolean {
+  return removal !== undefined || (event !== undefined && isRemoval(event));
+}
+
+/** Returns whether a loss during a downtime is its real cause, such as a new version that fails after the old one stopped. */
+function explainsBetter(later: Loss, { loss, begin }: Downtime): boolean {
+  if (loss.kind === 'unchecked') return true;
+  if (loss.kind === 'restart') return loss.end === later.event;
+  const isSoon = begin !== undefined && (later.event?.atMs ?? 0) - begin.atMs <= shortlyMs;
+  return !isFailureKind(loss.kind) && later.release !== undefined && isSoon;
+}
