@@ -11,6 +11,7 @@ import { History } from '../../src/history/history.ts';
 import type { HistoryQuery } from '../../src/model/history.ts';
 import { MachineDriver, registration } from '../../test/registry/machine-driver.ts';
 import { median } from './percentiles.ts';
+import { measureWhy } from './why.ts';
 
 const instances = 100_000;
 const hourMs = 3_600_000;
@@ -77,3 +78,5 @@ try {
   await database.close();
   rmSync(directory, { recursive: true });
 }
+
+await measureWhy();

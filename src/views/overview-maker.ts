@@ -10,6 +10,7 @@ import type { Position } from '../registry/command-executor.ts';
 import { deadline } from '../registry/leases.ts';
 import { countsOfEnvironments, findingAbsentFromProduction } from './environments.ts';
 import { FailedRegions } from './failed-regions.ts';
+import { findingFailuresBeforeRestart } from './failures-before-restart.ts';
 import { findingLostDependents, type LostDependents } from './lost-dependents.ts';
 import {
   expiredMs as failuresCountMs,
@@ -148,7 +149,7 @@ export function* makingOverview(
     instances,
     failed,
     flapping,
-    expiredMs,
+    longestExpired,
     last,
     canBeCalled,
     downIn,
@@ -158,13 +159,15 @@ export function* makingOverview(
   } of parts) {
     if (slice.isOver(longStep)) yield;
     const ids = new TopN<string>(maxNames, (one, other) => one < other);
-    let unhealthyMs = expiredMs;
+    const beforeRestart = yield* findingFailuresBeforeRestart(problem.service, history);
+    const failedMsOf = (instance: Instance) => beforeRestart.get(instance.leaseId) ?? unhealthySince(instance);
+    let unhealthyMs = longestExpired ? failedMsOf(longestExpired.instance) : Number.POSITIVE_INFINITY;
     let removalMs = Number.POSITIVE_INFINITY;
     for (const instance of instances) {
       if (slice.isOver()) yield;
       if (instance.status !== 'unhealthy') continue;
       ids.take(instance.registration.id);
-      unhealthyMs = Math.min(unhealthyMs, unhealthySince(instance));
+      unhealthyMs = Math.min(unhealthyMs, failedMsOf(instance));
       // An instance that is unhealthy only because of a probe is not removed at its next lease deadline.
       const { to, atLeaseMs } = deadline(instance);
       if (to === 'removed') removalMs = Math.min(removalMs, wallMs + atLeaseMs - leaseMs);
@@ -406,7 +409,7 @@ function partsOf(catalog: ReadonlyCatalog, candidate: Candidate, lost: LostDepen
     instances: service?.sorted() ?? ([] as readonly Instance[]),
     failed: failed[kind],
     flapping,
-    expiredMs: longestExpired ? unhealthySince(longestExpired.instance) : Number.POSITIVE_INFINITY,
+    longestExpired,
     last,
     canBeCalled,
     downIn,

@@ -10,7 +10,7 @@ export interface WhyQuery {
 /**
  * The recorded cause of an outage:
  *
- * - `crash`: the process ended with an exit code other than 0, or by a signal.
+ * - `crash`: the process ended with an exit code other than 0, by a signal, or by an uncaught exception.
  * - `release`: the instances failed soon after a new version had registered.
  * - `check`: a health check failed.
  * - `dependency`: a service on which this service depends failed first.
@@ -48,7 +48,7 @@ export interface Fact {
 /** Explains an outage of a service from the history. Every interface shows this same result. */
 export interface Explanation {
   readonly service: string;
-  /** The answer in one or two sentences. It also says so if there was no outage, or if the history has no cause. */
+  /** The answer in a few sentences. It also says so if there was no outage, or if the history has no cause. */
   readonly summary: string;
   /** When the outage began; absent if there was none, or if it began before the history. */
   readonly began_at?: string | undefined;

@@ -1,11 +1,9 @@
 import type { ClusterEvent } from '../../model/causes/cluster-events.ts';
 import type { Cause } from '../../model/causes/explanation.ts';
+import type { RegistryEvent } from '../../model/machine.ts';
 import { isFailureKind, type Loss, type LossKind } from './losses.ts';
 import type { Outage } from './outages.ts';
 import { clauseOf, releaseClauseOf, timeOf } from './sentences.ts';
-
-/** A restart and the changes of status that it causes are recorded at most this far apart. */
-const restartSpanMs = 10_000;
 
 const causeOfKind: Readonly<Record<LossKind, Cause | undefined>> = {
   crash: 'crash',
@@ -27,7 +25,7 @@ export interface OwnCause {
 export function ownCauseOf(outage: Outage, clusterEvents: readonly ClusterEvent[]): OwnCause {
   const { loss, losses } = outage;
   const { kind, release, instance } = loss;
-  if (kind === 'restart') return { cause: 'registry', clause: restartClauseOf(loss, clusterEvents) };
+  if (kind === 'restart') return { cause: 'registry', clause: restartClauseOf(loss) };
   const gap = kind === 'heartbeats' ? clusterEvents.findLast((event) => endedHeartbeats(event, loss)) : undefined;
   if (gap) return { cause: 'registry', clause: `${gapClauseOf(gap)}, and ${clauseOf(loss)}` };
   // The new version is not the cause if instances of another version failed in the same way after its release.
@@ -43,14 +41,16 @@ export function ownCauseOf(outage: Outage, clusterEvents: readonly ClusterEvent[
   return { cause: causeOfKind[kind], clause: clauseOf(loss) };
 }
 
-function restartClauseOf(loss: Loss, clusterEvents: readonly ClusterEvent[]): string {
+function restartClauseOf(loss: Loss): string {
   const { event, removal, instance } = loss;
-  const isRestored = clusterEvents.some(
-    ({ type, at }) => type === 'restored' && event && Math.abs(Date.parse(at) - event.atMs) <= restartSpanMs,
-  );
-  const restart = `the registry ${isRestored ? 'was restored from a backup' : 'restarted'}`;
+  const restart = registryClauseOf(event);
   if (removal?.type !== 'expired') return `${restart}, and ${clauseOf(loss)}`;
   return `${restart}, and instance ${instance.registration.id} sent no heartbeat after that`;
+}
+
+/** Says what made a status `unknown`. The event has a reason only if that was not a restart. */
+export function registryClauseOf(event: RegistryEvent | undefined): string {
+  return event?.reason ?? 'the registry restarted';
 }
 
 /** Returns whether the registry could accept no request during the period of this event. */

@@ -11,6 +11,7 @@ import type { Explanation, WhyQuery } from '../../model/causes/explanation.ts';
 import type { Environment } from '../../model/records.ts';
 import { formatTimestamp } from '../../registry/catalog/views.ts';
 import type { RegistryState } from '../../registry/registry-state.ts';
+import { registryClauseOf } from './causes.ts';
 import { dependenciesDownNow, findFailedDependencies } from './dependencies.ts';
 import { EventReader } from './event-reader.ts';
 import { collectingFacts } from './facts.ts';
@@ -99,7 +100,7 @@ async function explainOutage(state: State, reader: EventReader, inquiry: Inquiry
     ...sentences,
     ...(hasLater && !end ? ['The service has too many later changes to find the end of this outage.'] : []),
     ...(restart && restart.revision > (begin?.revision ?? 0)
-      ? [`Later, its status was unknown for a while, because the registry restarted at ${timeOf(restart.atMs)}.`]
+      ? [`Later, its status was unknown for a while, because ${registryClauseOf(restart)} at ${timeOf(restart.atMs)}.`]
       : []),
     ...(chain.length > 0 && !isOver ? [] : warning),
   ].join(' ');

@@ -52,7 +52,7 @@ export function clauseOf({ kind, instance, event }: Loss): string {
     case 'heartbeats':
       return `${subject} sent no heartbeat after ${timeOf(instance.lastHeartbeatMs)}`;
     case 'drain':
-      return `${subject} was drained${byWhom(event)}${withReason(event?.reason ?? instance.maintenance?.reason)}`;
+      return `${subject} was drained${byWhom(event)}${withReason(instance.maintenance?.note ?? instance.maintenance?.reason)}`;
     case 'stop':
       return event ? removalClauseOf(event) : `${subject} was removed`;
     case 'restart':
@@ -81,7 +81,7 @@ export function releaseClauseOf({ event, previousVersion }: Release): string {
   return `version ${event.instance.registration.version} was registered${byWhom(event)} to follow ${previousVersion}`;
 }
 
-/** Describes an update of a listed instance that somebody requested, or returns `null` if the event is none. */
+/** Describes a change of an instance's registration or weight. It returns `null` for any other event. */
 export function updateClauseOf(event: RegistryEvent): string | null {
   const { type, instance, previous } = event;
   if (type !== 'updated' || !previous) return null;

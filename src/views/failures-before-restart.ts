@@ -1,0 +1,25 @@
+import { type Sliced, slice } from '../base/slices.ts';
+import type { EventHistory } from '../history/event-history.ts';
+import { unhealthySince } from './service-past.ts';
+
+/**
+ * Finds since when instances have been failing across restarts of the registry. A restart erases the results of all
+ * checks, so the state of a check that fails again shows only the time after the restart.
+ * @returns the times by lease id, for the instances that have not been up since
+ */
+export function* findingFailuresBeforeRestart(
+  service: string,
+  history: EventHistory,
+): Sliced<ReadonlyMap<number, number>> {
+  const sinceMs = new Map<number, number>();
+  const recovered = new Set<number>();
+  for (const { instance, previous } of history.ofService(service)) {
+    if (slice.isOver()) yield;
+    if (!instance.checks || recovered.has(instance.leaseId)) continue;
+    if (previous?.status === 'up' || instance.status === 'up') recovered.add(instance.leaseId);
+    else if (previous?.status === 'unhealthy' && instance.status === 'unknown') {
+      sinceMs.set(instance.leaseId, unhealthySince(previous));
+    }
+  }
+  return sinceMs;
+}

@@ -1,0 +1,101 @@
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { expect, onTestFinished, test } from 'vitest';
+import { adminTokenOf } from '../../src/api/access/secrets.ts';
+import type { Cause, Explanation } from '../../src/model/causes/explanation.ts';
+import { Cluster, clusterSecret, fastProgram, patientRequests } from './cluster.ts';
+import { call, registration } from './rest.ts';
+import { waitFor } from './wait-for.ts';
+
+const longLease = { heartbeat_interval: 100, unhealthy_after: 300, remove_after: 600 };
+
+/** The cause of each incident by the name of its service, and words that the summary must have. */
+const incidents: Readonly<Record<string, readonly [Cause, string]>> = {
+  crashing: ['crash', 'crashed with exit code 7'],
+  released: ['release', 'version 2.0.0 was registered'],
+  checked: ['check', '503'],
+  web: ['dependency', '(web → api → db). db went down because instance a crashed with signal SIGKILL'],
+  drained: ['drain', 'drained by night-shift (127.0.0.1) with the reason "new disk"'],
+  silent: ['heartbeats', 'sent no heartbeat'],
+  bystander: ['registry', 'the registry restarted'],
+};
+
+test('names the cause of seven incidents, also after a later restart of all members', async () => {
+  const cluster = await Cluster.start({ env: patientRequests });
+  onTestFinished(() => cluster.stop());
+  const failing = createServer((_request, response) => response.writeHead(503).end()).listen(0, '127.0.0.1');
+  onTestFinished(() => void failing.close());
+  await once(failing, 'listening');
+
+  const send = async (method: 'POST' | 'PUT' | 'DELETE', path: string, body?: object, token?: string) => {
+    const headers = token ? { authorization: `Bearer ${token}` } : {};
+    const answer = await call(cluster.url(0), method, path, body, { headers, timeoutMs: 30_000 });
+    expect(answer.status, JSON.stringify(answer.body)).toBeLessThan(300);
+    return answer.body;
+  };
+  const register = (name: string, more = {}) =>
+    send('POST', '/v1/services', registration(name, 'a', { ttl: longLease, ...more }));
+  const runUntilExit = async (name: string, version: string, script: string) => {
+    const flags = ['--id', 'a', '--version', version, '--interface', 'CLI=run', '--keep-alive'];
+    const env = { PATH: process.env.PATH ?? '', MANIFEST_URL: cluster.urls.join(',') };
+    const command = [fastProgram(), 'register', name, ...flags, '--', 'sh', '-c', script];
+    await once(spawn(process.execPath, command, { stdio: 'ignore', env }), 'exit');
+  };
+  const why = async (name: string, member = 0): Promise<Explanation> =>
+    (await call(cluster.url(member), 'GET', `/v1/why/${name}`)).body;
+  const explained = (name: string) =>
+    waitFor(async () => ((await why(name)).cause ? why(name) : undefined), {
+      timeoutMs: 30_000,
+      what: `an outage of ${name}`,
+    });
+  const restartAll = async () => {
+    await Promise.all(cluster.members.map((_, member) => cluster.kill(member, 'SIGTERM')));
+    for (const member of cluster.members.keys()) cluster.startMember(member);
+    await cluster.ready();
+  };
+
+  const stages: Readonly<Record<string, () => Promise<unknown>>> = {
+    crashing: () => runUntilExit('crashing', '1.0.0', 'exit 7'),
+    async released() {
+      await register('released');
+      await runUntilExit('released', '2.0.0', 'exit 1');
+    },
+    checked() {
+      const target = `http://127.0.0.1:${(failing.address() as AddressInfo).port}/health`;
+      return register('checked', { checks: [{ type: 'http', target, interval: 1 }] });
+    },
+    async web() {
+      await register('api', { metadata: { dependencies: ['db'] } });
+      await register('web', { metadata: { dependencies: ['api'] } });
+      await runUntilExit('db', '1.0.0', 'kill -9 $$');
+      for (const name of ['api', 'web']) await send('DELETE', `/v1/services/${name}/a?reason=exit+code+1`);
+    },
+    async drained() {
+      const rights = { name: 'night-shift', write: ['drained'] };
+      const { token } = await send('POST', '/v1/tokens', rights, adminTokenOf(clusterSecret));
+      await register('drained');
+      await send('PUT', '/v1/services/drained/a/maintenance', { draining: true, reason: 'new disk' }, token);
+    },
+    silent: () => register('silent', { ttl: { heartbeat_interval: 1, unhealthy_after: 2, remove_after: 600 } }),
+  };
+  await register('bystander');
+  const found = new Map<string, Explanation>();
+  await Promise.all(
+    Object.entries(stages).map(async ([name, stage]) => {
+      await stage();
+      found.set(name, await explained(name));
+    }),
+  );
+  await restartAll();
+  found.set('bystander', await explained('bystander'));
+  await restartAll();
+
+  for (const [position, [name, [cause, words]]] of Object.entries(incidents).entries()) {
+    const expected = { cause, summary: expect.stringContaining(words), began_at: found.get(name)?.began_at };
+    expect(found.get(name)).toMatchObject(expected);
+    expect(await why(name, position % cluster.members.length)).toMatchObject(expected);
+  }
+  expect((await why('db')).affected).toEqual(['api', 'web']);
+}, 180_000);

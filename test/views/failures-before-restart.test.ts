@@ -1,0 +1,24 @@
+import { expect, test } from 'vitest';
+import { inOneGo } from '../../src/base/slices.ts';
+import { makingOverview } from '../../src/views/overview-maker.ts';
+import { Incidents } from './why/incidents.ts';
+
+test.each(['down', 'unhealthy'])('keeps the start of a problem of the kind %s across restarts', (kind) => {
+  const stage = new Incidents();
+  const problems = () =>
+    inOneGo(makingOverview(stage.state.catalog, stage.state.position, stage.history.recent)).value.problems;
+  if (kind === 'unhealthy') stage.start('db/b');
+  stage.start('db', { hasCheck: true });
+  stage.report('db', 'critical');
+  const since = stage.now;
+  for (let restarts = 0; restarts < 2; restarts++) {
+    stage.wait(60);
+    stage.newTerm(true);
+    stage.report('db', 'critical');
+    expect(problems()).toMatchObject([{ kind, since }]);
+  }
+  stage.report('db', 'passing');
+  stage.wait(60);
+  stage.report('db', 'critical');
+  expect(problems()).toMatchObject([{ kind, since: stage.now }]);
+});
