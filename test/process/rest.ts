@@ -17,7 +17,7 @@ export interface CallOptions {
 /** One request, one answer, no retries. @throws when no answer came */
 export async function call(
   url: string,
-  method: 'GET' | 'POST' | 'PUT' | 'DELETE',
+  method: 'GET' | 'POST' | 'PUT' | 'PATCH' | 'DELETE',
   path: string,
   body?: unknown,
   options: CallOptions = {},

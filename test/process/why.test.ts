@@ -29,7 +29,7 @@ test('names the cause of seven incidents, also after a later restart of all memb
   onTestFinished(() => void failing.close());
   await once(failing, 'listening');
 
-  const send = async (method: 'POST' | 'PUT' | 'DELETE', path: string, body?: object, token?: string) => {
+  const send = async (method: 'POST' | 'PATCH' | 'DELETE', path: string, body?: object, token?: string) => {
     const headers = token ? { authorization: `Bearer ${token}` } : {};
     const answer = await call(cluster.url(0), method, path, body, { headers, timeoutMs: 30_000 });
     expect(answer.status, JSON.stringify(answer.body)).toBeLessThan(300);
@@ -76,7 +76,7 @@ test('names the cause of seven incidents, also after a later restart of all memb
       const rights = { name: 'night-shift', write: ['drained'] };
       const { token } = await send('POST', '/v1/tokens', rights, adminTokenOf(clusterSecret));
       await register('drained');
-      await send('PUT', '/v1/services/drained/a/maintenance', { draining: true, reason: 'new disk' }, token);
+      await send('PATCH', '/v1/services/drained/a/maintenance', { draining: true, reason: 'new disk' }, token);
     },
     silent: () => register('silent', { ttl: { heartbeat_interval: 1, unhealthy_after: 2, remove_after: 600 } }),
   };
