@@ -63,7 +63,16 @@ export async function startTestRegistry({ authToken }: TestRegistryOptions = {})
   const { registry, cluster } = member;
   metrics.watchServices(cluster);
   const compat = compatOf(member, options);
-  const apis = { registry, cluster, compat, authToken: authToken ?? null, passTokenOn: false, logger, metrics };
+  const apis = {
+    registry,
+    cluster,
+    compat,
+    tokens: registry.tokens,
+    authToken: authToken ?? null,
+    passTokenOn: false,
+    logger,
+    metrics,
+  };
   const rest = createRestServer(apis);
   const grpc = createGrpcServer(apis);
   await rest.listen({ host, port: 0 });

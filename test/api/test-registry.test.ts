@@ -78,3 +78,8 @@ test('a member names the clients that watch a service, over REST and gRPC', asyn
   expect(await grpc.calls.watchers('other')).toEqual([]);
   await watch.return();
 });
+
+test('the test registry tells a caller who it is, as a member does', async () => {
+  await using registry = await startTestRegistry();
+  expect((await fetch(`${registry.url}/v1/whoami`)).status).toBe(200);
+});
