@@ -171,7 +171,7 @@ export class LocalReads {
   }
 
   async why(query: WhyQuery, options: ServedOptions = {}): Promise<ReadResponse<Explanation>> {
-    // The explanation reads pages of the history, one at a time.
+    // The estimate covers a search of all services, and as many changes as a page of the history has.
     const bytes = () => this.#memoryOfSearch() + this.#memoryOf(2 * defaultHistoryLimit);
     const requester = await this.#turnToSearch(() => ({}), options, bytes);
     const answer = this.#answer(null, options);
