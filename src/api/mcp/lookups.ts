@@ -68,9 +68,14 @@ export async function ownersOf(reader: Reader, services: readonly string[]): Pro
 
 /** Returns the registered service that a mistyped name most likely means. */
 export async function similarService(reader: Reader, name: string): Promise<string | undefined> {
-  const { services } = (await reader.run(operations.catalog, { name: name.charAt(0), limit: 200 })).value;
-  const names = services.map((each) => each.name);
-  return nearestName(name, names) ?? undefined;
+  // The first read reaches every part of a large catalog, and the second read finds a mistake in the first letter.
+  for (const prefix of [name.charAt(0), undefined]) {
+    const { services } = (await reader.run(operations.catalog, { name: prefix, limit: maxRecordsPerRead })).value;
+    const names = services.map((each) => each.name);
+    const similar = nearestName(name, names);
+    if (similar) return similar;
+  }
+  return undefined;
 }
 
 export async function notRegistered(reader: Reader, name: string): Promise<RegistryError> {

@@ -95,6 +95,7 @@ test('waits for a version', async () => {
 
 test.each([
   ['get_service', { service: 'biling' }, /find_capability.*"similar_service":"billing"/],
+  ['get_service', { service: 'pilling' }, /"similar_service":"billing"/],
   ['what_breaks', { service: 'nobody' }, /find_capability/],
   ['get_service', { name: 'billing' }, /Unknown argument name. Use service/],
   ['find_capability', { task: 'x'.repeat(513) }, /at most 512/],
