@@ -78,7 +78,7 @@ const observe = `
   const seen = [];
   const tasks = [];
   const look = () => {
-    const count = /([\\d,]+) instances/.exec(document.querySelector('h1')?.textContent ?? '')?.[1];
+    const count = /([\\d,]+) instances/.exec(document.querySelector('hgroup p')?.textContent ?? '')?.[1];
     if (count) seen.push([Date.now(), Number(count.replaceAll(',', ''))]);
   };
   new MutationObserver(look).observe(document, { subtree: true, childList: true, characterData: true });

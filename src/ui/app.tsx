@@ -1,5 +1,4 @@
 import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
-import { Gate } from './access/gate.tsx';
 import { gate } from './access/session.ts';
 import { isLost, isStatusOnly, respondingUrl } from './live/freshness.ts';
 import { replacedClusters, replacedReaders } from './live/use-view.ts';
@@ -17,6 +16,9 @@ import type { Page } from './pages/page.ts';
 const pages: Readonly<Record<string, () => Promise<{ readonly default: Page }>>> = {
   '': () => import('./pages/overview/overview-page.tsx'),
   services: () => import('./pages/services/services-page.tsx'),
+  // The names with a slash cannot be the first part of a route, so no URL opens these pages directly.
+  'services/one': () => import('./pages/service/service-page.tsx'),
+  '/gate': () => import('./access/gate.tsx'),
   graph: () => import('./pages/graph/graph-page.tsx'),
   cluster: () => import('./pages/cluster/cluster-page.tsx'),
   timeline: () => import('./pages/timeline/timeline-page.tsx'),
@@ -101,14 +103,21 @@ export function App() {
   useEffect(() => {
     if (gate.value) document.title = 'Manifest';
   }, [gate.value]);
-  return gate.value ? <Gate /> : <Registry key={replacedReaders.value} />;
+  return gate.value ? <LoadedGate /> : <Registry key={replacedReaders.value} />;
+}
+
+function LoadedGate() {
+  const Gate = usePage('/gate');
+  return Gate && <Gate subject={null} query={{}} />;
 }
 
 function Registry() {
   const { page, subject, query } = route.value;
   // A member that can report only its status would leave other pages empty, so show the cluster page, which says what
   // to do.
-  const Page = usePage(isStatusOnly.value ? 'cluster' : page);
+  const Page = usePage(
+    isStatusOnly.value ? 'cluster' : page === 'services' && subject !== null ? 'services/one' : page,
+  );
   const main = useRef<HTMLElement>(null);
   const isFirst = useRef(true);
   useEffect(() => {

@@ -1,6 +1,6 @@
 import { readFile } from 'node:fs/promises';
 import { createRequire } from 'node:module';
-import type { Browser, Page } from 'playwright-core';
+import type { Browser, Locator, Page } from 'playwright-core';
 import { afterAll, describe, expect } from 'vitest';
 import { chromiumPath, launchChromium, screens } from '../../scripts/ui/chromium.ts';
 
@@ -67,6 +67,11 @@ export async function openUi(url: string, { path = '/', size = 'desktop', theme 
       await context.close();
     },
   });
+}
+
+/** Finds the headline of a page together with the line of details below it, if they have all of these texts. */
+export function headline(page: Page, ...texts: readonly (string | RegExp)[]): Locator {
+  return texts.reduce((found, hasText) => found.filter({ hasText }), page.locator('hgroup'));
 }
 
 const axePath = createRequire(import.meta.url).resolve('axe-core/axe.min.js');

@@ -5,7 +5,7 @@ import type { ClusterStatus } from '../../src/model/service.ts';
 import { startTestRegistry } from '../../src/testing/index.ts';
 import { size } from '../../src/ui/pages/cluster/cluster-units.ts';
 import { startCluster } from '../process/cluster.ts';
-import { describeInBrowser, expectAccessible, openUi } from './browser.ts';
+import { describeInBrowser, expectAccessible, headline, openUi } from './browser.ts';
 import { instancesOf, startWith } from './registry.ts';
 
 const shownMs = 60_000;
@@ -134,7 +134,7 @@ describeInBrowser('the page of the cluster', () => {
     };
     await page.route(/\/v1\/cluster(\?.*)?$/, (route) => hang(route).catch(() => undefined));
     await page.reload();
-    await page.getByRole('heading', { name: /^Writes fail: .* services?\.$/ }).waitFor();
+    await headline(page, /^Writes fail: .* services?\. ?$/).waitFor();
     await page.getByText('instances were up.').waitFor();
     await page.getByRole('link', { name: 'Writes fail' }).click();
     await page.locator('.cluster').getByRole('heading', { name: 'Writes fail: too few disks respond.' }).waitFor();

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { describeInBrowser, expectAccessible, openUi } from './browser.ts';
+import { describeInBrowser, expectAccessible, headline, openUi } from './browser.ts';
 import { instancesOf, startWith } from './registry.ts';
 
 const ttl = { heartbeat_interval: 10, unhealthy_after: 30, remove_after: 3_600 };
@@ -18,12 +18,12 @@ describeInBrowser('a service with no instance up', () => {
     await registry.advance(600_000);
     await using page = await openUi(registry.url);
     const icons = (rows: string) => page.locator(`${rows} .icon`);
-    const open = async (name: string, headline: RegExp) => {
+    const open = async (name: string, text: RegExp) => {
       await page.getByRole('link', { name, exact: true }).first().click();
-      await page.getByRole('heading', { name: headline }).waitFor();
+      await headline(page, text).waitFor();
     };
 
-    await open('Overview', /^ledger is down\. .* of 5 services; 3 services need attention\.$/);
+    await open('Overview', /^ledger is down\. .* of 5 services\. 3 services need attention\.$/);
     expect(await icons('.problems li').evaluateAll((all) => all.map((icon) => icon.ariaLabel))).toEqual([
       'down',
       'unhealthy',
@@ -46,7 +46,7 @@ describeInBrowser('a service with no instance up', () => {
     await expectAccessible(page);
 
     await open('Services', /^ledger is down\. 5 services, /);
-    await open('ledger', /^ledger 1\.0\.0, down: none of 3 up/);
+    await open('ledger', /^ledger is down\. 0 of 3 instances up\. Version 1\.0\.0/);
     expect(await page.locator('.service-instances td:last-child time').first().textContent()).toMatch(/^1\d min ago$/);
   });
 });

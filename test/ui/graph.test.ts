@@ -2,7 +2,7 @@ import { beforeAll, expect, it } from 'vitest';
 import { ManifestClient } from '../../src/client/index.ts';
 import type { RelatedService } from '../../src/model/dependencies.ts';
 import { startTestRegistry, type TestRegistry } from '../../src/testing/index.ts';
-import { describeInBrowser, expectAccessible, openUi } from './browser.ts';
+import { describeInBrowser, expectAccessible, headline, openUi } from './browser.ts';
 import { failingLease, instancesOf, startWith } from './registry.ts';
 
 /** Each service with its dependencies. `mail` is missing, and two services depend on each other. */
@@ -44,11 +44,10 @@ describeInBrowser('the graph', () => {
 
   it('shows the steps, the missing service and the cycle', async () => {
     await using page = await openUi(registry.url, { path: '/graph' });
-    await page
-      .getByRole('heading', {
-        name: '7 services start in 4 steps. mail is missing. planner and reviewer depend on each other.',
-      })
-      .waitFor();
+    await headline(
+      page,
+      '7 services start in 4 steps. mail is missing. planner and reviewer depend on each other.',
+    ).waitFor();
     await expect.poll(() => page.locator('.sheet [data-name]').count(), patience).toBe(7);
     expect(await page.locator('dt:text-is("Step 4") + dd').textContent()).toBe('shop');
     await expectAccessible(page);
@@ -254,7 +253,7 @@ describeInBrowser('the graph', () => {
     await register(other.url, { database: [], payments: ['database'], orders: ['payments', 'gone'], shop: ['orders'] });
     await client.deregister({ name: 'orders', id: 'orders-1' });
     await using page = await openUi(other.url, { path: '/graph' });
-    await page.getByRole('heading', { name: '4 services start in 4 steps. orders is missing.' }).waitFor();
+    await headline(page, '4 services start in 4 steps. orders is missing.').waitFor();
     expect(await page.locator('dt:text-is("Step 3") + dd .name').textContent()).toBe('orders');
   });
 
@@ -266,7 +265,7 @@ describeInBrowser('the graph', () => {
     await other.advance(61_000);
     await using page = await openUi(other.url, { path: '/graph/web' });
     await page.locator('.startup').waitFor();
-    expect(await page.locator('h1').textContent()).toContain('pdf and web are missing.');
+    expect(await headline(page).textContent()).toContain('pdf and web are missing.');
     expect(await page.locator('.outage > p').textContent()).toContain('No other service needs web.');
     await page.locator('dt:text-is("Step 2") + dd [data-name=web]').waitFor();
   });
@@ -301,11 +300,11 @@ describeInBrowser('the graph', () => {
     await using other = await startTestRegistry();
     await register(other.url, { web: ['pdf-export', 'search-index'] });
     await using page = await openUi(other.url, { path: '/graph', size: 'phone' });
-    await page.getByRole('heading', { name: 'pdf-export and search-index are missing.' }).waitFor();
+    await headline(page, 'pdf-export and search-index are missing.').waitFor();
     for (let width = 300; width <= 400; width += 10) {
       await page.setViewportSize({ width, height: 800 });
       const lines = await page
-        .locator('h1 a')
+        .locator('hgroup a')
         .evaluateAll((names) => names.map((name) => name.getClientRects().length));
       expect(lines).toEqual([1, 1]);
     }

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { describeInBrowser, openUi } from './browser.ts';
+import { describeInBrowser, headline, openUi } from './browser.ts';
 import { instancesOf, longLease, startWith } from './registry.ts';
 
 const billing = instancesOf('billing', 1, { metadata: { dependencies: ['database'] } });
@@ -48,9 +48,9 @@ describeInBrowser('an incident on all pages', () => {
     await registry.advance(120_000);
     await using page = await openUi(registry.url);
     await page.getByText('Breaks billing.').getByRole('link', { name: 'billing' }).click();
-    await page.getByRole('heading', { name: /^billing .*; broken without database$/ }).waitFor();
+    await headline(page, /^billing lacks a dependency\. .* Broken without database\.$/).waitFor();
     await registry.heartbeat({ name: 'database', id: 'database-1' });
-    await page.getByRole('heading', { name: /^billing .* other services$/ }).waitFor();
+    await headline(page, /^billing is up\. .* other services\.$/).waitFor();
   });
 
   it('says that a failed service is needed by one that has expired, as the overview does', async () => {
@@ -61,7 +61,7 @@ describeInBrowser('an incident on all pages', () => {
     const database = page.getByRole('row', { name: 'database' });
     expect(await database.getByRole('cell').nth(6).textContent()).toBe('1');
     await database.getByRole('link').click();
-    await page.getByRole('heading', { name: /^database .*needed by 1$/ }).waitFor();
+    await headline(page, /^database .*Needed by 1 service\.$/).waitFor();
     await page.locator('.related').getByRole('link', { name: 'billing' }).waitFor();
   });
 
@@ -72,7 +72,7 @@ describeInBrowser('an incident on all pages', () => {
     await using registry = await startWith([...instancesOf('database', 1), ...crashed, ...shop]);
     await registry.advance(120_000);
     await using page = await openUi(registry.url, { path: '/services/database' });
-    await page.getByRole('heading', { name: /^database .*needed by 1$/ }).waitFor();
+    await headline(page, /^database .*Needed by 1 service\.$/).waitFor();
     await page.locator('.related').getByRole('link', { name: 'billing' }).waitFor();
     await page.locator('.related').getByRole('link', { name: 'and 1 indirectly' }).waitFor();
   });

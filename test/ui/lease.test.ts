@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { endsWithLease, usedSeconds } from '../../src/ui/pages/services/lease.ts';
+import { endsWithLease, usedSeconds } from '../../src/ui/pages/service/lease.ts';
 
 const ttl = { heartbeat_interval: 10, unhealthy_after: 30, remove_after: 60 };
 const last_heartbeat = '2026-01-01T12:00:00.000Z';

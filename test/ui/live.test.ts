@@ -2,7 +2,7 @@ import { createServer, request as send } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import type { Page, Route } from 'playwright-core';
 import { expect, it } from 'vitest';
-import { describeInBrowser, openUi } from './browser.ts';
+import { describeInBrowser, headline, openUi } from './browser.ts';
 import { instancesOf, startWith } from './registry.ts';
 
 /** Passes requests below `path` on to a registry, except those whose path begins with `failing`. */
@@ -57,7 +57,7 @@ describeInBrowser('what a page shows', () => {
     for (const tab of tabs.slice(1)) await tab.goto(page.url());
     for (const tab of tabs) await tab.getByRole('heading', { name: 'No services registered yet.' }).waitFor();
     await registerOne(registry, 'billing');
-    for (const tab of tabs) await tab.getByRole('heading', { name: /1 instance of 1 service/ }).waitFor();
+    for (const tab of tabs) await headline(tab, '1 instance of 1 service').waitFor();
     const polls = async () => (await registry.calls.status()).members[0]?.figures?.watchers;
     await expect.poll(polls, { timeout: 30_000 }).toBe(1);
   });
@@ -68,7 +68,7 @@ describeInBrowser('what a page shows', () => {
     await page.getByRole('heading', { name: 'No services registered yet.' }).waitFor();
     await endSharedWorker(page, registry.url);
     await registerOne(registry, 'billing');
-    await page.getByRole('heading', { name: /1 instance of 1 service, all up/ }).waitFor();
+    await headline(page, 'All services are up.', '1 instance of 1 service.').waitFor();
   });
 
   it('is current again after the browser has ended the shared worker, also without the member that serves its file', async () => {
@@ -80,7 +80,7 @@ describeInBrowser('what a page shows', () => {
     proxy.failing = '/ui';
     await endSharedWorker(page, proxy.url);
     await registerOne(registry, 'billing');
-    await page.getByRole('heading', { name: /1 instance of 1 service, all up/ }).waitFor();
+    await headline(page, 'All services are up.', '1 instance of 1 service.').waitFor();
   });
 
   it('is current in a browser that forbids shared workers', async () => {
@@ -92,7 +92,7 @@ describeInBrowser('what a page shows', () => {
     await page.reload();
     await page.getByText('Live from node-1').waitFor();
     await registerOne(registry, 'billing');
-    await page.getByRole('heading', { name: /1 instance of 1 service, all up/ }).waitFor();
+    await headline(page, 'All services are up.', '1 instance of 1 service.').waitFor();
     expect(page.errors).toEqual([]);
   });
 
@@ -100,7 +100,7 @@ describeInBrowser('what a page shows', () => {
     await using registry = await startWith(instancesOf('billing', 1));
     using proxy = await startProxy(registry.url, '/registry');
     await using page = await openUi(proxy.url, { path: '/services' });
-    await page.getByRole('heading', { name: /1 service, 1 instance; all are up/ }).waitFor();
+    await headline(page, 'All services are up. 1 service, 1 instance.').waitFor();
     const request = await page.getByRole('link', { name: 'GET /v1/catalog' }).getAttribute('href');
     expect(request).toBe(`${proxy.url}/v1/catalog`);
     await page.getByRole('link', { name: 'billing' }).click();
@@ -112,7 +112,7 @@ describeInBrowser('what a page shows', () => {
     await using registry = await startWith(instancesOf('billing', 1));
     using proxy = await startProxy(registry.url);
     await using page = await openUi(proxy.url);
-    await page.getByRole('heading', { name: /1 instance of 1 service, all up/ }).waitFor();
+    await headline(page, 'All services are up.', '1 instance of 1 service.').waitFor();
     proxy.failing = '/v1/overview';
     await registerOne(registry, 'gateway');
     await page.getByText('This page gets no new data.').waitFor();
@@ -120,7 +120,7 @@ describeInBrowser('what a page shows', () => {
     await using late = await openUi(proxy.url);
     await late.getByText('This page appears when its data can be read again.').waitFor();
     proxy.failing = 'none';
-    await page.getByRole('heading', { name: /2 instances of 2 services, all up/ }).waitFor();
+    await headline(page, 'All services are up.', '2 instances of 2 services.').waitFor();
     await page.getByText('Live from node-1').waitFor();
   });
 

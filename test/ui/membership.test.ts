@@ -5,7 +5,7 @@ import { expect, it } from 'vitest';
 import { type Cluster, clusterSecret, fastProgram, startCluster } from '../process/cluster.ts';
 import { call, registration } from '../process/rest.ts';
 import { waitFor } from '../process/wait-for.ts';
-import { describeInBrowser, openUi } from './browser.ts';
+import { describeInBrowser, headline, openUi } from './browser.ts';
 
 function peersOf({ members }: Cluster, ...which: readonly number[]): string {
   return which.map((i) => `${members[i]?.id}=127.0.0.1:${members[i]?.peer}`).join(',');
@@ -22,7 +22,7 @@ describeInBrowser('a page that stays open while the members change', () => {
       for (const i of [1, 2]) cluster.startMember(i, { MANIFEST_PEERS: peersOf(cluster, 0, i), MANIFEST_JOIN: 'true' });
       const isTolerant = async () => (await cluster.status(0)).failures_tolerated === 1 || undefined;
       await waitFor(isTolerant, { timeoutMs: 60_000, what: 'three voters' });
-      await page.getByRole('heading', { name: 'all 3 up' }).waitFor();
+      await headline(page, '3 of 3 instances up').waitFor();
       // The page knows all members when it has asked each of them for its watchers.
       for (const url of cluster.urls.slice(1)) {
         const isAsked = async () => (await (await fetch(`${url}/v1/metrics`)).text()).includes('/watchers"');
@@ -47,10 +47,10 @@ describeInBrowser('a page that stays open while the members change', () => {
       await page.getByRole('combobox', { name: 'Member' }).selectOption('node-3');
       await page.getByRole('tab', { name: 'Remove' }).click();
       await page.getByText('member remove node-3').waitFor();
-      await page.getByRole('heading', { name: /3 members, leader node-[12]/ }).waitFor();
+      await headline(page, /3 members, leader node-[12]/).waitFor();
       const env = { MANIFEST_URL: cluster.url(1), MANIFEST_CLUSTER_SECRET: clusterSecret };
       await promisify(execFile)(process.execPath, [fastProgram(), 'member', 'remove', 'node-3'], { env });
-      await page.getByRole('heading', { name: /^2 members, leader/ }).waitFor();
+      await headline(page, / 2 members, leader/).waitFor();
       expect(await page.getByRole('tabpanel').textContent()).toContain('member invite');
       await cluster.kill(1);
       await page.getByText('These commands need a leader.').waitFor();
@@ -82,8 +82,8 @@ describeInBrowser('a page that stays open while the members change', () => {
       await page.addInitScript('delete globalThis.SharedWorker');
       for (const i of [0, 1]) await page.route(`${cluster.url(i)}/**`, (route) => route.abort());
       await page.reload();
-      await page.getByRole('heading', { name: /103 instances of 101 services(, all up)?\.$/ }).waitFor();
-      expect(await page.locator('h1').textContent()).not.toContain('all up');
+      await headline(page, '103 instances of 101 services.').waitFor();
+      expect(await page.locator('h1').textContent()).not.toContain('All services');
       await page
         .getByText(/^Failures before \d\d:\d\d:\d\d can be missing here/)
         .getByRole('link')
@@ -107,7 +107,7 @@ describeInBrowser('a page that stays open while the members change', () => {
       await page.getByRole('cell', { name: 'leader', exact: true }).waitFor();
       await expect.poll(() => page.locator('.commands').textContent()).not.toContain('need a leader');
       await page.locator('.next').getByRole('link', { name: 'node-2' }).click();
-      await page.getByRole('heading', { name: /^1 service/ }).waitFor();
+      await headline(page, /\. 1 service, /).waitFor();
     } finally {
       await cluster.stop();
     }
@@ -130,7 +130,7 @@ describeInBrowser('a page that stays open while the members change', () => {
         await page.getByText('No member responds.').waitFor();
         await page.getByRole('link', { name: 'Next step' }).click();
         await page.locator('.next').getByRole('link', { name: 'node-2' }).click();
-        await page.getByRole('heading', { name: /^2 members, leader/ }).waitFor();
+        await headline(page, / 2 members, leader/).waitFor();
         expect(page.url()).toBe(`${cluster.url(1)}/ui/#/cluster`);
       } finally {
         await cluster.stop();

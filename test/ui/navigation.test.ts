@@ -36,7 +36,7 @@ describeInBrowser('another URL of the same page', () => {
   it('names the filter that the page of a revision keeps', async () => {
     await using registry = await startWith(instancesOf('billing', 1));
     await using page = await openUi(registry.url, { path: '/timeline?service=billing' });
-    await page.locator('.change a.mono').first().click();
+    await page.locator('.change .when').first().click();
     await page.getByRole('heading', { name: /^Revision .* ago, among the changes of billing$/ }).waitFor();
   });
 });

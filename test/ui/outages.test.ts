@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import { startCluster } from '../process/cluster.ts';
 import { call, registration } from '../process/rest.ts';
 import { waitFor } from '../process/wait-for.ts';
-import { describeInBrowser, openUi } from './browser.ts';
+import { describeInBrowser, headline, openUi } from './browser.ts';
 
 /** Whether something is drawn in the last chart. */
 const hasChart = `(() => {
@@ -20,13 +20,13 @@ describeInBrowser('a page that stays open', () => {
       const id = (i: number) => cluster.members[i]?.id ?? '';
       await call(cluster.url(other), 'POST', '/v1/services', registration('billing', 'billing-1'));
       await using page = await openUi(cluster.url(leader));
-      await page.getByRole('heading', { name: `3 members, leader ${id(leader)}, tolerates 1 failure.` }).waitFor();
+      await headline(page, `3 members, leader ${id(leader)}, tolerates 1 failure.`).waitFor();
 
       // The page came from the leader. Its data now comes from another member, and the other pages are loaded already.
       const isLoaded = `performance.getEntriesByType('resource').some(({ name }) => /cluster-.*js$/.test(name))`;
       await expect.poll(() => page.evaluate(isLoaded), { timeout: 60_000 }).toBe(true);
       await cluster.kill(leader);
-      await page.getByRole('heading', { name: `${id(leader)} not reachable, tolerates no failure.` }).waitFor();
+      await headline(page, `${id(leader)} not reachable, tolerates no failure.`).waitFor();
       await page.getByText('Live from').waitFor();
       const lastContact = page
         .locator('.members tr', { hasText: id(leader) })
@@ -57,13 +57,11 @@ describeInBrowser('a page that stays open', () => {
 
       for (const i of [0, 1, 2]) cluster.startMember(i);
       await cluster.ready();
-      await page
-        .getByRole('heading', { name: /\d+ of \d+ instances have reported; 1 service needs attention\./ })
-        .waitFor();
+      await headline(page, '1 service needs attention.', /\d+ of \d+ instances have reported/).waitFor();
       await page.getByText(/^Waiting for heartbeats from .*billing-1/).waitFor();
       await page.getByText('After a restart of all members or a minute without a leader').waitFor();
       await call(cluster.url(0), 'PUT', '/v1/services/billing/billing-1/heartbeat');
-      await page.getByRole('heading', { name: /instances of \d services, all up\./ }).waitFor();
+      await headline(page, 'All services are up.', /instances of \d services\./).waitFor();
       // Failed requests are expected here, exceptions are not.
       expect(page.errors.filter((error) => !/Failed to load resource|ERR_/.test(error))).toEqual([]);
     } finally {
@@ -151,7 +149,7 @@ describeInBrowser('a page that stays open', () => {
     try {
       await cluster.kill(2);
       await using page = await openUi(cluster.url(0));
-      await page.getByRole('heading', { name: 'node-3 not reachable' }).waitFor();
+      await headline(page, 'node-3 not reachable').waitFor();
       // As the API and the page of the cluster call it.
       await page.getByRole('cell', { name: 'unreachable', exact: true }).waitFor();
       cluster.startMember(2);
@@ -199,7 +197,7 @@ describeInBrowser('a page that stays open', () => {
       // The settings of this registry, not the defaults.
       await page.getByText('50 min without a heartbeat').waitFor();
       await cluster.kill(1);
-      await page.getByRole('heading', { name: 'node-2 not reachable, tolerates no failure.' }).waitFor();
+      await headline(page, 'node-2 not reachable, tolerates no failure.').waitFor();
       await page.getByRole('status').getByText('Not reachable: node-2.').waitFor();
       const ttl = { heartbeat_interval: 1, unhealthy_after: 2, remove_after: 3_600 };
       await call(cluster.url(0), 'POST', '/v1/services', { ...registration('silent', 'silent-1'), ttl });
@@ -219,7 +217,7 @@ describeInBrowser('a page that stays open', () => {
       const shown = await heartbeat.textContent();
       await expect.poll(() => heartbeat.textContent(), { timeout: 120_000 }).not.toBe(shown);
       await using late = await openUi(cluster.url(0));
-      await late.getByRole('heading', { name: /no leader\. \d+ s ago: 4 instances of 2 services/ }).waitFor();
+      await headline(late, /no leader\. \d+ s ago: 4 instances of 2 services/).waitFor();
     } finally {
       await cluster.stop();
     }
@@ -242,7 +240,7 @@ describeInBrowser('a page that stays open', () => {
       await page.getByRole('link', { name: 'Overview' }).click();
       await page.locator('.problems').waitFor();
       expect(await page.locator('.problems').textContent()).toContain('A new cluster has replaced');
-      expect(await page.locator('h1').textContent()).not.toContain('all up');
+      expect(await page.locator('h1').textContent()).not.toContain('All services');
     } finally {
       await cluster.stop();
     }
@@ -277,7 +275,7 @@ describeInBrowser('a page that stays open', () => {
       await page.route(`${cluster.url(own)}/ui/assets/cluster-*`, (route) => route.abort());
       await cluster.ready();
       await page.reload();
-      await page.getByRole('heading', { name: 'tolerates 1 failure.' }).waitFor();
+      await headline(page, 'tolerates 1 failure.').waitFor();
       await cluster.kill(own);
       await page.getByRole('link', { name: 'Cluster', exact: true }).first().click();
       await page.getByRole('link', { name: 'Open it at another member' }).click();

@@ -6,7 +6,7 @@ import { ManifestClient } from '../../src/client/index.ts';
 import { startTestRegistry } from '../../src/testing/index.ts';
 import { freePorts } from '../process/cluster.ts';
 import { projectDirectory } from '../process/python.ts';
-import { describeInBrowser, expectAccessible, openUi } from './browser.ts';
+import { describeInBrowser, expectAccessible, headline, openUi } from './browser.ts';
 import { failingLease, instancesOf, startWith } from './registry.ts';
 
 const interfaces = { REST: 'http://10.0.0.1' };
@@ -40,7 +40,7 @@ describeInBrowser('the overview', () => {
         services_missing: 1,
         problems_total: 2,
       });
-    await page.getByRole('heading', { name: '4 instances of 3 services; 2 services need attention.' }).waitFor();
+    await headline(page, '2 services need attention.', '4 instances of 3 services.').waitFor();
     const problems = page.locator('.problems li');
     expect(await problems.allInnerTexts()).toEqual([
       expect.stringMatching(/^billing 1 of 3 unhealthy\s+At risk: reports\. billing-3 is removed in 2 h\./),
@@ -54,7 +54,7 @@ describeInBrowser('the overview', () => {
     // Recovers without a reload.
     await client.register({ name: 'billing', id: 'billing-3', version: '1.0.0', interfaces, ttl: patient });
     await client.register({ name: 'pdf', version: '1.0.0', interfaces, ttl: patient });
-    await page.getByRole('heading', { name: '5 instances of 3 services, all up.' }).waitFor();
+    await headline(page, 'All services are up.', '5 instances of 3 services.').waitFor();
     await page.getByText('All 5 instances are up.').waitFor();
     expect(page.errors).toEqual([]);
   });
@@ -136,9 +136,9 @@ describeInBrowser('the overview', () => {
     }
     expect(pressed).toEqual([
       'Skip to content',
+      '30 services need attention.',
       'node-1',
       '30 instances',
-      '30 services need attention',
       'Skip problems',
       '18 more',
       'Timeline',
@@ -163,7 +163,7 @@ describeInBrowser('the overview', () => {
     await page.getByRole('link', { name: 'Services' }).click();
     await page.locator('table.services').getByRole('img', { name: 'degraded' }).waitFor();
     await page.locator('table.services').getByRole('link', { name: 'web' }).click();
-    await page.getByRole('heading', { name: 'web 1.0.0, 1 instance removed after a failure, 1 up' }).waitFor();
+    await headline(page, 'web has lost instances. 1 instance removed after a failure, 1 up.').waitFor();
     // The removed one is still missing when another one fails.
     await registry.advance(2_940_000);
     await page.getByText('down: its only instance is unhealthy, 1 instance removed after a failure').waitFor();
@@ -244,14 +244,14 @@ describeInBrowser('the overview', () => {
     await client.register({ name: 'web', id: 'web-1', version: '1.0.0', interfaces, ttl });
     await registry.advance(60_000);
     await using page = await openUi(registry.url);
-    await page.getByRole('heading', { name: '0 instances of 1 service; 1 service needs attention.' }).waitFor();
+    await headline(page, '1 service needs attention.', '0 instances of 1 service.').waitFor();
     expect(await page.locator('.strip a').getAttribute('title')).toBe('web: removed');
     await page.getByRole('link', { name: '1 service needs attention' }).click();
     const row = page.locator('table.services tbody tr');
     await row.getByText('removed').waitFor();
     expect(await row.count()).toBe(1);
     await row.getByRole('link', { name: 'web' }).click();
-    await page.getByRole('heading', { name: 'web is not registered', exact: true }).waitFor();
+    await headline(page, /^web is not registered\. ?$/).waitFor();
     expect(page.errors).toEqual([]);
   });
 
@@ -267,7 +267,7 @@ describeInBrowser('the overview', () => {
     }
     // Ends the long poll of the page.
     await registry.advance(30_000);
-    await page.getByRole('heading', { name: '1 instance of 1 service, all up.' }).waitFor();
+    await headline(page, 'All services are up.', '1 instance of 1 service.').waitFor();
   });
 
   it('does not say that an instance is removed soon that is gone already', async () => {
@@ -297,7 +297,7 @@ describeInBrowser('the overview', () => {
       for (const instance of instancesOf('billing', 1)) await registry.register(instance);
     }
     await using page = await openUi(registry.url);
-    await page.getByRole('heading', { name: '3 instances of 2 services; 1 service needs attention.' }).waitFor();
+    await headline(page, '1 service needs attention.', '3 instances of 2 services.').waitFor();
     const problem = page.locator('.problems li', { hasText: 'billing 1 instance keeps failing, 2 up' });
     await problem.getByText('At risk: web.').waitFor();
 
@@ -309,7 +309,7 @@ describeInBrowser('the overview', () => {
       await registry.deregister({ name: 'web', id: `worker-${i}` });
     }
     await page.goto(`${registry.url}/ui/#/services/web`);
-    await page.getByRole('heading', { name: 'web 1.0.0, new instances keep stopping, 1 up' }).waitFor();
+    await headline(page, 'web keeps failing. New instances keep stopping, 1 up.').waitFor();
 
     // After a restart of the cluster, clients can still call the instances that are left.
     const overview = await registry.overview();
@@ -401,10 +401,10 @@ describeInBrowser('the overview', () => {
     await page.getByText('Breaks gateway.').waitFor();
     await page.getByText('Breaks accounts.').waitFor();
     await page.locator('.problems').getByRole('link', { name: 'vault', exact: true }).click();
-    await page.getByRole('heading', { name: 'vault is not registered, needed by 1' }).waitFor();
+    await headline(page, 'vault is not registered. Needed by 1 service.').waitFor();
     await page.locator('.related').getByRole('link', { name: 'accounts' }).waitFor();
     await page.getByRole('link', { name: 'Graph' }).last().click();
-    await page.getByRole('heading', { name: 'accounts and vault are missing.' }).waitFor();
+    await headline(page, 'accounts and vault are missing.').waitFor();
     await page.getByText('Without vault: accounts breaks, and 1 other indirectly.').waitFor();
     // The order in which they have to start again.
     const steps = () => page.locator('.startup dd .name').allTextContents();
@@ -516,7 +516,7 @@ describeInBrowser('the overview', () => {
     let output = '';
     for (const stream of [child.stdout, child.stderr]) stream.on('data', (data) => (output += data));
     try {
-      const title = page.getByRole('heading', { name: '1 instance of 1 service, all up.' });
+      const title = headline(page, 'All services are up.', '1 instance of 1 service.');
       const ended = once(child, 'exit').then(() => Promise.reject(new Error(`The program ended: ${output}`)));
       await Promise.race([title.waitFor(), ended]);
     } finally {
@@ -552,7 +552,7 @@ describeInBrowser('the overview', () => {
     await page.keyboard.press('ArrowLeft');
     const command = await page.getByRole('tabpanel').locator('pre').textContent();
     await promisify(execFile)('sh', ['-c', command ?? '']);
-    await page.getByRole('heading', { name: '1 instance of 1 service, all up.' }).waitFor();
+    await headline(page, 'All services are up.', '1 instance of 1 service.').waitFor();
     // The page no longer shows how to send a heartbeat, so the command has to.
     await registry.advance(20_000);
     await promisify(execFile)('sh', ['-c', command?.split('\n').at(-1) ?? '']);
@@ -561,7 +561,7 @@ describeInBrowser('the overview', () => {
     expect((await client.getInstances('billing'))[0]?.status).toBe('up');
     // Somebody who looks for it needs the changes more than an introduction.
     await fetch(`${registry.url}/v1/services/billing/billing-1`, { method: 'DELETE' });
-    await page.getByRole('heading', { name: '0 instances of 0 services.' }).waitFor();
+    await headline(page, 'No problem is known.', '0 instances of 0 services.').waitFor();
     await page.getByText('billing-1 deregistered').waitFor();
     expect(page.errors).toEqual([]);
   });

@@ -3,7 +3,7 @@ import { promisify } from 'node:util';
 import type { Page } from 'playwright-core';
 import { expect, it } from 'vitest';
 import { projectDirectory } from '../process/python.ts';
-import { describeInBrowser, expectAccessible, openUi } from './browser.ts';
+import { describeInBrowser, expectAccessible, headline, openUi } from './browser.ts';
 import { instancesOf, longLease, startWith } from './registry.ts';
 
 const unhealthy = { ...longLease, heartbeat_interval: 10, unhealthy_after: 30 };
@@ -33,7 +33,7 @@ describeInBrowser('the action of a problem', () => {
     );
     expect(await page.locator('.strip .bad').textContent()).toBe('ledger');
     await page.goto(`${registry.url}/ui/#/services/billing`);
-    await page.getByRole('heading', { name: 'broken without ledger in production' }).waitFor();
+    await headline(page, 'Broken without ledger in production').waitFor();
     await page.goto(`${registry.url}/ui/#/services/ledger`);
     await page.getByRole('heading', { name: 'down in production' }).waitFor();
     await page.goto(`${registry.url}/ui/#/graph`);
@@ -53,7 +53,7 @@ describeInBrowser('the action of a problem', () => {
       ...instancesOf('ledger', 1, { metadata: { environment: 'staging' } }),
     ]);
     await using page = await openUi(registry.url, { path: '/services/lab' });
-    expect(await page.getByRole('heading', { name: 'lab 1.0.0' }).textContent()).not.toContain('broken');
+    expect(await headline(page, /^lab .* Version 1\.0\.0/).textContent()).not.toContain('Broken');
   });
 
   it('has commands that show the history of unhealthy instances, or wait for a service', async () => {

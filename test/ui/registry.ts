@@ -2,6 +2,7 @@ import { ManifestClient } from '../../src/client/index.ts';
 import type { RegistrationBody } from '../../src/model/records.ts';
 import { startTestRegistry } from '../../src/testing/index.ts';
 import { waitFor } from '../process/wait-for.ts';
+import { adminToken, startSecured } from '../server/security/secured.ts';
 
 const atOnce = 50;
 
@@ -22,6 +23,31 @@ export async function startWith(instances: readonly RegistrationBody[]) {
       await registry.close();
     },
   });
+}
+
+/** Starts a real member without TLS, for the features that the test registry lacks, such as DNS and access control. */
+export async function startMemberWith(instances: readonly RegistrationBody[], flags: Record<string, string> = {}) {
+  const { restPort, stop } = await startSecured({ secure: 'false', ...flags });
+  const url = `http://127.0.0.1:${restPort}`;
+  const client = new ManifestClient(url, { authToken: adminToken });
+  for (const instance of instances) await client.register(instance);
+  return {
+    url,
+    client,
+    async createToken(name: string, write: readonly string[]): Promise<string> {
+      const headers = { authorization: `Bearer ${adminToken}`, 'content-type': 'application/json' };
+      const response = await fetch(`${url}/v1/tokens`, {
+        method: 'POST',
+        headers,
+        body: JSON.stringify({ name, write }),
+      });
+      return ((await response.json()) as { token: string }).token;
+    },
+    [Symbol.asyncDispose]: async () => {
+      client.close();
+      await stop();
+    },
+  };
 }
 
 /** Long enough for the slowest machine. */

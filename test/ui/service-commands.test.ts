@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import type { InstanceRecord } from '../../src/model/records.ts';
-import { commandsFor } from '../../src/ui/pages/services/service-commands.ts';
+import { commandsFor } from '../../src/ui/pages/service/service-commands.ts';
 
 it('uses an instance that is up and in production for the MCP configuration', () => {
   const instances = ['staging', 'production'].map(

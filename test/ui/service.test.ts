@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import { related } from '../../src/model/dependencies.ts';
 import { outputOf, projectDirectory, runPython } from '../process/python.ts';
 import { waitFor } from '../process/wait-for.ts';
-import { describeInBrowser, expectAccessible, openUi } from './browser.ts';
+import { describeInBrowser, expectAccessible, headline, openUi } from './browser.ts';
 import { failingLease, instancesOf, longLease, startWith } from './registry.ts';
 
 /** The machine can be busy. */
@@ -112,7 +112,10 @@ describeInBrowser('the page of a service', () => {
     for (const theme of ['light', 'dark'] as const) {
       for (const size of ['desktop', 'phone'] as const) {
         await using page = await openUi(registry.url, { path: '/services/billing', theme, size });
-        await page.getByRole('heading', { name: 'billing 1.1.0 and 1.0.0, 2 of 3 up, needed by 1' }).waitFor();
+        await headline(
+          page,
+          'billing is partly up. 2 of 3 instances up. Versions 1.1.0 and 1.0.0. Needed by 1 service.',
+        ).waitFor();
         const [summary] = await registry.catalog({ services: ['billing'] });
         expect(summary).toMatchObject({ versions: ['1.1.0', '1.0.0'], instances: 3, instances_up: 2, dependents: 1 });
         const ids = await page.locator('tbody button').allTextContents();
@@ -157,7 +160,7 @@ describeInBrowser('the page of a service', () => {
     for (const size of ['desktop', 'phone'] as const) {
       await using page = await openUi(registry.url, { path: '/services/billing?instance=billing-2', size });
       await page.locator('.service-instances .heading').getByText('1 draining').waitFor();
-      await page.getByRole('heading', { name: /up ?, 1 draining/ }).waitFor();
+      await headline(page, 'up, 1 draining').waitFor();
       const icons = page.locator('.service-instances tbody td:first-child > svg');
       const names = () => icons.evaluateAll((all) => all.map((icon) => icon.getAttribute('aria-label')));
       await expect.poll(names, patience).toEqual(['draining', ...Array(11).fill('up')]);
@@ -213,7 +216,7 @@ describeInBrowser('the page of a service', () => {
     await using registry = await startWith([...instancesOf('billing', 2), { ...late, version: '1.0.0' }]);
     await registry.advance(600_000);
     await using page = await openUi(registry.url, { path: '/services/billing', size: 'phone' });
-    const up = page.locator('h1').getByText('2 of 3 up', { exact: true });
+    const up = headline(page).getByText('2 of 3 instances up', { exact: true });
     const divided = await up.evaluate((text) => {
       const isDivided = (width: number) => {
         (text.parentElement as HTMLElement).style.width = `${width}px`;
@@ -368,7 +371,7 @@ describeInBrowser('the page of a service', () => {
   it('shows the other instances of a large service on request', async () => {
     await using registry = await startWith(fleet);
     await using page = await openUi(registry.url, { path: '/services/mail' });
-    await page.getByRole('heading', { name: 'mail 1.0.0, all 14 up' }).waitFor();
+    await headline(page, 'mail is up. 14 of 14 instances up. Version 1.0.0.').waitFor();
     expect(await page.locator('tbody tr').count()).toBe(12);
     await page.getByRole('button', { name: 'Show 2 more' }).focus();
     await page.keyboard.press('Enter');
@@ -381,7 +384,7 @@ describeInBrowser('the page of a service', () => {
     const old = instancesOf('mail', 30).slice(27, 29);
     await using registry = await startWith(instancesOf('mail', 30, { version: '1.1.0' }).toSpliced(27, 2, ...old));
     await using page = await openUi(registry.url, { path: '/services/mail' });
-    await page.getByRole('heading', { name: 'mail 1.1.0 and 1.0.0, all 30 up' }).waitFor();
+    await headline(page, '30 of 30 instances up. Versions 1.1.0 and 1.0.0.').waitFor();
     const ids = await page.locator('tbody button').allTextContents();
     expect(ids.slice(0, 3)).toEqual(['mail-28', 'mail-29', 'mail-1']);
   });
@@ -440,7 +443,7 @@ describeInBrowser('the page of a service', () => {
     const { problems } = await registry.overview();
     expect(problems.findIndex(({ service }) => service === 'pdf')).toBeGreaterThanOrEqual(100);
     await using page = await openUi(registry.url, { path: '/services/pdf' });
-    await page.getByRole('heading', { name: 'pdf is not registered, needed by 1' }).waitFor();
+    await headline(page, 'pdf is not registered. Needed by 1 service.').waitFor();
     await page.getByRole('link', { name: 'billing' }).waitFor();
     await expectAccessible(page);
     await page.goto(`${registry.url}/ui/#/services/nobody`);

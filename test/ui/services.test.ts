@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { describeInBrowser, expectAccessible, openUi } from './browser.ts';
+import { describeInBrowser, expectAccessible, headline, openUi } from './browser.ts';
 import { instancesOf, startWith } from './registry.ts';
 
 type Ui = Awaited<ReturnType<typeof openUi>>;
@@ -49,11 +49,7 @@ describeInBrowser('the services page', () => {
         await using page = await openUi(registry.url, { path: '/services', theme, size });
         await expectNames(page, 'pdf', 'billing', 'gateway', 'mail');
         const overview = await registry.overview();
-        await page
-          .getByRole('heading', {
-            name: `4 services, ${overview.instances} instances; 2 services need attention`,
-          })
-          .waitFor();
+        await headline(page, `2 services need attention. 4 services, ${overview.instances} instances.`).waitFor();
         expect(overview.problems_total).toBe(2);
         const services = await registry.catalog();
         expect((await rowsOf(page)).slice(1).map((cells) => cells.slice(0, -1))).toEqual(
@@ -371,7 +367,7 @@ describeInBrowser('the services page', () => {
     await page.getByLabel('Name starts with').fill('service');
     await expect.poll(() => page.locator('tr[aria-rowindex]').count(), { timeout: 30_000 }).toBe(60);
     await Promise.all(instancesOf('other', 1).map((instance) => registry.register(instance)));
-    await page.getByRole('heading', { name: '61 instances' }).waitFor();
+    await headline(page, '61 instances').waitFor();
     expect(await drawn()).toBe(0);
     for (let frame = 1; frame <= 12; frame++) {
       const inFrame = await page.evaluate(`(async () => {
@@ -396,7 +392,7 @@ describeInBrowser('the services page', () => {
     expect(await page.locator('tr', { hasText: 'service-399' }).getAttribute('aria-rowindex')).toBe('401');
     // A service opens at its top, and the way back leads to the same place of the list.
     await page.getByRole('link', { name: 'service-399' }).click();
-    await page.getByRole('heading', { name: 'service-399 1.0.0' }).waitFor();
+    await headline(page, 'service-399 is up.').waitFor();
     await expect.poll(() => page.evaluate('scrollY')).toBe(0);
     await page.goBack();
     await page.getByRole('link', { name: 'service-399' }).waitFor();
@@ -460,7 +456,7 @@ describeInBrowser('the services page', () => {
       await route.continue();
     });
     await page.reload();
-    await page.getByRole('heading', { name: '1 service needs attention' }).waitFor();
+    await headline(page, '1 service needs attention').waitFor();
     expect(await page.getByText('No matching services').count()).toBe(0);
     release();
     await page.locator('tbody').getByRole('link', { name: 'web' }).waitFor();

@@ -4,7 +4,7 @@ import { fileURLToPath } from 'node:url';
 import { expect, it } from 'vitest';
 import { startTestRegistry } from '../../src/testing/index.ts';
 import { waitFor } from '../process/wait-for.ts';
-import { describeInBrowser, expectAccessible, openUi } from './browser.ts';
+import { describeInBrowser, expectAccessible, headline, openUi } from './browser.ts';
 import { instancesOf, startWith } from './registry.ts';
 
 const builtUi = fileURLToPath(new URL('../../dist/ui/', import.meta.url));
@@ -67,7 +67,7 @@ describeInBrowser('the web UI', () => {
     await page.addInitScript(`
       delete globalThis.SharedWorker;
       globalThis.headlines = new Set();
-      new MutationObserver(() => headlines.add(document.querySelector('h1')?.textContent))
+      new MutationObserver(() => headlines.add(document.querySelector('hgroup')?.textContent))
         .observe(document, { childList: true, subtree: true });
     `);
     // The second status is read two seconds after the first, when the other responses are there.
@@ -129,7 +129,7 @@ describeInBrowser('the web UI', () => {
     await page.getByRole('heading', { name: 'This page could not be loaded.' }).waitFor();
     await page.unroute('**/assets/cluster-*');
     await page.getByRole('button', { name: 'Reload' }).click();
-    await page.getByRole('heading', { name: '1 member' }).waitFor();
+    await headline(page, '1 member').waitFor();
   });
 
   it('keeps the chosen theme', async () => {

@@ -116,7 +116,7 @@ describeInBrowser('the timeline', () => {
     expect(headline?.name?.value).toContain(`${total} changes in `);
     expect(await page.locator('.change').count()).toBe(changes.length);
     const rows = await page.locator('.change .what').allTextContents();
-    expect(rows).toContain('billing 3 instances up → unhealthy');
+    expect(rows).toContain('billing 3 instances up → unhealthy (no heartbeat)');
     expect(rows).toContain('billing 3 instances registered 1.0.0');
     expect(rows).toContain('shop-1 region eu-1 → eu-2');
     const bars = await page.locator('.history-chart title').allTextContents();
@@ -377,7 +377,7 @@ describeInBrowser('the timeline', () => {
 
     await page.getByRole('link', { name: 'Back to the latest' }).click();
     await expect.poll(() => rows.first().textContent(), patience).toContain('new-100-1');
-    await page.locator('.change .mono').last().focus();
+    await page.locator('.change .when').last().focus();
     await registerHundred('newest');
     await page.getByRole('button', { name: 'Paused, 100+ new' }).waitFor();
     await page.keyboard.press('Tab');

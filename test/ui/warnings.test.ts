@@ -1,7 +1,7 @@
 import type { Page, Route } from 'playwright-core';
 import { expect, it } from 'vitest';
 import type { ClusterStatus } from '../../src/model/service.ts';
-import { describeInBrowser, openUi } from './browser.ts';
+import { describeInBrowser, headline, openUi } from './browser.ts';
 import { instancesOf, startWith } from './registry.ts';
 
 /** Loads the page again, and changes each response from these URLs. */
@@ -28,11 +28,11 @@ describeInBrowser('a cluster whose members all respond', () => {
     await reloadWithStatus(page, (status) => ({ ...status, advice: 'node-1 cannot save backups.' }));
     await page.getByText('node-1 cannot save backups.').waitFor();
     expect(await page.locator('.problems').getByRole('status').textContent()).toContain('The cluster needs attention.');
-    expect(await page.locator('h1').textContent()).toMatch(/of 1 service; the cluster needs attention\.$/);
+    expect(await page.locator('h1').textContent()).toBe('The cluster needs attention.');
     await page.getByRole('link', { name: 'Services', exact: true }).first().click();
-    await page.getByRole('heading', { name: 'all are up; the cluster needs attention' }).waitFor();
+    await headline(page, 'The cluster needs attention. 1 service').waitFor();
     await page.getByRole('link', { name: 'Cluster', exact: true }).first().click();
-    await page.locator('.cluster h1 .warn', { hasText: 'Needs attention.' }).waitFor();
+    await page.locator('.cluster h1 .warn', { hasText: 'The cluster needs attention.' }).waitFor();
   });
 
   it('does not speak of an election again on the next page, when it has had no leader for long', async () => {
@@ -76,7 +76,7 @@ describeInBrowser('a cluster whose members all respond', () => {
     await reloadWith(page, /\/v1\/catalog/, (body) =>
       body.replace('"instances_up":3', '"instances_up":0').replace('"instances_unknown":0', '"instances_unknown":3'),
     );
-    expect(await page.getByRole('heading', { name: /^billing 1/ }).textContent()).toContain('3 of 3 unknown');
+    expect(await headline(page, /^billing has not reported yet/).textContent()).toContain('3 of 3 instances unknown');
     await page.getByRole('link', { name: 'Services', exact: true }).first().click();
     await page.getByRole('row', { name: /^unknown billing unknown / }).waitFor();
   });

@@ -5,7 +5,7 @@ import { changeSession, gate } from './session.ts';
 import './access.css';
 
 /** Replaces the whole page with the sign-in form, or with a notice that the registry requires TLS. */
-export function Gate() {
+export default function Gate() {
   const { needs, reason = null } = gate.value ?? {};
   return (
     <main class="gate">

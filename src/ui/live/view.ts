@@ -1,4 +1,5 @@
 import type { WatchersAtMembers } from '../../client/calls/registry-calls.ts';
+import type { Explanation, WhyQuery } from '../../model/causes/explanation.ts';
 import type { DependencyGraph } from '../../model/dependencies.ts';
 import type { RegistryError } from '../../model/errors.ts';
 import type { FigureHistory } from '../../model/figures.ts';
@@ -6,6 +7,7 @@ import type { HistoryPage, HistoryQuery } from '../../model/history.ts';
 import type { Overview, SearchHit, SearchQuery } from '../../model/overview.ts';
 import type { InstanceRecord } from '../../model/records.ts';
 import type {
+  CapabilityQuery,
   CatalogPage,
   CatalogQuery,
   ClusterStatus,
@@ -29,6 +31,8 @@ export interface Views {
     readonly args: readonly [service: string, filter: InstanceFilter];
     readonly value: readonly InstanceRecord[];
   };
+  capabilities: { readonly args: readonly [query: CapabilityQuery]; readonly value: readonly InstanceRecord[] };
+  why: { readonly args: readonly [query: WhyQuery]; readonly value: Explanation };
   watchersAtMembers: { readonly args: readonly [service: string]; readonly value: WatchersAtMembers };
   dependencies: { readonly args: readonly []; readonly value: DependencyGraph };
 }

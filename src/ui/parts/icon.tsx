@@ -16,7 +16,8 @@ const shapes = {
   // A degraded service has lost some of its instances. It gets a warning, because the cross means that none is left.
   degraded: warning,
   unknown: { path: 'M6 2a4 4 0 1 0 .1 0z', colour: 'soft' },
-  draining: { path: 'M6 1.5V8M3 5l3 3 3-3M2 10.5h8', colour: 'soft' },
+  // The pause sign means that the instance still runs, but gets no new requests.
+  draining: { path: 'M4 2v8M8 2v8', colour: 'soft' },
   missing: { path: cross, colour: 'bad' },
   registered: { path: 'M6 2v8M2 6h8', colour: 'soft' },
   deregistered: { path: 'M2 6h8', colour: 'soft' },

@@ -4,7 +4,7 @@ import { hasLeader } from '../live/freshness.ts';
 import { linkTo } from '../route.ts';
 import { isDownInProduction } from './service-icon.ts';
 import { classOfName } from './short-name.tsx';
-import { count } from './time.tsx';
+import { count, counted } from './time.tsx';
 
 /** A headline has room for two names of services. More services are shown as a number. */
 const maxNames = 2;
@@ -15,7 +15,20 @@ interface OutagesProps {
   readonly linkOf?: (name: string) => string;
 }
 
-/** Begins a headline with the services that are down, if there are any. */
+export function hasOutages(problems: readonly Problem[]): boolean {
+  return problems.some(({ kind }) => kind === 'down');
+}
+
+/** States how many services have a problem, with a link to their list. */
+export function NeedAttention({ services }: { readonly services: number }) {
+  return (
+    <a class="warn" href={linkTo('services', null, { status: 'attention' })}>
+      {counted(services, 'service')} {!hasLeader.value ? 'needed' : services === 1 ? 'needs' : 'need'} attention.
+    </a>
+  );
+}
+
+/** States which services are down, if there are any. */
 export function Outages({ problems, linkOf = (name) => linkTo('services', name) }: OutagesProps) {
   const down = problems.filter(({ kind }) => kind === 'down');
   if (down.length === 0) return null;
@@ -35,7 +48,7 @@ export function Outages({ problems, linkOf = (name) => linkTo('services', name) 
           </Fragment>
         ))
       )}
-      {` ${verb} down${down.every(isDownInProduction) ? ' in production' : ''}. `}
+      {` ${verb} down${down.every(isDownInProduction) ? ' in production' : ''}.`}
     </span>
   );
 }

@@ -15,6 +15,7 @@ import { WritesFail } from '../../parts/cluster/writes-fail.tsx';
 import { Commands } from '../../parts/commands.tsx';
 import { Loading } from '../../parts/frame/loading.tsx';
 import { LostSince } from '../../parts/frame/lost-bar.tsx';
+import { PageTitle } from '../../parts/frame/page-title.tsx';
 import { NamesOf } from '../../parts/short-name.tsx';
 import { count, counted, duration, Since, secondsSince } from '../../parts/time.tsx';
 import { linkTo } from '../../route.ts';
@@ -151,29 +152,33 @@ function Headline({ status }: { readonly status: ClusterStatus }) {
   const silent = unreachable(members);
   const more = silent.some(({ voter }) => voter) ? 'more ' : '';
   const tolerates = `tolerates ${tolerated === 0 ? (more ? 'no more failures' : 'no failure') : counted(tolerated, `${more}failure`)}.`;
-  if ((leader === null && !isWaiting(status)) || writeBlockers(status).length > 0) {
-    return (
-      <h1>
-        {isLost.value && <LostSince />}
-        {leader === null ? <NoLeader status={status} /> : <WritesFail />}
-      </h1>
-    );
-  }
-  return (
-    <h1>
-      {isLost.value && <LostSince />}
-      {silent.length > 0 && (
+  const isWorking = leader !== null && !isWaiting(status) && writeBlockers(status).length === 0;
+  const statement = () => {
+    if (leader === null && !isWaiting(status)) return <NoLeader status={status} />;
+    if (writeBlockers(status).length > 0) return leader === null ? <NoLeader status={status} /> : <WritesFail />;
+    if (isWaiting(status)) return <span class="warn">{node} is waiting.</span>;
+    if (silent.length > 0) {
+      return (
         <span class="warn">
-          <NamesOf members={silent} /> {silent.length === 1 ? 'does' : 'do'} not respond.{' '}
+          <NamesOf members={silent} /> {silent.length === 1 ? 'does' : 'do'} not respond.
         </span>
-      )}
-      {counted(members.length, 'member')},{' '}
-      {isWaiting(status) ? <span class="warn">{node} is waiting.</span> : `leader ${leader}, ${tolerates}`}{' '}
-      {since !== null && <Elected since={since} />}
-      {hasProblem(status) && silent.length === 0 && !isWaiting(status) && !isLost.value && (
-        <span class="warn"> Needs attention.</span>
-      )}
-    </h1>
+      );
+    }
+    if (isLost.value) return 'the cluster had a leader.';
+    return hasProblem(status) ? <span class="warn">The cluster needs attention.</span> : 'The cluster is healthy.';
+  };
+  return (
+    <PageTitle
+      headline={
+        <>
+          {isLost.value && <LostSince />}
+          {statement()}
+        </>
+      }
+    >
+      {counted(members.length, 'member')}
+      {isWorking ? `, leader ${leader}, ${tolerates}` : '.'} {isWorking && since !== null && <Elected since={since} />}
+    </PageTitle>
   );
 }
 

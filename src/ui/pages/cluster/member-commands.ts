@@ -1,5 +1,5 @@
 import type { ClusterStatus, MemberStatus } from '../../../model/service.ts';
-import { cliProgram } from '../services/service-commands.ts';
+import { cliProgram } from '../cli-program.ts';
 
 /**
  * Maps the name of a tab to the arguments of `chora-manifest member`, and to a sentence that describes their effect.

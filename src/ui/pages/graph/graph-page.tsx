@@ -18,10 +18,11 @@ import { missingOf, useShownGraph } from '../../graph/use-shown-graph.ts';
 import { useView } from '../../live/use-view.ts';
 import { Loading } from '../../parts/frame/loading.tsx';
 import { LostSince } from '../../parts/frame/lost-bar.tsx';
+import { PageTitle } from '../../parts/frame/page-title.tsx';
 import { useNaturalOrder } from '../../parts/lists/natural-order.ts';
 import { usePointer } from '../../parts/lists/pointer.ts';
 import { useWholeList } from '../../parts/lists/whole-list.ts';
-import { Outages } from '../../parts/outages.tsx';
+import { hasOutages, Outages } from '../../parts/outages.tsx';
 import { classOfName } from '../../parts/short-name.tsx';
 import { count, counted } from '../../parts/time.tsx';
 import { linkTo, route } from '../../route.ts';
@@ -155,12 +156,18 @@ function isRelated(name: string, { name: selected, affected, needed }: Outage): 
 function Headline({ graph: { services, startup_order, cycles }, problems }: Pick<GraphProps, 'graph' | 'problems'>) {
   const missing = missingOf({ services });
   const [cycle = []] = cycles;
+  const start = services.length === 1 ? 'starts' : 'start';
+  const steps = `${counted(services.length, 'service')} ${start} in ${counted(startup_order.length, 'step')}.`;
   return (
-    <h1>
-      <LostSince />
-      <Outages problems={problems} linkOf={linkToSelect} />
-      {counted(services.length, 'service')} {services.length === 1 ? 'starts' : 'start'} in{' '}
-      {counted(startup_order.length, 'step')}.
+    <PageTitle
+      headline={
+        <>
+          <LostSince />
+          {hasOutages(problems) ? <Outages problems={problems} linkOf={linkToSelect} /> : steps}
+        </>
+      }
+    >
+      {hasOutages(problems) && steps}
       {missing.length > 0 && (
         <span class="bad">
           {' '}
@@ -174,7 +181,7 @@ function Headline({ graph: { services, startup_order, cycles }, problems }: Pick
           {cycles.length > 1 ? `${cycles.length} groups of services form cycles.` : <Cycle names={cycle} />}
         </span>
       )}
-    </h1>
+    </PageTitle>
   );
 }
 

@@ -5,7 +5,7 @@ import { useView } from '../../live/use-view.ts';
 import { CopyButton } from '../../parts/copy.tsx';
 import { Loading } from '../../parts/frame/loading.tsx';
 import { isDownInProduction } from '../../parts/service-icon.ts';
-import { cliProgram, command } from '../services/service-commands.ts';
+import { cliProgram, command } from '../cli-program.ts';
 
 interface Action {
   readonly title: string;
@@ -24,17 +24,17 @@ export function actionFor(problem: Problem, failing = problem.affected): Action 
     // The command names the environment, because otherwise an instance in another environment would end the wait.
     const only = isDownInProduction(problem) || problem.environments.length > 1 ? problem.environments[0] : undefined;
     const verb = (only ?? problem).instances === 0 ? 'Start' : 'Restart';
-    const advice = `${verb} ${service}${only ? ` in ${only.environment}` : ''}. This command waits until an instance is up.`;
+    const advice = `Manifest does not run programs. ${verb} ${service}${only ? ` in ${only.environment}` : ''} with the tool that runs it, such as systemd, Docker or Kubernetes. The first command says why the service is down, and the second waits until an instance is up.`;
     const filter = only ? [`--environment ${only.environment}`] : [];
     return {
       title: `How to ${verb.toLowerCase()}`,
       advice,
-      commands: [command('wait', [service], ...filter, '--timeout 10m')],
+      commands: [command('why', [service], ...filter), command('wait', [service], ...filter, '--timeout 10m')],
     };
   }
   if (kind === 'unserved') {
     const advice =
-      'Start another instance, or end a drain with "drain --undo". If the registry has no result for an instance, wait for its heartbeat or look at its checks. This command shows the state of each instance.';
+      'Start another instance, or undrain one on the page of the service. If the registry has no result for an instance, wait for its heartbeat or look at its checks. This command shows the state of each instance.';
     return { title: 'How to restore', advice, commands: [command('get', [service])] };
   }
   if (kind === 'expired') {
@@ -80,7 +80,7 @@ function canReplace(other: InstanceRecord, { metadata, interfaces }: InstanceRec
   return hasInterfaces && other.metadata.environment === metadata.environment;
 }
 
-/** Shows the advice for a problem, with commands to copy. The page itself changes nothing in the registry. */
+/** Shows the advice for a problem, with commands to copy. */
 export function ActionCommands({ problem }: { readonly problem: Problem }) {
   const { service, kind, affected, affected_total: total } = problem;
   const { value: registered } = useView('getInstances', kind === 'flapping' ? [service, {}] : null);

@@ -12,8 +12,9 @@ import { WritesFail } from '../../parts/cluster/writes-fail.tsx';
 import { countedServices } from '../../parts/counted-services.ts';
 import { Loading } from '../../parts/frame/loading.tsx';
 import { LostSince } from '../../parts/frame/lost-bar.tsx';
+import { PageTitle } from '../../parts/frame/page-title.tsx';
 import { ChangeList } from '../../parts/lists/change-list.tsx';
-import { Outages } from '../../parts/outages.tsx';
+import { hasOutages, NeedAttention, Outages } from '../../parts/outages.tsx';
 import { classOfName, NamesOf } from '../../parts/short-name.tsx';
 import { count, counted } from '../../parts/time.tsx';
 import { linkTo } from '../../route.ts';
@@ -72,64 +73,77 @@ function canRegister(status: ClusterStatus): boolean {
   return !isLost.value && !hasProblem(status) && leader !== null && members.every(({ reachable }) => reachable);
 }
 
-function Headline({ status, overview }: { readonly status: ClusterStatus; readonly overview: OverviewValue }) {
+interface HeadlineProps {
+  readonly status: ClusterStatus;
+  readonly overview: OverviewValue;
+}
+
+function Headline({ status, overview }: HeadlineProps) {
   const { instances, instances_unknown: unknown, problems_total: problems } = overview;
-  const headline = useRef<HTMLHeadingElement>(null);
+  const box = useRef<HTMLDivElement>(null);
   const heightPx = useRef(0);
   useLayoutEffect(() => {
-    if (!isLost.value) heightPx.current = headline.current?.offsetHeight ?? 0;
+    if (!isLost.value) heightPx.current = box.current?.offsetHeight ?? 0;
   });
   if (isLost.value) {
-    // This headline is shorter than the normal one. It keeps the previous height, so that the content below does not
+    // This text can be shorter than the normal one. It keeps the previous height, so that the content below does not
     // move.
     return (
-      <h1 style={{ minHeight: `${heightPx.current}px` }}>
-        <LostSince />
-        {counted(instances, 'instance')} of {countedServices(overview)}
-        {problems > 0 && `; ${counted(problems, 'service')} needed attention`}.
-      </h1>
+      <div style={{ minHeight: `${heightPx.current}px` }}>
+        <PageTitle
+          headline={
+            <>
+              <LostSince />
+              {counted(instances, 'instance')} of {countedServices(overview)}.
+            </>
+          }
+        >
+          {problems > 0 && <NeedAttention services={problems} />}
+        </PageTitle>
+      </div>
     );
   }
-  // "All up" may be wrong while writes fail or after a new cluster began, because the registry can then miss failures.
-  const isComplete = writeBlockers(status).length === 0 && replacedClusters.value === 0;
+  const canWrite = status.leader !== null && writeBlockers(status).length === 0;
   return (
-    <h1 ref={headline}>
-      {/* Outages are hidden without a leader, because the state of the services is outdated then. */}
-      {hasLeader.value && <Outages problems={overview.problems} />}
-      <ClusterState status={status} /> <LostSince />
-      {unknown > 0 ? (
-        <>
-          {count(instances - unknown)} of {counted(instances, 'instance')} have reported
-        </>
-      ) : (
-        <>
-          <a class="short" href={linkTo('services')}>
-            {counted(instances, 'instance')}
-          </a>{' '}
-          of {countedServices(overview)}
-        </>
-      )}
-      {problems > 0 && (
-        <>
-          ;{' '}
-          <a class="warn short" href={linkTo('services', null, { status: 'attention' })}>
-            {counted(problems, 'service')} {!hasLeader.value ? 'needed' : problems === 1 ? 'needs' : 'need'} attention
-          </a>
-        </>
-      )}
-      {problems + unknown === 0 &&
-        isComplete &&
-        (hasAdvice(status) ? <ClusterAttention /> : instances > 0 && !overview.failures_known_since && ', all up')}
-      .
-    </h1>
+    <div ref={box}>
+      <PageTitle headline={<Statement status={status} overview={overview} />}>
+        {canWrite && <ClusterState status={status} />} <LostSince />
+        {unknown > 0 ? (
+          `${count(instances - unknown)} of ${counted(instances, 'instance')} have reported`
+        ) : (
+          <>
+            <a href={linkTo('services')}>{counted(instances, 'instance')}</a> of {countedServices(overview)}
+          </>
+        )}
+        . {problems > 0 && (!canWrite || showsOutages(overview)) && <NeedAttention services={problems} />}
+      </PageTitle>
+    </div>
   );
 }
 
-function ClusterState({ status }: { readonly status: ClusterStatus }) {
-  const { members, leader, failures_tolerated: tolerated } = status;
-  const missing = members.filter(({ reachable }) => !reachable);
-  if (leader === null) return <NoLeader status={status} />;
+/** Outages are hidden without a leader, because the state of the services is outdated then. */
+function showsOutages({ problems }: OverviewValue): boolean {
+  return hasLeader.value && hasOutages(problems);
+}
+
+/** States the worst thing that is known about the registry and its services. */
+function Statement({ status, overview }: HeadlineProps) {
+  const { instances, instances_unknown: unknown, problems_total: problems } = overview;
+  if (status.leader === null) return <NoLeader status={status} />;
   if (writeBlockers(status).length > 0) return <WritesFail />;
+  if (showsOutages(overview)) return <Outages problems={overview.problems} />;
+  if (problems > 0) return <NeedAttention services={problems} />;
+  if (unknown > 0) return 'Some instances have not reported yet.';
+  if (hasAdvice(status)) return <ClusterAttention />;
+  // After a new cluster began, or with a short history, the registry can have missed failures.
+  const isComplete = hasLeader.value && replacedClusters.value === 0 && !overview.failures_known_since;
+  return isComplete && instances > 0 ? 'All services are up.' : 'No problem is known.';
+}
+
+function ClusterState({ status }: { readonly status: ClusterStatus }) {
+  const { members, failures_tolerated: tolerated } = status;
+  const leader = status.leader ?? '';
+  const missing = members.filter(({ reachable }) => !reachable);
   if (members.length === 1) {
     return (
       <span class="soft">

@@ -2,7 +2,6 @@ import { Fragment } from 'preact';
 import { useState } from 'preact/hooks';
 import { writeBlockers } from '../../../model/advice/commit-ability.ts';
 import { nextStep } from '../../../model/advice/next-step.ts';
-import { unservedText } from '../../../model/advice/unserved.ts';
 import type { FailedRegion, Overview, Problem, ProblemKind } from '../../../model/overview.ts';
 import type { ClusterStatus } from '../../../model/service.ts';
 import { nowMs } from '../../live/clock.ts';
@@ -14,17 +13,9 @@ import { Icon, type IconName } from '../../parts/icon.tsx';
 import { useHeldOrder } from '../../parts/lists/held-order.ts';
 import { Skippable } from '../../parts/lists/skippable.tsx';
 import { isDownInProduction } from '../../parts/service-icon.ts';
-import {
-  clockOffsetMs,
-  clockTime,
-  count,
-  counted,
-  exactTime,
-  inSeconds,
-  Since,
-  secondsUntil,
-} from '../../parts/time.tsx';
+import { clockOffsetMs, clockTime, count, exactTime, inSeconds, Since, secondsUntil } from '../../parts/time.tsx';
 import { linkTo } from '../../route.ts';
+import { breaksDependents, summaryOf } from '../problem-summary.ts';
 import { ActionCommands, actionFor } from './overview-action.tsx';
 import { Reason } from './overview-reason.tsx';
 import { Unreported } from './overview-unreported.tsx';
@@ -260,35 +251,6 @@ function ProblemText({ problem }: { readonly problem: Problem }) {
   );
 }
 
-/** Returns what is wrong with a service, as a phrase that follows the name of the service. */
-export function summaryOf(problem: Problem): string {
-  const { kind, unserved } = problem;
-  if (!unserved) return failureOf(problem);
-  return kind === 'unserved' ? `has ${unservedText(unserved)}` : `${failureOf(problem)}; ${unservedText(unserved)}`;
-}
-
-function failureOf({ kind, instances, instances_up: up, instances_expired: expired, ...problem }: Problem): string {
-  if (kind === 'missing') {
-    return `no instances registered${expired > 0 ? `, ${count(expired)} removed after a failure` : ''}`;
-  }
-  if (isDownInProduction({ kind, instances_up: up })) return 'down in production';
-  const removed = `${counted(expired, 'instance')} removed after a failure`;
-  if (kind === 'expired') return `${removed}, ${count(up)} up`;
-  if (kind === 'flapping') {
-    const { affected_total: failing } = problem;
-    // More ids fail than are registered if a process gets a new id at each start. Short jobs look the same.
-    if (failing > instances) return `new instances keep stopping, ${count(up)} up`;
-    return `${counted(failing, 'instance')} ${failing === 1 ? 'keeps' : 'keep'} failing, ${count(up)} up`;
-  }
-  const registered =
-    kind !== 'down'
-      ? `${count(problem.affected_total)} of ${count(instances)} ${kind}`
-      : instances === 1
-        ? 'down: its only instance is unhealthy'
-        : `down: none of ${count(instances)} up`;
-  return expired > 0 ? `${registered}, ${removed}` : registered;
-}
-
 /** Shows the counts for each environment, because the total does not say whether production is affected. */
 function Environments({ problem: { environments } }: { readonly problem: Problem }) {
   if (environments.every(({ environment }) => environment === 'production')) return null;
@@ -297,14 +259,6 @@ function Environments({ problem: { environments } }: { readonly problem: Problem
     return `${all === 0 ? 'none registered' : `${count(up)} of ${count(all)} up`} in ${environment}`;
   });
   return <p class="soft by-environment">{parts.join(', ').replace(/^none/, 'None')}.</p>;
-}
-
-/**
- * Returns whether the service has no instance left to call. A count of 0 `up` is not enough: after a restart of the
- * cluster, all instances are `unknown`, but clients still call them.
- */
-export function breaksDependents({ kind, instances }: Problem): boolean {
-  return kind === 'down' || instances === 0;
 }
 
 /** Lists the services that depend on the failing service. */

@@ -216,7 +216,7 @@ interface TableProps {
  * Adds the dependents whose last instances expired, possibly because this service failed. Only the overview counts
  * them.
  */
-export function withLostDependents(service: ServiceSummary, problem: Problem | undefined): ServiceSummary {
+function withLostDependents(service: ServiceSummary, problem: Problem | undefined): ServiceSummary {
   const dependents = problem?.dependents_total ?? 0;
   return dependents > service.dependents ? { ...service, dependents } : service;
 }

@@ -8,13 +8,13 @@ import { ClusterAttention, hasAdvice } from '../../parts/cluster/cluster-attenti
 import { countedServices, numberOfServices } from '../../parts/counted-services.ts';
 import { Loading } from '../../parts/frame/loading.tsx';
 import { LostSince } from '../../parts/frame/lost-bar.tsx';
+import { PageTitle } from '../../parts/frame/page-title.tsx';
 import { compareNaturally } from '../../parts/lists/natural-order.ts';
-import { Outages } from '../../parts/outages.tsx';
+import { hasOutages, NeedAttention, Outages } from '../../parts/outages.tsx';
 import { count, counted } from '../../parts/time.tsx';
 import { Choice, environments, NameFilter, TextFilter, Tools } from '../../parts/tools.tsx';
 import { linkTo, type Route, replaceRoute, unknownParameters } from '../../route.ts';
 import type { Page } from '../page.ts';
-import { Service } from './service-page.tsx';
 import { ServiceTable } from './service-table.tsx';
 import './services.css';
 
@@ -87,8 +87,7 @@ function hasNoInstances({ instances, environments }: Problem, environment: strin
   return environments.some((each) => each.environment === environment && each.instances === 0);
 }
 
-const ServicesPage: Page = ({ subject, query }) =>
-  subject === null ? <AllServices query={query} /> : <Service key={subject} name={subject} query={query} />;
+const ServicesPage: Page = ({ query }) => <AllServices query={query} />;
 export default ServicesPage;
 
 function AllServices({ query }: { readonly query: Query }) {
@@ -204,27 +203,29 @@ function AllServices({ query }: { readonly query: Query }) {
 }
 
 function Headline({ overview }: { readonly overview: Overview }) {
-  const { instances, instances_up, problems_total } = overview;
+  const { instances, instances_up: up, problems, problems_total: total } = overview;
   const { value: status } = useView('status', []);
-  const isFine = problems_total === 0;
   const are = hasLeader.value ? 'are' : 'were';
+  const statement = () => {
+    if (hasOutages(problems)) return <Outages problems={problems} />;
+    if (total > 0) return <NeedAttention services={total} />;
+    if (hasAdvice(status)) return <ClusterAttention />;
+    return up === instances
+      ? `All services ${are} up.`
+      : `${count(up)} of ${counted(instances, 'instance')} ${are} up.`;
+  };
   return (
-    <h1>
-      <LostSince />
-      <Outages problems={overview.problems} />
-      <span class={isFine ? 'soft' : ''}>
-        {countedServices(overview)}, {counted(instances, 'instance')};{' '}
-      </span>
-      {isFine && instances_up === instances && `all ${are} up`}
-      {isFine && instances_up < instances && `${count(instances_up)} ${are} up`}
-      {isFine && hasAdvice(status) && <ClusterAttention />}
-      {!isFine && (
-        <a class="warn" href={linkTo('services', null, { status: needsAttention })}>
-          {counted(problems_total, 'service')} {!hasLeader.value ? 'needed' : problems_total === 1 ? 'needs' : 'need'}{' '}
-          attention
-        </a>
-      )}
-    </h1>
+    <PageTitle
+      headline={
+        <>
+          <LostSince />
+          {statement()}
+        </>
+      }
+    >
+      {countedServices(overview)}, {counted(instances, 'instance')}.{' '}
+      {hasOutages(problems) && <NeedAttention services={total} />}
+    </PageTitle>
   );
 }
 

@@ -46,6 +46,12 @@ export function ChangeDetails({ change }: { readonly change: PastChange }) {
       <dl class="record mono">
         <dt>revision</dt>
         <dd>{revision}</dd>
+        {change.reason && (
+          <>
+            <dt>reason</dt>
+            <dd>{change.reason}</dd>
+          </>
+        )}
         {[...names].map((name) => (
           <Fragment key={name}>
             <dt>

@@ -39,7 +39,7 @@ interface Pointed {
 /** Shows the latest changes, or the changes before the revision in the URL parameter `before`. */
 function Latest({ query }: { readonly query: Query }) {
   const before = query.before ? Number(query.before) : undefined;
-  const view = useView('history', [{ ...historyFilter(query), before, grouped: true }]);
+  const view = useView('history', [{ ...historyFilter(query), before, grouped: true, ...eventsFor(query) }]);
   const [pointed, setPointed] = useState<Pointed>({ key: null, change: null });
   // The details show the first change until the user points at another. They stay the same when new changes arrive.
   const first = useRef<Pointed>({ key: null, change: null });
@@ -89,6 +89,11 @@ function Latest({ query }: { readonly query: Query }) {
   );
 }
 
+/** The registry's own events can explain the changes of any service, but they match no filter for a type or a status. */
+function eventsFor({ type, status }: Query): Pick<HistoryQuery, 'cluster_events'> {
+  return type || status ? {} : { cluster_events: true };
+}
+
 function hasTimes({ since, until }: Query): boolean {
   return Boolean(since || until);
 }
@@ -105,7 +110,7 @@ function subjectOf({ service, instance_id, owner, region, tag }: Query): string 
 /** Shows the change with one revision, among the changes before and after it. */
 function Revision({ revision, query }: { readonly revision: number; readonly query: Query }) {
   const { value: selected, isCurrent, error } = useView('history', [{ before: revision + 1, limit: 1 }]);
-  const around: HistoryQuery = { ...historyFilter(query), before: revision + 1 + newerRevisions };
+  const around: HistoryQuery = { ...historyFilter(query), before: revision + 1 + newerRevisions, ...eventsFor(query) };
   const view = useView('history', [around]);
   const page = view.value;
   // While the selected change loads, it can usually be found in the list that the page showed for the previous
@@ -266,6 +271,7 @@ function FilterLine({ query, revision }: { readonly query: Query; readonly revis
   const before = revision === null ? query.before : String(revision + 1 + newerRevisions);
   if (revision === null) parameters.set('grouped', 'true');
   if (before) parameters.set('before', before);
+  if (eventsFor(query).cluster_events) parameters.set('cluster_events', 'true');
   return (
     <Tools
       request={`/v1/history?${parameters}`}

@@ -16,14 +16,11 @@ export function hasAdvice(status: ClusterStatus | null): boolean {
   return hasLeader.value && status !== null && hasProblem(status);
 }
 
-/** Appends a warning about the cluster to a headline that would otherwise say that all is well. */
+/** Replaces a headline that would otherwise say that all is well. */
 export function ClusterAttention() {
   return (
-    <>
-      ;{' '}
-      <a class="warn" href={linkTo('cluster')}>
-        the cluster needs attention
-      </a>
-    </>
+    <a class="warn" href={linkTo('cluster')}>
+      The cluster needs attention.
+    </a>
   );
 }

@@ -1,5 +1,6 @@
 import type { HistoryQuery, PastChange } from '../../../model/history.ts';
 import type { SearchHit } from '../../../model/overview.ts';
+import { descriptionIn } from '../../../model/tasks/description.ts';
 import { type ShownView, useView } from '../../live/use-view.ts';
 import { linkTo } from '../../route.ts';
 import { alternativeTo, type Fitting, fitOf, isExact } from './fit.ts';
@@ -13,6 +14,12 @@ const maxLength = 512;
 /** The history has no filter for addresses, so the page itself searches this many of the latest removals. */
 const maxRemovals = 500;
 
+/** The search lists at most this many services that it finds by their task. */
+const maxForTask = 5;
+
+/** A text describes a task only if it has words, and is neither an id, an address nor a version. */
+const possibleTask = /\p{L}{3}.*\s|\s.*\p{L}{3}|^\p{L}{3,}$/u;
+
 /** Names of services and ids of instances consist of these characters. */
 const possibleId = /^[a-z0-9-]+$/i;
 
@@ -23,6 +30,8 @@ export interface Hit extends SearchHit, Fitting {
    * name.
    */
   readonly past?: PastChange;
+  /** This is true for a service whose description or tools fit the text, although its name does not. */
+  readonly isForTask?: true;
 }
 
 export interface Hits extends Pick<ShownView<unknown>, 'error'> {
@@ -32,7 +41,7 @@ export interface Hits extends Pick<ShownView<unknown>, 'error'> {
   readonly isComplete: boolean;
 }
 
-/** Searches the registered services and instances for a text, and also the recently removed ones. */
+/** Searches the registered services and instances for a text, then the recently removed ones, and then by task. */
 export function useHits(text: string): Hits {
   const whole = useView('search', text ? [{ text: text.slice(0, maxLength), limit: maxHits }] : null);
   const alternative = whole.isCurrent && whole.value?.length === 0 ? alternativeTo(text.slice(0, maxLength)) : null;
@@ -51,11 +60,28 @@ export function useHits(text: string): Hits {
   const earlier = (named.length > 0 ? [] : removed.hits)
     .map((hit) => hitOf(hit, text))
     .filter(({ link }) => !found.some((hit) => hit.link === link && hit.fit > 0));
+  const hits = [...named, ...found, ...earlier].sort((one, other) => other.fit - one.fit);
+  // Whoever types the exact name of a service, a tag or an owner does not describe a task.
+  const task = text.slice(0, maxLength);
+  const able = useServicesFor(
+    isCurrent && possibleTask.test(task) && !found.some((hit) => isExact(hit, text)) ? task : null,
+  );
   return {
-    hits: [...named, ...found, ...earlier].sort((one, other) => other.fit - one.fit),
-    isComplete: isCurrent && removed.isCurrent && (!isGone || (instance.isCurrent && service.isCurrent)),
+    hits: [...hits, ...able.hits.filter(({ link }) => hits.every((hit) => hit.link !== link))],
+    isComplete:
+      isCurrent && removed.isCurrent && able.isCurrent && (!isGone || (instance.isCurrent && service.isCurrent)),
     error,
   };
+}
+
+/** Finds the services that can do a task, in the same way as the MCP tool `find_capability`. */
+function useServicesFor(task: string | null) {
+  const { value, isCurrent } = useView('capabilities', task ? [{ task, limit: maxForTask }] : null);
+  const hits = (task && isCurrent && value ? value : []).map(({ name, status, metadata }): Hit => {
+    const hit = hitOf({ kind: 'service', service: name, status, match: descriptionIn(metadata) ?? name }, name);
+    return { ...hit, fit: 0, isForTask: true };
+  });
+  return { hits, isCurrent: !task || isCurrent };
 }
 
 function isAddress({ kind, match }: SearchHit): boolean {

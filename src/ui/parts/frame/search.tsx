@@ -51,7 +51,7 @@ export function Search() {
   const wanted = text.trim();
   const { hits: found, isComplete, error } = useHits(wanted);
   const [hits, events, removed] = useHeldOrder(found, ({ link }) => link, `${isComplete} ${wanted}`);
-  const first = hits[0]?.fit ? hits[0].link : null;
+  const first = hits[0]?.fit || hits[0]?.isForTask ? hits[0].link : null;
   const change = (value: string) => {
     setText(value);
     select(null);
@@ -76,7 +76,8 @@ export function Search() {
   }, [usesSlash]);
   useLayoutEffect(() => {
     if (!isComplete) return;
-    const certain = Date.now() - enteredAtMs < enterForMs ? certainHit(hits, wanted) : undefined;
+    const named = hits.filter(({ isForTask }) => !isForTask);
+    const certain = Date.now() - enteredAtMs < enterForMs ? certainHit(named, wanted) : undefined;
     if (certain) return open(certain.link);
     setEnteredAtMs(0);
     if (selected === null) select(first);
@@ -112,7 +113,7 @@ export function Search() {
         aria-activedescendant={hits[position]?.link}
         autocomplete="off"
         list={undefined}
-        placeholder="Search by name, ID, address, version, tag, owner or region"
+        placeholder="Search by name, task, ID, address, version, tag or owner"
         value={text}
         onInput={({ currentTarget }) => change(currentTarget.value)}
         onKeyDown={press}
@@ -230,12 +231,12 @@ function HitText({ hit, service, problem }: HitTextProps) {
   const all = (service?.instances ?? 0) + (problem?.instances_expired ?? 0);
   // Name the service of an instance unless its id contains the name, because several services can use the same id.
   const lacksService = kind === 'instance' && !title.includes(hit.service ?? '');
-  const isPartlyUp = service && service.instances_up < all;
+  const isPartlyUp = !hit.isForTask && service && service.instances_up < all;
   return (
     <>
       {icon ? <Icon name={icon} isNamed={!past} /> : <span class="soft kind">{kind !== 'service' && kind}</span>}
       <span class="title">{title}</span>
-      <span class="soft detail">
+      <span class={`soft detail ${hit.isForTask ? 'task' : ''}`}>
         {lacksService && `of ${hit.service}${past || match !== title ? ', ' : ''}`}
         {past && (
           <>

@@ -4,6 +4,7 @@ import type { HistoryPage } from '../../../model/history.ts';
 import type { ShownView } from '../../live/use-view.ts';
 import { isLongAgo, timeZone } from '../time.tsx';
 import { ChangeRow, type ChangeRowProps } from './change-row.tsx';
+import { ClusterEventRow, withEvents } from './cluster-event-row.tsx';
 import { usePointer } from './pointer.ts';
 import { Skippable } from './skippable.tsx';
 
@@ -96,15 +97,19 @@ export function ChangeList({ view, limit, isLive = true, selected, children, foo
       >
         <Skippable what="changes">
           <ol class={oldest && isLongAgo(oldest.at) ? 'with-dates' : ''}>
-            {shown.map((change) => (
-              <ChangeRow
-                key={change.first_revision}
-                change={change}
-                isNew={change.revision > newestBefore}
-                isSelected={change.first_revision === selected}
-                {...row}
-              />
-            ))}
+            {withEvents(shown, page?.cluster_events).map((entry) =>
+              'record' in entry ? (
+                <ChangeRow
+                  key={entry.first_revision}
+                  change={entry}
+                  isNew={entry.revision > newestBefore}
+                  isSelected={entry.first_revision === selected}
+                  {...row}
+                />
+              ) : (
+                <ClusterEventRow key={`event ${entry.number}`} event={entry} />
+              ),
+            )}
           </ol>
         </Skippable>
         {page && footer?.(page)}

@@ -12,9 +12,6 @@ import './change-row.css';
 /** If a group of equal changes, such as a deployment, took at least this long, its row also shows when it began. */
 const longMs = 5_000;
 
-/** A row shows only this many last digits of the revision, which are enough to tell recent changes apart. */
-const shortDigits = 5;
-
 export interface ChangeRowProps {
   readonly change: PastChange;
   /** If the page is about this service, the row does not repeat the service's name. */
@@ -36,29 +33,27 @@ export function ChangeRow({ change, service, isNew = false, isSelected = false, 
   const [wasNew] = useState(isNew);
   return (
     <li
-      class={`change ${wasNew ? 'new' : ''} ${isSelected ? 'selected' : ''}`}
+      class={`change ${wasNew ? 'new' : ''} ${isSelected ? 'selected' : ''} ${isExplained(change) ? 'explained' : ''}`}
       // Only real movement of the pointer counts, and not a row that slides under a resting pointer.
       onPointerMove={() => onPoint?.(change)}
       onFocusIn={() => onPoint?.(change)}
     >
-      <time class="soft" dateTime={at} title={exactTime(at)}>
-        {clockTime(at)}
-      </time>
+      <a
+        class="when soft"
+        href={linkTo('timeline', revision, query)}
+        aria-current={isSelected || undefined}
+        title={`Revision ${revision}, ${exactTime(at)}`}
+      >
+        <time dateTime={at}>{clockTime(at)}</time>
+        <span class="spoken">, revision {revision}</span>
+      </a>
       <Icon name={iconOf(change)} isNamed={false} />
       <span class="what" onPointerEnter={addTitleIfCut}>
         <Subject change={change} service={service} /> <What change={change} />
         {change.count > change.instances && <span class="soft">, {count(change.count)} times</span>}
         {Date.parse(at) - Date.parse(first_at) >= longMs && <span class="soft">, since {clockTime(first_at)}</span>}
+        <Reason change={change} />
       </span>
-      <a
-        class="mono soft"
-        href={linkTo('timeline', revision, query)}
-        aria-current={isSelected || undefined}
-        title={`Revision ${revision}`}
-      >
-        <span class="spoken">Revision </span>
-        <span aria-hidden="true">rev </span>…{String(revision).slice(-shortDigits)}
-      </a>
     </li>
   );
 }
@@ -113,6 +108,27 @@ function What({ change }: { readonly change: PastChange }) {
   );
 }
 
+/** Tests whether a row has a reason or the output of a check. Such a row wraps, so that its text is not cut off. */
+function isExplained({ type, reason, record }: PastChange): boolean {
+  return reason !== undefined || type === 'expired' || showsCheck(record);
+}
+
+function showsCheck({ checks, changed }: PastChange['record']): boolean {
+  return !!changed?.includes('checks') && !!checks?.some(({ status }) => status !== 'passing');
+}
+
+/** Shows why a change happened, unless `What` has already shown the missing heartbeats or the failing check. */
+function Reason({ change: { type, reason, record } }: { readonly change: PastChange }) {
+  if (!reason || type === 'expired' || (type === 'status' && record.status !== 'unknown' && showsCheck(record)))
+    return null;
+  return (
+    <>
+      {' ('}
+      <bdi>{reason}</bdi>)
+    </>
+  );
+}
+
 function Differences({ of }: { readonly of: readonly Difference[] }) {
   return of.map(({ field, before, after }, i) => (
     <span key={field}>
@@ -152,7 +168,8 @@ function isRollback(change: PastChange): boolean {
 }
 
 function addTitleIfCut({ currentTarget: text }: { readonly currentTarget: HTMLElement }): void {
-  text.title = text.scrollWidth > text.clientWidth ? (text.textContent ?? '') : '';
+  text.title =
+    text.scrollWidth > text.clientWidth || text.scrollHeight > text.clientHeight ? (text.textContent ?? '') : '';
 }
 
 /** Returns one address of an instance without its scheme, preferably the REST address. Shell commands are skipped. */

@@ -10,7 +10,7 @@ export function useWholeList(list: RefObject<HTMLElement | null>, firstHidden: n
   const [isWhole, setWhole] = useState(false);
   // Focus the first link that was hidden. The button is gone, and the user wants to read that link next.
   useLayoutEffect(() => {
-    if (isWhole) list.current?.querySelectorAll('a')[firstHidden]?.focus();
+    if (isWhole) list.current?.querySelectorAll<HTMLElement>('a, li[tabindex]')[firstHidden]?.focus();
   }, [isWhole]);
   return [isWhole, () => setWhole(true)] as const;
 }

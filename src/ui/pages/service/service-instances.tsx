@@ -1,4 +1,4 @@
-import { Fragment } from 'preact';
+import { type ComponentChildren, Fragment } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { needsHeartbeats } from '../../../model/checks/checks.ts';
 import { fieldsOf } from '../../../model/differences.ts';
@@ -6,6 +6,7 @@ import { defaultWeight } from '../../../model/maintenance.ts';
 import type { InstanceRecord, Ttl } from '../../../model/records.ts';
 import type { ServiceSummary } from '../../../model/service.ts';
 import { fields, shownFields } from '../../../model/stored/fields.ts';
+import { toolsIn } from '../../../model/tasks/listed-tools.ts';
 import { nowMs } from '../../live/clock.ts';
 import { hasLeader, isLost, knownAtMs, shownAtMs } from '../../live/freshness.ts';
 import { CheckText, fieldsOfChecks, worstCheck } from '../../parts/checks.tsx';
@@ -18,6 +19,8 @@ import { useHeldOrder } from '../../parts/lists/held-order.ts';
 import { useNaturalOrder } from '../../parts/lists/natural-order.ts';
 import { clockOffsetMs, count, duration, exactDuration, exactTime, inSeconds, Since } from '../../parts/time.tsx';
 import { linkTo, replaceRoute } from '../../route.ts';
+import { ActionButtons } from './actions/action-buttons.tsx';
+import type { Action } from './actions/actions.ts';
 import { endsWithLease, usedSeconds, withoutProbes } from './lease.ts';
 
 const shownFirst = 12;
@@ -48,9 +51,11 @@ interface InstancesProps {
   readonly failing: readonly string[];
   /** The id of the instance whose details are expanded. */
   readonly open: string | undefined;
+  readonly onAction: (action: Action) => void;
 }
 
-export function Instances({ service, instances, versionCounts, nextRemovalAt, failing, open }: InstancesProps) {
+export function Instances(props: InstancesProps) {
+  const { service, instances, versionCounts, nextRemovalAt, failing, open, onAction } = props;
   const [limit, setLimit] = useState(shownFirst);
   const table = useRef<HTMLTableElement>(null);
   // After "Show more", focus the first new row. The button may be gone, and the user wants to read that row next.
@@ -131,7 +136,11 @@ export function Instances({ service, instances, versionCounts, nextRemovalAt, fa
                 isRemoved={removed.has(instance)}
               />
               <Reasons instance={instance} columns={columns} />
-              {instance.id === open && <Details instance={instance} columns={columns} />}
+              {instance.id === open && (
+                <Details instance={instance} columns={columns}>
+                  {!removed.has(instance) && <ActionButtons instance={instance} onAction={onAction} />}
+                </Details>
+              )}
             </Fragment>
           ))}
         </tbody>
@@ -217,7 +226,7 @@ function CheckTypes({ instance: { checks } }: Pick<RowProps, 'instance'>) {
 /** Shows the worst check result of an instance that needs no heartbeats, or "permanent" if it has no checks. */
 function Health({ instance }: Pick<RowProps, 'instance'>) {
   const status = worstCheck(instance)?.status ?? 'permanent';
-  return <span class={status === 'critical' || status === 'warning' ? 'warn' : ''}>{status}</span>;
+  return <span class={status === 'critical' ? 'bad' : status === 'warning' ? 'warn' : ''}>{status}</span>;
 }
 
 interface WideRowProps {
@@ -321,12 +330,14 @@ const optionalFields = shownFields.filter(
 );
 
 /** Shows all fields of an instance's record in the expanded row. */
-function Details({ instance, columns }: WideRowProps) {
+function Details({ instance, columns, children }: WideRowProps & { readonly children: ComponentChildren }) {
   const { id, version, interfaces, metadata, ttl, lease_id, registered_at, revision, draining, weight } = instance;
+  // The section "Tools" has the descriptions of the MCP tools, which would be unreadable here as JSON.
+  const toolNames = toolsIn({ mcp_tools: metadata.mcp_tools }).map(({ name }) => name);
   const facts = [
     ['version', version],
     ...fieldsOf('interfaces', interfaces),
-    ...fieldsOf('metadata', metadata),
+    ...fieldsOf('metadata', metadata.mcp_tools ? { ...metadata, mcp_tools: toolNames } : metadata),
     ...fieldsOfChecks(instance),
     ...optionalFields.flatMap((field) => (instance[field] === undefined ? [] : [...fieldsOf(field, instance[field])])),
     ...fieldsOf('ttl', ttl),
@@ -339,6 +350,7 @@ function Details({ instance, columns }: WideRowProps) {
   return (
     <tr class="details">
       <td colSpan={columns}>
+        {children}
         <dl class="mono">
           <dt>id</dt>
           <dd>

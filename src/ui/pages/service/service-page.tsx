@@ -1,11 +1,10 @@
 import type { ComponentChildren } from 'preact';
-import { useRef } from 'preact/hooks';
+import { useRef, useState } from 'preact/hooks';
 import { needsHeartbeats } from '../../../model/checks/checks.ts';
 import { type DependencyGraph, type RelatedService, related } from '../../../model/dependencies.ts';
 import type { HistoryPage, PastChange } from '../../../model/history.ts';
 import type { Problem } from '../../../model/overview.ts';
 import type { InstanceRecord } from '../../../model/records.ts';
-import type { ServiceSummary } from '../../../model/service.ts';
 import { descriptionIn } from '../../../model/tasks/description.ts';
 import { useShownGraph } from '../../graph/use-shown-graph.ts';
 import { respondingUrl } from '../../live/freshness.ts';
@@ -14,18 +13,25 @@ import { worstCheck } from '../../parts/checks.tsx';
 import { Commands } from '../../parts/commands.tsx';
 import { Loading } from '../../parts/frame/loading.tsx';
 import { LostSince } from '../../parts/frame/lost-bar.tsx';
+import { PageTitle } from '../../parts/frame/page-title.tsx';
 import { Icon } from '../../parts/icon.tsx';
 import { ChangeList } from '../../parts/lists/change-list.tsx';
 import { addressOf } from '../../parts/lists/change-row.tsx';
 import { useWholeList } from '../../parts/lists/whole-list.ts';
-import { iconOfService, isDownInProduction } from '../../parts/service-icon.ts';
+import { iconOfService } from '../../parts/service-icon.ts';
 import { count, counted, Since } from '../../parts/time.tsx';
 import { linkTo, type Route } from '../../route.ts';
-import { breaksDependents, summaryOf } from '../overview/overview-problems.tsx';
+import type { Page } from '../page.ts';
+import { ActionDialog } from './actions/action-dialog.tsx';
+import type { Action } from './actions/actions.ts';
+import { ConsulFacts, useConsulEntries } from './consul-facts.tsx';
+import { DnsName } from './dns-name.tsx';
 import { GoneInstance } from './gone-instance.tsx';
+import { Headline } from './headline.tsx';
+import { McpTools } from './mcp-tools.tsx';
 import { commandsFor } from './service-commands.ts';
 import { Instances } from './service-instances.tsx';
-import { withLostDependents } from './service-table.tsx';
+import { Why } from './why.tsx';
 import './service.css';
 
 /** Heartbeats do not change the revision, so the page reads the instances again at this interval. */
@@ -47,14 +53,19 @@ interface ServiceProps {
   readonly query: Route['query'];
 }
 
+const ServicePage: Page = ({ subject, query }) => <Service key={subject} name={subject ?? ''} query={query} />;
+export default ServicePage;
+
 /** The page of one service, with its instances, changes, dependencies and watchers. */
-export function Service({ name, query }: ServiceProps) {
+function Service({ name, query }: ServiceProps) {
   const { value: instances, error } = useView('getInstances', [name, {}], heartbeatsEveryMs);
   const { value: catalog } = useView('catalog', [{ services: [name] }]);
   const { value: overview } = useView('overview', []);
   const history = useView('history', [{ services: [name], grouped: true }]);
   const [last] = history.value?.changes ?? [];
   const graph = useShownGraph(catalog?.services.length === 0 ? last?.record : undefined);
+  const consul = useConsulEntries(name, instances);
+  const [action, setAction] = useState<Action | null>(null);
   if (error) return <h1>{`Cannot show ${name}: ${error.message}`}</h1>;
   if (!instances || !catalog || !overview) return <Loading />;
   const [summary] = catalog.services;
@@ -70,11 +81,18 @@ export function Service({ name, query }: ServiceProps) {
     </ChangeList>
   );
   const problem = overview.problems.find(({ service }) => service === name);
+  const why = <Why name={name} problem={problem} history={history.value} />;
+  // The dialog has a key, so that it stays open when the removal of the last instance replaces the rest of the page.
+  const dialog = action?.instance.name === name && (
+    <ActionDialog key="action" action={action} instances={instances} graph={graph} onClose={() => setAction(null)} />
+  );
   if (!summary) {
     return (
       <>
         <Unregistered name={name} problem={problem} history={history.value} />
         {gone}
+        {why}
+        {dialog}
         <div class="columns">
           {changes}
           <Dependencies name={name} isKnown={last !== undefined} graph={graph} />
@@ -87,6 +105,8 @@ export function Service({ name, query }: ServiceProps) {
       <Headline summary={summary} instances={instances} problem={problem} problems={overview.problems} graph={graph} />
       <Facts instances={instances} />
       {gone}
+      {why}
+      {dialog}
       <div class="columns">
         <div>
           <Instances
@@ -96,7 +116,9 @@ export function Service({ name, query }: ServiceProps) {
             nextRemovalAt={problem?.removal_at ?? null}
             failing={problem?.kind === 'flapping' ? problem.affected : []}
             open={instance}
+            onAction={setAction}
           />
+          <McpTools instances={instances} />
           {changes}
         </div>
         <div>
@@ -107,7 +129,9 @@ export function Service({ name, query }: ServiceProps) {
                 environment.
               </p>
             )}
+            <DnsName name={name} instances={instances} consul={consul} />
           </Commands>
+          <ConsulFacts entries={consul} />
           <Dependencies name={name} isKnown graph={graph} />
           <Watchers name={name} />
         </div>
@@ -122,73 +146,6 @@ function noChanges({ changes, searched_back_to }: HistoryPage) {
     <p class="soft none">
       No changes in the last <Since time={searched_back_to} />.
     </p>
-  );
-}
-
-interface HeadlineProps {
-  readonly summary: ServiceSummary;
-  readonly instances: readonly InstanceRecord[];
-  readonly problem: Problem | undefined;
-  /** The problems of all services, the worst first. */
-  readonly problems: readonly Problem[];
-  readonly graph: DependencyGraph | null;
-}
-
-function Headline({ summary, instances, problem, problems, graph }: HeadlineProps) {
-  const { name, versions } = summary;
-  // Also count dependents that have crashed, because they need this service to start again. While this service is
-  // healthy, only the graph contains them.
-  const inGraph = graph?.edges.filter(({ from, to }) => to === name && from !== name).length ?? 0;
-  const dependents = Math.max(inGraph, withLostDependents(summary, problem).dependents);
-  const needed = new Set(summary.dependencies);
-  const mayBeInProduction = instances.some(({ metadata }) => (metadata.environment ?? 'production') === 'production');
-  const [cause, ...otherCauses] = problems
-    .filter((each) => each !== problem && needed.has(each.service) && breaksDependents(each))
-    .filter((each) => mayBeInProduction || !isDownInProduction(each));
-  return (
-    <h1>
-      <LostSince />
-      {name}{' '}
-      <span class="soft">
-        {versions.length > 2 ? `${versions.slice(0, 2).join(', ')} and others` : versions.join(' and ')},{' '}
-      </span>
-      {/* Show the problem instead of the count, because the remaining instances can all be up after a failure. */}
-      {problem &&
-      (problem.instances_expired > 0 || problem.kind === 'flapping' || problem.kind === 'down' || problem.unserved) ? (
-        <span class={problem.kind === 'down' ? 'bad' : 'warn'}>{summaryOf(problem)}</span>
-      ) : (
-        <Up summary={summary} />
-      )}
-      {summary.instances_draining > 0 && <span class="short">, {count(summary.instances_draining)} draining</span>}
-      <span class="soft">, {dependents > 0 ? `needed by ${count(dependents)}` : 'not needed by other services'}</span>
-      {cause && (
-        <span class="warn">
-          ; broken without <a href={linkTo('services', cause.service)}>{cause.service}</a>
-          {isDownInProduction(cause) && ' in production'}
-          {otherCauses.length > 0 && ` and ${count(otherCauses.length)} more`}
-        </span>
-      )}
-    </h1>
-  );
-}
-
-function Up({ summary }: { readonly summary: ServiceSummary }) {
-  const { instances, instances_up, instances_unhealthy, instances_unknown: unknown } = summary;
-  // Instances are `unknown` after a restart of the cluster, and clients still call them. "0 of 3 up" would look like an
-  // outage.
-  if (unknown > 0 && instances_unhealthy === 0) {
-    return (
-      <span class="short">
-        {count(unknown)} of {count(instances)} unknown
-      </span>
-    );
-  }
-  if (instances_up === instances)
-    return <span class="soft short">{instances === 1 ? 'up' : `all ${count(instances)} up`}</span>;
-  return (
-    <span class={instances_unhealthy > 0 ? 'warn short' : 'short'}>
-      {count(instances_up)} of {count(instances)} up
-    </span>
   );
 }
 
@@ -236,11 +193,16 @@ function Unregistered({ name, problem, history }: UnregisteredProps) {
   const address = last && addressOf(last.record.interfaces);
   return (
     <>
-      <h1>
-        <LostSince />
-        {name} <span class={problem || dependents > 0 ? 'bad' : 'soft'}>is not registered</span>
-        {dependents > 0 && <span class="soft">, needed by {count(dependents)}</span>}
-      </h1>
+      <PageTitle
+        headline={
+          <>
+            <LostSince />
+            {name} <span class={problem || dependents > 0 ? 'bad' : 'soft'}>is not registered</span>.
+          </>
+        }
+      >
+        {dependents > 0 && `Needed by ${counted(dependents, 'service')}.`}
+      </PageTitle>
       {/* The facts omit the region of the last instance, because the other instances may have been in other
           regions. */}
       {last && <Facts instances={[{ ...last.record, metadata: { ...last.record.metadata, region: '' } }]} />}

@@ -1,0 +1,106 @@
+import { needsHeartbeats } from '../../../../model/checks/checks.ts';
+import { endpointsOf } from '../../../../model/endpoints.ts';
+import { defaultWeight } from '../../../../model/maintenance.ts';
+import type { InstanceRecord } from '../../../../model/records.ts';
+import { chosenRecords, interfaceNames, type TrafficInterface } from '../../../../model/traffic.ts';
+import type { Action } from './actions.ts';
+
+/** One sentence about what an action will do. */
+export interface Effect {
+  readonly text: string;
+  /** This is true if some callers may be left without a working instance. */
+  readonly isWarning?: true;
+}
+
+const list = new Intl.ListFormat('en-GB');
+
+const hasPort = ({ interfaces }: InstanceRecord): boolean => endpointsOf(interfaces).length > 0;
+
+/** Tests whether a way of finding services can list an instance at all, whatever its status is. */
+const canList: Readonly<Partial<Record<TrafficInterface, (instance: InstanceRecord) => boolean>>> = {
+  clients: () => true,
+  dns: hasPort,
+  consul: hasPort,
+  mcp: ({ interfaces }) => interfaces.MCP !== undefined,
+};
+
+const isServing = ({ status, draining }: InstanceRecord): boolean => status === 'up' && !draining;
+
+const environmentOf = ({ metadata }: InstanceRecord): string => metadata.environment ?? 'production';
+
+/**
+ * Predicts what an action leaves of a service, by the rules in `model/traffic.ts`.
+ * @param instances the current instances of the service
+ * @param weight the new weight, for the action `weigh`
+ */
+export function effectsOf(
+  { kind, instance: chosen }: Action,
+  instances: readonly InstanceRecord[],
+  weight: number,
+): readonly Effect[] {
+  const instance = instances.find(({ id }) => id === chosen.id) ?? chosen;
+  const others = instances.filter(({ id }) => id !== instance.id);
+  if (kind === 'weigh') return [shareOf(instance, others, weight)];
+  if (kind === 'undrain') {
+    const when = instance.status === 'up' ? '' : ` as soon as it is up. It is ${instance.status} now`;
+    return [{ text: `Clients send requests to this instance again${when}.` }];
+  }
+  const after = kind === 'drain' ? [...others, { ...instance, draining: true }] : others;
+  return [
+    ...remainderOf(instance, others),
+    ...lostListings([...others, instance], after),
+    { text: kind === 'drain' ? drainText(others) : deregistrationText(instance) },
+  ];
+}
+
+function drainText(others: readonly InstanceRecord[]): string {
+  const use = others.some(isServing)
+    ? 'clients prefer the other instances'
+    : "Manifest's clients and DNS use it as a last resort";
+  return `The instance stays registered, and ${use}. The drain lasts until you undrain the instance or it is removed.`;
+}
+
+function deregistrationText(instance: InstanceRecord): string {
+  return needsHeartbeats(instance)
+    ? 'This does not stop the program. If a client keeps the instance alive, it registers again at its next heartbeat. To keep requests away from a running instance, drain it.'
+    : 'This does not stop the program. The instance stays removed until somebody registers it again.';
+}
+
+/** Says which instances can take over the requests. An instance in another environment cannot. */
+function remainderOf(instance: InstanceRecord, others: readonly InstanceRecord[]): readonly Effect[] {
+  if (others.length === 0) return [{ text: `This is the last instance of ${instance.name}.`, isWarning: true }];
+  const environment = environmentOf(instance);
+  const where = others.some((other) => environmentOf(other) !== environment) ? ` in ${environment}` : '';
+  const serving = others.filter((other) => isServing(other) && environmentOf(other) === environment);
+  if (serving.length === 0) return [{ text: `No other instance${where} is up and not draining.`, isWarning: true }];
+  const remain = serving.length === 1 ? '1 other instance stays' : `${serving.length} other instances stay`;
+  const lost = Object.keys(instance.interfaces).filter(
+    (type) => !serving.some(({ interfaces }) => Object.hasOwn(interfaces, type)),
+  );
+  const lacking = `No other instance that is up${where} offers ${list.format(lost)}.`;
+  return [{ text: `${remain} up${where}.` }, ...(lost.length > 0 ? [{ text: lacking, isWarning: true as const }] : [])];
+}
+
+/** Names the ways of finding the service that return an instance now, and will return none after the action. */
+function lostListings(before: readonly InstanceRecord[], after: readonly InstanceRecord[]): readonly Effect[] {
+  const lost = (Object.entries(canList) as [TrafficInterface, (instance: InstanceRecord) => boolean][])
+    .filter(([through, isListed]) => {
+      const finds = (instances: readonly InstanceRecord[]) =>
+        chosenRecords(instances.filter(isListed), through).length > 0;
+      return finds(before) && !finds(after);
+    })
+    .map(([through]) => interfaceNames[through]);
+  return lost.length > 0 ? [{ text: `${list.format(lost)} will find no healthy instance.`, isWarning: true }] : [];
+}
+
+function shareOf(instance: InstanceRecord, others: readonly InstanceRecord[], weight: number): Effect {
+  if (!isServing(instance)) return { text: 'The weight takes effect when the instance is up and not draining.' };
+  const rest = others.filter(isServing).reduce((sum, other) => sum + (other.weight ?? defaultWeight), 0);
+  if (rest === 0)
+    return { text: 'No other instance is up and not draining, so this one gets all requests with any weight.' };
+  const percent = (own: number) => `${Number(((100 * own) / (own + rest)).toFixed(1))}%`;
+  const now = percent(instance.weight ?? defaultWeight);
+  return {
+    text: `Clients that follow weights will send this instance ${percent(weight)} of their requests. It gets ${now} now.`,
+  };
+}

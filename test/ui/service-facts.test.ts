@@ -1,0 +1,52 @@
+import { expect, it } from 'vitest';
+import { freePorts } from '../process/cluster.ts';
+import { describeInBrowser, expectAccessible, headline, openUi } from './browser.ts';
+import { instancesOf, startMemberWith, startWith } from './registry.ts';
+
+describeInBrowser('what the web UI knows about a service', () => {
+  it('includes its MCP tools, by which the search finds it', async () => {
+    const mcp_tools = Array.from({ length: 10 }, (_, i) => ({
+      name: `tool_${i}`,
+      description: 'Translates a document',
+    }));
+    await using registry = await startWith([
+      ...instancesOf('babel', 2, { metadata: { mcp_tools } }),
+      ...instancesOf('mail', 1),
+    ]);
+    await using page = await openUi(registry.url);
+    await page.getByRole('combobox', { name: 'Search' }).fill('translate documents');
+    await page.getByRole('option', { name: 'babel', selected: true }).waitFor();
+    expect(await page.getByRole('option').count()).toBe(1);
+    await page.keyboard.press('Enter');
+    await headline(page, 'babel is up.').waitFor();
+    await page.getByRole('button', { name: 'Show 2 more' }).click();
+    await expect.poll(() => page.evaluate('document.activeElement.textContent')).toBe('tool_8Translates a document');
+    expect(await page.locator('.mcp-tools li').count()).toBe(10);
+    // This registry serves no DNS.
+    expect(await page.locator('.dns-name').count()).toBe(0);
+    await expectAccessible(page);
+  });
+
+  it("includes its DNS name, and the name, tags and maintenance reason from Consul's API", async () => {
+    const [port] = await freePorts(1);
+    await using member = await startMemberWith(instancesOf('mail', 1), { 'dns-port': `${port}` });
+    const put = (path: string, body?: object) =>
+      fetch(`${member.url}/v1/agent/service/${path}`, { method: 'PUT', body: JSON.stringify(body) });
+    await put('register', { ID: 'shop_1', Name: 'Web_Shop', Port: 80, Tags: ['traefik.enable=true', 'eu'] });
+    await using page = await openUi(member.url, { path: '/services/web-shop' });
+    await page.locator('.dns-name', { hasText: `Web_Shop.service.manifest at port ${port}` }).waitFor();
+    await put('maintenance/shop_1?enable=true&reason=kernel+update');
+    await page.locator('.consul').getByText('shop_1: kernel update').waitFor();
+    expect(await page.locator('.consul dd').allTextContents()).toEqual([
+      'Web_Shop',
+      'traefik.enable=true',
+      'eu',
+      'shop_1: kernel update',
+    ]);
+    await expectAccessible(page);
+    await page.goto(`${member.url}/ui/#/services/mail`);
+    await page.locator('.dns-name', { hasText: 'mail.service.manifest' }).waitFor();
+    expect(await page.locator('.consul').count()).toBe(0);
+    expect(page.errors).toEqual([]);
+  });
+});
