@@ -37,7 +37,7 @@ export function addWhyCommand(program: Command, io: CommandIo): void {
     .summary('explain why a service is down, or was down')
     .description(
       'Explains the current or latest outage of a service: when it began, the first evidence, what changed shortly before, ' +
-        'and which services were affected. It states only what the history has recorded. The times of the facts are local.',
+        'and which services were affected. It states only what the history has recorded. Times without a zone are local.',
     )
     .option('--at <TIME>', `explain the outage at this time, such as ${timeExamples}`, once)
     .option('--environment <NAME>', 'consider only the instances of this environment', once)
@@ -81,8 +81,13 @@ function render({ summary, began_at, ended_at, facts, affected }: Explanation, i
     ['Ended:', ended_at && `${localTime(ended_at)}${lasted && `, after ${lasted}`}`],
     ['Affected:', affected.join(', ')],
   ].flatMap(([label = '', text]) => (text ? [`${label.padEnd(10)}${wrap(printable(text), 10, width)}`] : []));
+  // The summary names the start and the end in UTC, which would seem to contradict the local times below it.
+  const headline = [began_at, ended_at].reduce<string>(
+    (text, time) => (time ? text.replace(time.replace(/\.\d+Z$/, 'Z'), localTime(time)) : text),
+    summary,
+  );
   const paragraphs = [
-    paint(wrap(printable(summary), 0, width), 'bold', io.colour),
+    paint(wrap(printable(headline), 0, width), 'bold', io.colour),
     details.join('\n'),
     facts.length === 0 ? '' : renderTable(columns, facts, io.colour, width),
   ];

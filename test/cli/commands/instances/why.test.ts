@@ -12,7 +12,7 @@ const [began, ended] = ['2026-01-01T04:00:00.000Z', '2026-01-01T04:06:10.000Z'];
 
 const crash: Explanation = {
   service: 'billing',
-  summary: 'billing crashed.',
+  summary: 'billing crashed at 2026-01-01T04:00:00Z.',
   began_at: began,
   ended_at: ended,
   cause: 'crash',
@@ -27,7 +27,7 @@ async function why(answer: PreparedAnswer, args: readonly string[] = [], isTermi
 
 it('prints the summary, the period, the affected services and the facts', async () => {
   expect((await why({ body: crash })).out.split('\n')).toEqual([
-    'billing crashed.',
+    `billing crashed at ${localTime(began)}.`,
     '',
     `Began:    ${localTime(began)}`,
     `Ended:    ${localTime(ended)}, after 6m10s`,
