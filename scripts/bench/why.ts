@@ -42,6 +42,7 @@ export async function measureWhy(): Promise<void> {
       const timesMs: number[] = [];
       const delay = monitorEventLoopDelay({ resolution: 1 });
       let cause: string | undefined;
+      const cpuBefore = process.cpuUsage();
       delay.enable();
       for (let round = 0; round < rounds; round++) {
         await sleep(5);
@@ -50,7 +51,9 @@ export async function measureWhy(): Promise<void> {
         timesMs.push(performance.now() - beganMs);
       }
       delay.disable();
-      const times = `median ${median(timesMs).toFixed(1)} ms, slowest ${Math.max(...timesMs).toFixed(1)} ms`;
+      const { user, system } = process.cpuUsage(cpuBefore);
+      const cpuMs = (user + system) / 1_000 / rounds;
+      const times = `median ${median(timesMs).toFixed(1)} ms, slowest ${Math.max(...timesMs).toFixed(1)} ms, CPU time ${cpuMs.toFixed(1)} ms`;
       console.log(
         `why, ${name} (cause: ${cause ?? 'none'}): ${times}, longest block ${(delay.max / 1e6).toFixed(1)} ms`,
       );

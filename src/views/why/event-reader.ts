@@ -29,6 +29,12 @@ export interface Budget {
   left: number;
 }
 
+export interface Batch {
+  readonly events: Events;
+  /** It is set at the end of a stretch of the history: the walk has returned all events as far as this time. */
+  readonly reachedMs?: number | undefined;
+}
+
 export interface Walk {
   /** Selects the events of one service. Without it, the walk returns all events. */
   readonly service?: string | undefined;
@@ -94,7 +100,7 @@ export class EventReader {
    * Yields batches of events in the order of the walk.
    * @returns whether the walk reached its limit or the end of the history, and did not run out of its budget
    */
-  async *walk(walk: Walk): AsyncGenerator<Events, boolean> {
+  async *walk(walk: Walk): AsyncGenerator<Batch, boolean> {
     const { direction, limitMs = direction * Number.POSITIVE_INFINITY, service, budget } = walk;
     const search = new IndexSearch({ services: service === undefined ? [] : [service] });
     const isPast = (atMs: number | undefined) => atMs !== undefined && (atMs - limitMs) * direction > 0;
@@ -106,21 +112,29 @@ export class EventReader {
         const { events, end } = await this.run(this.#readingRecent(service, position, direction));
         for (let at = 0; at < events.length; at += eventsPerBatch) {
           const batch = events.slice(at, at + eventsPerBatch);
-          yield batch;
+          yield { events: batch };
           if (isPast(batch.at(-1)?.atMs)) return true;
         }
         position = end;
-        if (position <= this.#recent.startRevision && direction < 0 && isPast(this.#recent.startMs)) return true;
+        if (direction > 0 || position > this.#recent.startRevision || position <= this.start.startRevision) continue;
+        if (isPast(this.#recent.startMs)) return true;
+        yield { events: [], reachedMs: this.#recent.startMs };
         continue;
       }
       if (budget.left <= 0 || this.#indexReads > maxIndexReads) return false;
       if (!covers(rows[next], position)) {
+        if (rows.length > 0) yield { events: [], reachedMs: rows[next - 1]?.firstMs };
         rows = await this.#rowsFrom(position, direction);
         next = 0;
         if (rows.length > 0 || step % 16 === 0) await this.#scheduler.next(this.#requester);
       }
       const row = rows[next++];
-      const part = row && !search.mayMatch(row) ? [] : await this.#read(row, position, search.names, budget);
+      if (row && !search.mayMatch(row)) {
+        if (isPast(row.firstMs)) return true;
+        position = (direction > 0 ? row.lastRevision : row.firstRevision) + direction;
+        continue;
+      }
+      const part = await this.#read(row, position, search.names, budget);
       if (!part) return false;
       const events = part.filter(
         ({ revision, instance }) =>
@@ -128,7 +142,7 @@ export class EventReader {
           revision <= this.lastRevision &&
           (service === undefined || instance.registration.name === service),
       );
-      if (events.length > 0) yield direction > 0 ? events : events.reverse();
+      if (events.length > 0) yield { events: direction > 0 ? events : events.reverse() };
       if (isPast(row?.firstMs ?? part[0]?.atMs)) return true;
       const [first, last] = row ? [row.firstRevision, row.lastRevision] : [part[0]?.revision, part.at(-1)?.revision];
       position = ((direction > 0 ? last : first) ?? position) + direction;

@@ -23,7 +23,7 @@ import { summaryOf } from './summary.ts';
 import { findSurroundings } from './surroundings.ts';
 
 /** How much each step may read from the archive. `Budget` explains the unit. */
-const budgets = { service: 250, dependencies: 150, surroundings: 120 } as const;
+const budgets = { service: 150, dependencies: 150, surroundings: 100 } as const;
 
 /** The state's clock advances only with entries of the log, so a time this far after it is not yet the future. */
 const clockLagMs = 60_000;
@@ -78,13 +78,12 @@ async function explainOutage(state: State, reader: EventReader, inquiry: Inquiry
   const sources = { catalog, reader };
   const clusterEvents = state.clusterEvents();
   const investigation = await investigate(sources, inquiry);
-  const { outage, timeline, past, hasEarlier, hasLater } = investigation;
-  const searchedMs = (hasEarlier ? past.events[0]?.atMs : undefined) ?? reader.start.startMs;
+  const { outage, timeline, past, searchedMs, hasLater } = investigation;
   const down = atMs === undefined ? dependenciesDownNow(catalog, timeline.latest) : [];
   const warning =
     down.length > 0 ? [`It depends on ${listOf(down)}, which ${down.length > 1 ? 'are' : 'is'} down now.`] : [];
   if (!outage) {
-    const calm = await reader.run(explainingNoOutage(catalog, inquiry, investigation, searchedMs, clusterEvents));
+    const calm = await reader.run(explainingNoOutage(catalog, inquiry, investigation, clusterEvents));
     return { ...calm, summary: [calm.summary, ...warning].join(' ') };
   }
   const chain = await findFailedDependencies(sources, outage, nowMs, { left: budgets.dependencies });

@@ -30,7 +30,9 @@ export interface Inquiry extends Question {
 
 export interface Investigation extends Finding {
   readonly past: ServicePast;
-  /** True if the history has earlier events that were not read, because of the limits of the work. */
+  /** The events of the service were read back to this time. */
+  readonly searchedMs: number;
+  /** True if the history has earlier events that were not read. */
   readonly hasEarlier: boolean;
   /** True if the history has later events that were not read. */
   readonly hasLater: boolean;
@@ -40,6 +42,8 @@ export interface Investigation extends Finding {
 class Cursor {
   readonly events: RegistryEvent[] = [];
   isComplete = false;
+  /** The walk has returned all events as far as this time. */
+  reachedMs: number | undefined;
   #isOver = false;
   readonly #walk: ReturnType<EventReader['walk']>;
 
@@ -51,13 +55,24 @@ class Cursor {
     return !this.#isOver && this.events.length < maxEvents;
   }
 
-  /** Reads until it has four times as many events as before, so that all replays together stay cheap. */
-  async readMore(): Promise<void> {
-    const wanted = Math.max(firstEvents, 4 * this.events.length);
+  /**
+   * Reads until it has four times as many events as before, so that all replays together stay cheap. It pauses earlier
+   * at the end of a stretch of the history, because the next event of a quiet service can be weeks away.
+   * @param isFarEnough returns whether the caller needs no events beyond a time
+   */
+  async readMore(isFarEnough: (reachedMs: number) => boolean): Promise<void> {
+    const known = this.events.length;
+    const wanted = Math.max(firstEvents, 4 * known);
     while (this.canContinue && this.events.length < wanted) {
       const step = await this.#walk.next();
-      if (step.done) [this.#isOver, this.isComplete] = [true, step.value];
-      else this.events.push(...step.value);
+      if (step.done) {
+        [this.#isOver, this.isComplete] = [true, step.value];
+        return;
+      }
+      const { events, reachedMs } = step.value;
+      this.events.push(...events);
+      this.reachedMs = reachedMs ?? events.at(-1)?.atMs;
+      if (reachedMs !== undefined && (this.events.length > known || isFarEnough(reachedMs))) return;
     }
   }
 }
@@ -70,20 +85,31 @@ export async function investigate({ catalog, reader }: Sources, inquiry: Inquiry
   const later = new Cursor(
     reader.walk({ service, budget, from: revision + 1, direction: 1, limitMs: inquiry.untilMs }),
   );
-  for (let cursors = [earlier, later]; ; ) {
-    for (const cursor of cursors) await cursor.readMore();
+  const askedMs = atMs ?? nowMs;
+  // The events between these times are needed. Each replay corrects both times.
+  let [fromMs, untilMs] = [askedMs - shortlyMs, askedMs + noticeMs];
+  const needsEarlier = (reachedMs = askedMs) => reachedMs >= fromMs;
+  const needsLater = (reachedMs = askedMs) => reachedMs <= untilMs;
+  for (;;) {
+    if (needsEarlier(earlier.reachedMs)) await earlier.readMore((reachedMs) => !needsEarlier(reachedMs));
+    if (later.reachedMs === undefined || needsLater(later.reachedMs)) {
+      await later.readMore((reachedMs) => !needsLater(reachedMs));
+    }
     const events = earlier.events.toReversed().concat(later.events);
     const past = await reader.run(reconstructing(events, listed, revision));
     const finding = await reader.run(findingOutage(past, inquiry));
-    const { outage } = finding;
-    const askedMs = atMs ?? nowMs;
-    // The latest outage can be of any age, so the search for it goes on until it finds a real one.
-    const isFound = atMs !== undefined || (outage && (outage.isCurrent || !isPassing(outage.loss)));
-    const signsMs = outage ? Math.min(outage.begin?.atMs ?? 0, earliestMsOf(outage.loss)) : askedMs;
-    const hasStart = isFound && past.unseen === 0 && (events[0]?.atMs ?? askedMs) < signsMs - shortlyMs;
-    const hasEnd = (!outage || outage.end) && (events.at(-1)?.atMs ?? 0) > (outage?.end?.atMs ?? askedMs) + noticeMs;
-    cursors = [...(hasStart ? [] : [earlier]), ...(hasEnd ? [] : [later])].filter(({ canContinue }) => canContinue);
-    if (cursors.length === 0) return { ...finding, past, hasEarlier: !earlier.isComplete, hasLater: !later.isComplete };
+    const { outage, timeline } = finding;
+    // The latest outage can be of any age, so the search for it goes on until it finds a real one. A service that had
+    // no instance at the time of the question may have lost its last one long before.
+    const isKnown = past.initial.length > 0 || earlier.events.length > 0;
+    const isFound = atMs === undefined ? outage && (outage.isCurrent || !isPassing(outage.loss)) : isKnown;
+    const signsMs = outage ? Math.min(outage.begin?.atMs ?? -Infinity, earliestMsOf(outage.loss)) : askedMs;
+    fromMs = isFound && past.unseen === 0 ? signsMs - 2 * shortlyMs : -Infinity;
+    untilMs = (outage ? (outage.end?.atMs ?? Infinity) : askedMs) + noticeMs;
+    if (earlier.canContinue && needsEarlier(earlier.reachedMs)) continue;
+    if (later.canContinue && needsLater(later.reachedMs)) continue;
+    const searchedMs = (earlier.isComplete ? undefined : earlier.reachedMs) ?? reader.start.startMs;
+    return { outage, timeline, past, searchedMs, hasEarlier: !earlier.isComplete, hasLater: !later.isComplete };
   }
 }
 

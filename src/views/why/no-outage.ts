@@ -19,8 +19,7 @@ const maxComparedNames = 20_000;
 export function* explainingNoOutage(
   catalog: ReadonlyCatalog,
   { service, atMs, nowMs, environment }: Inquiry,
-  { timeline, past, hasEarlier }: Investigation,
-  searchedMs: number,
+  { timeline, past, searchedMs, hasEarlier }: Investigation,
   clusterEvents: readonly ClusterEvent[],
 ): Sliced<Explanation> {
   const where = environment ? ` in ${environment}` : '';

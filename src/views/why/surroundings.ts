@@ -15,6 +15,9 @@ const maxDependents = 1_000;
 /** The most dependents whose own events are read, if the outage spans too many events to read them all. */
 const maxReadDependents = 30;
 
+/** The events of such a dependent are read for this long after the start of the outage. */
+const spreadMs = 3_600_000;
+
 /** Failures within this time of each other count as simultaneous. */
 const togetherMs = 60_000;
 
@@ -60,10 +63,11 @@ export async function findSurroundings(sources: Sources, outage: Outage, budget:
   );
   const unread = after.isComplete ? [] : [...dependents].filter((name) => !affected.has(name));
   const rest = share(0.4);
+  const limitMs = Math.min(onward.limitMs, event.atMs + spreadMs);
   for (const service of unread.slice(0, maxReadDependents)) {
-    const failure = (await readFailures(sources, { ...onward, service, budget: rest }, isAffected)).failures.find(
-      isAffected,
-    );
+    const failure = (
+      await readFailures(sources, { ...onward, limitMs, service, budget: rest }, isAffected)
+    ).failures.find(isAffected);
     if (failure) affected.set(service, failure);
   }
   return { affected: [...affected.values()], region: await reader.run(findingRegion(loss, failures, affected)) };
@@ -82,8 +86,8 @@ async function readFailures({ reader }: Sources, walk: Walk, isEnough: (failure:
   for (let read = 0; read < maxEvents; ) {
     const step = await batches.next();
     if (step.done) return { failures, isComplete: step.value };
-    read += step.value.length;
-    const found = step.value.flatMap((event) => {
+    read += step.value.events.length;
+    const found = step.value.events.flatMap((event) => {
       const { instance, previous } = event;
       if (walk.direction > 0 && previous?.status === 'unhealthy' && instance.status === 'unknown')
         failing.add(instance.leaseId);
