@@ -40,8 +40,13 @@ test('names the cause of seven incidents, also after a later restart of all memb
   const runUntilExit = async (name: string, version: string, script: string) => {
     const flags = ['--id', 'a', '--version', version, '--interface', 'CLI=run', '--keep-alive'];
     const env = { PATH: process.env.PATH ?? '', MANIFEST_URL: cluster.urls.join(',') };
-    const command = [fastProgram(), 'register', name, ...flags, '--', 'sh', '-c', script];
-    await once(spawn(process.execPath, command, { stdio: 'ignore', env }), 'exit');
+    const command = [fastProgram(), 'register', name, ...flags, '--', 'sh', '-c', `read line; ${script}`];
+    const wrapper = spawn(process.execPath, command, { stdio: ['pipe', 'ignore', 'ignore'], env });
+    onTestFinished(() => void wrapper.stdin.destroy());
+    const listedVersion = async () => (await call(cluster.url(0), 'GET', `/v1/services/${name}/a`)).body.version;
+    await waitFor(async () => (await listedVersion()) === version || undefined, { timeoutMs: 30_000, what: name });
+    wrapper.stdin.end();
+    await once(wrapper, 'exit');
   };
   const why = async (name: string, member = 0): Promise<Explanation> =>
     (await call(cluster.url(member), 'GET', `/v1/why/${name}`)).body;

@@ -70,10 +70,11 @@ async function findFailedBefore(
   while (level.length > 0) {
     const next: Path[] = [];
     let first: FailedDependency | undefined;
-    // Dependencies that are down now come first, in case there are too many to examine them all.
+    // Dependencies that are down now come first. If one of them failed first, the others need not be read.
     const isDown = ({ service }: Path) => !sources.catalog.service(service)?.counts.up;
     for (const { service, through } of [...level.filter(isDown), ...level.filter((path) => !isDown(path))]) {
       if (examined.has(service) || examined.size > maxDependencies) continue;
+      if (first && isDown(first) && !isDown({ service, through })) break;
       examined.add(service);
       const { outage, timeline } = await investigate(sources, { ...inquiry, service });
       if (outage && explains(outage, loss) && (!first || cameFirst(outage.loss, first.outage.loss))) {

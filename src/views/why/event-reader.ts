@@ -24,7 +24,7 @@ const waitingPageCost = 1 / 32;
 
 const eventsPerBatch = 250;
 
-/** Limits the reads from the archive. A cost of 1 takes about 0.2 ms. Several walks can share one budget. */
+/** Limits the reads from the archive. The unit is the read of one page. Several walks can share one budget. */
 export interface Budget {
   left: number;
 }

@@ -23,7 +23,7 @@ import { summaryOf } from './summary.ts';
 import { findSurroundings } from './surroundings.ts';
 
 /** How much each step may read from the archive. `Budget` explains the unit. */
-const budgets = { service: 150, dependencies: 150, surroundings: 100 } as const;
+const budgets = { service: 120, dependencies: 150, surroundings: 100 } as const;
 
 /** The state's clock advances only with entries of the log, so a time this far after it is not yet the future. */
 const clockLagMs = 60_000;

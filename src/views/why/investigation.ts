@@ -7,7 +7,7 @@ import { type Finding, findingOutage, isPassing, type Question } from './outages
 import { type ServicePast, shortlyMs } from './timeline.ts';
 
 /** The most events of one service that are replayed, in each direction from the time of the question. */
-const maxEvents = 20_000;
+const maxEvents = 5_000;
 const firstEvents = 16;
 
 /** Missing heartbeats are normally noticed within this time. */
@@ -72,7 +72,8 @@ class Cursor {
       const { events, reachedMs } = step.value;
       this.events.push(...events);
       this.reachedMs = reachedMs ?? events.at(-1)?.atMs;
-      if (reachedMs !== undefined && (this.events.length > known || isFarEnough(reachedMs))) return;
+      if (this.reachedMs !== undefined && isFarEnough(this.reachedMs)) return;
+      if (reachedMs !== undefined && this.events.length > known) return;
     }
   }
 }
@@ -87,7 +88,7 @@ export async function investigate({ catalog, reader }: Sources, inquiry: Inquiry
   );
   const askedMs = atMs ?? nowMs;
   // The events between these times are needed. Each replay corrects both times.
-  let [fromMs, untilMs] = [askedMs - shortlyMs, askedMs + noticeMs];
+  let [fromMs, untilMs] = [askedMs - 2 * shortlyMs, askedMs + noticeMs];
   const needsEarlier = (reachedMs = askedMs) => reachedMs >= fromMs;
   const needsLater = (reachedMs = askedMs) => reachedMs <= untilMs;
   for (;;) {

@@ -7,7 +7,7 @@ import { cameFirst, isFailureKind, kindOfChange, type Loss, latestMsOf } from '.
 import type { Outage } from './outages.ts';
 
 /** The most events of other services that one walk examines. */
-const maxEvents = 20_000;
+const maxEvents = 10_000;
 
 /** The most dependents, direct or not, that are considered. */
 const maxDependents = 1_000;
