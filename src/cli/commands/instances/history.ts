@@ -32,7 +32,7 @@ export function addHistoryCommand(program: Command, io: CommandIo): void {
     .description(
       'Shows past changes of the matching instances, the latest first. The registry keeps them for 30 days by default. ' +
         'The table also shows events of the registry itself, such as a restart; with a filter, it shows only the events that explain a change. ' +
-        'Times are local; -o wide shows UTC and the revisions.',
+        'A terminal shows local times; a pipe and -o wide get UTC and the revisions.',
     );
   addConnectionOptions(
     addFilterOptions(command)
@@ -89,7 +89,8 @@ async function history(names: readonly string[], flags: HistoryFlags, io: Comman
   const { changes, events, hasOlder, reachedAt } = await read(readPage, sinceMs, limit);
   const data = await renderData(cluster_events ? { changes, cluster_events: events } : changes, flags.output);
   const shown = flags.clusterEvents || !isFiltered(filter) ? events : eventsBehind(changes, events);
-  io.write(data ?? renderHistory(changes, shown, flags.output === 'wide', io));
+  // Scripts read the columns by position, so a pipe always gets all of them.
+  io.write(data ?? renderHistory(changes, shown, flags.output === 'wide' || !io.isTerminal, io));
   if (changes.length === 0) hint(io, 'No matching changes.\n');
   if (hasOlder) hint(io, 'There are older changes. Show more with --limit COUNT.\n');
   else if (Date.parse(reachedAt) > sinceMs && (io.isTerminal || since || (until && reachedAt >= until))) {
