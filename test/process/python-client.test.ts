@@ -27,6 +27,16 @@ test('the Python client writes through one member, reads through the others, is 
   }
 });
 
+test('the Python client gets the events of the registry itself', async () => {
+  cluster = await startCluster({ nodes: 1 });
+  await cluster.kill(0, 'SIGTERM');
+  cluster.startMember(0);
+  await cluster.ready();
+  await runPython(['-m', 'unittest', 'discover', '-s', liveTests, '-p', 'test_live_cluster_events.py'], {
+    MANIFEST_TEST_URLS: cluster.urls.join(','),
+  });
+});
+
 test('the Python client shows its token where the cluster wants one', async () => {
   const token = 'a-token-for-this-test';
   cluster = await startCluster({ nodes: 1, env: { MANIFEST_AUTH_TOKEN: token } });

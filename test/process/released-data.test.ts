@@ -9,6 +9,7 @@ import type { HistoryPage } from '../../src/model/history.ts';
 import { restoreBackup } from '../../src/node/backup/backup-files.ts';
 import { latestLevel } from '../../src/registry/levels.ts';
 import { Cluster, clusterSecret, freePorts, patientRequests } from './cluster.ts';
+import { runPython } from './python.ts';
 import { contentOf, currentArchive, releasedData } from './released-data.ts';
 import { buildRelease, firstCommitWithChecks, releasedCommits } from './released-programs.ts';
 import { call, registration } from './rest.ts';
@@ -122,6 +123,16 @@ test.each(Object.entries(releasedCommits))(
     expect(await contentOf(cluster.url(0))).toHaveLength(11);
   },
 );
+
+test('the Python client drains and deregisters with a reason at a released member', async () => {
+  const cluster = await Cluster.start({ nodes: 1, manual: true });
+  onTestFinished(() => cluster.stop());
+  cluster.startMember(0, {}, await buildRelease(firstCommitWithChecks));
+  await cluster.ready();
+  await runPython(['-m', 'unittest', 'discover', '-s', 'clients/python/live_tests', '-p', 'test_live_released.py'], {
+    MANIFEST_TEST_URLS: cluster.url(0),
+  });
+});
 
 test("Consul's clients can register thresholds during an upgrade, and the thresholds count afterwards", async () => {
   const released = await buildRelease(firstCommitWithChecks);
