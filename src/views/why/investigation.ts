@@ -72,7 +72,9 @@ class Cursor {
       const { events, reachedMs } = step.value;
       this.events.push(...events);
       this.reachedMs = reachedMs ?? events.at(-1)?.atMs;
-      if (this.reachedMs !== undefined && isFarEnough(this.reachedMs)) return;
+      // In a crash loop, each replay asks for a little more. Stopping early then would cause many replays.
+      const mayStop = reachedMs !== undefined || known < firstEvents;
+      if (mayStop && this.reachedMs !== undefined && isFarEnough(this.reachedMs)) return;
       if (reachedMs !== undefined && this.events.length > known) return;
     }
   }
