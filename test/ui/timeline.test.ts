@@ -377,7 +377,7 @@ describeInBrowser('the timeline', () => {
 
     await page.getByRole('link', { name: 'Back to the latest' }).click();
     await expect.poll(() => rows.first().textContent(), patience).toContain('new-100-1');
-    await page.locator('.change .when').last().focus();
+    await page.locator('.change a').last().focus();
     await registerHundred('newest');
     await page.getByRole('button', { name: 'Paused, 100+ new' }).waitFor();
     await page.keyboard.press('Tab');
