@@ -124,7 +124,7 @@ describeInBrowser('the overview', () => {
       await client.register({ name: `service-${i}`, version: `1.${i}.0`, interfaces, ttl: patient, metadata });
     }
     await using page = await openUi(registry.url);
-    await page.getByRole('heading', { name: '30 services need attention' }).waitFor();
+    await headline(page, '30 services need attention').waitFor();
     // The changes are another request.
     await page.locator('.change').first().waitFor();
     const pressed: string[] = [];
@@ -356,7 +356,7 @@ describeInBrowser('the overview', () => {
     expect(await names()).toEqual(['mail', 'billing']);
     // A problem that has ended keeps its place.
     await registry.heartbeat({ name: 'mail', id: 'mail-1' });
-    await page.getByRole('heading', { name: '1 service needs attention' }).waitFor();
+    await headline(page, '1 service needs attention').waitFor();
     expect(await names()).toEqual(['mail', 'billing']);
     expect(await page.getByText('At risk').isVisible()).toBe(false);
     await page.getByRole('heading', { level: 1 }).hover();
@@ -373,7 +373,7 @@ describeInBrowser('the overview', () => {
       page.evaluate('document.activeElement.getAttribute("aria-label") ?? document.activeElement.textContent');
     await page.getByRole('link', { name: 'Changes of mail' }).focus();
     await registry.heartbeat({ name: 'mail', id: 'mail-1' });
-    await page.getByRole('heading', { name: '2 services need attention' }).waitFor();
+    await headline(page, '2 services need attention').waitFor();
     // The row stays as long as somebody may use it.
     await expect.poll(focused).toBe('Changes of mail');
     const movePointerPast = async () => {
@@ -422,7 +422,7 @@ describeInBrowser('the overview', () => {
     ]);
     await registry.advance(30_000);
     await using page = await openUi(registry.url);
-    await page.getByRole('heading', { name: '2 services need attention' }).waitFor();
+    await headline(page, '2 services need attention').waitFor();
     const labels = await page.locator('.strip span.bad:not([hidden])').evaluateAll((all) =>
       all.map((label) => {
         const { left, right } = label.getBoundingClientRect();
@@ -452,7 +452,7 @@ describeInBrowser('the overview', () => {
     await registry.deregister({ name: 'database', id: 'database-1' });
     await registry.advance(30_000);
     await using page = await openUi(registry.url);
-    await page.getByRole('heading', { name: '5 services need attention' }).waitFor();
+    await headline(page, '5 services need attention').waitFor();
     await page.locator('.strip span').getByText('database', { exact: true }).waitFor();
   });
 
