@@ -23,7 +23,7 @@ describeInBrowser('a page that stays open', () => {
       await headline(page, `3 members, leader ${id(leader)}, tolerates 1 failure.`).waitFor();
 
       // The page came from the leader. Its data now comes from another member, and the other pages are loaded already.
-      const isLoaded = `performance.getEntriesByType('resource').some(({ name }) => /cluster-.*js$/.test(name))`;
+      const isLoaded = `performance.getEntriesByType('resource').some(({ name }) => /cluster-page-.*js$/.test(name))`;
       await expect.poll(() => page.evaluate(isLoaded), { timeout: 60_000 }).toBe(true);
       await cluster.kill(leader);
       await headline(page, `${id(leader)} not reachable, tolerates no failure.`).waitFor();
@@ -272,7 +272,7 @@ describeInBrowser('a page that stays open', () => {
       await call(cluster.url(own), 'POST', '/v1/services', registration('billing', 'billing-1'));
       await using page = await openUi(cluster.url(own));
       // As if the member failed before the other pages are loaded.
-      await page.route(`${cluster.url(own)}/ui/assets/cluster-*`, (route) => route.abort());
+      await page.route(`${cluster.url(own)}/ui/assets/cluster-page-*`, (route) => route.abort());
       await cluster.ready();
       await page.reload();
       await headline(page, 'tolerates 1 failure.').waitFor();

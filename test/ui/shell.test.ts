@@ -122,12 +122,12 @@ describeInBrowser('the web UI', () => {
   it('says that a page could not be loaded, and loads it on request', async () => {
     await using registry = await startTestRegistry();
     await using page = await openUi(registry.url);
-    await page.route('**/assets/cluster-*', (route) => route.abort());
+    await page.route('**/assets/cluster-page-*', (route) => route.abort());
     await page.reload();
     await page.getByText('Live from node-1').waitFor();
     await page.getByRole('link', { name: 'Cluster', exact: true }).click();
     await page.getByRole('heading', { name: 'This page could not be loaded.' }).waitFor();
-    await page.unroute('**/assets/cluster-*');
+    await page.unroute('**/assets/cluster-page-*');
     await page.getByRole('button', { name: 'Reload' }).click();
     await headline(page, '1 member').waitFor();
   });
