@@ -122,7 +122,7 @@ describeInBrowser('a page that stays open while the members change', () => {
         await page.getByText('Live from').waitFor();
         // The files of the other pages are loaded a little later.
         const hasFiles =
-          "performance.getEntriesByType('resource').some(({ name }) => /cluster-[^/]*\\.js$/.test(name))";
+          "performance.getEntriesByType('resource').some(({ name }) => /cluster-page-[^/]*\\.js$/.test(name))";
         await expect.poll(() => page.evaluate(hasFiles), { timeout: 60_000 }).toBe(true);
         const env = { MANIFEST_URL: cluster.url(1), MANIFEST_CLUSTER_SECRET: clusterSecret };
         await promisify(execFile)(process.execPath, [fastProgram(), 'member', 'remove', 'node-1'], { env });
