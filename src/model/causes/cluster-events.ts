@@ -4,7 +4,7 @@
  * - `leader_changed`: another member became the leader, or the same member was elected again.
  * - `no_leader`: the cluster had no leader from `since` to `at`.
  * - `restarted`: the cluster continued after all members, or a majority at once, had restarted, so instances became `unknown`.
- * - `restored`: the cluster was founded from a backup.
+ * - `restored`: the cluster was founded from a backup, which has no changes after `since`.
  * - `member_added`, `member_removed`, `member_changed`: the members or their roles changed.
  * - `lease_clock_slow`: leases aged slowly from `since` to `at`, so dead instances were found late.
  */

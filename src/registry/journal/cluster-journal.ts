@@ -44,7 +44,7 @@ export class ClusterJournal {
   termOpened(command: OpenTermCommand, before: BeforeTerm, now: Now): void {
     if (before.origin === 'earlier-term') this.#noteOutage(command, before, now);
     if (before.origin === 'backup') {
-      this.#add('restored', now, { backupMs: before.lastWriteMs });
+      this.#add('restored', now, { backupMs: before.lastWriteMs, sinceMs: Math.min(before.lastWriteMs, now.wallMs) });
       // The members in the backup belong to another cluster.
       this.members = undefined;
     }

@@ -4,6 +4,7 @@ import type { RegistryEvent } from '../../model/machine.ts';
 import { isFailureKind, type Loss, type LossKind } from './losses.ts';
 import type { Outage } from './outages.ts';
 import { clauseOf, releaseClauseOf, timeOf } from './sentences.ts';
+import { shortlyMs } from './timeline.ts';
 
 const causeOfKind: Readonly<Record<LossKind, Cause | undefined>> = {
   crash: 'crash',
@@ -28,13 +29,22 @@ export function ownCauseOf(outage: Outage, clusterEvents: readonly ClusterEvent[
   if (kind === 'restart') return { cause: 'registry', clause: restartClauseOf(loss) };
   const gap = kind === 'heartbeats' ? clusterEvents.findLast((event) => endedHeartbeats(event, loss)) : undefined;
   if (gap) return { cause: 'registry', clause: `${gapClauseOf(gap)}, and ${clauseOf(loss)}` };
-  // The new version is not the cause if instances of another version failed in the same way after its release.
+  // The new version is not the cause if instances of another version failed in the same way, after its release
+  // or shortly before it.
   const failsToo = (other: Loss) =>
     isFailureKind(other.kind) &&
     other.kind === kind &&
     other.instance.registration.version !== instance.registration.version &&
     other.instance.lastHeartbeatMs > (release?.event.atMs ?? 0);
-  if (release && !losses.some(failsToo)) {
+  const failedBefore = ({ kind: otherKind, instance: other, event, release: otherRelease }: Loss) =>
+    kind !== 'heartbeats' &&
+    otherKind === kind &&
+    !otherRelease &&
+    other.registration.version === release?.previousVersion &&
+    event !== undefined &&
+    event.reason === loss.event?.reason &&
+    Math.abs(release.event.atMs - event.atMs) <= shortlyMs;
+  if (release && !losses.some(failsToo) && !outage.timeline.losses.some(failedBefore)) {
     const clause = `${releaseClauseOf(release)} at ${timeOf(release.event.atMs)}, and then ${clauseOf(loss)}`;
     return { cause: 'release', clause };
   }
@@ -53,13 +63,14 @@ export function registryClauseOf(event: RegistryEvent | undefined): string {
   return event?.reason ?? 'the registry restarted';
 }
 
-/** Returns whether the registry could accept no request during the period of this event. */
+/** Returns whether the registry accepted no request during the period of this event, or has lost that period. */
 export function isGap({ type, since }: ClusterEvent): boolean {
-  return since !== undefined && (type === 'no_leader' || type === 'restarted');
+  return since !== undefined && (type === 'no_leader' || type === 'restarted' || type === 'restored');
 }
 
 export function gapClauseOf({ type, at, since = at }: ClusterEvent): string {
-  const state = type === 'no_leader' ? 'had no leader' : 'was down';
+  const others = type === 'restored' ? 'was restored from a backup, and lost the time' : 'was down';
+  const state = type === 'no_leader' ? 'had no leader' : others;
   return `the registry ${state} from ${timeOf(Date.parse(since))} to ${timeOf(Date.parse(at))}`;
 }
 

@@ -101,7 +101,9 @@ function dependenciesOf(instance: Instance | undefined): readonly string[] {
 function explains(outage: Outage, loss: Loss): boolean {
   if (outage.isPartial || isPassing(outage.loss) || !cameFirst(outage.loss, loss)) return false;
   const latest = outage.loop?.latest ?? outage.loss;
-  return earliestMsOf(loss) - Math.max(latestMsOf(latest), loss.instance.registeredAtMs) <= shortlyMs;
+  // A new instance may need a dependency that has long been down. For a new version, the release is the likelier cause.
+  const startMs = loss.release ? 0 : loss.instance.registeredAtMs;
+  return earliestMsOf(loss) - Math.max(latestMsOf(latest), startMs) <= shortlyMs;
 }
 
 /** Returns the direct and indirect dependencies that have no instance that is up or unknown now, nearest first. */

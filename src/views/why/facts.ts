@@ -36,7 +36,8 @@ export function* collectingFacts({
     if (!event || facts.has(event)) return;
     const { atMs, actor, instance } = event;
     const service = instance.registration.name;
-    facts.set(event, { kind, at: formatTimestamp(atMs), service, ...(actor && { actor }), text: sentence(clause) });
+    const text = sentence(service === outage.loss.instance.registration.name ? clause : `in ${service}, ${clause}`);
+    facts.set(event, { kind, at: formatTimestamp(atMs), service, ...(actor && { actor }), text });
   };
   const addLoss = (kind: Fact['kind'], loss: Loss) => add(kind, loss.event, clauseOf(loss));
   const { loss, losses, loop, end, timeline } = outage;
@@ -44,6 +45,7 @@ export function* collectingFacts({
   addLoss('evidence', first);
   for (const each of [loss, ...losses.slice(1).slice(1 - maxOfSort)]) addLoss('evidence', each);
   if (loop) addLoss('effect', loop.latest);
+  if (outage.laterFailure) addLoss('effect', outage.laterFailure);
   if (loss.removal) add('effect', loss.removal, removalClauseOf(loss.removal));
   if (end) add('effect', end, endClauseOf(end));
 

@@ -31,6 +31,10 @@ export interface Loss {
 
 const crashReason = /^(exit code (?!0$)-?\d+$|signal [A-Z0-9]+$|exception \S+$)/;
 
+export function isCrash(event: RegistryEvent | undefined): boolean {
+  return event?.type === 'deregistered' && crashReason.test(event.reason ?? '');
+}
+
 export function isRemoval({ type }: RegistryEvent): boolean {
   return type === 'deregistered' || type === 'expired';
 }
@@ -63,8 +67,9 @@ export function kindOfState(instance: Instance): LossKind | null {
 }
 
 /** Returns why the instance does not serve after a change, or `null` if it serves. */
-export function kindOfChange({ type, instance, reason }: RegistryEvent): LossKind | null {
-  if (type === 'deregistered') return crashReason.test(reason ?? '') ? 'crash' : 'stop';
+export function kindOfChange(event: RegistryEvent): LossKind | null {
+  const { type, instance } = event;
+  if (type === 'deregistered') return isCrash(event) ? 'crash' : 'stop';
   if (type === 'expired') return failingCheckOf(instance) ? 'check' : 'heartbeats';
   const kind = kindOfState(instance);
   // Only a restart erases the results of all checks. A member that cannot probe a check says why in the output.

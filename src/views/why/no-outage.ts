@@ -45,11 +45,13 @@ export function* explainingNoOutage(
     const { up = 0, unknown = 0 } = (environment ? listed?.countsIn(environment) : listed?.counts) ?? {};
     const state = up > 0 ? 'is up' : unknown > 0 ? 'waits for the first result of its checks' : 'has no instance';
     const rest = hasEarlier ? ' Earlier changes were not searched: ask for a time to see an earlier outage.' : '';
-    return answer(`${service} ${state}${where}, and the history shows no outage ${since}.${rest}`);
+    const recentGap = near.findLast(isGap);
+    const but = recentGap ? ` But ${gapClauseOf(recentGap)}.` : '';
+    return answer(`${service} ${state}${where}, and the history shows no outage ${since}.${but}${rest}`);
   }
   const gap = near.findLast((event) => isGap(event) && atMs <= Date.parse(event.at));
   if (gap) {
-    const summary = `${sentence(gapClauseOf(gap))} It recorded nothing about ${service} in that time.`;
+    const summary = `${sentence(gapClauseOf(gap))} It has no record of ${service} in that time.`;
     return { ...answer(summary), cause: 'registry', began_at: gap.since, ended_at: gap.at };
   }
   const hadInstance =

@@ -28,6 +28,7 @@ export interface Outage {
   readonly isCurrent: boolean;
   /** The number of failures in a crash loop, and the latest of them. */
   readonly loop?: { readonly failures: number; readonly latest: Loss } | undefined;
+  readonly laterFailure?: Loss | undefined;
   readonly timeline: Timeline;
 }
 
@@ -57,11 +58,9 @@ export function* findingOutage(past: ServicePast, question: Question): Sliced<Fi
     environments.add(environmentOf(instance));
   }
   const { environment, isForDependent } = question;
-  const whole = yield* findingIn(
-    past,
-    question,
-    isForDependent && !environments.has(environment) ? undefined : environment,
-  );
+  // Other environments may use a dependency that runs elsewhere, but production is assumed not to do that.
+  const usesAny = isForDependent && !environments.has(environment) && environment !== 'production';
+  const whole = yield* findingIn(past, question, usesAny ? undefined : environment);
   if (environment !== undefined || environments.size < 2) return whole;
   let best = whole;
   for (const each of ['production', 'staging', 'development'] as const) {
@@ -178,7 +177,7 @@ function* describingDowntime(timeline: Timeline, position: number, isCurrent: bo
     each.release && each.instance.registration.version !== first.loss.instance.registration.version;
   const loss = (isPlanned && losses.find(failedRelease)) || first.loss;
   const loop = to > from ? { failures: to - from + 1, latest: last.loss } : undefined;
-  return { isPartial: false, loss, losses, begin, end: last.end, isCurrent, loop };
+  return { isPartial: false, loss, losses, begin, end: last.end, isCurrent, loop, laterFailure: last.laterFailure };
 }
 
 /** Describes the partial outage that consists of a loss and of the similar losses that were open at the same time. */

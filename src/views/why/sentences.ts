@@ -2,7 +2,7 @@ import { shortLine } from '../../base/text/printable.ts';
 import type { RegistryEvent } from '../../model/machine.ts';
 import { defaultWeight } from '../../model/maintenance.ts';
 import { formatTimestamp } from '../../registry/catalog/views.ts';
-import { failingCheckOf, type Loss, type Release } from './losses.ts';
+import { failingCheckOf, isCrash, type Loss, type Release } from './losses.ts';
 
 const maxQuotedCharacters = 200;
 const maxNames = 5;
@@ -25,9 +25,9 @@ export function listOf(names: readonly string[]): string {
   return shown.length > 1 ? `${shown.slice(0, -1).join(', ')} and ${shown.at(-1)}` : shown.join('');
 }
 
-/** Marks text from a client as a quotation on one line. */
+/** Marks text from a client as a quotation on one line. Its own quotation marks are escaped. */
 export function quoted(text: string): string {
-  return `"${shortLine(text, maxQuotedCharacters)}"`;
+  return JSON.stringify(shortLine(text, maxQuotedCharacters));
 }
 
 function byWhom(event: RegistryEvent | undefined): string {
@@ -46,6 +46,8 @@ export function clauseOf({ kind, instance, event }: Loss): string {
       return `${subject} crashed with ${shortLine(event?.reason ?? '', maxQuotedCharacters)}`;
     case 'check': {
       const { type, target, output } = failingCheckOf(instance) ?? {};
+      // A check of Consul's API is critical until its first report.
+      if (type === 'ttl' && !output && event?.type === 'registered') return `${subject} had not reported its ttl check`;
       const where = target ? ` (${shortLine(target, maxQuotedCharacters)})` : '';
       return `the ${type} check of ${subject}${where} failed${output ? ` with ${quoted(output)}` : ''}`;
     }
@@ -71,6 +73,7 @@ export function removalClauseOf(event: RegistryEvent): string {
     return `${subject} was removed, because ${failingCheckOf(instance) ? 'its check kept failing' : 'it sent no heartbeat'}`;
   }
   if (type !== 'deregistered') return `${subject} was moved to another environment${byWhom(event)}`;
+  if (isCrash(event)) return `${subject} crashed with ${shortLine(reason ?? '', maxQuotedCharacters)}`;
   if (reason === 'exit code 0') return `${subject} ended with exit code 0, and was deregistered${byWhom(event)}`;
   if (/^stopped by SIG[A-Z0-9]+$/.test(reason ?? ''))
     return `${subject} was ${reason}, and deregistered${byWhom(event)}`;

@@ -53,7 +53,7 @@ export async function findSurroundings(sources: Sources, outage: Outage, budget:
   const isAffected = (failure: Loss) => {
     const [own, other] = [loss, failure].map(({ instance }) => instance.registration.metadata.environment);
     return (
-      (!own || !other || own === other || (!outage.isPartial && !outage.environment)) &&
+      (!own || !other || own === other || (!outage.isPartial && !outage.environment && other !== 'production')) &&
       cameFirst(loss, failure) &&
       latestMsOf(failure) <= endMs
     );

@@ -31,6 +31,8 @@ export interface Downtime {
   /** It is absent if the downtime began before the events that were read. */
   readonly begin: RegistryEvent | undefined;
   end?: RegistryEvent;
+  /** The latest failure of an instance that started during the downtime, or that failed again. */
+  laterFailure?: Loss;
 }
 
 /** Replays the events of a service, and notes when its instances stopped serving. All lists have the oldest item first. */
@@ -181,6 +183,7 @@ export class Timeline {
       if (loss && this.#serving === 0) this.downtimes.push({ loss, begin: event });
     } else if (this.#serving > 0) last.end = event;
     else if (loss && explainsBetter(loss, last)) last.loss = loss;
+    else if (loss && isFailureKind(loss.kind)) last.laterFailure = loss;
   }
 }
 
@@ -189,10 +192,10 @@ export function hasLeft({ removal, event }: Loss): boolean {
   return removal !== undefined || (event !== undefined && isRemoval(event));
 }
 
-/** Returns whether a loss during a downtime is its real cause, such as a new version that fails after the old one stopped. */
+/** Returns whether a loss during a downtime is its real cause, such as a replacement that fails after a planned stop. */
 function explainsBetter(later: Loss, { loss, begin }: Downtime): boolean {
   if (loss.kind === 'unchecked') return true;
   if (loss.kind === 'restart') return loss.end === later.event;
   const isSoon = begin !== undefined && (later.event?.atMs ?? 0) - begin.atMs <= shortlyMs;
-  return !isFailureKind(loss.kind) && later.release !== undefined && isSoon;
+  return !isFailureKind(loss.kind) && isFailureKind(later.kind) && isSoon;
 }
