@@ -182,7 +182,9 @@ describe('history', () => {
     const left = { record: { ...instance, status: 'down', changed: ['status'] }, before: { status: 'up' } } as const;
     await start([change(7, { ...left, type: 'deregistered', reason: 'exit code 7\u001b[2J' })]);
     const { out } = await history();
-    expect(out).toMatch(/^TIME +REVISION +EVENT +NAME +ID +BY +CHANGES\n\S{24} +7 +deregistered .* status: up → removed, exit code 7/);
+    expect(out).toMatch(
+      /^TIME +REVISION +EVENT +NAME +ID +BY +CHANGES\n\S{24} +7 +deregistered .* status: up → removed, exit code 7/,
+    );
     expect(out).not.toContain('\u001b');
   });
 
