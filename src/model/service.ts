@@ -71,6 +71,8 @@ export interface ServedOptions extends ReadOptions {
   readonly source?: Source | undefined;
   /** Who requested a write, as the history records it. The default is the client's address. */
   readonly actor?: string | undefined;
+  /** If present, a write may touch only instances of these environments, both before and after the change. */
+  readonly environments?: readonly string[] | undefined;
   /** When the request was read from its socket, on the monotonic clock of the process. */
   readonly arrivedMs?: number | undefined;
   /**

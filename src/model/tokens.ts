@@ -10,6 +10,10 @@ export interface Rights {
   readonly write: readonly string[];
   /** An admin token may do everything. */
   readonly admin: boolean;
+  /** If present, the token may change only instances of these environments. The list is never empty. */
+  readonly environments?: readonly string[] | undefined;
+  /** If true, the token may download backups. */
+  readonly backup?: boolean | undefined;
 }
 
 export interface TokenRequest extends Rights {

@@ -157,7 +157,16 @@ const completeCommands: { readonly [C in Command as C['type']]: Complete<Omit<C,
   'report-checks': {
     reports: [{ leaseId: 1, position: 2, revision: 3, status: 'warning', output: 'a', removes: true }],
   },
-  'create-token': { name: 'a', hash: 'b', write: ['c'], admin: true, validMs: 1, actor: 'x' },
+  'create-token': {
+    name: 'a',
+    hash: 'b',
+    write: ['c'],
+    admin: true,
+    environments: ['staging'],
+    backup: true,
+    validMs: 1,
+    actor: 'x',
+  },
   'delete-token': { name: 'a', actor: 'x' },
   'note-token-use': { hashes: ['a'] },
 };

@@ -7,6 +7,11 @@ export interface Identity extends Rights {
   readonly name: string;
   /** The expiry is a wall-clock time; `null` if the identity never expires. */
   readonly expiresAtMs: number | null;
+  /**
+   * The rights of a JWT that matches several rules. If present, they decide about writes instead of `write` and
+   * `environments`, because each pattern applies only to the environments of its own rule.
+   */
+  readonly grants?: readonly Pick<Rights, 'write' | 'environments'>[];
   /** The hash of the token, if the token is stored in the replicated state. */
   readonly hash?: string;
   /** Only workloads have this function. It tells whether the issuer is down, so that the workload cannot get a new token. */

@@ -13,6 +13,8 @@ const withRights = {
   name: z.string(),
   write: z.array(z.string()).describe('Names of the services that the token may change. * stands for any text.'),
   admin: z.boolean().describe('Whether the token has all rights.'),
+  environments: z.array(z.string()).optional().describe('If present, the token may change only these environments.'),
+  backup: z.boolean().optional().describe('Whether the token may download backups.'),
 };
 
 const expires_at = timestamp.nullable().describe('When the token expires. null if it never expires.');
