@@ -1,11 +1,17 @@
 import { z } from 'zod';
 import { isLoopback } from '../../base/loopback.ts';
+import { environments } from '../../model/validation/registration-schemas.ts';
 import { namePattern } from '../../model/validation/token-request.ts';
-
-/** A placeholder such as `{name}` captures a part of a claim, and inserts that part into the patterns of `write`. */
-export const placeholder = /\{([a-z]+)\}/g;
-
-const placeholdersIn = (text: string): string[] => text.match(placeholder) ?? [];
+import {
+  type ClaimPattern,
+  conditionsOf,
+  expressionOf,
+  isMap,
+  literalOf,
+  placeholder,
+  placeholdersIn,
+  problemOf,
+} from './jwt-claims.ts';
 
 /** Keys must come over TLS or loopback, because anybody who can change them in transit could issue tokens. */
 export function isSafeUrl(text: string): boolean {
@@ -16,64 +22,133 @@ export function isSafeUrl(text: string): boolean {
 
 export const isUrl = (text: string): boolean => /^https?:\/\//i.test(text);
 
-const issuer = z
-  .strictObject({
-    issuer: z.string().min(1),
-    audience: z.string().min(1),
-    /** A URL or a file with a JWK set. By default, the issuer's OpenID configuration names it. */
-    keys: z.string().min(1).optional(),
-    /** Members use `ca-file` and `token-file` when they request the keys. */
-    'ca-file': z.string().min(1).optional(),
-    'token-file': z.string().min(1).optional(),
-    claims: z
-      .record(z.string(), z.string().min(1))
-      // The audience alone proves nothing: GitHub gives anybody a token with any audience.
-      .refine(
-        (claims) => Object.keys(claims).length > 0,
-        'name at least one claim, such as {"sub": "repo:acme/{name}:*"}',
-      ),
-    write: z
-      .array(
-        z
-          .string()
-          .refine(
-            (text) => namePattern.safeParse(text.replace(placeholder, 'x')).success,
-            'use the name of a service with at most one *, such as "{name}-*"',
-          ),
-      )
-      .default([]),
-  })
-  .refine(({ issuer, keys }) => (keys && !isUrl(keys)) || isSafeUrl(keys ?? issuer), {
-    message: 'give an https:// URL or a file',
-    path: ['keys'],
-  })
-  .refine(
-    ({ claims, write }) => write.flatMap(placeholdersIn).every((each) => Object.values(claims).join().includes(each)),
-    { message: 'each {placeholder} must be in one of the claims', path: ['write'] },
-  )
-  .refine(
-    ({ claims }) =>
-      new Set(placeholdersIn(Object.values(claims).join())).size ===
-      placeholdersIn(Object.values(claims).join()).length,
-    {
-      message: 'use each {placeholder} only once',
-      path: ['claims'],
-    },
-  );
+/**
+ * A new field must be optional and have no default. Members of different releases compare and inherit the normal form,
+ * so the normal form of an existing configuration must not change.
+ */
+const fields = z.strictObject({
+  issuer: z.string().min(1),
+  audience: z.string().min(1),
+  /** A URL or a file with a JWK set. By default, the issuer's OpenID configuration names it. */
+  keys: z.string().min(1).optional(),
+  /** Members use `ca-file` and `token-file` when they request the keys. */
+  'ca-file': z.string().min(1).optional(),
+  'token-file': z.string().min(1).optional(),
+  claims: z
+    .record(z.string(), z.custom<ClaimPattern>())
+    // The audience alone proves nothing: GitHub gives anybody a token with any audience.
+    .refine(
+      (claims) => Object.keys(claims).length > 0,
+      'name at least one claim, such as {"sub": "system:serviceaccount:prod:{name}"}',
+    ),
+  write: z
+    .array(
+      z
+        .string()
+        .refine(
+          (text) => namePattern.safeParse(text.replace(placeholder, 'x')).success,
+          'use the name of a service with at most one *, such as "{name}"',
+        ),
+    )
+    .default([]),
+  environments: z
+    .array(z.enum(environments, `use one of ${environments.join(', ')}`))
+    .min(1, 'name at least one environment, or omit the field to allow all')
+    .optional(),
+  backup: z.boolean().optional(),
+  admin: z.boolean().optional(),
+  /** The rule applies only to tokens whose `exp` is at most this long after their `iat`. */
+  'max-lifetime-seconds': z.int().min(1).optional(),
+  /** This claim names the caller in the history and in the audit. */
+  'name-claim': z.string().min(1).optional(),
+  /** People sign in through this client of the issuer. The rule also accepts ID tokens with this audience. */
+  'client-id': z.string('give a text; put a number in quotes').min(1).optional(),
+  'client-secret-file': z.string().min(1).optional(),
+  scopes: z
+    .array(z.string().regex(/^[!#-[\]-~]+$/, 'give each scope as its own entry, such as ["openid", "email"]'))
+    .optional(),
+});
 
-export type JwtIssuer = z.output<typeof issuer>;
+export type JwtIssuer = z.output<typeof fields>;
+
+type Problem = readonly [path: readonly string[], message: string];
+
+/** All callers of an issuer can have the same value in these claims. */
+const commonClaims = ['iss', 'aud', 'azp', 'client_id', 'typ', 'email_verified'];
+
+function* problemsOfClaims({ issuer, claims, write, admin, backup }: JwtIssuer): Generator<Problem> {
+  const conditions = conditionsOf(claims);
+  for (const condition of conditions) {
+    const problem = problemOf(condition);
+    if (problem) return yield [['claims', ...condition.path], problem];
+  }
+  const captured = conditions.flatMap(({ alternatives }) => placeholdersIn(String(alternatives[0])));
+  if (new Set(captured).size < captured.length) return yield [['claims'], 'use each {placeholder} only once'];
+  if (!write.flatMap(placeholdersIn).every((each) => captured.includes(each))) {
+    yield [['write'], 'each {placeholder} must be in one of the claims'];
+  }
+
+  const patternsOf = (claim: string) => [claims[claim] ?? '*'].flat().map(String);
+  if (!patternsOf('iss').some((pattern) => expressionOf(pattern).test(issuer))) {
+    yield [['claims', 'iss'], 'it differs from "issuer", so the rule never matches; remove this claim'];
+  }
+  const canBeInDomain = (pattern: string) => {
+    const [start = ''] = pattern.split(/[*{]/);
+    return `${issuer}/`.startsWith(start) || start.startsWith(`${issuer}/`);
+  };
+  if (/^spiffe:\/\/[^/]+$/.test(issuer) && !patternsOf('sub').some(canBeInDomain)) {
+    yield [['claims', 'sub'], `it is outside the trust domain, so the rule never matches; begin it with ${issuer}/`];
+  }
+  if (claims.email !== undefined && String(claims.email_verified) === 'false') {
+    yield [['claims', 'email_verified'], 'an address that is not verified never matches; remove this claim'];
+  }
+
+  const hasWildcard = conditions.some(({ alternatives }) =>
+    alternatives.some((pattern) => !/[\p{L}\p{N}]/u.test(literalOf(pattern))),
+  );
+  const selectsNobody = conditions.every(({ path }) => commonClaims.includes(path.join('.')));
+  if ((admin || backup) && (hasWildcard || selectsNobody)) {
+    const fix = 'name a group or a subject, such as {"groups": "registry-admins"}, and use no bare * or {placeholder}';
+    yield [[admin ? 'admin' : 'backup'], `these claims could give the right to every caller of the issuer; ${fix}`];
+  }
+}
+
+function* problemsOf(rule: JwtIssuer): Generator<Problem> {
+  const { issuer, keys } = rule;
+  if ((!keys || isUrl(keys)) && !isSafeUrl(keys ?? issuer)) yield [['keys'], 'give an https:// URL or a file'];
+  yield* problemsOfClaims(rule);
+  if (rule.admin && rule.environments) {
+    yield [['environments'], 'an admin cannot be limited to environments; remove "admin" or "environments"'];
+  }
+  if (rule['client-id'] === undefined) {
+    for (const field of ['client-secret-file', 'scopes'] as const) {
+      if (rule[field]) yield [[field], 'this field is only for sign-in; add "client-id", or remove the field'];
+    }
+  } else if (!isSafeUrl(issuer)) {
+    yield [['issuer'], 'sign-in with "client-id" needs the https:// URL of the provider'];
+  }
+}
+
+const issuer = fields.superRefine((rule, context) => {
+  for (const [path, message] of problemsOf(rule)) context.addIssue({ code: 'custom', path: [...path], message });
+});
+
+/** A rule for people needs no audience of its own if only the web UI uses it. */
+function withAudience(rule: unknown): unknown {
+  return isMap(rule) && typeof rule['client-id'] === 'string' ? { audience: rule['client-id'], ...rule } : rule;
+}
 
 /** The value stays JSON text in a normal form, so that members can compare it and pass it on. An empty text means no issuers. */
 export const jwtIssuers = z.string().transform((text, context) => {
   if (text === '') return '';
-  const { data, error } = z.array(issuer).safeParse(jsonIn(text));
+  const { data, error } = z.array(z.preprocess(withAudience, issuer)).safeParse(jsonIn(text));
   if (data) return data.length === 0 ? '' : JSON.stringify(data);
   for (const { path, message } of error.issues) {
     const [index, ...field] = path;
     const problem = `issuer ${Number(index) + 1}${field.length > 0 ? `, "${field.join('.')}"` : ''}: ${message}`;
     context.addIssue({
       code: 'custom',
-      message: path.length > 0 ? problem : 'must be a JSON list; see docs/access.md',
+      message: path.length > 0 ? problem : 'must be a JSON list; see docs/workloads.md',
     });
   }
   return z.NEVER;

@@ -1,11 +1,14 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { createLocalJWKSet, type JSONWebKeySet, type JWK, type LocalJWKSet } from 'jose';
+import { createLocalJWKSet, type JWK, type LocalJWKSet } from 'jose';
 import type { Logger } from 'pino';
 import { errorText } from '../../base/text/error-text.ts';
+import { shortLine } from '../../base/text/printable.ts';
 import { send, textOf } from '../../client/rest/requests.ts';
 import { readSavedFile } from '../../config/saved-file.ts';
 import { isSafeUrl, isUrl, type JwtIssuer } from '../../config/security/jwt-issuers.ts';
+import type { IssuerState } from '../../model/access/issuers.ts';
 import { writeSecretFile } from '../secret-file.ts';
+import { jsonMapIn, signingKeysIn } from './key-set.ts';
 
 const refreshEveryMs = 60_000;
 
@@ -25,6 +28,7 @@ export class IssuerKeys {
   readonly #logger: Logger;
   readonly #timer = setInterval(() => void this.refresh(), refreshEveryMs).unref();
   #text = '';
+  #problem: string | null = null;
   #published = new Set<string>();
   #refreshing: Promise<void> | null = null;
   #pause = Promise.resolve();
@@ -62,6 +66,13 @@ export class IssuerKeys {
     return true;
   }
 
+  get state(): IssuerState {
+    const hasKeys = this.#published.size > 0;
+    const isEmpty = this.keys !== null && !hasKeys;
+    const problem = this.#problem ?? (isEmpty ? 'The issuer publishes no key that signs JWTs.' : null);
+    return { issuer: this.#issuer.issuer, hasKeys, isDown: this.isDown, problem };
+  }
+
   close(): void {
     clearInterval(this.#timer);
   }
@@ -69,8 +80,9 @@ export class IssuerKeys {
   async #read(): Promise<void> {
     const { issuer, keys } = this.#issuer;
     try {
-      const text = keys && !isUrl(keys) ? readSavedFile(keys) : await this.#get(keys ?? (await this.#discover()));
+      const text = keys && !isUrl(keys) ? readSavedFile(keys) : await (keys ? this.#get(keys) : this.#discover());
       this.isDown = false;
+      this.#problem = null;
       if (text === this.#text) return;
       this.#use(text);
       this.#logger.info({ issuer }, 'read new keys of an issuer');
@@ -78,29 +90,49 @@ export class IssuerKeys {
     } catch (error) {
       const reason = errorText((error as Error).cause ?? error);
       if (!this.isDown) this.#logger.warn({ issuer, reason }, 'cannot renew the keys of an issuer; check jwt-issuers');
+      this.#problem = reason;
       // Only an unreachable issuer means that workloads cannot get new tokens either. Invalid keys do not.
       this.isDown ||= error instanceof Unreachable;
     }
   }
 
   #use(text: string): void {
-    const { keys } = JSON.parse(text) as JSONWebKeySet;
-    // A SPIFFE bundle has its own word for a signing key.
-    this.keys = createLocalJWKSet({ keys: keys.map((key) => (key.use === 'jwt-svid' ? { ...key, use: 'sig' } : key)) });
+    const keys = signingKeysIn(text, this.#issuer.issuer);
+    this.keys = createLocalJWKSet({ keys });
     this.#text = text;
     this.#published = new Set(keys.map(numberOf));
   }
 
-  /** Finds the URL of the keys, as OpenID Connect Discovery 1.0 describes in section 4. */
+  /** Requests the keys from the URL that the issuer names, as OpenID Connect Discovery 1.0 describes in section 4. */
   async #discover(): Promise<string> {
-    const address = `${this.#issuer.issuer.replace(/\/$/, '')}/.well-known/openid-configuration`;
-    const { jwks_uri = '' } = JSON.parse(await this.#get(address)) as { readonly jwks_uri?: string };
-    if (isSafeUrl(jwks_uri)) return jwks_uri;
-    throw new Error(`${address} names no https:// URL in jwks_uri.`);
+    const { issuer, 'token-file': tokenFile } = this.#issuer;
+    const address = `${issuer.replace(/\/$/, '')}/.well-known/openid-configuration`;
+    const document = jsonMapIn(await this.#get(address));
+    if (!document) throw new Error(`${address} is not an OpenID configuration. Correct "issuer", or set "keys".`);
+    if (document.issuer !== issuer) {
+      const named =
+        typeof document.issuer === 'string' ? `the issuer "${shortLine(document.issuer, 200)}"` : 'no issuer';
+      throw new Error(`${address} names ${named}. Set "issuer" to exactly the name in that document, or set "keys".`);
+    }
+    const { jwks_uri } = document;
+    if (typeof jwks_uri !== 'string' || !isSafeUrl(jwks_uri)) {
+      throw new Error(`${address} names no https:// URL in jwks_uri.`);
+    }
+    const [{ href, origin, pathname }, home] = [new URL(jwks_uri), new URL(issuer).origin];
+    if (!tokenFile || origin === home) return this.#get(href);
+    // The token goes only to origins that the operator has named. Kubernetes names the IP address of its API server in
+    // `jwks_uri` and demands the token there, but it serves the same path at the address of the issuer.
+    return this.#get(href, { sendsToken: false }).catch((error: Error) => {
+      if (!(error instanceof Denied)) throw error;
+      return this.#get(home + pathname).catch((second: Error) => {
+        if (second instanceof Unreachable) throw second;
+        throw new Error(`${error.message} To send "token-file" to that address, set "keys" to it.`);
+      });
+    });
   }
 
-  async #get(url: string): Promise<string> {
-    const [ca, authToken] = [this.#issuer['ca-file'], this.#issuer['token-file']].map(
+  async #get(url: string, { sendsToken } = { sendsToken: true }): Promise<string> {
+    const [ca, authToken] = [this.#issuer['ca-file'], sendsToken ? this.#issuer['token-file'] : undefined].map(
       (file) => file && readSavedFile(file).trim(),
     );
     const signal = AbortSignal.timeout(fetchMs);
@@ -110,7 +142,8 @@ export class IssuerKeys {
     });
     const text = await textOf(response, signal);
     if (response.ok) return text;
-    throw new (response.status >= 500 ? Unreachable : Error)(`${url} responded with status ${response.status}.`);
+    const Failure = response.status >= 500 ? Unreachable : [401, 403].includes(response.status) ? Denied : Error;
+    throw new Failure(`${url} responded with status ${response.status}.`);
   }
 }
 
@@ -122,3 +155,5 @@ export function numberOf({ n, x = '' }: JWK): string {
 }
 
 class Unreachable extends Error {}
+
+class Denied extends Error {}

@@ -1,24 +1,30 @@
 import { join } from 'node:path';
-import { decodeJwt, errors, exportJWK, type JWTPayload, jwtVerify } from 'jose';
+import type { JWTPayload } from 'jose';
 import type { Logger } from 'pino';
-import { issuerOutageMs } from '../../api/access/access.ts';
+import { claimedIssuerOf } from '../../api/access/claimed-issuer.ts';
 import type { Identity, WorkloadIssuers } from '../../api/access/identity.ts';
 import { hashOf } from '../../api/access/secrets.ts';
 import type { Eventually } from '../../base/eventually.ts';
 import { RecentMap } from '../../base/recent-map.ts';
-import { printable } from '../../base/text/printable.ts';
-import { type JwtIssuer, placeholder } from '../../config/security/jwt-issuers.ts';
+import { shortLine } from '../../base/text/printable.ts';
+import type { JwtIssuer } from '../../config/security/jwt-issuers.ts';
+import type { IssuerState } from '../../model/access/issuers.ts';
 import { RegistryError } from '../../model/errors.ts';
-import { IssuerKeys, numberOf } from './issuer-keys.ts';
+import { IssuerKeys } from './issuer-keys.ts';
+import {
+  applied,
+  clockDifferenceMs,
+  differingClaims,
+  exceedsLifetime,
+  isForAudience,
+  nameOf,
+  rightsOf,
+  withoutUnverifiedEmail,
+} from './jwt-rules.ts';
+import { invalid, verifiedClaims } from './jwt-verification.ts';
 
 /** Verified tokens are cached, because checking a signature takes as long as ten heartbeats. */
 const keptIdentities = 20_000;
-
-/** The clock of an issuer may be ahead of this member's clock by this much. */
-const clockDifferenceMs = 60_000;
-
-/** Longer claims match no rule, because matching them could take too long. */
-const mostClaimCharacters = 500;
 
 /** Gives rights to the JWTs of the configured issuers, by their claims. */
 export class Workloads implements WorkloadIssuers {
@@ -38,10 +44,15 @@ export class Workloads implements WorkloadIssuers {
   }
 
   identify(token: string): Eventually<Identity> | null {
-    const issuer = claimedIssuerOf(token);
+    const issuer = claimedIssuerOf(token) ?? '';
     const keys = this.#keys.get(issuer);
     if (!keys) return null;
     return this.#verified.get(hashOf(token)) ?? this.#verify(token, issuer, keys);
+  }
+
+  /** Returns one entry for each issuer, in the order of the rules. */
+  states(): IssuerState[] {
+    return [...this.#keys.values()].map(({ state }) => state);
   }
 
   close(): void {
@@ -49,101 +60,53 @@ export class Workloads implements WorkloadIssuers {
   }
 
   async #verify(token: string, issuer: string, keys: IssuerKeys): Promise<Identity> {
-    const { claims, key } = await verifiedClaims(token, keys);
-    const { sub, exp = 0, nbf = 0, aud = [] } = claims;
+    const { claims: signed, key } = await verifiedClaims(token, keys);
+    const claims = withoutUnverifiedEmail(signed);
+    const { exp = 0, nbf = 0 } = claims;
     if (nbf * 1_000 > Date.now() + clockDifferenceMs) throw invalid('it is not valid yet');
-    const rules = this.#rules.filter((rule) => rule.issuer === issuer && [aud].flat().includes(rule.audience));
-    if (rules.length === 0) throw invalid('its audience is not the one in jwt-issuers');
-    const name = printable(String(sub)).slice(0, mostClaimCharacters);
-    const granted = rules.map((rule) => patternsFor(rule, claims)).filter((patterns) => patterns !== null);
-    if (granted.length === 0) {
-      throw new RegistryError(
-        'forbidden',
-        `The claims of "${name}" match no rule in jwt-issuers. Add a rule for this workload.`,
-      );
-    }
-    const isIssuerDown = () => {
-      void keys.refresh();
-      return keys.isDown;
-    };
-    // A JavaScript date cannot exceed 8.64e15 ms.
-    const expiresAtMs = Math.min(exp * 1_000, 8e15);
-    const identity = {
+    const rules = this.#rulesFor(issuer, claims);
+    const identity: Identity = {
       kind: 'workload',
-      name,
-      write: granted.flat(),
-      admin: false,
-      expiresAtMs,
-      isIssuerDown,
+      name: nameOf(rules, claims),
+      ...rightsOf(rules),
+      // A JavaScript date cannot exceed 8.64e15 ms.
+      expiresAtMs: Math.min(exp * 1_000, 8e15),
+      isIssuerDown: () => {
+        void keys.refresh();
+        return keys.isDown;
+      },
       isWithdrawn: () => keys.hasWithdrawn(key),
-    } as const;
+    };
     this.#verified.set(hashOf(token), identity);
     return identity;
   }
-}
 
-/**
- * The issuer that a token claims, without verification; empty if the token is not a JWT. For a JWT-SVID without an issuer,
- * this is its trust domain.
- */
-function claimedIssuerOf(token: string): string {
-  try {
-    const { iss, sub = '' } = decodeJwt(token);
-    return iss ?? /^spiffe:\/\/[^/]+/.exec(sub)?.[0] ?? '';
-  } catch {
-    return '';
-  }
-}
-
-interface Verified {
-  readonly claims: JWTPayload;
-  /** The key that signed the claims, as `numberOf` returns it. */
-  readonly key: string;
-}
-
-/**
- * Verifies the signature. Recently expired tokens pass here, because `Access` decides about the expiry.
- * @throws RegistryError
- */
-async function verifiedClaims(token: string, issuer: IssuerKeys, isRepeated = false): Promise<Verified> {
-  try {
-    const options = { requiredClaims: ['exp', 'sub'], clockTolerance: issuerOutageMs / 1_000 };
-    if (issuer.keys) {
-      const { payload, key } = await jwtVerify(token, issuer.keys, options);
-      return { claims: payload, key: numberOf(await exportJWK(key)) };
+  /**
+   * Returns the rules that apply to a token, with their placeholders filled in.
+   * @throws RegistryError if no rule applies
+   */
+  #rulesFor(issuer: string, claims: JWTPayload): JwtIssuer[] {
+    const candidates = this.#rules.filter((rule) => rule.issuer === issuer && isForAudience(rule, claims));
+    if (candidates.length === 0) {
+      const audience = shortLine(JSON.stringify(claims.aud ?? []), 200);
+      throw invalid(`its audience ${audience} is not the one in jwt-issuers. Request a token for this registry`);
     }
-  } catch (error) {
-    const isKeyUnknown = error instanceof errors.JWKSNoMatchingKey;
-    if (!isKeyUnknown || (isRepeated && !issuer.isDown)) throw invalid((error as Error).message);
+    const matching = candidates.flatMap((rule) => applied(rule, claims) ?? []);
+    if (matching.length === 0) throw this.#noMatch(candidates, claims);
+    const rules = matching.filter((rule) => !exceedsLifetime(rule, claims));
+    if (rules.length > 0) return rules;
+    const most = Math.max(...matching.map((rule) => rule['max-lifetime-seconds'] ?? 0));
+    throw invalid(`jwt-issuers allows at most ${most} s between its "iat" and its "exp". Request a shorter lifetime`);
   }
-  if (isRepeated) {
-    const message = 'This member does not have the keys of the issuer of this token. Its log says why.';
-    throw new RegistryError('service_unavailable', message, { retryAfterSeconds: 1 });
+
+  /** The error names the claims that differ, but not their patterns, because strangers can get tokens from some issuers. */
+  #noMatch(candidates: readonly JwtIssuer[], claims: JWTPayload): RegistryError {
+    const [nearest] = candidates
+      .map((rule) => ({ number: this.#rules.indexOf(rule) + 1, names: differingClaims(rule, claims) }))
+      .sort((a, b) => a.names.length - b.names.length);
+    return new RegistryError(
+      'forbidden',
+      `The claims of "${nameOf(candidates, claims)}" match no rule in jwt-issuers. Rule ${nearest?.number} comes nearest, and differs in: ${nearest?.names.join(', ')}. Add a rule for this caller.`,
+    );
   }
-  await issuer.refresh();
-  return verifiedClaims(token, issuer, true);
-}
-
-function invalid(reason: string): RegistryError {
-  return new RegistryError('unauthorized', `The token of the workload is not valid: ${reason}.`);
-}
-
-/** The services that a workload may change by this rule; `null` if the rule is not for it. */
-function patternsFor({ claims: wanted, write }: JwtIssuer, claims: JWTPayload): readonly string[] | null {
-  const parts: Record<string, string> = {};
-  for (const [claim, pattern] of Object.entries(wanted)) {
-    const value = claims[claim];
-    const found = typeof value === 'string' && value.length <= mostClaimCharacters && expressionOf(pattern).exec(value);
-    if (!found) return null;
-    Object.assign(parts, found.groups);
-  }
-  return write.map((pattern) => pattern.replace(placeholder, (_all, name: string) => parts[name] ?? ''));
-}
-
-/** A placeholder takes only the characters of a service name, so no claim can bring a `*` into a right. */
-function expressionOf(pattern: string): RegExp {
-  const source = pattern.replace(/\{([a-z]+)\}|\W/g, (text, name?: string) =>
-    name ? `(?<${name}>[a-z0-9-]+)` : text === '*' ? '.*' : `\\${text}`,
-  );
-  return new RegExp(`^${source}$`);
 }

@@ -43,7 +43,9 @@ beforeAll(async () => {
   const server = createServer(issueClientPortCertificate(clusterSecret, ['127.0.0.1']), (request, response) => {
     if (isDown) return void request.socket.destroy();
     response.statusCode = request.headers.authorization === 'Bearer of-the-pod' ? 200 : 401;
-    response.end(JSON.stringify(request.url === '/keys' ? { keys: published } : { jwks_uri: `${issuer}/keys` }));
+    response.end(
+      JSON.stringify(request.url === '/keys' ? { keys: published } : { issuer, jwks_uri: `${issuer}/keys` }),
+    );
   });
   await once(server.listen(0, '127.0.0.1'), 'listening');
   issuer = `https://127.0.0.1:${(server.address() as AddressInfo).port}`;

@@ -1,0 +1,13 @@
+/** What a member knows about the public keys of one issuer of JWTs. */
+export interface IssuerState {
+  readonly issuer: string;
+  /** Without keys, the member can accept no JWT of this issuer. */
+  readonly hasKeys: boolean;
+  /** Whether the issuer has been unreachable since the member last received its keys. */
+  readonly isDown: boolean;
+  /**
+   * Why the last attempt to read the keys failed, as text without secrets. It is `null` after a success, and until the
+   * first attempt has ended.
+   */
+  readonly problem: string | null;
+}

@@ -1,0 +1,125 @@
+/** This file decides which rights and which name the verified claims of a JWT get (docs/workloads.md). */
+import type { JWTPayload } from 'jose';
+import type { Identity } from '../../api/access/identity.ts';
+import { printable } from '../../base/text/printable.ts';
+import {
+  type ClaimPattern,
+  type ClaimPatterns,
+  expressionOf,
+  isMap,
+  mostClaimCharacters,
+  placeholder,
+} from '../../config/security/jwt-claims.ts';
+import type { JwtIssuer } from '../../config/security/jwt-issuers.ts';
+import { identityKinds } from '../../model/tokens.ts';
+
+/** The clock of an issuer may be ahead of this member's clock by this much. */
+export const clockDifferenceMs = 60_000;
+
+/** Placeholders over several lists multiply. Matches beyond this number give no rights. */
+const mostMatches = 1_000;
+
+/** The text that each placeholder has captured in one match. */
+type Captures = Readonly<Record<string, string>>;
+
+/** The ID token of the web UI has the client as its audience, and `azp` names the client that asked for it. */
+export function isForAudience(rule: JwtIssuer, { aud, azp }: JWTPayload): boolean {
+  const [audiences, client] = [[aud].flat(), rule['client-id']];
+  if (audiences.includes(rule.audience)) return true;
+  return client !== undefined && audiences.includes(client) && (azp ?? client) === client;
+}
+
+/** Anybody can enter the address of another person at some providers, so an unverified address counts as absent. */
+export function withoutUnverifiedEmail(claims: JWTPayload): JWTPayload {
+  return String(claims.email_verified).toLowerCase() === 'false' ? { ...claims, email: undefined } : claims;
+}
+
+/** A token without `iat` has an unknown lifetime, which exceeds every limit. */
+export function exceedsLifetime({ 'max-lifetime-seconds': most }: JwtIssuer, { iat, exp = 0 }: JWTPayload): boolean {
+  if (most === undefined) return false;
+  return iat === undefined || exp - Math.min(iat, (Date.now() + clockDifferenceMs) / 1_000) > most;
+}
+
+/** Returns the rule with its placeholders filled in, or `null` if the claims do not match it. */
+export function applied(rule: JwtIssuer, claims: JWTPayload): JwtIssuer | null {
+  const matches = matchesOf(rule.claims, claims);
+  if (matches.length === 0) return null;
+  const write = matches.flatMap((parts) =>
+    rule.write.map((pattern) => pattern.replace(placeholder, (_all, name: string) => parts[name] ?? '')),
+  );
+  return { ...rule, write: [...new Set(write)] };
+}
+
+/** Returns the names of the claims that keep a rule from matching. */
+export function differingClaims(rule: JwtIssuer, claims: JWTPayload): string[] {
+  return Object.entries(rule.claims).flatMap(([name, pattern]) =>
+    matchesOf({ [name]: pattern }, claims).length === 0 ? name : [],
+  );
+}
+
+/** @param rules the results of `applied` */
+export function rightsOf(
+  rules: readonly JwtIssuer[],
+): Pick<Identity, 'write' | 'admin' | 'backup' | 'environments' | 'grants'> {
+  const grants = rules
+    .filter(({ write }) => write.length > 0)
+    .map(({ write, environments }) => ({ write, ...(environments && { environments }) }));
+  const rights = {
+    write: [...new Set(grants.flatMap(({ write }) => write))],
+    admin: rules.some(({ admin }) => admin),
+    ...(rules.some(({ backup }) => backup) && { backup: true }),
+  };
+  if (rights.admin || !grants.some(({ environments }) => environments)) return rights;
+  const environments = [...new Set(grants.flatMap((grant) => grant.environments ?? []))];
+  return {
+    ...rights,
+    ...(grants.every((grant) => grant.environments) && { environments }),
+    ...(grants.length > 1 && { grants }),
+  };
+}
+
+/** The first rule that says how to name its callers decides. Without such a rule, the name is the subject. */
+export function nameOf(rules: readonly JwtIssuer[], claims: JWTPayload): string {
+  const rule = rules.find((each) => each['name-claim'] ?? each['client-id']);
+  const preferred = rule?.['name-claim'] ? [rule['name-claim']] : rule ? ['email', 'preferred_username'] : [];
+  // People can often choose their user name, and must not appear in the audit as the admin token.
+  const reserved: readonly unknown[] = [...identityKinds, 'member', ''];
+  const name = preferred
+    .map((claim) => claimAt(claims, claim))
+    .find((value) => typeof value === 'string' && !reserved.includes(value));
+  return printable(String(name ?? claims.sub)).slice(0, mostClaimCharacters);
+}
+
+/** A dot separates the steps of a path, but a key can contain dots too. The longest key that exists is taken first. */
+function claimAt(claims: unknown, path: string): unknown {
+  if (!isMap(claims)) return undefined;
+  if (Object.hasOwn(claims, path)) return claims[path];
+  for (let dot = path.lastIndexOf('.'); dot > 0; dot = path.lastIndexOf('.', dot - 1)) {
+    const key = path.slice(0, dot);
+    if (Object.hasOwn(claims, key)) return claimAt(claims[key], path.slice(dot + 1));
+  }
+  return undefined;
+}
+
+/** Returns one entry for each way in which a value matches. A list matches through each of its elements. */
+function matchesOf(pattern: ClaimPattern, value: unknown): Captures[] {
+  if (Array.isArray(value)) return distinct(value.flatMap((element) => matchesOf(pattern, element)));
+  if (Array.isArray(pattern)) return distinct(pattern.flatMap((alternative) => matchesOf(alternative, value)));
+  if (typeof pattern === 'object') {
+    let matches: Captures[] = [{}];
+    for (const [name, inner] of Object.entries(pattern as ClaimPatterns)) {
+      const found = matchesOf(inner, claimAt(value, name));
+      matches = matches.flatMap((earlier) => found.map((more) => ({ ...earlier, ...more }))).slice(0, mostMatches);
+    }
+    return matches;
+  }
+  // Values are compared as text, because issuers differ: GitHub sends its ids and booleans as strings.
+  const isScalar = typeof value === 'string' || typeof value === 'boolean' || Number.isSafeInteger(value);
+  const text = isScalar ? String(value) : null;
+  const found = text !== null && text.length <= mostClaimCharacters && expressionOf(String(pattern)).exec(text);
+  return found ? [{ ...found.groups }] : [];
+}
+
+function distinct(matches: readonly Captures[]): Captures[] {
+  return [...new Map(matches.map((each) => [JSON.stringify(each), each])).values()].slice(0, mostMatches);
+}
