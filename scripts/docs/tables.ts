@@ -89,11 +89,11 @@ function routes(): string {
   });
   const rows = Object.keys(groups)
     .flatMap((group) => operations.filter((operation) => operation.group === group))
-    .sort((a, b) => Number(a.operation.right === 'admin') - Number(b.operation.right === 'admin'))
+    .sort((a, b) => Number(Boolean(a.operation.audit)) - Number(Boolean(b.operation.audit)))
     .map(({ method, prefixes, path, summary, operation: { right } }) => [
       code(`${method} ${prefixes[0]}${path}`),
       summary,
-      right === 'admin' || right === 'write' ? right : '',
+      right === 'none' || right === 'read' ? '' : right,
     ]);
   return markdownTable([['request', 'purpose', 'token'], ...rows]);
 }

@@ -1,9 +1,10 @@
 import type { Logger } from 'pino';
+import type { AuditService } from '../model/access/audit.ts';
 import type { CompatService } from '../model/compat.ts';
 import type { MemberRole } from '../model/member-role.ts';
 import type { ClusterService, ServedRegistry } from '../model/service.ts';
 import type { AnonymousRight, TokenService } from '../model/tokens.ts';
-import type { WorkloadIssuers } from './access/identity.ts';
+import type { Identity, WorkloadIssuers } from './access/identity.ts';
 import type { Budget } from './admission/budget.ts';
 import type { ClientTls } from './admission/tls-entrance.ts';
 import type { ApiMetrics } from './metrics/api-metrics.ts';
@@ -18,6 +19,8 @@ export interface ApiOptions {
   readonly anonymous?: AnonymousRight | undefined;
   /** Manages the named tokens. A gateway has no such service. */
   readonly tokens?: TokenService | undefined;
+  /** Keeps the record of admin operations. A gateway has no such service. */
+  readonly audit?: AuditService | undefined;
   /** The settings for DNS and Consul's API. A gateway serves neither. */
   readonly compat?: CompatOptions | undefined;
   readonly issuers?: WorkloadIssuers | undefined;
@@ -77,7 +80,8 @@ export interface OperatorService {
   removeMember(id: string): Promise<void>;
   /** Resolves when the member `to` has become the leader. */
   moveLeadership(to: string): Promise<void>;
-  invite(request: InvitationRequest): Promise<Invitation>;
+  /** @param caller who invites; the invitation must end when this identity does */
+  invite(request: InvitationRequest, caller: Identity): Promise<Invitation>;
   /** Drains this member or undoes that; `id` must be its own. A leader resolves after it has handed over, if it can. */
   drainMember(id: string, isDrained: boolean): Promise<void>;
 }

@@ -1,7 +1,9 @@
 import { RegistryError } from '../model/errors.ts';
+import type { DelayedLease } from '../model/gateway.ts';
 import type { HeartbeatFailure, HeartbeatResult, HeartbeatsResult } from '../model/records.ts';
 import type { ServedOptions } from '../model/service.ts';
 import { parseHeartbeatTargets } from '../model/validation/validation.ts';
+import { byEnvironments } from './access/grants.ts';
 import { statusOf } from './error-table.ts';
 import type { Permissions, Services } from './operation-context.ts';
 
@@ -62,7 +64,8 @@ async function renewAllowed(
   options: ServedOptions,
   caller: Permissions,
 ): Promise<HeartbeatsResult> {
-  if (!instances.some((each) => caller.refusalToChange(each))) return registry.heartbeats(instances, options);
+  const isUniform = !caller.identity.grants && !instances.some((each) => caller.refusalToChange(each));
+  if (isUniform) return registry.heartbeats(instances, options);
   const { targets, malformed } = parseHeartbeatTargets(instances);
   const refused: HeartbeatFailure[] = [];
   const allowed = targets.filter((target) => {
@@ -70,8 +73,35 @@ async function renewAllowed(
     if (refusal) refused.push({ name: target.name, id: target.id, error: refusal.code, message: refusal.message });
     return !refusal;
   });
-  const { renewed, failed } = await registry.heartbeats(allowed, options);
-  return { renewed, failed: [...malformed, ...refused, ...failed] };
+  const results = await Promise.all(
+    byEnvironments(allowed, options, caller).map((part) => registry.heartbeats(part.targets, part.options)),
+  );
+  return {
+    renewed: results.reduce((sum, { renewed }) => sum + renewed, 0),
+    failed: [...malformed, ...refused, ...results.flatMap(({ failed }) => failed)],
+  };
+}
+
+/** Extends the leases whose heartbeats wait in a gateway. The results have the order of the leases. */
+export async function extendAll(
+  { registry }: Services,
+  leases: readonly DelayedLease[],
+  options: ServedOptions,
+  caller: Permissions,
+): Promise<readonly number[]> {
+  for (const lease of leases) {
+    const refusal = caller.refusalToChange(lease);
+    if (refusal) throw refusal;
+  }
+  if (!registry.extendLeases) return [];
+  const waitsMs = new Map<DelayedLease, number | undefined>();
+  await Promise.all(
+    byEnvironments(leases, options, caller).map(async (part) => {
+      const results = await registry.extendLeases?.(part.targets, part.options);
+      for (const [position, lease] of part.targets.entries()) waitsMs.set(lease, results?.[position]);
+    }),
+  );
+  return leases.map((lease) => waitsMs.get(lease) ?? 0);
 }
 
 /** Whether a request was malformed or not authorized. Such failures do not lower the success rate of heartbeats. */

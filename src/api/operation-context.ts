@@ -1,4 +1,5 @@
 import type { RegistryError } from '../model/errors.ts';
+import type { ServedOptions } from '../model/service.ts';
 import type { Access } from './access/access.ts';
 import type { Identity } from './access/identity.ts';
 import type { ApiLimits, ApiOptions } from './api-options.ts';
@@ -17,4 +18,14 @@ export interface Permissions {
    * @param target the instance as the request names it, not validated yet
    */
   refusalToChange(target: unknown): RegistryError | null;
+  /**
+   * Returns the options for a write to one service, with the environments that the caller has for that service. An
+   * operation needs this if its input does not name the service.
+   */
+  optionsFor(service: string, options: ServedOptions): ServedOptions;
+  /**
+   * A renewal calls this before it does more than to renew a lease.
+   * @throws RegistryError `unauthorized` if the caller's token has expired, and is accepted only for renewals
+   */
+  requireValidToken(): void;
 }

@@ -1,10 +1,11 @@
 import type { Eventually } from '../base/eventually.ts';
+import type { AuditService } from '../model/access/audit.ts';
 import type { WhyQuery } from '../model/causes/explanation.ts';
 import type { CheckResult } from '../model/checks/checks.ts';
 import type { CompatService, ListingScope, ListingView } from '../model/compat.ts';
 import type { CheckDefinition, ServiceDefinition } from '../model/consul/definitions.ts';
 import { RegistryError } from '../model/errors.ts';
-import type { DelayedLease, ServiceLookup } from '../model/gateway.ts';
+import type { ServiceLookup } from '../model/gateway.ts';
 import type { HistoryQuery } from '../model/history.ts';
 import type { SearchQuery } from '../model/overview.ts';
 import type { InstanceUpdate, RegistrationBody, WatchEvent } from '../model/records.ts';
@@ -20,42 +21,77 @@ import type {
 import type { TokenService } from '../model/tokens.ts';
 import { parseRequest, parseTokenRequest, tokenName } from '../model/validation/token-request.ts';
 import type { Right } from './access/access.ts';
+import type { AuditRule } from './access/audit-trail.ts';
+import { nameIn } from './access/grants.ts';
 import { actorOf, toIdentityRecord } from './access/identity.ts';
 import { hashOf, newToken } from './access/secrets.ts';
 import { memoryOfBody } from './admission/body-memory.ts';
 import type { CallLane } from './admission/budget.ts';
-import type { OperatorService } from './api-options.ts';
+import type { Invitation, OperatorService } from './api-options.ts';
 import { lookUpEach } from './batch-lookup.ts';
 import { ConsulAgent } from './consul-agent.ts';
-import { memoryOfBatch, renewAll, renewOne } from './heartbeats.ts';
+import { extendAll, memoryOfBatch, renewAll, renewOne } from './heartbeats.ts';
 import type { Permissions, Services } from './operation-context.ts';
-import { parseInvitationRequest } from './operator-requests.ts';
+import { parseAuditQuery, parseInvitationRequest } from './operator-requests.ts';
 import { warningsFor, warningsForUpdate } from './registration-warnings.ts';
 
 /** The estimated memory of the MCP server object that the SDK creates for each request. */
 const bytesPerMcpServer = 64 * 1024;
 
-/** Something that a client can ask for, in any protocol. */
-export interface Operation<In = never, Out = unknown> {
-  readonly right: Right;
+interface Work<In, Out> {
   /** The lane of the budget in which the operation runs. A long poll moves to the lane `watch`. */
   readonly lane: CallLane;
   /** Estimates the memory that a write needs in addition to its input. */
   workBytes?(input: In): number;
+  /**
+   * Only operations that renew leases have this method. It returns whether this input asks for nothing else, so that
+   * an expired JWT may send it while its issuer is down.
+   */
+  onlyRenews?(input: In): boolean;
   run(services: Services, input: In, options: ServedOptions, caller: Permissions): Eventually<Out>;
 }
 
+type OperatorRight = 'backup' | 'admin';
+type ClientRight = Exclude<Right, OperatorRight>;
+
+/** Something that a client can ask for, in any protocol. An operation for operators must say how it is audited. */
+export type Operation<In = never, Out = unknown> = Work<In, Out> &
+  (
+    | { readonly right: ClientRight; readonly audit?: undefined }
+    | { readonly right: OperatorRight; readonly audit: AuditRule<In, Out> }
+  );
+
 const inLane =
-  (right: Right, lane: CallLane) =>
-  <In = void, Out = void>(run: Operation<In, Out>['run']): Operation<In, Out> => ({ right, lane, run });
+  (right: ClientRight, lane: CallLane) =>
+  <In = void, Out = void>(run: Work<In, Out>['run']): Operation<In, Out> => ({ right, lane, run });
+
+const audited =
+  (right: OperatorRight) =>
+  <In = void, Out = void>(audit: AuditRule<In, Out>, run: Work<In, Out>['run']): Operation<In, Out> => ({
+    right,
+    lane: 'request',
+    audit,
+    run,
+  });
+
+/** The audit rule of an operation that changes its target. */
+const changes = <In, Out = never>(name: string, target: AuditRule<In, Out>['target']) => ({
+  name,
+  isRead: false,
+  target,
+});
+/** The audit rule of an operation that reads, and has no target. */
+const reads = (name: string) => ({ name, isRead: true, target: () => undefined });
 
 const write = inLane('write', 'request');
-const renewal = inLane('write', 'heartbeat');
+const inHeartbeatLane = inLane('write', 'heartbeat');
+const renewal: typeof write = (run) => ({ ...inHeartbeatLane(run), onlyRenews: () => true });
 const read = inLane('read', 'request');
 const watch = inLane('read', 'watch');
 const monitoring = inLane('read', 'monitoring');
 const probe = inLane('none', 'monitoring');
-const admin = inLane('admin', 'request');
+const admin = audited('admin');
+const backup = audited('backup');
 
 /**
  * Defines a write of Consul's API. Such a request may name only an id, so `ConsulAgent` first finds the instance, and
@@ -65,6 +101,11 @@ const ofAgent = <In>(run: (agent: ConsulAgent, input: In) => Promise<void>, inIt
   inItsLane((services, input: In & { readonly agent: string }, options, caller) =>
     run(new ConsulAgent(services, compatOf(services), input.agent, options, caller), input),
   );
+
+interface CheckUpdate {
+  readonly id: string;
+  readonly result: CheckResult;
+}
 
 /** The operation `watch`, with the wider types for a query that can ask for the events of the registry itself. */
 export const watchAnyEvents = watch(({ registry }, query: ClusterWatchQuery, options) =>
@@ -88,13 +129,7 @@ export const operations = {
   deregister: write(({ registry }, input: unknown, options) => registry.deregister(input, options)),
   heartbeat: renewal(renewOne),
   heartbeats: { ...renewal(renewAll), workBytes: memoryOfBatch },
-  extendLeases: renewal(({ registry }, leases: readonly DelayedLease[], options, caller) => {
-    for (const lease of leases) {
-      const refusal = caller.refusalToChange(lease);
-      if (refusal) throw refusal;
-    }
-    return registry.extendLeases?.(leases, options) ?? [];
-  }),
+  extendLeases: renewal(extendAll),
 
   registerConsulService: ofAgent<{ service: ServiceDefinition; keepsChecks: boolean }>(
     (agent, { service, keepsChecks }) => agent.register(service, keepsChecks),
@@ -107,10 +142,10 @@ export const operations = {
     agent.addCheck(serviceId, definition),
   ),
   deregisterConsulCheck: ofAgent<{ id: string }>((agent, { id }) => agent.removeCheck(id)),
-  updateConsulCheck: ofAgent<{ id: string; result: CheckResult }>(
-    (agent, { id, result }) => agent.updateCheck(id, result),
-    renewal,
-  ),
+  updateConsulCheck: {
+    ...ofAgent<CheckUpdate>((agent, { id, result }) => agent.updateCheck(id, result), inHeartbeatLane),
+    onlyRenews: ({ result }: CheckUpdate) => result.status === 'passing',
+  } as Operation<CheckUpdate & { readonly agent: string }, void>,
 
   listing: read((services, { scope, view }: { scope: ListingScope; view: ListingView<unknown> }, options) =>
     compatOf(services).listing(scope, view, options),
@@ -128,7 +163,10 @@ export const operations = {
   search: read(({ registry }, query: SearchQuery, options) => registry.search(query, options)),
   capabilities: read(({ registry }, query: CapabilityQuery, options) => registry.capabilities(query, options)),
   /** The MCP SDK writes the response itself. This operation only reserves memory for the message until then. */
-  mcpMessage: read((_services, message: object, { keep }) => void keep?.(bytesPerMcpServer + memoryOfBody(message))),
+  mcpMessage: read((services, message: object, options) => {
+    options.keep?.(bytesPerMcpServer + memoryOfBody(message));
+    return checkAtMember(services, options);
+  }),
   dependencies: read(({ registry }, _, options) => registry.dependencies(options)),
   overview: read(({ registry }, _, options) => registry.overview(options)),
   watchers: read(({ cluster }, service: string, options) => cluster.watchers(service, options)),
@@ -142,10 +180,9 @@ export const operations = {
     tokensOf(services);
     return toIdentityRecord(identity);
   }),
-  metrics: monitoring(async ({ metrics, passTokenOn, cluster }, _, options) => {
-    // A gateway must ask a member whether the caller may read. If no member responds, the gateway serves its metrics
-    // anyway, because they are needed most during an outage.
-    if (passTokenOn) await cluster.health({ ...options, timeoutMs: 1_000 }).catch(throwIfDenied);
+  metrics: monitoring(async (services, _, options) => {
+    await checkAtMember(services, options);
+    const { metrics } = services;
     if (!metrics) throw new RegistryError('not_found', 'This process has no metrics.');
     return { contentType: metrics.contentType, text: await metrics.render(options.authToken) };
   }),
@@ -153,29 +190,59 @@ export const operations = {
   /** Does nothing. The protocol itself writes the response, such as a liveness report or a description of the API. */
   describe: probe(() => {}),
 
-  backUp: admin((services) => operatorOf(services).backUp()),
-  invite: admin((services, request: unknown) => operatorOf(services).invite(parseInvitationRequest(request))),
-  removeMember: admin((services, id: string) => operatorOf(services).removeMember(id)),
-  moveLeadership: admin((services, to: string) => operatorOf(services).moveLeadership(to)),
-  drainMember: admin((services, { id, isDrained }: { id: string; isDrained: boolean }) =>
-    operatorOf(services).drainMember(id, isDrained),
+  /** The audit gets its entry before the first byte is sent, so a download that breaks off is recorded too. */
+  backUp: backup(reads('backup'), (services) => operatorOf(services).backUp()),
+  invite: admin<unknown, Invitation>(
+    changes('invite-member', (_request, invitation) => invitation?.node),
+    (services, request, _options, { identity }) =>
+      operatorOf(services).invite(parseInvitationRequest(request), identity),
+  ),
+  removeMember: admin(changes('remove-member', itself), (services, id: string) =>
+    operatorOf(services).removeMember(id),
+  ),
+  moveLeadership: admin(changes('move-leadership', itself), (services, to: string) =>
+    operatorOf(services).moveLeadership(to),
+  ),
+  drainMember: admin(changes('drain-member', itself), (services, id: string) =>
+    operatorOf(services).drainMember(id, true),
+  ),
+  undrainMember: admin(changes('undrain-member', itself), (services, id: string) =>
+    operatorOf(services).drainMember(id, false),
   ),
 
-  createToken: admin(async (services, request: unknown, { client = '' }, { identity }) => {
-    const token = newToken();
-    const record = await tokensOf(services).create(
-      parseTokenRequest(request),
-      hashOf(token),
-      actorOf(identity, client),
-    );
-    return { ...record, token };
-  }),
-  deleteToken: admin((services, name: string, { client = '' }, { identity }) =>
+  createToken: admin(
+    changes('create-token', nameIn),
+    async (services, request: unknown, { client = '' }, { identity }) => {
+      const token = newToken();
+      const record = await tokensOf(services).create(
+        parseTokenRequest(request),
+        hashOf(token),
+        actorOf(identity, client),
+      );
+      return { ...record, token };
+    },
+  ),
+  deleteToken: admin(changes('delete-token', itself), (services, name: string, { client = '' }, { identity }) =>
     tokensOf(services).delete(parseRequest(tokenName, name, 'The name'), actorOf(identity, client)),
   ),
-  tokens: admin(async (services) => ({ tokens: await tokensOf(services).list() })),
-  tokenChanges: admin(async (services) => ({ changes: await tokensOf(services).changes() })),
+  tokens: admin(reads('list-tokens'), async (services) => ({ tokens: await tokensOf(services).list() })),
+  tokenChanges: admin(reads('read-token-history'), async (services) => ({
+    changes: await tokensOf(services).changes(),
+  })),
+  audit: admin(reads('read-audit'), (services, query: unknown) => auditOf(services).read(parseAuditQuery(query))),
 } as const;
+
+function itself(name: string): string {
+  return name;
+}
+
+/**
+ * A gateway must ask a member whether the caller may read, before it responds by itself. If no member responds, the
+ * gateway serves the request anyway, because its metrics are needed most during an outage.
+ */
+function checkAtMember({ passTokenOn, cluster }: Services, options: ServedOptions): Eventually<void> {
+  if (passTokenOn) return cluster.health({ ...options, timeoutMs: 1_000 }).then(() => {}, throwIfDenied);
+}
 
 export function throwIfDenied(error: RegistryError): void {
   if (error.code === 'unauthorized' || error.code === 'forbidden') throw error;
@@ -185,6 +252,11 @@ const onlyMembers = () => new RegistryError('not_found', 'A gateway cannot do th
 
 function tokensOf({ tokens }: Services): TokenService {
   if (tokens) return tokens;
+  throw onlyMembers();
+}
+
+function auditOf({ audit }: Services): AuditService {
+  if (audit) return audit;
   throw onlyMembers();
 }
 

@@ -4,7 +4,9 @@ import { processScheduler } from '../base/runtime/scheduler.ts';
 import { RegistryError } from '../model/errors.ts';
 import type { Consistency, LongPoll, ServedOptions, Source } from '../model/service.ts';
 import { Access } from './access/access.ts';
+import { type AuditRule, AuditTrail } from './access/audit-trail.ts';
 import { type Caller, tokenOf } from './access/credentials.ts';
+import { environmentsOf, nameIn } from './access/grants.ts';
 import { actorOf, type Identity } from './access/identity.ts';
 import { Rejections } from './access/rejections.ts';
 import { WaitingCalls } from './access/waiting-calls.ts';
@@ -61,6 +63,7 @@ export class Pipeline {
   readonly connections: Connections;
   readonly waiting = new WaitingCalls();
   readonly rejections: Rejections;
+  readonly trail: AuditTrail;
   readonly #entrance: TlsEntrance | undefined;
   #isClosing = false;
 
@@ -70,6 +73,7 @@ export class Pipeline {
     this.budget = options.budget ?? clientBudget;
     this.connections = new Connections(this.services.limits.connections, protocol, options.logger, this.budget.guard);
     this.rejections = new Rejections(options);
+    this.trail = new AuditTrail(options);
     const { tls, limits } = this.services;
     const alpn = protocol === 'REST' ? 'http/1.1' : 'h2';
     this.#entrance = tls && new TlsEntrance(tls, alpn, this.connections, limits.receiveTimeoutMs);
@@ -114,7 +118,10 @@ export class Call implements Permissions {
   readonly #pipeline: Pipeline;
   readonly #leaveConnection: () => void;
   #operation: Operation | null = null;
+  /** Who calls. The identity is set before its rights are checked, so that a rejection can name it. */
   #identity: Identity;
+  /** The rule of an admin operation that was requested, until the audit has the entry for it. */
+  #unaudited: AuditRule | undefined;
   /**
    * This promise is pending while the caller's token is being verified. If the caller lacks the right, the rejected
    * promise stays here, so that the call cannot run.
@@ -143,10 +150,11 @@ export class Call implements Permissions {
   admit(operation: Operation, lane: CallLane = operation.lane): void {
     const { services, budget } = this.#pipeline;
     this.#operation = operation;
+    this.#unaudited = operation.audit;
     try {
-      const identity = services.access.check(operation.right, this.arrival, lane === 'heartbeat');
-      if (identity instanceof Promise) this.#awaitIdentity(identity);
-      else this.#identified(identity);
+      const identity = services.access.identify(operation.right, this.arrival);
+      if (identity instanceof Promise) this.#awaitIdentity(operation, identity);
+      else this.#identified(operation, identity);
     } catch (error) {
       // The operation is cleared, so that `run` does not treat it as admitted.
       const rejection = this.#rejected(error as RegistryError);
@@ -161,21 +169,21 @@ export class Call implements Permissions {
     if (this.#identifying && this.#ticket.overLimit) throw this.#ticket.overLimit;
   }
 
-  #awaitIdentity(identity: Promise<Identity>): void {
-    this.#identifying = identity.then(
-      (found) => this.#identified(found),
-      (error: RegistryError) => Promise.reject(this.#rejected(error)),
-    );
+  #awaitIdentity(operation: Operation, identity: Promise<Identity>): void {
+    this.#identifying = identity
+      .then((found) => this.#identified(operation, found))
+      .catch((error: RegistryError) => Promise.reject(this.#rejected(error)));
     // The client can disconnect before `begin` awaits the promise. That must not cause an unhandled rejection.
     this.#identifying.catch(() => {});
   }
 
-  #identified(identity: Identity): void {
+  #identified({ right, lane, onlyRenews }: Operation, identity: Identity): void {
     const { services, connections } = this.#pipeline;
     this.#identity = identity;
+    services.access.authorize(right, identity, this.arrival, onlyRenews !== undefined);
     this.#identifying = null;
     // A gateway learns only from the member's response whether the client may write.
-    if (this.#operation?.lane === 'heartbeat' && !services.passTokenOn) connections.hasHeartbeats(this.arrival.socket);
+    if (lane === 'heartbeat' && !services.passTokenOn) connections.hasHeartbeats(this.arrival.socket);
   }
 
   get limits(): ApiLimits {
@@ -234,6 +242,7 @@ export class Call implements Permissions {
     result.then(
       () => this.#worked(),
       (thrown: unknown) => {
+        if (this.#unaudited) void this.#audit(asRegistryError(thrown).code);
         this.#worked();
         fail(thrown);
       },
@@ -268,16 +277,61 @@ export class Call implements Permissions {
   #run<In, Out>(operation: Operation<In, Out>, input: In, freshness?: Freshness): Eventually<Out> {
     const { services } = this.#pipeline;
     // The token may have expired or been deleted since the headers arrived, so it is checked again.
-    const end = this.#endOfToken();
+    const end = this.#endOfToken(operation.onlyRenews?.(input) ?? false);
     if (end) throw end;
     if (operation.right !== 'write') {
       if (this.#bodyBytes > 0) this.#ticket?.keep(this.#bodyBytes);
-      return operation.run(services, input, this.#options(operation, freshness), this);
+      if (operation.audit) return this.#runAudited(operation, operation.audit, input);
+      const result = operation.run(services, input, this.#options(operation, freshness), this);
+      return freshness?.longPoll ? this.#unlessTokenEnded(result) : result;
     }
     const refusal = this.refusalToChange(input);
     if (refusal) throw refusal;
     this.#ticket?.keep(memoryOfBody(input) + (operation.workBytes?.(input) ?? 0));
-    return operation.run(services, input, this.#options(operation), this);
+    return operation.run(services, input, this.#options(operation, undefined, nameIn(input)), this);
+  }
+
+  /** The response waits for the entry, so that whoever has the result also finds the operation in the audit. */
+  async #runAudited<In, Out>(operation: Operation<In, Out>, rule: AuditRule<In, Out>, input: In): Promise<Out> {
+    // From here on, only the result decides about the entry, even if the client disconnects.
+    this.#unaudited = undefined;
+    let result: Out;
+    try {
+      result = await operation.run(this.#pipeline.services, input, this.#options(operation), this);
+    } catch (thrown) {
+      await this.#audit(asRegistryError(thrown).code, rule, rule.target(input, undefined));
+      throw thrown;
+    }
+    await this.#audit(undefined, rule, rule.target(input, result));
+    return result;
+  }
+
+  async #audit(error: RegistryError['code'] | undefined, rule = this.#unaudited, target?: string): Promise<void> {
+    if (!rule) return;
+    this.#unaudited = undefined;
+    const { kind, name } = this.#identity;
+    const identity = kind === 'anonymous' && tokenOf(this.arrival) !== null ? 'unknown token' : name;
+    const address = this.source.address || this.client;
+    await this.#pipeline.trail.add(rule, { identity, address, target, error, requestId: this.arrival.requestId });
+  }
+
+  /** A long poll returns the current result when it is aborted. A caller whose token has ended must not get it. */
+  #unlessTokenEnded<Out>(result: Eventually<Out>): Eventually<Out> {
+    if (!this.#canEnd) return result;
+    return andThen(result, (value) => {
+      this.requireValidToken();
+      return value;
+    });
+  }
+
+  requireValidToken(): void {
+    const end = this.#endOfToken(false);
+    if (end) throw end;
+  }
+
+  optionsFor(service: string, options: ServedOptions): ServedOptions {
+    const environments = environmentsOf(this.#identity, service);
+    return environments === options.environments ? options : { ...options, environments };
   }
 
   get identity(): Identity {
@@ -293,8 +347,12 @@ export class Call implements Permissions {
     return refusal && this.#rejected(refusal);
   }
 
-  #endOfToken(): RegistryError | null {
-    const end = this.#pipeline.services.access.endOf(this.#identity, this.#operation?.lane === 'heartbeat');
+  get #canEnd(): boolean {
+    return this.#identity.hash !== undefined || this.#identity.expiresAtMs !== null;
+  }
+
+  #endOfToken(isRenewal = this.#operation?.onlyRenews !== undefined): RegistryError | null {
+    const end = this.#pipeline.services.access.endOf(this.#identity, isRenewal);
     return end && this.#rejected(end);
   }
 
@@ -304,9 +362,10 @@ export class Call implements Permissions {
     // A client asks a newly discovered member for its identity before it sends its token. That rejection is expected,
     // so it is not counted.
     const isIntroduction = this.#operation === operations.status && error.details?.node !== undefined;
+    if (this.#unaudited) void this.#audit(asRegistryError(error).code);
     if (this.#isRejected || isIntroduction) return error;
     this.#isRejected = true;
-    rejections.add(error, this.arrival);
+    rejections.add(error, this.arrival, this.#identity.kind === 'anonymous' ? undefined : this.#identity.name);
     if (this.#operation?.lane === 'heartbeat' && error.code === 'unauthorized')
       services.heartbeatRejected?.(this.client);
     return error;
@@ -316,7 +375,7 @@ export class Call implements Permissions {
    * Builds the options for the registry in one literal. Spreading an object and adding fields would take a tenth of the
    * time of a lookup.
    */
-  #options({ right, lane }: Operation, freshness?: Freshness): ServedOptions {
+  #options({ right, lane }: Operation, freshness?: Freshness, service?: string): ServedOptions {
     const { requestId, arrivedMs, deadlineMs } = this.arrival;
     const longPoll = freshness?.longPoll;
     const isRead = right === 'read';
@@ -329,6 +388,7 @@ export class Call implements Permissions {
       idempotencyKey: right === 'write' ? this.#idempotencyKey() : undefined,
       actor: right === 'write' ? actorOf(this.#identity, this.client) : undefined,
       source: right === 'write' && lane !== 'heartbeat' ? this.source : undefined,
+      environments: right === 'write' ? environmentsOf(this.#identity, service) : undefined,
       authToken: this.#tokenToPassOn(),
       overLimit: this.#ticket?.overLimit,
       consistency: freshness?.consistency,
@@ -381,9 +441,8 @@ export class Call implements Permissions {
   get signal(): AbortSignal {
     if (!this.#end) {
       this.#end = new AbortController();
-      const canEnd = this.#identity.hash !== undefined || this.#identity.expiresAtMs !== null;
       if (this.#isClosed || this.#pipeline.isClosing) this.#end.abort();
-      else this.#pipeline.waiting.add(this.#end, canEnd ? () => this.#endOfToken() : null);
+      else this.#pipeline.waiting.add(this.#end, this.#canEnd ? () => this.#endOfToken() : null);
     }
     return this.#end.signal;
   }
@@ -423,6 +482,8 @@ export class Call implements Permissions {
   /** Converts anything thrown into the error that the client gets. Logs the details of an unexpected error. */
   explain(thrown: unknown): RegistryError {
     const error = asRegistryError(thrown);
+    // An admin request can fail before its operation runs, for example because its body is too long.
+    if (this.#unaudited && !this.#identifying) void this.#audit(error.code);
     if (error.code === 'internal_error') {
       const facts = { requestId: this.arrival.requestId, err: thrown };
       this.#pipeline.services.logger.error(facts, 'a request failed with an unexpected error');
@@ -453,6 +514,8 @@ export class Call implements Permissions {
   }
 
   #release(): void {
+    // The client has disconnected before its admin operation could run. The entry waits for the caller's name.
+    if (this.#unaudited) void Promise.allSettled([this.#identifying]).then(() => this.#audit('service_unavailable'));
     this.#endResponse?.();
     this.#ticket?.close();
   }

@@ -1,18 +1,24 @@
 import { isIP } from 'node:net';
-import type { Eventually } from '../../base/eventually.ts';
+import { andThen, type Eventually } from '../../base/eventually.ts';
 import { isLoopback } from '../../base/loopback.ts';
 import { inNetworks, plainAddress } from '../../base/networks.ts';
 import { RegistryError } from '../../model/errors.ts';
 import { membersService } from '../../model/members-service.ts';
 import type { Source } from '../../model/service.ts';
-import { type AnonymousRight, matchesPattern, rightsText } from '../../model/tokens.ts';
+import type { AnonymousRight } from '../../model/tokens.ts';
 import type { ApiOptions } from '../api-options.ts';
 import { type Caller, type CredentialOptions, Credentials, deletedToken, tokenOf } from './credentials.ts';
+import { grantsText, mayChange, nameIn } from './grants.ts';
 import { HostCheck } from './host-check.ts';
 import type { Identity } from './identity.ts';
 
 /** What a caller needs for an operation. `none` stays open whatever the configuration. */
-export type Right = 'none' | 'read' | 'write' | 'admin';
+export type Right = 'none' | 'read' | 'write' | 'backup' | 'admin';
+
+/** Whether a right is one of those for operators. The audit records every operation that needs such a right. */
+export function isOperatorRight(right: Right): right is 'backup' | 'admin' {
+  return right === 'backup' || right === 'admin';
+}
 
 type AccessOptions = CredentialOptions &
   Pick<ApiOptions, 'allowedHosts' | 'anonymous' | 'tls' | 'trustedProxies' | 'whoServes'>;
@@ -44,18 +50,23 @@ export class Access {
    * @throws RegistryError `unauthorized` or `forbidden`; `service_unavailable` if this member cannot tell
    */
   check(right: Right, caller: Caller, isRenewal = false): Eventually<Identity> {
+    return andThen(this.identify(right, caller), (identity) => this.authorize(right, identity, caller, isRenewal));
+  }
+
+  /** The first step of `check`, which finds out who calls. The identity may have expired, or lack the right. */
+  identify(right: Right, caller: Caller): Eventually<Identity> {
     if (right === 'none') return this.anonymous;
     if (this.#options.tls?.allowsPlaintext === false && !caller.socket.encrypted) throw plaintext();
-    const identity = this.#credentials.identify(caller);
-    if (!(identity instanceof Promise)) return this.#checkRight(right, identity, caller, isRenewal);
-    return identity.then((found) => this.#checkRight(right, found, caller, isRenewal));
+    return this.#credentials.identify(caller);
   }
 
   /** Whether a request without a token is rejected, wherever it comes from. */
   requiresToken(right: Right): boolean {
     if (right === 'none') return false;
     if (right === 'read') return this.#anonymousRight === 'none';
-    return this.#anonymousRight !== 'write' || (right === 'admin' && Boolean(this.#options.operator?.clusterSecrets));
+    return (
+      this.#anonymousRight !== 'write' || (isOperatorRight(right) && Boolean(this.#options.operator?.clusterSecrets))
+    );
   }
 
   /**
@@ -73,13 +84,13 @@ export class Access {
   }
 
   /** Returns why an identity is no longer valid, or `null` if it is valid. A valid result counts as a use of the token. */
-  endOf({ hash, expiresAtMs, isIssuerDown, isWithdrawn }: Identity, isRenewal: boolean): RegistryError | null {
+  endOf({ name, hash, expiresAtMs, isIssuerDown, isWithdrawn }: Identity, isRenewal: boolean): RegistryError | null {
     const stored = hash === undefined ? null : this.#options.tokens?.find(hash);
     if (stored === undefined) return deletedToken();
     if (isWithdrawn?.()) return withdrawn();
     if (expiresAtMs !== null && Date.now() >= expiresAtMs) {
       const isExcused = isRenewal && Date.now() < expiresAtMs + issuerOutageMs && isIssuerDown?.();
-      if (!isExcused) return expired(expiresAtMs);
+      if (!isExcused) return expired(name, expiresAtMs);
     }
     if (stored) this.#options.tokens?.noteUse(stored);
     return null;
@@ -90,9 +101,9 @@ export class Access {
    * @param target a registration or another request body, not yet validated
    */
   refusalToChange(identity: Identity, target: unknown): RegistryError | null {
-    const name = (target as { readonly name?: unknown } | null | undefined)?.name;
+    const name = nameIn(target);
     // A target without a name needs no refusal here, because the validation rejects it.
-    if (typeof name !== 'string') return null;
+    if (name === undefined) return null;
     if (name === membersService) {
       return new RegistryError(
         'forbidden',
@@ -100,18 +111,19 @@ export class Access {
         { field: 'name', value: membersService },
       );
     }
-    if (identity.admin) return null;
-    for (const pattern of identity.write) if (matchesPattern(pattern, name)) return null;
+    if (mayChange(identity, name)) return null;
     return lacksRight(identity, 'change this service', { field: 'name', value: name.slice(0, 100) });
   }
 
-  #checkRight(right: Right, identity: Identity, caller: Caller, isRenewal: boolean): Identity {
+  /** The second step of `check`, which throws unless the identity is valid and has the right. */
+  authorize(right: Right, identity: Identity, caller: Caller, isRenewal: boolean): Identity {
+    if (right === 'none') return identity;
     const end = this.endOf(identity, isRenewal);
     if (end) throw end;
-    if (identity.admin) return identity;
+    if (identity.admin || (right === 'backup' && identity.backup)) return identity;
     const isShared = identity.kind === 'anonymous' || identity.kind === 'auth-token';
-    if (right === 'admin') {
-      if (!isShared) throw lacksRight(identity, 'do what needs the right "admin"');
+    if (isOperatorRight(right)) {
+      if (!isShared) throw lacksRight(identity, `do what needs the right "${right}"`);
       this.#checkLocalOperator(caller);
     }
     if (right === 'read') {
@@ -160,8 +172,9 @@ function plaintext(): RegistryError {
   );
 }
 
-function expired(atMs: number): RegistryError {
-  return new RegistryError('unauthorized', `The token expired at ${new Date(atMs).toISOString()}. Use a new one.`);
+function expired(name: string, atMs: number): RegistryError {
+  const message = `The token expired at ${new Date(atMs).toISOString()}. Replace the token "${name}" with a new one.`;
+  return new RegistryError('unauthorized', message);
 }
 
 function withdrawn(): RegistryError {
@@ -169,7 +182,7 @@ function withdrawn(): RegistryError {
 }
 
 function lacksRight(identity: Identity, what: string, facts = {}): RegistryError {
-  const message = `The token "${identity.name}" may not ${what}. Its rights are: ${rightsText(identity)}. Use another token.`;
+  const message = `The token "${identity.name}" may not ${what}. Its rights are: ${grantsText(identity)}. Use another token.`;
   return new RegistryError('forbidden', message, facts);
 }
 

@@ -85,6 +85,6 @@ function storedOwnerOf(token: string, hash: string, tokens: TokenService): Event
 
 function identityOf(stored: StoredToken | undefined): Identity {
   if (!stored) throw deletedToken();
-  const { name, write, admin, expiresAtMs, hash } = stored;
-  return { kind: 'token', name, write, admin, expiresAtMs, hash };
+  const { name, write, admin, environments, backup, expiresAtMs, hash } = stored;
+  return { kind: 'token', name, write, admin, environments, backup, expiresAtMs, hash };
 }

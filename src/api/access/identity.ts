@@ -37,6 +37,22 @@ export function actorOf({ kind, name }: Identity, client: string): string {
   return `${name.length > 64 ? `…${name.slice(-63)}` : name} (${client})`;
 }
 
-export function toIdentityRecord({ kind, name, write, admin, expiresAtMs }: Identity): IdentityRecord {
-  return { kind, name, write, admin, expires_at: expiresAtMs === null ? null : new Date(expiresAtMs).toISOString() };
+/** The response of `whoami`. It has `grants` only if the environments can differ between the caller's services. */
+export type CallerRecord = IdentityRecord & Pick<Identity, 'grants'>;
+
+export function toIdentityRecord(identity: Identity): CallerRecord {
+  const { kind, name, write, admin, environments, backup, grants, expiresAtMs } = identity;
+  const expires_at = expiresAtMs === null ? null : new Date(expiresAtMs).toISOString();
+  return {
+    kind,
+    name,
+    write,
+    admin,
+    ...(environments && { environments }),
+    ...(backup && { backup }),
+    ...(grants?.some((grant) => grant.environments) && {
+      grants: grants.map((grant) => ({ write: grant.write, environments: grant.environments })),
+    }),
+    expires_at,
+  };
 }

@@ -16,7 +16,12 @@ export class Rejections {
     this.#options = options;
   }
 
-  add({ code, message, value }: RegistryError, facts: { readonly client: string; readonly requestId: string }): void {
+  /** @param identity the name of the caller's token, if the token was recognized */
+  add(
+    { code, message, value }: RegistryError,
+    facts: { readonly client: string; readonly requestId: string },
+    identity?: string,
+  ): void {
     if (code !== 'unauthorized' && code !== 'forbidden') return;
     this.#options.metrics?.rejected(code);
     if (performance.now() >= this.#periodEndsMs) {
@@ -28,7 +33,15 @@ export class Rejections {
       return;
     }
     const { client, requestId } = facts;
-    const line = { client, requestId, error: code, reason: message, value, omitted: this.#omitted || undefined };
+    const line = {
+      client,
+      identity,
+      requestId,
+      error: code,
+      reason: message,
+      value,
+      omitted: this.#omitted || undefined,
+    };
     this.#options.logger.warn(line, 'rejected a request');
     this.#omitted = 0;
   }

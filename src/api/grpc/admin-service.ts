@@ -1,3 +1,4 @@
+import { RegistryError } from '../../model/errors.ts';
 import { type Operation, operations } from '../operations.ts';
 import { type Translation, type Translations, unary } from './calls.ts';
 
@@ -11,10 +12,35 @@ interface AdminRequest {
   readonly role?: string;
   readonly valid_seconds?: number;
   readonly name?: string;
+  readonly write?: readonly string[];
+  readonly admin?: boolean;
+  readonly backup?: boolean;
+  readonly environments?: readonly string[];
+  readonly write_in_environments?: readonly string[];
+  readonly since?: string;
+  readonly before?: number;
+  readonly limit?: number;
 }
 
 function method<In>(operation: Operation<In>, inputOf: (request: AdminRequest) => In): Translation {
   return unary<AdminRequest>(operation, async (request, call) => (await call.run(operation, inputOf(request))) ?? {});
+}
+
+/**
+ * A member of an earlier release skips the fields that it does not know. So a limited token has its patterns in a new
+ * field too, and such a member creates a token that can only read, instead of one for all environments.
+ * @throws RegistryError `validation_error`
+ */
+function tokenRequestOf(request: AdminRequest): object {
+  const { name, admin, backup, write = [], environments = [], write_in_environments: limited = [] } = request;
+  const common = { name, admin, ...(backup && { backup }), valid_seconds: request.valid_seconds || undefined };
+  if (environments.length === 0 && limited.length === 0) return { ...common, write };
+  if (write.length === 0 && environments.length > 0) return { ...common, write: limited, environments };
+  throw new RegistryError(
+    'validation_error',
+    'For a token that is limited to environments, set "environments" and "write_in_environments", and leave "write" empty. A member of an earlier release would apply "write" to all environments.',
+    { field: write.length > 0 ? 'write' : 'environments' },
+  );
 }
 
 /** The methods of the service `manifest.v1.Admin`. */
@@ -25,13 +51,18 @@ export const adminMethods: Translations = {
     valid_seconds: valid_seconds || undefined,
   })),
   RemoveMember: method(operations.removeMember, ({ member = '' }) => member),
-  DrainMember: method(operations.drainMember, ({ member = '', undo }) => ({ id: member, isDrained: !undo })),
-  CreateToken: method(operations.createToken, (request) => ({
-    ...request,
-    valid_seconds: request.valid_seconds || undefined,
-  })),
+  DrainMember: unary<AdminRequest>(operations.drainMember, async ({ member = '', undo }, call) => {
+    await call.run(undo ? operations.undrainMember : operations.drainMember, member);
+    return {};
+  }),
+  CreateToken: method(operations.createToken, tokenRequestOf),
   ListTokens: method(operations.tokens, () => {}),
   DeleteToken: method(operations.deleteToken, ({ name = '' }) => name),
   GetTokenHistory: method(operations.tokenChanges, () => {}),
+  GetAudit: method(operations.audit, ({ since, before, limit }) => ({
+    since,
+    before: before || undefined,
+    limit: limit || undefined,
+  })),
   TransferLeader: method(operations.moveLeadership, ({ member = '' }) => member),
 };

@@ -70,10 +70,7 @@ export const clusterRoutes: readonly Route[] = [
   }),
   ...[drainMember, undrainMember].map((endpoint) =>
     row(endpoint, async (request, reply) => {
-      await request.call.run(operations.drainMember, {
-        id: memberToChange(request),
-        isDrained: endpoint === drainMember,
-      });
+      await request.call.run(endpoint.operation, memberToChange(request));
       reply.status(204).send();
     }),
   ),

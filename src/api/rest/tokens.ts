@@ -1,8 +1,15 @@
-import { pathParameter, refuseOtherParameters } from '../http/requests.ts';
+import { pathParameter, queryOf, refuseOtherParameters } from '../http/requests.ts';
 import type { Route } from '../http/route.ts';
 import { operations } from '../operations.ts';
 import { row } from './cluster.ts';
-import { createToken, deleteToken, getTokenHistory, listTokens, whoAmI } from './contract/token-operations.ts';
+import {
+  createToken,
+  deleteToken,
+  getAudit,
+  getTokenHistory,
+  listTokens,
+  whoAmI,
+} from './contract/token-operations.ts';
 
 export const tokenRoutes: readonly Route[] = [
   row(whoAmI, async ({ call }, reply) => void reply.send(await call.run(operations.whoAmI, undefined))),
@@ -19,4 +26,8 @@ export const tokenRoutes: readonly Route[] = [
     reply.status(204).send();
   }),
   row(getTokenHistory, async ({ call }, reply) => void reply.send(await call.run(operations.tokenChanges, undefined))),
+  row(getAudit, async (request, reply) => {
+    refuseOtherParameters(request, getAudit.query);
+    reply.send(await request.call.run(operations.audit, queryOf(request)));
+  }),
 ];

@@ -339,6 +339,21 @@ export const examples = {
   CreatedToken: { ...listedToken, token: 'mft_…' },
   Tokens: { tokens: [listedToken] },
   TokenHistory: { changes: [{ type: 'created', ...token, at: listedToken.created_at, actor: listedToken.created_by }] },
+  Audit: {
+    entries: [
+      {
+        number: 1,
+        at: listedToken.created_at,
+        operation: 'create-token',
+        target: token.name,
+        identity: 'admin-token',
+        address: '10.0.0.7',
+        result: 'done',
+        member: 'node-1',
+        count: 1,
+      },
+    ],
+  },
   FigureHistory: history,
   Description: { openapi: '3.1.1', info: { title: 'Manifest', version: '1' } },
 } as const;

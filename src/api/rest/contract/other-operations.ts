@@ -124,7 +124,7 @@ export const getSnapshot = {
   summary: 'Back up the registry',
   description:
     'Returns a backup of the whole state at one revision. Use `chora-manifest snapshot save`, which also checks the file. ' +
-    adminOnly,
+    'Requires the right backup or admin.',
   responses: {
     200: {
       description: 'The backup.',
@@ -198,6 +198,7 @@ export const drainMember = {
 export const undrainMember = {
   ...drainMember,
   id: 'undrainMember',
+  operation: operations.undrainMember,
   method: 'DELETE',
   summary: 'End the draining of a member',
   description: `Send the request to this member itself, or use \`chora-manifest member drain --undo\`. ${adminOnly}`,

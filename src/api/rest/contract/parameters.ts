@@ -77,7 +77,8 @@ const described = {
   since: { description: 'Only changes from this time on, such as 2026-01-01T12:00:00Z.' },
   until: { description: 'Only changes before this time.' },
   before: {
-    description: 'Only changes before this revision. For the next page, use next of the previous one.',
+    description:
+      'Only changes before this revision, or entries of the audit before this number. For the next page, use next of the previous one.',
   },
   grouped: {
     description: 'Combine equal changes of one service that are at most 60 s apart.',

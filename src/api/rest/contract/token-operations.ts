@@ -62,3 +62,15 @@ export const getTokenHistory = {
   responses: { 200: { description: 'The changes.', headers: ['Cache-Control'], content: json('TokenHistory') } },
   errors: ['not_found'],
 } as const satisfies Endpoint;
+
+export const getAudit = {
+  ...ofTokens,
+  id: 'getAudit',
+  operation: operations.audit,
+  path: '/audit',
+  summary: 'Read the audit',
+  description: `Returns who ran or tried each admin operation, from which address and with which result. ${adminOnly}`,
+  query: ['since', 'before', 'limit'],
+  responses: { 200: { description: 'A page of the audit.', headers: ['Cache-Control'], content: json('Audit') } },
+  errors: ['not_found'],
+} as const satisfies Endpoint;

@@ -1,12 +1,8 @@
 import { z } from 'zod';
-import {
-  type CreatedToken,
-  type IdentityRecord,
-  identityKinds,
-  type TokenChangeRecord,
-  type TokenRecord,
-} from '../../../model/tokens.ts';
+import { type AuditEntry, type AuditPage, auditResults } from '../../../model/access/audit.ts';
+import { type CreatedToken, identityKinds, type TokenChangeRecord, type TokenRecord } from '../../../model/tokens.ts';
 import { tokenRequest } from '../../../model/validation/token-request.ts';
+import type { CallerRecord } from '../../access/identity.ts';
 import { fieldsOf, timestamp } from './fields.ts';
 
 const withRights = {
@@ -31,7 +27,34 @@ const token = {
 
 /** The schemas of the token endpoints, by their names in the OpenAPI document. */
 export const tokenSchemas = {
-  Identity: fieldsOf<IdentityRecord>()({ kind: z.enum(identityKinds), ...withRights, expires_at }),
+  Identity: fieldsOf<CallerRecord>()({
+    kind: z.enum(identityKinds),
+    ...withRights,
+    grants: z
+      .array(z.object({ write: withRights.write, environments: withRights.environments }))
+      .optional()
+      .describe('The rights of a JWT that matches several rules. If present, they replace write and environments.'),
+    expires_at,
+  }),
+  Audit: fieldsOf<AuditPage>()({
+    entries: z
+      .array(
+        fieldsOf<AuditEntry>()({
+          number: z.int().describe('The position in the audit, which is the same on all members.'),
+          at: timestamp,
+          operation: z.string().describe('The name of the operation, such as create-token.'),
+          target: z.string().optional().describe('The token or member that the operation was about.'),
+          identity: z.string().describe('The name of the token, workload or person that called.'),
+          address: z.string().describe('The address of the client.'),
+          result: z.enum(auditResults),
+          error: z.string().optional().describe('The code of the error, unless the result is done.'),
+          member: z.string().describe('The member that served the operation.'),
+          count: z.int().describe('How many equal reads or refusals this entry stands for.'),
+        }),
+      )
+      .describe('The entries, with the latest first.'),
+    next: z.int().optional().describe('The value of before for the next page. It is absent on the last page.'),
+  }),
   TokenRequest: tokenRequest,
   CreatedToken: fieldsOf<CreatedToken>()({
     ...token,

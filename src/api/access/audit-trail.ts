@@ -1,0 +1,75 @@
+import type { AuditNote } from '../../model/access/audit.ts';
+import type { RegistryError } from '../../model/errors.ts';
+import type { ApiOptions } from '../api-options.ts';
+
+/** Anybody can cause refusals, so only this many of them are logged in a period. The audit still counts the others. */
+const refusalsPerPeriod = 100;
+const periodMs = 60_000;
+
+/** How the audit describes an operation. */
+export interface AuditRule<In = never, Out = unknown> {
+  /** The name of the operation in the audit, such as `create-token`. */
+  readonly name: string;
+  /** Whether the operation only reads, so that the audit may combine equal entries. */
+  readonly isRead: boolean;
+  /**
+   * Returns the name of the token or member that the operation is about, or `undefined` if it has no such target.
+   * @param input is not validated
+   * @param result is `undefined` if the operation has failed
+   */
+  target(input: In, result: Out | undefined): string | undefined;
+}
+
+/** What a call knows about an audited operation that has ended. */
+export interface AuditFacts extends Pick<AuditNote, 'identity' | 'address' | 'target'> {
+  readonly requestId: string;
+  /** It is absent if the operation has succeeded. */
+  readonly error?: RegistryError['code'] | undefined;
+}
+
+type TrailOptions = Pick<ApiOptions, 'audit' | 'logger' | 'passTokenOn'>;
+
+/** Writes the admin operations of one port to the log and to the audit of the cluster. */
+export class AuditTrail {
+  readonly #options: TrailOptions;
+  #periodEndsMs = 0;
+  #refusals = 0;
+
+  constructor(options: TrailOptions) {
+    this.#options = options;
+  }
+
+  /** The promise never rejects. */
+  async add({ name, isRead }: AuditRule, { identity, address, target, error, requestId }: AuditFacts): Promise<void> {
+    const { audit, logger, passTokenOn } = this.#options;
+    // A gateway runs no admin operation, and does not know who calls.
+    if (passTokenOn) return;
+    const isRefused = error === 'unauthorized' || error === 'forbidden';
+    const note: AuditNote = {
+      operation: name,
+      target: error === undefined || cannotBeSecret(target) ? target : undefined,
+      identity,
+      address,
+      result: isRefused ? 'refused' : error ? 'failed' : 'done',
+      error,
+    };
+    if (!isRefused || this.#mayLogRefusal()) logger.info({ ...note, requestId }, 'audit');
+    await audit?.record(note, isRead);
+  }
+
+  #mayLogRefusal(): boolean {
+    if (performance.now() >= this.#periodEndsMs) {
+      this.#periodEndsMs = performance.now() + periodMs;
+      this.#refusals = 0;
+    }
+    return this.#refusals++ < refusalsPerPeriod;
+  }
+}
+
+/**
+ * The target of a failed operation can be any text, such as a secret that was pasted in place of a name. The secrets
+ * that Manifest generates have at least 32 characters.
+ */
+function cannotBeSecret(target: string | undefined): boolean {
+  return target !== undefined && /^[a-z0-9.-]{1,31}$/i.test(target);
+}

@@ -1,0 +1,64 @@
+import type { ServedOptions } from '../../model/service.ts';
+import { matchesPattern, type Rights, rightsText } from '../../model/tokens.ts';
+import type { Permissions } from '../operation-context.ts';
+import type { Identity } from './identity.ts';
+
+export function mayChange({ admin, grants, write }: Identity, service: string): boolean {
+  if (admin) return true;
+  return grants ? grants.some((grant) => matches(grant.write, service)) : matches(write, service);
+}
+
+/**
+ * Returns the environments in which an identity may change a service, or `undefined` for all environments.
+ * @param service if it is unknown, the result has only the environments that every limited grant allows
+ */
+export function environmentsOf(
+  { admin, grants, environments }: Identity,
+  service: string | undefined,
+): readonly string[] | undefined {
+  if (admin) return undefined;
+  if (!grants) return environments;
+  if (service === undefined) {
+    const lists = grants.flatMap((grant) => (grant.environments ? [grant.environments] : []));
+    return lists[0]?.filter((environment) => lists.every((list) => list.includes(environment)));
+  }
+  const matching = grants.filter((grant) => matches(grant.write, service));
+  if (matching.some((grant) => !grant.environments)) return undefined;
+  return [...new Set(matching.flatMap((grant) => grant.environments ?? []))];
+}
+
+/** Returns the `name` of a request, which for a write is its service. The request is not validated yet. */
+export function nameIn(target: unknown): string | undefined {
+  const name = (target as { readonly name?: unknown } | null | undefined)?.name;
+  return typeof name === 'string' ? name : undefined;
+}
+
+/** Splits a batch into parts for whose services the caller has the same environments, each with its own options. */
+export function byEnvironments<T>(
+  targets: readonly T[],
+  options: ServedOptions,
+  caller: Permissions,
+): { readonly targets: readonly T[]; readonly options: ServedOptions }[] {
+  if (!caller.identity.grants || targets.length === 0) return [{ targets, options }];
+  const parts = new Map<string | undefined, { targets: T[]; options: ServedOptions }>();
+  for (const target of targets) {
+    const environments = environmentsOf(caller.identity, nameIn(target));
+    const key = environments && JSON.stringify(environments);
+    const part = parts.get(key) ?? { targets: [], options: { ...options, environments } };
+    part.targets.push(target);
+    parts.set(key, part);
+  }
+  return [...parts.values()];
+}
+
+/** Formats the rights of an identity, with each grant by itself. */
+export function grantsText(identity: Identity): string {
+  const writing = identity.grants?.filter(({ write }) => write.length > 0) ?? [];
+  if (writing.length < 2) return rightsText(identity);
+  return writing.map((grant) => rightsText({ ...grant, admin: false })).join('; ');
+}
+
+function matches(patterns: Rights['write'], service: string): boolean {
+  for (const pattern of patterns) if (matchesPattern(pattern, service)) return true;
+  return false;
+}
