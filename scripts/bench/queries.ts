@@ -107,6 +107,8 @@ const apis = {
     backUp: () => member.backUp(),
     removeMember: unsupported,
     invite: unsupported,
+    invitations: unsupported,
+    revokeInvitation: unsupported,
     drainMember: unsupported,
     moveLeadership: unsupported,
   },

@@ -1,5 +1,6 @@
 import type { Logger } from 'pino';
 import type { AuditService } from '../model/access/audit.ts';
+import type { InvitationList } from '../model/access/invitations.ts';
 import type { CompatService } from '../model/compat.ts';
 import type { MemberRole } from '../model/member-role.ts';
 import type { ClusterService, ServedRegistry } from '../model/service.ts';
@@ -80,8 +81,11 @@ export interface OperatorService {
   removeMember(id: string): Promise<void>;
   /** Resolves when the member `to` has become the leader. */
   moveLeadership(to: string): Promise<void>;
-  /** @param caller who invites; the invitation must end when this identity does */
-  invite(request: InvitationRequest, caller: Identity): Promise<Invitation>;
+  /** @param creator the invitation ends when this identity ends */
+  invite(request: InvitationRequest, creator: Identity): Promise<Invitation>;
+  invitations(): Promise<InvitationList>;
+  /** Rejects with `not_found` unless this member has issued the invitation, and the invitation is still open. */
+  revokeInvitation(id: string): Promise<void>;
   /** Drains this member or undoes that; `id` must be its own. A leader resolves after it has handed over, if it can. */
   drainMember(id: string, isDrained: boolean): Promise<void>;
 }
@@ -95,6 +99,8 @@ export interface InvitationRequest {
 }
 
 export interface Invitation {
+  /** The id names the invitation in lists and in the audit. It is not secret. Earlier releases omit it. */
+  readonly id?: string | undefined;
   readonly token: string;
   /** The peer address of the member that issued the invitation. */
   readonly address: string;

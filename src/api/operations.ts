@@ -197,6 +197,10 @@ export const operations = {
     (services, request, _options, { identity }) =>
       operatorOf(services).invite(parseInvitationRequest(request), identity),
   ),
+  invitations: admin(reads('list-invitations'), (services) => operatorOf(services).invitations()),
+  revokeInvitation: admin(changes('revoke-invitation', itself), (services, id: string) =>
+    operatorOf(services).revokeInvitation(id),
+  ),
   removeMember: admin(changes('remove-member', itself), (services, id: string) =>
     operatorOf(services).removeMember(id),
   ),

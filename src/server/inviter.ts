@@ -2,6 +2,7 @@ import { networkInterfaces } from 'node:os';
 import { resolve } from 'node:path';
 import type { Logger } from 'pino';
 import { z } from 'zod';
+import type { Identity } from '../api/access/identity.ts';
 import type { Invitation, InvitationRequest } from '../api/api-options.ts';
 import { isLoopback } from '../base/loopback.ts';
 import { addressOf, isEveryInterface } from '../config/addresses.ts';
@@ -16,10 +17,10 @@ import { unlessInPeers } from '../node/membership/known-members.ts';
 import { isNewLearner, memberRoleOf } from '../node/membership/membership-keeper.ts';
 import { isMember, memberIds } from '../raft/membership.ts';
 import type { Membership } from '../raft/types.ts';
-import { formatTimestamp } from '../registry/catalog/views.ts';
 import { parseAddress } from '../transport/address.ts';
 import type { GrpcTransport } from '../transport/grpc/grpc-transport.ts';
 import { newSecret, writeSecretFile } from './secret-file.ts';
+import { IssuedInvitations } from './security/issued-invitations.ts';
 
 const joinRequest = z.object({
   /** The name of the new member, if its operator has chosen a name. */
@@ -52,6 +53,7 @@ export interface Admission {
 
 /** Issues the invitations of one member, and admits the new members that present an invitation. */
 export class Inviter {
+  readonly issued: IssuedInvitations;
   readonly #member: Member;
   readonly #transport: GrpcTransport;
   readonly #logger: Logger;
@@ -75,6 +77,7 @@ export class Inviter {
     this.#options = options;
     this.#logger = logger;
     this.#changed = changed;
+    this.issued = new IssuedInvitations(transport.invitations, member, options, logger);
   }
 
   /** A single member can start without secrets. Its first invitation creates a secret. */
@@ -82,8 +85,11 @@ export class Inviter {
     return this.#options.clusterSecrets;
   }
 
-  /** @throws RegistryError */
-  async invite(request: InvitationRequest): Promise<Invitation> {
+  /**
+   * @param creator the invitation ends when this identity ends
+   * @throws RegistryError
+   */
+  async invite(request: InvitationRequest, creator: Identity): Promise<Invitation> {
     // Both secrets give a valid admin token, and a new member gets both.
     if ((this.#options.clusterSecrets?.length ?? 0) > 1) {
       throw new RegistryError(
@@ -117,18 +123,19 @@ export class Inviter {
     const isSecretNew = this.#options.clusterSecrets === null;
     const [secret = ''] = this.#options.clusterSecrets ?? (await this.#createSecret());
     const name = this.#nextName();
-    const validMs = valid_seconds * 1_000;
     const admit = (asked: unknown) => {
       if (replaces !== undefined) refuseSecondReplacement(replaces, membership, this.#member.status().membership);
       return this.#admit(joinRequest.parse(asked), name, { ...request, role });
     };
-    const token = this.#transport.invitations.create(secret, this.#options.clusterId, validMs, admit, name);
-    this.#logger.info({ peer: name, ...request }, 'invited a new member');
+    const offer = { node: name, role: role ?? 'voter', replaces, validMs: valid_seconds * 1_000 };
+    const { token, record } = this.issued.create(secret, offer, creator, admit);
+    this.#logger.info({ peer: name, invitation: record.id, by: creator.name, ...request }, 'invited a new member');
     return {
+      id: record.id,
       token,
       address: reachableAddress(this.#options),
       node: name,
-      expires_at: formatTimestamp(Date.now() + validMs),
+      expires_at: record.expires_at,
       ...(isSecretNew ? { secret_file: secretFileIn(resolve(this.#options.dataDir)) } : {}),
     };
   }

@@ -29,7 +29,10 @@ export function operationsOf(
     backUp: () => withMajority('A backup', member.backUp()),
     removeMember: (remove) => withMajority('A removal', member.removeMember(remove)),
     moveLeadership: (lead) => withMajority('A change of the leader', member.transferLeader(lead)),
-    invite: (request) => withMajority(request.replaces ? 'A replacement' : 'An invitation', inviter.invite(request)),
+    invite: (request, creator) =>
+      withMajority(request.replaces ? 'A replacement' : 'An invitation', inviter.invite(request, creator)),
+    invitations: () => inviter.issued.list(),
+    revokeInvitation: async (id) => inviter.issued.revoke(id),
     async drainMember(id, isDrained) {
       if (id !== nodeId) {
         throw new RegistryError('not_found', `This member is ${nodeId}. Send the request to ${id} itself.`);

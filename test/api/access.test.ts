@@ -33,6 +33,7 @@ const holders: Readonly<Record<Right, readonly string[]>> = {
   none: ['none', 'wrong', 'write', 'admin'],
   read: ['none', 'wrong', 'write', 'admin'],
   write: ['write', 'admin'],
+  backup: ['admin'],
   admin: ['admin'],
 };
 
@@ -46,7 +47,7 @@ const restServers = {
 };
 
 /** The tests of `server/security` have a member with tokens. */
-const ofTokens = /token|whoami/i;
+const ofTokens = /token|whoami|audit/i;
 const endpoints = allEndpoints.filter(({ id }) => !ofTokens.test(id));
 const methods = allMethods.filter(({ id }) => !ofTokens.test(id));
 
@@ -58,10 +59,12 @@ function needing(right: Right, all: readonly { readonly id: string; readonly ope
 test.each<{ right: Right; names: string; rest: string; grpc: string }>([
   {
     right: 'admin',
-    names: 'backUp createToken deleteToken drainMember invite moveLeadership removeMember tokenChanges tokens',
-    rest: 'createToken deleteToken drainMember getSnapshot getTokenHistory inviteMember listTokens moveLeadership removeMember undrainMember',
-    grpc: 'CreateToken DeleteToken DrainMember GetTokenHistory InviteMember ListTokens RemoveMember TransferLeader',
+    names:
+      'audit createToken deleteToken drainMember invitations invite moveLeadership removeMember revokeInvitation tokenChanges tokens undrainMember',
+    rest: 'createToken deleteToken drainMember getAudit getTokenHistory inviteMember listInvitations listTokens moveLeadership removeMember revokeInvitation undrainMember',
+    grpc: 'CreateToken DeleteToken DrainMember GetAudit GetTokenHistory InviteMember ListInvitations ListTokens RemoveMember RevokeInvitation TransferLeader',
   },
+  { right: 'backup', names: 'backUp', rest: 'getSnapshot', grpc: '' },
   {
     right: 'write',
     names:
@@ -144,7 +147,7 @@ describe.each(Object.entries(restServers))('the tokens that are accepted by %s',
     parsedByNode = 0;
     for (const prefix of prefixes) {
       const call = (headers: Readonly<Record<string, string>>) => outcomeOf(endpoint, prefix + path, headers);
-      if (name !== 'a gateway' || operation.right !== 'admin') await expectRight(operation, testServer.fake, call);
+      if (name !== 'a gateway' || !operation.audit) await expectRight(operation, testServer.fake, call);
       else expect(await call({ authorization: `Bearer ${tokens.admin}` })).toBe('404');
     }
     if (name === 'the fast path') expect(parsedByNode).toBe(0);

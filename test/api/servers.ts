@@ -51,6 +51,8 @@ export function operatorFor(clusterSecrets: readonly string[] | null, asked: str
     removeMember: async (id) => void asked.push(`remove ${id}`),
     moveLeadership: async (to) => void asked.push(`lead ${to}`),
     drainMember: async (id, isDrained) => void asked.push(`${isDrained ? 'drain' : 'undrain'} ${id}`),
+    invitations: async () => ({ member: 'node-1', invitations: [] }),
+    revokeInvitation: async (id) => void asked.push(`revoke ${id}`),
     async invite({ replaces = 'nobody', valid_seconds }) {
       asked.push(`invite for ${valid_seconds} s in place of ${replaces}`);
       return { token: 'mjt_token', address: '10.0.0.1:8503', node: 'node-4', expires_at: '2026-01-01T13:00:00.000Z' };

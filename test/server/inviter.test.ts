@@ -7,6 +7,8 @@ import type { Membership } from '../../src/raft/types.ts';
 import { type Admission, Inviter } from '../../src/server/inviter.ts';
 import type { GrpcTransport } from '../../src/transport/grpc/grpc-transport.ts';
 
+const admin = { kind: 'admin-token', name: 'admin-token', write: ['*'], admin: true, expiresAtMs: null } as const;
+
 /** What a new member gets from `a`, which has `a` and `b` in its --peers. */
 async function admission(change: Partial<Membership>, replaces?: string, request = {}): Promise<Admission | undefined> {
   const membership = { ...initialMembership(['a', 'b', 'c']), ...change };
@@ -18,6 +20,7 @@ async function admission(change: Partial<Membership>, replaces?: string, request
   let admitted: Admission | undefined;
   const create = (_secret: string, _cluster: string, _validMs: number, admit: (asked: unknown) => Admission) => {
     admitted = admit({ address: 'new.test:8503', ...request });
+    return 'token';
   };
   const options = {
     ...readOptions({ flags: { 'dns-port': '8600' }, environment: {} }),
@@ -25,9 +28,9 @@ async function admission(change: Partial<Membership>, replaces?: string, request
     peers: new Map(['a', 'b'].map((id) => [id, `${id}.test:8503`])),
     clusterSecrets: ['secret'],
   };
-  const transport = { invitations: { create, reserves: () => false } } as unknown as GrpcTransport;
+  const transport = { invitations: { create, reserves: () => false, isOpen: () => true } } as unknown as GrpcTransport;
   const inviter = new Inviter(member as unknown as Member, transport, options, pino({ level: 'silent' }), () => {});
-  await inviter.invite({ replaces, valid_seconds: 60 });
+  await inviter.invite({ replaces, valid_seconds: 60 }, admin);
   return admitted;
 }
 

@@ -20,6 +20,7 @@ interface AdminRequest {
   readonly since?: string;
   readonly before?: number;
   readonly limit?: number;
+  readonly id?: string;
 }
 
 function method<In>(operation: Operation<In>, inputOf: (request: AdminRequest) => In): Translation {
@@ -50,6 +51,8 @@ export const adminMethods: Translations = {
     role,
     valid_seconds: valid_seconds || undefined,
   })),
+  ListInvitations: method(operations.invitations, () => {}),
+  RevokeInvitation: method(operations.revokeInvitation, ({ id = '' }) => id),
   RemoveMember: method(operations.removeMember, ({ member = '' }) => member),
   DrainMember: unary<AdminRequest>(operations.drainMember, async ({ member = '', undo }, call) => {
     await call.run(undo ? operations.undrainMember : operations.drainMember, member);

@@ -11,7 +11,7 @@ export function queryOf(request: RestRequest): Readonly<Record<string, unknown>>
 }
 
 /** Returns a parameter of the route's path. The value is decoded, but not validated. */
-export function pathParameter(request: RestRequest, name: 'name' | 'id' | 'member' | 'token'): string {
+export function pathParameter(request: RestRequest, name: 'name' | 'id' | 'member' | 'token' | 'invitation'): string {
   return (request.params as Record<string, string | undefined>)[name] ?? '';
 }
 

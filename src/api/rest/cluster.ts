@@ -18,8 +18,10 @@ import {
   getSnapshot,
   getWatchers,
   inviteMember,
+  listInvitations,
   moveLeadership,
   removeMember,
+  revokeInvitation,
   undrainMember,
 } from './contract/other-operations.ts';
 import { sendJson } from './reads.ts';
@@ -67,6 +69,12 @@ export const clusterRoutes: readonly Route[] = [
   row(inviteMember, async ({ call, body }, reply) => {
     const invitation = await call.run(operations.invite, body);
     reply.status(201).send(invitation);
+  }),
+  row(listInvitations, async ({ call }, reply) => void reply.send(await call.run(operations.invitations, undefined))),
+  row(revokeInvitation, async (request, reply) => {
+    refuseOtherParameters(request, []);
+    await request.call.run(operations.revokeInvitation, pathParameter(request, 'invitation'));
+    reply.status(204).send();
   }),
   ...[drainMember, undrainMember].map((endpoint) =>
     row(endpoint, async (request, reply) => {

@@ -9,6 +9,7 @@ import {
 import { once } from 'node:events';
 import type { Duplex } from 'node:stream';
 import { connect, type TLSSocket } from 'node:tls';
+import { plainAddress } from '../../base/networks.ts';
 import { parseAddress } from '../address.ts';
 import { deriveAuthorityKey } from './peer-certificates.ts';
 import { ServerNames } from './server-names.ts';
@@ -33,7 +34,20 @@ export const isInvitation = (text: string) => invitationPattern.test(text);
  */
 export type Admit = (request: unknown) => object;
 
-interface OpenInvitation {
+/** What the issuing member attaches to an invitation. */
+export interface Terms {
+  /** A member name that is reserved for the new member while the invitation is valid. */
+  readonly name?: string;
+  /**
+   * Runs before `admit`, for checks that have to wait.
+   * @throws Error with a message for the new member's operator
+   */
+  prepare?(): Promise<void>;
+  /** Runs after each attempt with the right key, before the response is sent. It must not reject. */
+  report?(address: string, outcome: { readonly granted: object } | { readonly error: Error }): Promise<void>;
+}
+
+interface OpenInvitation extends Terms {
   readonly key: string;
   readonly serverNames: ServerNames;
   /**
@@ -41,7 +55,6 @@ interface OpenInvitation {
    */
   readonly expiresAtMs: number;
   readonly admit: Admit;
-  readonly name: string | undefined;
 }
 
 /**
@@ -56,14 +69,28 @@ export class Invitations {
   /**
    * Creates an invitation and returns its token.
    * @param secret the cluster secret from which this member's certificate is issued
-   * @param name a member name that is reserved for the new member while the invitation is valid
    */
-  create(secret: string, clusterId: string, validMs: number, admit: Admit, name?: string): string {
+  create(secret: string, clusterId: string, validMs: number, admit: Admit, terms: Terms = {}): string {
     const key = randomBytes(24).toString('base64url');
-    this.#open.add({ key, serverNames: serverNamesOf(key), expiresAtMs: performance.now() + validMs, admit, name });
+    this.#open.add({ ...terms, key, serverNames: serverNamesOf(key), expiresAtMs: performance.now() + validMs, admit });
     const [oldest] = this.#open;
     if (oldest && this.#open.size > mostInvitations) this.#open.delete(oldest);
     return `mjt_${fingerprintOf(deriveAuthorityKey(secret, clusterId))}.${key}`;
+  }
+
+  /** Whether the invitation with this token can still be used. */
+  isOpen(token: string): boolean {
+    const invitation = this.#find(token);
+    return invitation !== undefined && this.#isValid(invitation);
+  }
+
+  revoke(token: string): void {
+    const invitation = this.#find(token);
+    if (invitation) this.#open.delete(invitation);
+  }
+
+  #find(token: string): OpenInvitation | undefined {
+    return [...this.#open].find(({ key }) => token.endsWith(`.${key}`));
   }
 
   reserves(name: string): boolean {
@@ -73,7 +100,7 @@ export class Invitations {
   /**
    * Returns the handler for a connection with this TLS server name; `null` if the name belongs to no valid invitation.
    */
-  accept(serverName: string): ((connection: Duplex) => void) | null {
+  accept(serverName: string): ((connection: TLSSocket) => void) | null {
     const invitation = [...this.#open].find((each) => this.#isValid(each) && each.serverNames.accept(serverName));
     return invitation ? (connection) => void this.#serve(connection, invitation) : null;
   }
@@ -83,9 +110,10 @@ export class Invitations {
     return this.#open.has(invitation);
   }
 
-  async #serve(connection: Duplex, invitation: OpenInvitation): Promise<void> {
+  async #serve(connection: TLSSocket, invitation: OpenInvitation): Promise<void> {
     const timer = setTimeout(() => connection.destroy(), exchangeMs).unref();
     connection.on('error', () => connection.destroy()).once('close', () => clearTimeout(timer));
+    const address = plainAddress(connection.remoteAddress ?? '');
     const line = await readLine(connection);
     // The client must also send the key itself, because an eavesdropper can copy the server name and send it first.
     const key = line?.slice(0, invitation.key.length) ?? '';
@@ -93,13 +121,24 @@ export class Invitations {
       connection.destroy();
       return;
     }
-    try {
-      const granted = invitation.admit(JSON.parse(line.slice(key.length)));
-      this.#open.delete(invitation);
-      connection.end(`${JSON.stringify({ granted })}\n`);
-    } catch (error) {
-      connection.end(`${JSON.stringify({ error: (error as Error).message })}\n`);
+    const outcome = await this.#use(invitation, line.slice(key.length), connection).then(
+      (granted) => ({ granted }),
+      (error: Error) => ({ error }),
+    );
+    await invitation.report?.(address, outcome);
+    connection.end(`${JSON.stringify('error' in outcome ? { error: outcome.error.message } : outcome)}\n`);
+  }
+
+  async #use(invitation: OpenInvitation, request: string, connection: Duplex): Promise<object> {
+    await invitation.prepare?.();
+    // Nothing is awaited from here on, so only one of several connections can use the invitation.
+    if (connection.destroyed) throw new Error('The new member has disconnected.');
+    if (!this.#isValid(invitation)) {
+      throw new Error('The invitation was used or revoked, or has expired. Create a new invitation.');
     }
+    const granted = invitation.admit(JSON.parse(request));
+    this.#open.delete(invitation);
+    return granted;
   }
 }
 
@@ -141,7 +180,7 @@ export async function redeem(
 
 function explainFailure(address: string, { code = '', message }: NodeJS.ErrnoException): string {
   return code.endsWith('ALERT_HANDSHAKE_FAILURE')
-    ? `${address} does not accept the invitation: it was used, has expired, or this member did not issue it or has restarted since. Create a new invitation.`
+    ? `${address} does not accept the invitation: it was used or revoked, has expired, has ended with the token that created it, or this member did not issue it or has restarted since. Create a new invitation.`
     : `Cannot connect to ${address} (${code || message}). Check that it is the peer port of a running member, and the firewall.`;
 }
 

@@ -36,7 +36,7 @@ const refusal = /does not accept the invitation/;
 
 test('reserves a name only until its invitation expires', () => {
   vi.useFakeTimers({ toFake: ['performance'] });
-  invitations.create(secret, 'test', 60_000, admit, 'node-4');
+  invitations.create(secret, 'test', 60_000, admit, { name: 'node-4' });
   expect(['node-4', 'node-5'].map((name) => invitations.reserves(name))).toEqual([true, false]);
   vi.advanceTimersByTime(60_000);
   expect(invitations.reserves('node-4')).toBe(false);

@@ -1,7 +1,9 @@
 import { z } from 'zod';
+import type { InvitationList, InvitationRecord } from '../../../model/access/invitations.ts';
 import type { Finding } from '../../../model/advice/findings.ts';
 import { findingCodes } from '../../../model/advice/sentences.ts';
 import { byFigure, type FigureHistory, type MemberFigures } from '../../../model/figures.ts';
+import { memberRoles } from '../../../model/member-role.ts';
 import type { WatcherRecord } from '../../../model/overview.ts';
 import type { ClusterStatus, HealthReport, MemberStatus } from '../../../model/service.ts';
 import type { Invitation } from '../../api-options.ts';
@@ -130,7 +132,23 @@ export const clusterSchemas = {
     }),
   }),
   InvitationRequest: invitationRequest,
+  Invitations: fieldsOf<InvitationList>()({
+    member: z.string().describe('The member that issued these invitations.'),
+    invitations: z
+      .array(
+        fieldsOf<InvitationRecord>()({
+          id: z.string().describe('Names the invitation. It is not secret.'),
+          node: z.string().describe('The name that is reserved for the new member.'),
+          role: z.enum(memberRoles).describe('The role of the new member.'),
+          replaces: z.string().optional().describe('The member that the new member replaces.'),
+          created_by: z.string().describe('The token or the person that created the invitation.'),
+          expires_at: timestamp,
+        }),
+      )
+      .describe('The oldest invitation comes first.'),
+  }),
   Invitation: fieldsOf<Invitation>()({
+    id: z.string().optional().describe('Names the invitation when you list or revoke it. It is not secret.'),
     token: z.string().describe('Secret. Second argument of chora-manifest join.'),
     address: z.string().describe('Peer address of the member that issued it. First argument of chora-manifest join.'),
     node: z.string().describe('The name that is reserved for the new member.'),

@@ -334,7 +334,19 @@ export const examples = {
   UnhealthyReport: { status: 'unhealthy', reason: 'This member knows no leader.' },
   ClusterStatus: cluster,
   Watchers: [{ member: 'node-1', client: '10.0.0.9', since: '2026-01-01T12:00:00.000Z' }],
-  Invitation: { token: 'mjt_…', address: '10.0.0.1:8503', node: 'node-4', expires_at: '2026-01-01T13:00:00.000Z' },
+  Invitations: {
+    member: 'node-1',
+    invitations: [
+      { id: '5f0c2a9e71b4', node: 'node-4', role: 'voter', created_by: 'ops', expires_at: '2026-01-01T13:00:00.000Z' },
+    ],
+  },
+  Invitation: {
+    id: '5f0c2a9e71b4',
+    token: 'mjt_…',
+    address: '10.0.0.1:8503',
+    node: 'node-4',
+    expires_at: '2026-01-01T13:00:00.000Z',
+  },
   Identity: { kind: 'token', ...token, expires_at: null },
   CreatedToken: { ...listedToken, token: 'mft_…' },
   Tokens: { tokens: [listedToken] },

@@ -172,11 +172,37 @@ export const inviteMember = {
   prefixes: ['/v1'],
   summary: 'Invite a new member',
   description:
-    'Returns the arguments of `chora-manifest join`. The invitation works once. Use `chora-manifest member invite` or ' +
+    'Returns the arguments of `chora-manifest join`. The invitation works once, and ends with the token that created it. Use `chora-manifest member invite` or ' +
     `\`chora-manifest member replace\`. ${adminOnly}`,
   body: { schema: 'InvitationRequest', required: true, example: { valid_seconds: 600 } },
   responses: { 201: { description: 'The invitation.', headers: ['Cache-Control'], content: json('Invitation') } },
   errors: ['not_found', 'service_unavailable'],
+} as const satisfies Endpoint;
+
+export const listInvitations = {
+  ...looks,
+  id: 'listInvitations',
+  operation: operations.invitations,
+  path: '/cluster/invitations',
+  summary: 'List the open invitations of this member',
+  description:
+    'Each member knows only the invitations that it has issued. `chora-manifest member invitations` asks all members. ' +
+    adminOnly,
+  responses: { 200: { description: 'The invitations.', headers: ['Cache-Control'], content: json('Invitations') } },
+  errors: ['not_found'],
+} as const satisfies Endpoint;
+
+export const revokeInvitation = {
+  id: 'revokeInvitation',
+  operation: operations.revokeInvitation,
+  group: 'Operations',
+  method: 'DELETE',
+  path: '/cluster/invitations/{invitation}',
+  prefixes: ['/v1'],
+  summary: 'Revoke an invitation',
+  description: `Send the request to the member that issued the invitation, or use \`chora-manifest member revoke\`. ${adminOnly}`,
+  responses: { 204: { description: 'The invitation can no longer be used.', headers: ['Cache-Control'] } },
+  errors: ['not_found'],
 } as const satisfies Endpoint;
 
 export const drainMember = {

@@ -16,6 +16,7 @@ interface Described {
 export const pathParameters = {
   name: { schema: serviceName, description: 'Name of the service.', example: 'billing' },
   id: { schema: instanceId, description: 'Id of the instance.', example: 'billing-1' },
+  invitation: { schema: instanceId, description: 'Id of the invitation.', example: '5f0c2a9e71b4' },
   member: { schema: instanceId, description: 'Name of the member.', example: 'node-3' },
   token: { schema: tokenName, description: 'Name of the token.', example: 'billing' },
 } as const;

@@ -1,0 +1,115 @@
+import { randomBytes } from 'node:crypto';
+import type { Logger } from 'pino';
+import type { Identity } from '../../api/access/identity.ts';
+import type { MemberOptions } from '../../config/options.ts';
+import type { InvitationList, InvitationRecord } from '../../model/access/invitations.ts';
+import { RegistryError } from '../../model/errors.ts';
+import type { TokenService } from '../../model/tokens.ts';
+import { formatTimestamp } from '../../registry/catalog/views.ts';
+import type { Invitations } from '../../transport/tls/invitations.ts';
+
+/** What an invitation offers to a new member. */
+export type Offer = Pick<InvitationRecord, 'node' | 'role' | 'replaces'> & { readonly validMs: number };
+
+export interface Issued {
+  readonly token: string;
+  readonly record: InvitationRecord;
+  readonly creator: Identity;
+}
+
+/** The parts of a member that its invitations need. */
+export interface InvitingMember {
+  readonly registry: { readonly tokens: Pick<TokenService, 'find' | 'catchUp'> };
+}
+
+type Names = Pick<MemberOptions, 'nodeId' | 'clusterId'>;
+
+/**
+ * Ties each invitation of a member to the identity that created it. An invitation leads to the cluster secret, so it
+ * must not outlive the right with which it was created.
+ */
+export class IssuedInvitations {
+  readonly #invitations: Invitations;
+  readonly #member: InvitingMember;
+  readonly #names: Names;
+  readonly #logger: Logger;
+  #issued: readonly Issued[] = [];
+
+  constructor(invitations: Invitations, member: InvitingMember, names: Names, logger: Logger) {
+    this.#invitations = invitations;
+    this.#member = member;
+    this.#names = names;
+    this.#logger = logger;
+  }
+
+  create(secret: string, offer: Offer, creator: Identity, admit: (request: unknown) => { nodeId: string }): Issued {
+    const { validMs, ...offered } = offer;
+    const expiresAtMs = Math.min(Date.now() + validMs, creator.expiresAtMs ?? Number.POSITIVE_INFINITY);
+    const id = randomBytes(6).toString('hex');
+    const record = { id, ...offered, created_by: creator.name, expires_at: formatTimestamp(expiresAtMs) };
+    const admitWhileValid = (request: unknown) => {
+      const end = this.#endOf(creator);
+      if (end === null) return admit(request);
+      this.#invitations.revoke(token);
+      throw new RegistryError(
+        'unauthorized',
+        `The invitation has ended, because the token that created it ${end}. Create a new invitation.`,
+      );
+    };
+    const token = this.#invitations.create(secret, this.#names.clusterId, validMs, admitWhileValid, {
+      name: offer.node,
+      prepare: () => this.#catchUpFor(creator),
+    });
+    const issued = { token, record, creator };
+    this.#issued = [...this.#open(), issued];
+    return issued;
+  }
+
+  /** Works without a leader, too. The list can then include an invitation whose token was deleted. */
+  async list(): Promise<InvitationList> {
+    await Promise.allSettled(this.#open().map(({ creator }) => this.#catchUpFor(creator)));
+    for (const { token, record, creator } of this.#open()) {
+      if (this.#endOf(creator) === null) continue;
+      // An issuer can publish a withdrawn key again. An invitation that the list has omitted must stay unusable.
+      this.#invitations.revoke(token);
+      this.#logger.info({ invitation: record.id, by: creator.name }, 'an invitation has ended with its token');
+    }
+    return { member: this.#names.nodeId, invitations: this.#open().map(({ record }) => record) };
+  }
+
+  /** @throws RegistryError `not_found` */
+  revoke(id: string): void {
+    const found = this.#open().find(({ record }) => record.id === id);
+    if (!found) {
+      throw new RegistryError(
+        'not_found',
+        `${this.#names.nodeId} has no open invitation with this id. "chora-manifest member invitations" lists the invitations of all members.`,
+      );
+    }
+    this.#invitations.revoke(found.token);
+  }
+
+  #open(): readonly Issued[] {
+    return this.#issued.filter(({ token }) => this.#invitations.isOpen(token));
+  }
+
+  /** A member that is cut off may not know that a token was deleted. Other identities are not in the replicated state. */
+  async #catchUpFor({ hash }: Identity): Promise<void> {
+    if (hash === undefined) return;
+    await this.#member.registry.tokens.catchUp().catch(() => {
+      throw new RegistryError(
+        'service_unavailable',
+        `${this.#names.nodeId} cannot reach a leader, so it cannot check the token that created the invitation. Run "chora-manifest status", and try again.`,
+      );
+    });
+  }
+
+  /**
+   * Says how an identity has ended, or returns `null`. Unlike `Access.endOf`, this does not count as a use of the token.
+   */
+  #endOf({ hash, expiresAtMs, isWithdrawn }: Identity): string | null {
+    if (hash !== undefined && !this.#member.registry.tokens.find(hash)) return 'was deleted';
+    if (expiresAtMs !== null && Date.now() >= expiresAtMs) return 'has expired';
+    return isWithdrawn?.() ? 'was signed with a key that its issuer has withdrawn' : null;
+  }
+}
