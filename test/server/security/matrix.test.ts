@@ -32,6 +32,7 @@ const expected: Record<Right, Record<Holder, Outcome>> = {
   none: { ...ofReads, none: 'allowed', expired: 'allowed', revoked: 'allowed' },
   read: ofReads,
   write: { ...ofReads, read: 'forbidden', foreign: 'forbidden' },
+  backup: { ...ofReads, read: 'forbidden', foreign: 'forbidden', own: 'forbidden' },
   admin: { ...ofReads, read: 'forbidden', foreign: 'forbidden', own: 'forbidden' },
 };
 
@@ -93,7 +94,7 @@ test("REST, gRPC, MCP and Consul's API together have every operation", () => {
   expect(Object.entries(operations).flatMap(([name, each]) => (served.has(each) ? [] : name))).toEqual(['stateHash']);
 });
 
-const onlyMembers = ({ operation, group }: Endpoint) => operation.right === 'admin' || group === 'Tokens';
+const onlyMembers = ({ operation, group }: Endpoint) => Boolean(operation.audit) || group === 'Tokens';
 
 describe.each([
   // The fast path serves no connection that is about to be closed.
