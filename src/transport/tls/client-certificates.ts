@@ -13,10 +13,15 @@ function authorityOf(secret: string) {
   return { authorityKey, publicKey, authorityName: `Manifest CA ${keyIdentifier(publicKey).toString('hex', 0, 8)}` };
 }
 
-/** Returns the CA certificates that clients must trust, in PEM: one for each secret. */
+/**
+ * Returns the CA certificates that clients must trust, in PEM: one for each secret. The same secrets always give the
+ * same text, so that configuration tools see no change.
+ */
 export function clientAuthorities(secrets: readonly string[]): string {
   const authorities = secrets.map(authorityOf);
-  return authorities.map((each) => issue({ ...each, subject: each.authorityName, isAuthority: true })).join('');
+  return authorities
+    .map((each) => issue({ ...each, subject: each.authorityName, isAuthority: true, isReproducible: true }))
+    .join('');
 }
 
 /**
