@@ -2,6 +2,7 @@ import { execFileSync, spawnSync } from 'node:child_process';
 import { existsSync, readFileSync, statfsSync } from 'node:fs';
 import { cpus, loadavg, release, totalmem } from 'node:os';
 import { isInstalled } from './load/run-program.ts';
+import { tlsGroup } from './load/tls-group.ts';
 
 /** What the numbers depend on. */
 export interface Machine {
@@ -10,6 +11,8 @@ export interface Machine {
   readonly memoryGib: number;
   readonly kernel: string;
   readonly fileSystem: string;
+  /** The group of the TLS key exchange. It is absent in results for which the machine's OpenSSL chose the group. */
+  readonly tlsGroup?: string;
   /** Processes that ran or waited on average, in the minute before the benchmark began. */
   readonly loadBefore: number;
 }
@@ -30,6 +33,7 @@ export function describeMachine(directory: string): Machine {
     memoryGib: Math.round(totalmem() / 2 ** 30),
     kernel: release().split('-')[0] ?? '',
     fileSystem: fileSystemOf(directory),
+    tlsGroup,
     loadBefore: loadavg()[0] ?? 0,
   };
 }

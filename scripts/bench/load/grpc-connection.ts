@@ -15,6 +15,7 @@ import {
   windowUpdate,
 } from './http2-frames.ts';
 import type { Access } from './load.ts';
+import { tlsGroup } from './tls-group.ts';
 
 const nothing = Buffer.alloc(0);
 
@@ -78,7 +79,9 @@ export class GrpcConnection {
     this.#mode = mode;
     this.#onAnswer = onAnswer;
     const address = { host, port: Number(port) };
-    this.#socket = access.ca ? connectTls({ ...address, ca: access.ca, ALPNProtocols: ['h2'] }) : connect(address);
+    this.#socket = access.ca
+      ? connectTls({ ...address, ca: access.ca, ALPNProtocols: ['h2'], ecdhCurve: tlsGroup })
+      : connect(address);
     this.#socket.setNoDelay();
     this.#socket.write(preface());
     this.#socket.on('data', (chunk) => {

@@ -5,6 +5,7 @@ import { connectionsFor } from './connections.ts';
 import { framed } from './grpc-frame.ts';
 import { type GrpcRequest, type LoadPlan, type LoadResult, schemeOf } from './load.ts';
 import { runPrograms } from './run-program.ts';
+import { tlsGroup } from './tls-group.ts';
 
 /**
  * One fixed unary call over and over: h2load sends the same body each time. One process for each target. It looks at the
@@ -30,6 +31,7 @@ export async function runH2load(
       plan.targets.map((target, i) => [
         ...['-D', `${plan.durationMs}ms`, '-c', String(connections), '-m', String(Math.floor(inFlight / connections))],
         ...['-d', bodyFile, '-H', 'content-type: application/grpc', '-H', 'te: trailers'],
+        `--groups=${tlsGroup}`,
         ...(token ? ['-H', `authorization: Bearer ${token}`] : []),
         ...[`--log-file=${logFiles[i]}`, `${schemeOf(plan.request)}://${target}${plan.request.path}`],
       ]),

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { type LoadPlan, type LoadResult, type RestRequest, schemeOf } from './load.ts';
 import { runPrograms } from './run-program.ts';
+import { tlsGroupEnvironment } from './tls-group.ts';
 
 const script = fileURLToPath(new URL('wrk-requests.lua', import.meta.url));
 
@@ -27,7 +28,7 @@ export async function runWrk(
           ...['--timeout', `${answerTimeoutSeconds}s`, '-s', script, `${schemeOf(plan.request)}://${plan.targets[0]}`],
         ],
       ],
-      { timeoutMs: plan.durationMs + 30_000, env: { BENCH_PLAN: planFile } },
+      { timeoutMs: plan.durationMs + 30_000, env: { BENCH_PLAN: planFile, ...tlsGroupEnvironment } },
     );
     return parseWrk(ended[0]?.output ?? '', cpuSeconds);
   } finally {

@@ -35,6 +35,7 @@ function machine({ startedAt, seconds, runs, settings, machine: where, versions 
     ['Node.js', versions.node],
     ['etcd', versions.etcd ?? 'not installed'],
     ['generators', `wrk ${versions.wrk ?? 'none'}, h2load ${versions.h2load ?? 'none'}, the benchmark’s own`],
+    ...(where.tlsGroup ? [['TLS key exchange', `${where.tlsGroup}, for both systems`]] : []),
   ]);
   return warning === null ? table : `**${warning}**\n\n${table}`;
 }
