@@ -2,6 +2,7 @@ import { objectOf } from '../base/sparse-objects.ts';
 import { nearestName } from '../base/text/nearest-name.ts';
 import type { InstanceUpdate, RegistrationBody, RegistrationWarning } from '../model/records.ts';
 import { addressProblems } from '../model/validation/address-problems.ts';
+import { hasSecret } from '../model/validation/secret-in-address.ts';
 import { scrapeKeys } from './prometheus-targets.ts';
 
 /** Interface types that clients look for by exactly these names. */
@@ -25,12 +26,15 @@ const aliases = new Map<string, (typeof metadataKeys)[number]>([
 /** MCP clients support only these URL schemes. An address without a scheme is a command that starts the server. */
 const mcpSchemes = ['http', 'https'];
 
+const secretInTarget =
+  'The target contains a password or a token, and every reader of the registry can see it, also in the history. Send it in the "headers" of the check, which no read returns.';
+
 /**
  * Returns warnings about likely mistakes in a valid registration.
  * @param client the sender's address from `clientOf`; a sender on the member's own machine may register `localhost`
  */
 export function warningsFor(
-  { interfaces, metadata = {} }: Pick<RegistrationBody, 'interfaces' | 'metadata'>,
+  { interfaces, metadata = {}, checks }: Pick<RegistrationBody, 'interfaces' | 'metadata' | 'checks'>,
   client: string,
 ): readonly RegistrationWarning[] {
   const isRemote = !/^(127\.|0:0:0:0::)/.test(client);
@@ -39,6 +43,9 @@ export function warningsFor(
     for (const message of interfaceProblems(type, interfaces[type] ?? '', isRemote)) {
       warnings.push({ field: `interfaces.${type}`, message });
     }
+  }
+  for (const [position, { target }] of (checks ?? []).entries()) {
+    if (hasSecret(target ?? '')) warnings.push({ field: `checks.${position}.target`, message: secretInTarget });
   }
   for (const key of Object.keys(metadata)) {
     const meant = metadataKeyMeant(key);

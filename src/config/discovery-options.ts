@@ -18,6 +18,17 @@ export const discoveryOptions = [
       'further networks that health checks may probe. By default, a check may probe only the machine that registered it. A client with a token may also have the hosts of its instance probed',
   },
   {
+    name: 'check-only',
+    key: 'checkOnly',
+    inheritance: 'inherited',
+    section,
+    schema: schema.networks,
+    fallback: '',
+    placeholder: 'CIDR,…',
+    description:
+      'the only networks that health checks may probe, whoever registers them. This option limits the targets, and allows no further ones. Default: no limit',
+  },
+  {
     name: 'trusted-proxies',
     key: 'trustedProxies',
     inheritance: 'inherited',

@@ -33,9 +33,10 @@ export interface MemberOptions {
   readonly grpcAddress: string;
   /** The port is `null` if this member serves no DNS. */
   readonly dnsPort: number | null;
-  /** `dnsAllow`, `checkAllow` and `trustedProxies` are lists of networks, separated by commas. */
+  /** `dnsAllow`, `checkAllow`, `checkOnly` and `trustedProxies` are lists of networks, separated by commas. */
   readonly dnsAllow: string;
   readonly checkAllow: string;
+  readonly checkOnly: string;
   readonly trustedProxies: string;
   readonly datacenter: string;
   readonly consulIds: 'agent' | 'cluster';

@@ -201,6 +201,7 @@ function assemble(
     dnsPort: values['dns-port'],
     dnsAllow: values['dns-allow'],
     checkAllow: values['check-allow'],
+    checkOnly: values['check-only'],
     trustedProxies: values['trusted-proxies'],
     datacenter: values.datacenter,
     consulIds: values['consul-ids'],

@@ -1,12 +1,13 @@
 import { type Jobs, type Outcome, signOfLifeMs } from './probe-messages.ts';
 import { Prober } from './prober.ts';
 
-/** This file is the program that `ProbeProcess` starts. Its arguments are the networks of `check-allow`. */
+/** This file is the program that `ProbeProcess` starts. Its argument has the networks of the target rule, in JSON. */
 
 /** The process gathers results for this long and sends them together, so that it wakes the member less often. */
 const gatherMs = 100;
 
-const prober = new Prober(process.argv.slice(2));
+const { allowed, only }: Record<'allowed' | 'only', readonly string[]> = JSON.parse(process.argv[2] ?? '');
+const prober = new Prober(allowed, undefined, only);
 const outcomes: Outcome[] = [];
 let jobsInProgress = 0;
 

@@ -26,7 +26,8 @@ const stalled: ProbeResult = { status: 'unknown', output: 'The probe process doe
  * and its own threads for lookups. So targets that hang delay neither consensus nor the disk.
  */
 export class ProbeProcess implements Probes {
-  readonly #allowed: readonly string[];
+  /** The arguments of the child process. */
+  readonly #arguments: readonly string[];
   readonly #logger: Logger;
   #child: ChildProcess | null = null;
   #startFromMs = 0;
@@ -38,9 +39,12 @@ export class ProbeProcess implements Probes {
   /** How long the child has had jobs and sent nothing. The watchdog adds it up, so a pause of the member does not count. */
   #silentMs = 0;
 
-  /** @param allowed the networks of `check-allow` */
-  constructor(allowed: readonly string[], logger: Logger) {
-    this.#allowed = allowed;
+  /**
+   * @param allowed the networks of `check-allow`
+   * @param only the networks of `check-only`
+   */
+  constructor(allowed: readonly string[], logger: Logger, only: readonly string[] = []) {
+    this.#arguments = [JSON.stringify({ allowed, only })];
     this.#logger = logger;
   }
 
@@ -86,7 +90,7 @@ export class ProbeProcess implements Probes {
   #start(): ChildProcess {
     // The child needs none of the member's settings, which include secrets.
     const inherited = Object.entries(process.env).filter(([name]) => !/^(MANIFEST_|NODE_OPTIONS$)/.test(name));
-    const child = fork(fileURLToPath(new URL('./probe-main.js', import.meta.url)), this.#allowed, {
+    const child = fork(fileURLToPath(new URL('./probe-main.js', import.meta.url)), this.#arguments, {
       execArgv: [],
       env: { ...Object.fromEntries(inherited), UV_THREADPOOL_SIZE: String(lookupThreads) },
       stdio: ['ignore', 'ignore', 'inherit', 'ipc'],

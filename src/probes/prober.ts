@@ -42,9 +42,12 @@ export class Prober implements Probes {
   /** Counts the probes to each address and port in the current second. */
   #second = { number: 0, probes: new Map<string, number>() };
 
-  /** @param allowed the networks of `check-allow` */
-  constructor(allowed: readonly string[], resolver?: Resolver) {
-    this.#rule = new TargetRule(allowed);
+  /**
+   * @param allowed the networks of `check-allow`
+   * @param only the networks of `check-only`
+   */
+  constructor(allowed: readonly string[], resolver?: Resolver, only: readonly string[] = []) {
+    this.#rule = new TargetRule(allowed, only);
     this.#lookups = new NameLookups(resolver);
   }
 

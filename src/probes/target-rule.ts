@@ -6,8 +6,11 @@ import type { Registrant, Verdict } from '../model/checks/probes.ts';
 const denied = inNetworks([
   // These networks are unspecified, link-local, multicast or reserved.
   ...['0.0.0.0/8', '169.254.0.0/16', '224.0.0.0/3', '::/96', 'fe80::/10', 'ff00::/8'],
-  // Some clouds have their metadata service outside the link-local range. The last network is that range behind NAT64.
-  ...['100.100.100.200', '168.63.129.16', '192.0.0.192', 'fd00:ec2::/32', 'fd20:ce::254', '64:ff9b::a9fe:0/112'],
+  // Some clouds have their metadata service outside the link-local range.
+  ...['100.100.100.200', '168.63.129.16', '192.0.0.192'],
+  ...['fd00:ec2::/32', 'fd20:ce::254', 'fd00:c1::a9fe:a9fe', 'fd00:a9fe:a9fe::1', 'fd00:42::42'],
+  // NAT64 leads from these addresses to the link-local range and to the three IPv4 addresses above.
+  ...['64:ff9b::a9fe:0/112', '64:ff9b::6464:64c8', '64:ff9b::a83f:8110', '64:ff9b::c000:c0'],
 ]);
 
 const isLoopback = inNetworks(['127.0.0.0/8', '::1']);
@@ -25,10 +28,15 @@ export interface Destination {
 /** Decides which addresses probes may reach (docs/checks.md#targets). */
 export class TargetRule {
   readonly #isAllowed: (address: string) => boolean;
+  readonly #isWithinLimit: (address: string) => boolean;
   #own = { addresses: new Set<string>(), untilMs: 0 };
 
-  /** @param allowed the networks of `check-allow` */
-  constructor(allowed: readonly string[]) {
+  /**
+   * @param allowed the networks of `check-allow`
+   * @param only the networks of `check-only`. An empty list sets no limit.
+   */
+  constructor(allowed: readonly string[], only: readonly string[] = []) {
+    this.#isWithinLimit = only.length > 0 ? inNetworks(only) : () => true;
     this.#isAllowed = inNetworks(allowed);
   }
 
@@ -37,6 +45,11 @@ export class TargetRule {
     const isOnLoopback = isLoopback(address);
     if (!isOnLoopback && denied(address)) {
       return { refusal: `${address} is a link-local, multicast, unspecified or cloud metadata address.` };
+    }
+    if (!this.#isWithinLimit(address)) {
+      return {
+        refusal: `${address} is outside the networks of check-only. To permit it, add it there on all members.`,
+      };
     }
     const isOwn = (each: string) => each === '' || isLoopback(each) || this.#ownAddresses.has(each);
     if (membersOnPort.map(plainAddress).some((each) => each === address || (isOwn(each) && isOwn(address)))) {

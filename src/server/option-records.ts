@@ -44,6 +44,7 @@ export function optionDigestsOf(options: MemberOptions): readonly number[] {
     'tls-cert': tlsOf(options) === 'files',
     'allow-plaintext': tlsOf(options) !== 'off' && options.allowsPlaintext,
     'trusted-proxies': networksIn(options.trustedProxies).toSorted(),
+    'check-only': networksIn(options.checkOnly).toSorted(),
   };
   return digestsOf(values);
 }

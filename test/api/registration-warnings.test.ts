@@ -97,3 +97,11 @@ test('a long key of the metadata takes almost no time', () => {
   for (let count = 0; count < 200; count++) warned({ CLI: 'x' }, metadata);
   expect(process.cpuUsage(before).user / 1_000).toBeLessThan(1_000);
 });
+
+test('a secret in the target of a check gets a warning that does not repeat it', () => {
+  const targets = ['/health?verbose=1', '/health?token=hush', 'http://10.0.0.7/?a=1&api-key=hush', undefined];
+  const checks = targets.map((target) => ({ type: 'http' as const, target }));
+  const warnings = warningsFor({ interfaces: {}, checks }, clientOf(remote));
+  expect(warnings.map(({ field }) => field)).toEqual(['checks.1.target', 'checks.2.target']);
+  expect(JSON.stringify(warnings)).not.toContain('hush');
+});

@@ -25,6 +25,7 @@ const changed: Record<InheritedName, string> = {
   'ttl-max': '600',
   'validate-dependencies': 'true',
   'check-allow': '10.1.0.0/16',
+  'check-only': '10.0.0.0/8',
   'trusted-proxies': '10.2.0.0/16,10.3.0.1',
   'dns-port': '8653',
   'dns-allow': '10.0.0.0/8',

@@ -39,6 +39,12 @@ afterEach(() => {
   vi.useRealTimers();
 });
 
+test('the process gets the networks of check-allow and check-only', () => {
+  probes = new ProbeProcess(['10.1.0.0/16'], pino({ level: 'silent' }), ['10.0.0.0/8']);
+  void probe();
+  expect(JSON.parse(fork.mock.lastCall?.[1][0])).toEqual({ allowed: ['10.1.0.0/16'], only: ['10.0.0.0/8'] });
+});
+
 test('a probe can take long while the process shows that it lives', async () => {
   const result = probe();
   for (let second = 0; second < 50; second++) {

@@ -345,3 +345,12 @@ describe('an MCP check', () => {
     );
   });
 });
+
+test('check-only applies to the addresses of a name at the time of the registration', async () => {
+  const resolver = { addressesOf: async () => ['10.0.0.6'], localNames: async () => [] };
+  const check = { id: 'tcp', type: 'tcp', target: 'db:5432', interval: 30, timeout: 30 } as const;
+  // `vet` only calls the rule, and opens no connection.
+  const vet = (only: string) => new Prober([], resolver, [only]).vet(check, { ...local, hosts: ['db'] });
+  expect(await vet('10.0.0.0/24')).toBe('allowed');
+  expect(await vet('10.0.1.0/24')).toEqual({ refusal: expect.stringContaining('check-only') });
+});

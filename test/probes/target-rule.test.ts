@@ -8,9 +8,9 @@ const local = { address: '127.0.0.1', isLocal: true };
 function judge(
   address: string,
   registrant: object,
-  { allowed = [] as string[], host = address, membersOnPort = [] as string[] } = {},
+  { allowed = [] as string[], only = [] as string[], host = address, membersOnPort = [] as string[] } = {},
 ) {
-  const verdict = new TargetRule(allowed).judge({ host, address, membersOnPort }, { ...remote, ...registrant });
+  const verdict = new TargetRule(allowed, only).judge({ host, address, membersOnPort }, { ...remote, ...registrant });
   return typeof verdict === 'string' ? verdict : verdict.refusal;
 }
 
@@ -34,6 +34,8 @@ test.each([
     'fe80::1%eth0',
     'ff02::1',
   ],
+  ...['fd00:c1::a9fe:a9fe', 'fd00:a9fe:a9fe::1', 'fd00:42::42'],
+  ...['64:ff9b::100.100.100.200', '64:ff9b::168.63.129.16', '64:ff9b::192.0.0.192'],
 ])('%s is denied, whatever permits it otherwise', (address) => {
   const registrant = { address, hosts: [address], isLocal: true };
   expect(judge(address, registrant, { allowed: ['0.0.0.0/0', '::/0'] })).toMatch(/link-local, multicast/);
@@ -70,4 +72,20 @@ test('no port of a member is allowed', () => {
   expect(judge('::1', local, { membersOnPort: ['127.0.0.1'] })).toMatch(/port of a member/);
   expect(judge('10.0.0.5', remote, { membersOnPort: ['::ffff:10.0.0.5'] })).toMatch(/port of a member/);
   expect(judge('10.0.0.5', remote, { membersOnPort: ['', '10.0.0.1'] })).toBe('allowed');
+});
+
+test.each([
+  ['the sender', '10.0.0.5', remote],
+  ['the sender in its IPv6 form', '::ffff:10.0.0.5', remote],
+  ['a host of the instance', '10.0.0.6', { hosts: ['10.0.0.6'] }],
+  ['a network of check-allow', '10.0.1.1', remote],
+  ['the loopback', '127.0.0.1', local],
+])('check-only limits %s', (_, address, registrant) => {
+  const allowed = ['10.0.1.0/24'];
+  expect(judge(address, registrant, { allowed, only: ['10.9.0.0/16', '::/0'] })).toMatch(/outside .* check-only/);
+  expect(judge(address, registrant, { allowed, only: ['10.0.0.0/16', '127.0.0.1'] })).toMatch(/^(allowed|local)$/);
+});
+
+test('check-only allows nothing by itself', () => {
+  expect(judge('10.0.0.6', remote, { only: ['10.0.0.0/8'] })).toMatch(/has no token/);
 });

@@ -77,7 +77,7 @@ export const securityOptions = [
     fallback: '',
     placeholder: 'JSON',
     description:
-      'platforms whose JWTs are accepted as tokens, and the rights that these tokens get; see docs/access.md',
+      'platforms whose JWTs are accepted as tokens, and the rights that these tokens get; see docs/workloads.md',
   },
   {
     name: 'auth-token',
