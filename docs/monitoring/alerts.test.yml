@@ -199,3 +199,42 @@ tests:
         exp_samples:
           - labels: '{instance="a"}'
             value: 1
+
+  - interval: 1m
+    input_series:
+      # This certificate expires after 10 minutes, and then the scrapes fail.
+      - series: 'manifest_certificate_expires_at_seconds{job="tls", instance="a"}'
+        values: "600x10 stale"
+      - series: 'manifest_certificate_expiring{job="tls", instance="a"}'
+        values: "1x10 stale"
+      - series: 'up{job="tls", instance="a"}'
+        values: "1x10 0x20"
+      # This certificate is short-lived, and is renewed in time.
+      - series: 'manifest_certificate_expires_at_seconds{job="tls", instance="b"}'
+        values: "600x5 3000x25"
+      - series: 'manifest_certificate_expiring{job="tls", instance="b"}'
+        values: "0x30"
+      # This member has no TLS.
+      - series: 'manifest_certificate_expires_at_seconds{job="tls", instance="c"}'
+        values: "NaN NaN NaN NaN NaN NaN"
+      - series: 'manifest_tokens_expiring{job="tls", instance="a"}'
+        values: "2x6 0x20"
+      - series: 'manifest_tokens_expiring{job="tls", instance="b"}'
+        values: "2x6 0x20"
+      - series: 'manifest_jwt_issuers_without_keys{job="tls", instance="b"}'
+        values: "1x6 0x20"
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 5m
+        exp_samples:
+          - labels: '{alertname="ManifestCertificateExpiresSoon", instance="a"}'
+            value: 1
+          - labels: '{alertname="ManifestTokenExpires"}'
+            value: 1
+          - labels: '{alertname="ManifestIssuerWithoutKeys", instance="b"}'
+            value: 1
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 25m
+        exp_samples:
+          - labels: '{alertname="ManifestCertificateExpired", instance="a"}'
+            value: 1

@@ -116,6 +116,43 @@ groups:
           summary: "{{ $labels.instance }} rejects the token of a client"
           description: Instances of a client whose token is wrong or lacks a right are removed. The log of the member names the client. If only one member rejects it, correct the token of this member.
 
+      # "Soon" is the last tenth of the lifetime, and at most 30 days. Gateways have these two metrics too.
+      - alert: ManifestCertificateExpiresSoon
+        expr: manifest_certificate_expires_at_seconds >= time() and manifest_certificate_expiring == 1
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "The certificate of {{ $labels.instance }} expires at {{ $value | humanizeTimestamp }}"
+          description: Replace the files of --tls-cert and --tls-key, which needs no restart. The log says which certificate of the chain expires.
+
+      # Prometheus cannot scrape through an expired certificate, so this rule also uses the last value of a target that is down.
+      - alert: ManifestCertificateExpired
+        expr: >
+          manifest_certificate_expires_at_seconds < time()
+          or (last_over_time(manifest_certificate_expires_at_seconds[1d]) < time() and on (job, instance) up == 0)
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "The certificate of {{ $labels.instance }} expired at {{ $value | humanizeTimestamp }}"
+          description: Clients cannot open new connections. Replace the files of --tls-cert and --tls-key, which needs no restart.
+
+      # Each member counts the tokens of the whole cluster.
+      - alert: ManifestTokenExpires
+        expr: max by (job, cluster) (manifest_tokens_expiring) > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "Tokens in use that expire soon or have expired: {{ $value }}"
+          description: Find them with "chora-manifest token list". Give their clients new tokens, and delete the old tokens.
+
+      - alert: ManifestIssuerWithoutKeys
+        expr: manifest_jwt_issuers_without_keys > 0
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} has no keys of a JWT issuer"
+          description: The member cannot accept the tokens of this issuer. "chora-manifest status" names the issuer, and the member's log has the reason.
+
       - alert: ManifestClockIsWrong
         expr: abs(manifest_clock_offset_seconds) > 5
         for: 5m

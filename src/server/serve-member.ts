@@ -36,6 +36,7 @@ import { operationsOf } from './member-operations.ts';
 import { optionDigestsOf, recordedOptionsOf } from './option-records.ts';
 import { writeSecretFile } from './secret-file.ts';
 import { clientTlsOf, listeningText } from './security/client-tls.ts';
+import { watchCredentials } from './security/watch-credentials.ts';
 
 /** The maximum number of writes that one member processes at the same time. */
 const maxPendingWrites = 10_000;
@@ -96,7 +97,7 @@ export async function serveMember(
         )
       : undefined,
     transport,
-    probes: new ProbeProcess(networksIn(options.checkAllow), logger),
+    probes: new ProbeProcess(networksIn(options.checkAllow), logger, networksIn(options.checkOnly)),
     logger,
     metrics,
     memoryBytes: processMemoryBytes,
@@ -145,6 +146,7 @@ export async function serveMember(
         logger,
       )
     : undefined;
+  watchCredentials({ nodeId: options.nodeId, tls, issuers }, member.cluster, metrics);
   const apis = {
     registry: member.registry,
     cluster: member.cluster,

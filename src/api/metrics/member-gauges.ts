@@ -24,4 +24,9 @@ export const memberGauges: Readonly<Record<string, string>> = {
   disk_free_bytes: 'Free space for the data directory; 0 if fewer than 100 inodes are free',
   backup_age_seconds: 'Age of the newest scheduled backup; +Inf before the first one, NaN without --backup-dir',
   backup_interval_seconds: 'Value of --backup-every; NaN without --backup-dir',
+  certificate_expires_at_seconds:
+    'When the first certificate in the TLS chain expires, in seconds since 1970; NaN without TLS',
+  certificate_expiring: '1 if a certificate in the TLS chain expires soon or has expired',
+  tokens_expiring: 'Tokens in use that expire soon or have just expired',
+  jwt_issuers_without_keys: 'Issuers in --jwt-issuers whose keys this member could not load',
 };

@@ -42,6 +42,12 @@ function putBackOr(lost: Ids, inMemory: string | undefined): string {
     : `If you have the latest data directories of ${names(ids)}, for example on disks that are not mounted, stop these members, put the directories back, and start them. Otherwise,`;
 }
 
+const certificateOf = (id: string | undefined, position: number) =>
+  position > 1 ? `Certificate ${position} in the TLS chain of ${id}` : `The TLS certificate of ${id}`;
+const replaceCertificate = 'Replace the files of --tls-cert and --tls-key, which needs no restart.';
+const replaceTokens =
+  'An admin finds the names with "chora-manifest token list", gives the clients new tokens, and deletes the old tokens.';
+
 /**
  * Builds the message for each finding code from the members that the finding is about and from further facts. A message
  * has at most three sentences; docs/ has the details. Earlier releases search for the phrases that `findingsInText`
@@ -204,7 +210,17 @@ const describe = {
   'backups-failing': ([id]) =>
     `${id} cannot save backups. Check the space and the permissions of its --backup-dir, and read its log.`,
   'probes-failing': ([id], reason: string) =>
-    `${id} cannot probe some of its health checks (${reason}). It asks the other members to probe them. Read the log of ${id}, and check its memory, its name server and its --check-allow.`,
+    `${id} cannot probe some of its health checks (${reason}). It asks the other members to probe them. Read the log of ${id}, and check its memory, its name server, its --check-allow and its --check-only.`,
+  'certificate-expiring': ([id], at: string, position: number) =>
+    `${certificateOf(id, position)} expires at ${at}. ${replaceCertificate}`,
+  'certificate-expired': ([id], at: string, position: number) =>
+    `${certificateOf(id, position)} expired at ${at}, so clients reject it. ${replaceCertificate}`,
+  'tokens-expiring': (_, count: number, at: string) =>
+    `${count === 1 ? 'A token that is in use expires' : `${count} tokens that are in use expire soon, the first`} at ${at}. ${replaceTokens}`,
+  'tokens-expired': (_, count: number, at: string) =>
+    `${count === 1 ? 'A token expired while it was in use,' : `${count} tokens expired while they were in use, the first`} at ${at}. ${replaceTokens}`,
+  'issuer-without-keys': ([id], issuers: Ids) =>
+    `${id} has no keys of the JWT ${issuers.length === 1 ? 'issuer' : 'issuers'} ${names(issuers)}, so it cannot accept their tokens. Read the reason in the member's log, and check its --jwt-issuers and its connection to the issuer.`,
   'disk-almost-full': (ids) =>
     `Almost no disk space is left on ${names(ids)}. A member stops when its disk is full or has no free inodes. Free some space there, but do not delete files in a data directory.`,
   'disk-slow': ([id], ms: number, leads: boolean) =>

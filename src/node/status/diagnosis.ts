@@ -11,6 +11,7 @@ import { differingOptions, servingOptions } from '../context/shared-options.ts';
 import { roomForNewInstances } from '../log/quotas.ts';
 import { isUpToDate } from '../log/replicated-log.ts';
 import { canLoseNewVoter, canLoseReplacement, uselessReplacement, votesSoon } from '../membership/membership-keeper.ts';
+import { certificateCodes, credentialCodes, issuerCodes, ofRunningMembers } from './credential-findings.ts';
 import { type HeardReport, reachableMs } from './member-reports.ts';
 import type { RecentClients } from './recent-clients.ts';
 
@@ -76,8 +77,11 @@ type Found = Finding | null;
 
 const found = (...findings: readonly Found[]) => findings.filter((each) => each !== null);
 
-/** Returns all findings for the status, with the most urgent first. */
-export function diagnose(situation: Situation): readonly Finding[] {
+/**
+ * Returns all findings for the status, with the most urgent first.
+ * @param ofTokens the findings about tokens that expire
+ */
+export function diagnose(situation: Situation, ofTokens: readonly Finding[] = []): readonly Finding[] {
   const { raft, members, able, failuresTolerated, founding, reports } = situation;
   const alerts = alertsIn(situation);
   const blockers = writeBlockers({ leader: raft.leaderId, members });
@@ -91,6 +95,9 @@ export function diagnose(situation: Situation): readonly Finding[] {
     ...alerts.filter((each) => !isReminder(each)),
     ...raft.membership.learners.map((id) => uselessReplacement(id, raft.membership, founding.founders, { replacedBy })),
     ...rejectedClients(situation),
+    // These findings are only in the status, because they concern some clients and not the health of a member.
+    ...ofRunningMembers(situation, issuerCodes),
+    ...ofTokens,
     ...drained.map((id) => finding('drained', [id])),
     ...alerts.filter(isReminder),
     differentServing(situation),
@@ -111,7 +118,7 @@ export function alertsIn(situation: Situation): readonly Finding[] {
   // include stopped members, which may be unable to start again.
   const ofData = memberIds(raft.membership).flatMap((id) => {
     const { dataFindings = [], dataAdvice = '' } = reports.get(id)?.report ?? {};
-    return reported(id, dataFindings, dataAdvice);
+    return reported(id, dataFindings, dataAdvice).filter(({ code }) => !credentialCodes.includes(code));
   });
   return found(
     ...(outage ? [...main, ...ofData] : [...ofData, ...main]),
@@ -120,6 +127,7 @@ export function alertsIn(situation: Situation): readonly Finding[] {
     differentOptions(situation),
     lowMemory(situation),
     wrongClock(situation),
+    ...ofRunningMembers(situation, certificateCodes),
     ...(leaseClock ? diagnoseLeaseClock(leaseClock, reports.get(leaseClock.slowest)?.report.busiestClient) : []),
     ...(isComplete ? founding.findings.filter(isReminder) : []),
   );

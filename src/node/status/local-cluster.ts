@@ -1,5 +1,6 @@
 import { isLoopback } from '../../base/loopback.ts';
 import { SharedWork } from '../../base/runtime/shared-work.ts';
+import { expiriesOfUsedTokens, tokenFindings } from '../../model/advice/expiry.ts';
 import { adviceOf, type Finding } from '../../model/advice/findings.ts';
 import { finding } from '../../model/advice/sentences.ts';
 import { type Endpoint, endpointOf } from '../../model/endpoints.ts';
@@ -91,6 +92,8 @@ export class LocalCluster implements ClusterService, Reports {
    * members.
    */
   drained = false;
+  /** Returns the problems with this member's certificate and JWT issuers. The server sets it, because it has both. */
+  credentialFindings: () => readonly Finding[] = () => [];
   readonly #context: MemberContext;
   readonly #parts: ObservedParts;
   readonly #startedMs: number;
@@ -181,6 +184,11 @@ export class LocalCluster implements ClusterService, Reports {
     return alertsIn(this.#situation());
   }
 
+  /** The expiry times of the tokens in use that expire soon or have just expired. */
+  get tokenExpiriesMs(): readonly number[] {
+    return expiriesOfUsedTokens(this.#context.state.tokens.all(), this.#context.environment.clock.wallMs());
+  }
+
   /** Returns the report about this member that it sends to the other members. */
   ownReport(): MemberReport {
     const { settings, environment, state, leadsSinceMs } = this.#context;
@@ -189,7 +197,7 @@ export class LocalCluster implements ClusterService, Reports {
     const snapshot = snapshots.current;
     // The disk needs room for two snapshots, because the next snapshot is written while the last one still exists.
     const neededBytes = Math.max(minFreeDiskBytes, 2 * (snapshot?.sizeBytes ?? 0));
-    const dataFindings = this.#diagnoseData();
+    const dataFindings = [...this.#diagnoseData(), ...this.credentialFindings()];
     const clientFindings = diagnoseClients(settings.nodeId, this.#parts, quotas.rejection);
     return {
       type: 'member-report',
@@ -322,7 +330,7 @@ export class LocalCluster implements ClusterService, Reports {
     const situation = this.#situation();
     const { raft, reports, members } = situation;
     const leader = reports.get(raft.leaderId ?? '')?.report;
-    const findings = diagnose(situation);
+    const findings = diagnose(situation, tokenFindings(this.tokenExpiriesMs, environment.clock.wallMs()));
     const shown = { applied_index: state.appliedIndex, revision: state.position.revision, hash: null };
     return {
       at: this.#byLeader(environment.clock.wallMs()),

@@ -7,11 +7,16 @@ import { hostNamesOf, isEveryInterface } from '../../config/addresses.ts';
 import type { MemberOptions } from '../../config/member-options.ts';
 import { readSavedFile } from '../../config/saved-file.ts';
 import { tlsOf } from '../../config/security.ts';
+import type { Validity } from '../../model/advice/expiry.ts';
 import { parseAddress } from '../../transport/address.ts';
 import { issueClientPortCertificate } from '../../transport/tls/client-certificates.ts';
+import { expiryLog, validitiesIn } from './certificate-expiry.ts';
 
 /** A new connection causes the certificate files to be read again, at most this often. */
 const filesEveryMs = 1_000;
+
+/** Without new connections, a question for the chain causes the files to be read again, at most this often. */
+const idleEveryMs = 5_000;
 
 /** A member reissues its certificate long before it expires, because the addresses of the machine can change. */
 const issueEveryMs = 3_600_000;
@@ -22,8 +27,13 @@ interface KeyPair {
   readonly key: string;
 }
 
+export interface ServedTls extends ClientTls {
+  /** Returns the validity of each certificate that a new connection gets, with the server's own certificate first. */
+  chain(): readonly Validity[];
+}
+
 /** Returns `undefined` if the client ports use no TLS. @throws Error if the certificate files cannot be used */
-export function clientTlsOf(options: MemberOptions, logger: Logger): ClientTls | undefined {
+export function clientTlsOf(options: MemberOptions, logger: Logger): ServedTls | undefined {
   const source = tlsOf(options);
   if (source !== 'auto') return source === 'files' ? tlsFromFiles(options, logger) : undefined;
   const [secret = ''] = options.clusterSecrets ?? [];
@@ -34,7 +44,7 @@ export function clientTlsOf(options: MemberOptions, logger: Logger): ClientTls |
 export function tlsFromFiles(
   options: Pick<MemberOptions, 'tlsCert' | 'tlsKey' | 'allowsPlaintext'>,
   logger: Logger,
-): ClientTls {
+): ServedTls {
   const read = () => ({ cert: readSavedFile(options.tlsCert), key: readSavedFile(options.tlsKey) });
   try {
     return renewed(read, filesEveryMs, options, logger);
@@ -57,33 +67,46 @@ function renewed(
   everyMs: number,
   { allowsPlaintext }: Pick<MemberOptions, 'allowsPlaintext'>,
   logger: Logger,
-): ClientTls {
+): ServedTls {
   let pair = read();
   let context: SecureContext = createSecureContext(pair);
+  let chain = validitiesIn(pair.cert);
   let readAtMs = Date.now();
   let problem = '';
+  const logExpiry = expiryLog(logger);
+  logExpiry(chain);
   const renew = () => {
     const next = read();
-    if (next.cert !== pair.cert || next.key !== pair.key) context = createSecureContext(next);
+    if (next.cert !== pair.cert || next.key !== pair.key) {
+      [context, chain] = [createSecureContext(next), validitiesIn(next.cert)];
+    }
     pair = next;
     problem = '';
+  };
+  const renewAfter = (ageMs: number) => {
+    if (Math.abs(Date.now() - readAtMs) < ageMs) return;
+    readAtMs = Date.now();
+    try {
+      renew();
+    } catch (error) {
+      if (errorText(error) !== problem)
+        logger.warn(
+          { reason: errorText(error) },
+          'cannot read the new certificate, so this member keeps its last certificate: check tls-cert and tls-key',
+        );
+      problem = errorText(error);
+    }
+    logExpiry(chain);
   };
   return {
     allowsPlaintext,
     context() {
-      if (Math.abs(Date.now() - readAtMs) < everyMs) return context;
-      readAtMs = Date.now();
-      try {
-        renew();
-      } catch (error) {
-        if (errorText(error) !== problem)
-          logger.warn(
-            { reason: errorText(error) },
-            'cannot read the new certificate, so this member keeps its last certificate: check tls-cert and tls-key',
-          );
-        problem = errorText(error);
-      }
+      renewAfter(everyMs);
       return context;
+    },
+    chain() {
+      renewAfter(Math.max(everyMs, idleEveryMs));
+      return chain;
     },
   };
 }

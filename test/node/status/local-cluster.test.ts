@@ -772,6 +772,19 @@ test('members whose disks are almost full are named before they stop', () => {
   expect(alerts()).toBe('disk-almost-full a b');
 });
 
+test('problems with certificates and issuers are known at the other members while their member runs', async () => {
+  const ofMember = (id: string) => [
+    finding('certificate-expired', [id], 'noon', 1),
+    finding('issuer-without-keys', [id], ['https://issuer.test']),
+  ];
+  cluster.heard('a', reportOf({ dataFindings: ofMember('a') }));
+  expect([await codes(), alerts()]).toEqual(['certificate-expired a; issuer-without-keys a', 'certificate-expired a']);
+  cluster.exited('a');
+  expect(await codes()).not.toMatch(/certificate|issuer/);
+  cluster.credentialFindings = () => ofMember('b');
+  expect(cluster.ownReport().dataFindings).toEqual(ofMember('b'));
+});
+
 test('a member tells the others that it cannot probe', () => {
   checks.probeProblem = 'The probe process has ended';
   expect(alerts()).toBe('probes-failing b');

@@ -1,0 +1,36 @@
+import type { PrometheusMetrics } from '../../api/metrics/metrics.ts';
+import type { IssuerState } from '../../model/access/issuers.ts';
+import { certificateFindings, expiringCertificate } from '../../model/advice/expiry.ts';
+import { finding } from '../../model/advice/sentences.ts';
+import type { LocalCluster } from '../../node/status/local-cluster.ts';
+import { certificateGauges } from './certificate-expiry.ts';
+import type { ServedTls } from './client-tls.ts';
+
+interface Credentials {
+  readonly nodeId: string;
+  readonly tls: ServedTls | undefined;
+  readonly issuers: { states(): readonly IssuerState[] } | undefined;
+}
+
+/** Adds the findings and the metrics about a member's certificate, its JWT issuers and the cluster's tokens. */
+export function watchCredentials(
+  { nodeId, tls, issuers }: Credentials,
+  cluster: LocalCluster,
+  metrics: PrometheusMetrics,
+): void {
+  // An issuer has no problem until the first attempt to load its keys has ended.
+  const issuersWithoutKeys = () =>
+    (issuers?.states() ?? []).flatMap(({ issuer, hasKeys, problem }) => (hasKeys || problem === null ? [] : issuer));
+  cluster.credentialFindings = () => {
+    const failing = issuersWithoutKeys();
+    return [
+      ...certificateFindings(nodeId, expiringCertificate(tls?.chain() ?? [], Date.now())),
+      ...(failing.length > 0 ? [finding('issuer-without-keys', [nodeId], failing)] : []),
+    ];
+  };
+  metrics.watchMember(() => ({
+    ...certificateGauges(tls?.chain()),
+    tokens_expiring: cluster.tokenExpiriesMs.length,
+    jwt_issuers_without_keys: issuersWithoutKeys().length,
+  }));
+}
