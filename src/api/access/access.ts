@@ -7,6 +7,7 @@ import { membersService } from '../../model/members-service.ts';
 import type { Source } from '../../model/service.ts';
 import type { AnonymousRight } from '../../model/tokens.ts';
 import type { ApiOptions } from '../api-options.ts';
+import { unknownIssuerText } from './claimed-issuer.ts';
 import { type Caller, type CredentialOptions, Credentials, deletedToken, tokenOf } from './credentials.ts';
 import { grantsText, mayChange, nameIn } from './grants.ts';
 import { HostCheck } from './host-check.ts';
@@ -136,7 +137,8 @@ export class Access {
 
   /** The error names this member, so that a client can check an address before it sends a token there. */
   #needsToken(what: 'Requests' | 'Writes', caller: Caller): RegistryError {
-    if (tokenOf(caller) !== null) return new RegistryError('unauthorized', 'The token is wrong.');
+    const token = tokenOf(caller);
+    if (token !== null) return new RegistryError('unauthorized', unknownIssuerText(token) ?? 'The token is wrong.');
     const message = `${what} require a token. Send the header "Authorization: Bearer TOKEN".`;
     return new RegistryError(
       'unauthorized',
@@ -190,7 +192,8 @@ function needsAdminToken(caller: Caller): RegistryError {
   return new RegistryError(
     'unauthorized',
     tokenOf(caller)
-      ? 'The admin token is wrong. "chora-manifest" derives it from the cluster secret, and "member token" prints it. Name the file with the secret of the members: --cluster-secret-file.'
+      ? (unknownIssuerText(tokenOf(caller)) ??
+          'The admin token is wrong. "chora-manifest" derives it from the cluster secret, and "member token" prints it. Name the file with the secret of the members: --cluster-secret-file.')
       : 'This request requires the admin token, which "chora-manifest" derives from the cluster secret, and "member token" prints. Name the file with the secret: --cluster-secret-file.',
     { details: { required: 'admin_token' } },
   );

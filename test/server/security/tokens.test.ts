@@ -110,7 +110,7 @@ test('a deleted token ends its watches, streams and long polls, and those of oth
   await member.remove('watcher');
   expect(await text(own as IncomingMessage)).toMatch(/"error":"unauthorized","message":"The token was deleted/);
   for (const { status } of streams) expect(await status).toBe(grpcStatus.UNAUTHENTICATED);
-  expect((await poll).status).toBe(200);
+  expect((await poll).status).toBe(401);
   await expect.poll(() => member.member.watchers).toBe(1);
   other?.destroy();
 });
