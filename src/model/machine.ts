@@ -3,6 +3,8 @@
  * `registry-state.ts`; the commands' bytes are defined by `proto/internal/command.proto` and made by `commands.ts`.
  */
 
+import type { AuditReport } from './access/audit.ts';
+import type { Crossing } from './access/environments.ts';
 import type { CheckResult, CheckState } from './checks/checks.ts';
 import type { CheckUpdate } from './compat.ts';
 import type { Maintenance, StoredMaintenance } from './maintenance.ts';
@@ -32,7 +34,16 @@ interface Requested {
   readonly actor?: string | undefined;
 }
 
-export interface RegisterCommand extends Requested {
+/** The common part of the commands with which a client changes an instance. */
+interface Bounded extends Requested {
+  /**
+   * The environments to which the caller is limited. The command is refused with `forbidden` unless the instance is in
+   * one of them, both before and after the change. It needs feature level 9.
+   */
+  readonly within?: readonly string[] | undefined;
+}
+
+export interface RegisterCommand extends Bounded {
   readonly type: 'register';
   readonly registration: Registration;
   /** If true, the command is refused with `dependency_not_found` when a declared dependency is not listed. */
@@ -52,7 +63,7 @@ export interface HeartbeatsCommand {
   readonly leaseIds: readonly number[];
 }
 
-export interface DeregisterCommand extends Requested {
+export interface DeregisterCommand extends Bounded {
   readonly type: 'deregister';
   readonly name: string;
   readonly id: string;
@@ -63,7 +74,7 @@ export interface DeregisterCommand extends Requested {
 }
 
 /** Sets whether an instance is draining, and its weight. An absent field keeps its current value. */
-export interface SetMaintenanceCommand extends MaintenanceUpdate, Requested {
+export interface SetMaintenanceCommand extends MaintenanceUpdate, Bounded {
   readonly type: 'set-maintenance';
   /** The reason of Consul's maintenance mode. A drain that already has such a reason keeps it. */
   readonly reason?: string | undefined;
@@ -72,7 +83,7 @@ export interface SetMaintenanceCommand extends MaintenanceUpdate, Requested {
 }
 
 /** Sets the result that a client reports for its own check of the type `ttl`. */
-export interface SetCheckCommand extends CheckUpdate, Requested {
+export interface SetCheckCommand extends CheckUpdate, Bounded {
   readonly type: 'set-check';
 }
 
@@ -178,13 +189,23 @@ export type TokenCommand =
   | ({ readonly type: 'delete-token'; readonly name: string } & Requested)
   | { readonly type: 'note-token-use'; readonly hashes: readonly string[] };
 
+/** Adds the admin operations that one member has served to the audit. */
+export interface RecordAuditCommand {
+  readonly type: 'record-audit';
+  readonly member: string;
+  /** A random id. A second command with the same id has no effect. */
+  readonly batch: string;
+  readonly reports: readonly AuditReport[];
+}
+
+/** The commands that carry the environments of their caller. */
+export type InstanceCommand = RegisterCommand | DeregisterCommand | SetMaintenanceCommand | SetCheckCommand;
+
 export type Command =
   | TokenCommand
-  | RegisterCommand
+  | RecordAuditCommand
+  | InstanceCommand
   | HeartbeatsCommand
-  | DeregisterCommand
-  | SetMaintenanceCommand
-  | SetCheckCommand
   | ReportChecksCommand
   | ExpireCommand
   | OpenTermCommand
@@ -214,6 +235,7 @@ export type CommandResult =
  */
 export type Refusal = { readonly type: 'refused' } & (
   | { readonly code: 'service_not_found' }
+  | { readonly code: 'forbidden'; readonly details: Crossing }
   | { readonly code: 'lease_mismatch'; readonly details: { readonly current_lease_id: number } }
   | {
       readonly code: 'dependency_not_found';

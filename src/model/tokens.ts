@@ -48,6 +48,8 @@ export const identityKinds = ['anonymous', 'auth-token', 'admin-token', 'token',
 /** The identity and the rights that a member has determined for a caller. */
 export interface IdentityRecord extends Rights {
   readonly kind: (typeof identityKinds)[number];
+  /** The rights of a JWT that matches several rules. If present, they replace `write` and `environments`. */
+  readonly grants?: readonly Pick<Rights, 'write' | 'environments'>[] | undefined;
   /** The name of the token, or the subject of a workload's JWT. */
   readonly name: string;
   readonly expires_at: string | null;
@@ -93,7 +95,14 @@ export function matchesPattern(pattern: string, name: string): boolean {
   );
 }
 
-/** Formats rights for display, for example as `write billing-*, orders`. */
-export function rightsText({ write, admin }: Rights): string {
-  return admin ? 'admin' : write.length > 0 ? `write ${write.join(', ')}` : 'read';
+/** Copies only the rights. It omits the optional rights that are not set, so that older tokens keep their stored bytes. */
+export function rightsOf({ write, admin, environments, backup }: Rights): Rights {
+  return { write, admin, ...(environments && { environments }), ...(backup && { backup }) };
+}
+
+/** Formats rights for display, for example as `write billing-*, orders in staging; backup`. */
+export function rightsText({ write, admin, environments, backup }: Rights): string {
+  if (admin) return 'admin';
+  const writes = write.length > 0 && `write ${write.join(', ')}${environments ? ` in ${environments.join(', ')}` : ''}`;
+  return [writes, backup && 'backup'].filter(Boolean).join('; ') || 'read';
 }

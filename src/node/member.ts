@@ -1,4 +1,5 @@
 import { Scheduler } from '../base/runtime/scheduler.ts';
+import type { AuditService } from '../model/access/audit.ts';
 import { RegistryError } from '../model/errors.ts';
 import { DataLossError } from '../raft/data-loss.ts';
 import { memberIds } from '../raft/membership.ts';
@@ -39,6 +40,7 @@ const handOverMs = 1_500;
  */
 export class Member {
   readonly registry: LocalRegistry;
+  readonly audit: AuditService;
   readonly cluster: LocalCluster;
   readonly quotas: Quotas;
   readonly rejectedHeartbeats: RecentClients;
@@ -128,6 +130,7 @@ export class Member {
     };
     this.#parts = new Parts(this.#context, opened);
     this.registry = this.#parts.local;
+    this.audit = this.#parts.local.audit;
     this.cluster = this.#parts.localCluster;
     this.quotas = this.#parts.quotas;
     this.rejectedHeartbeats = this.#parts.rejectedHeartbeats;
@@ -206,6 +209,7 @@ export class Member {
    */
   async stop(): Promise<void> {
     if (this.#stopped) return;
+    await this.#parts.local.audit.stop();
     if (!this.#context.failure) await this.#handOver();
     this.#stopped = true;
     this.#cancelTick?.();

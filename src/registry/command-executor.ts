@@ -35,9 +35,11 @@ import {
   withResult,
 } from './check-states.ts';
 import { leaseMismatch, missingDependencies, notListed, registered } from './command-results.ts';
+import { refusalAtBoundary } from './environment-boundary.ts';
+import { AuditJournal } from './journal/audit-journal.ts';
 import { type BeforeTerm, ClusterJournal } from './journal/cluster-journal.ts';
 import { LastChanges } from './last-changes.ts';
-import { causesLevel, checkLevel, checksLevel, extendedChecksLevel, firstLevel } from './levels.ts';
+import { auditLevel, causesLevel, checkLevel, checksLevel, extendedChecksLevel, firstLevel } from './levels.ts';
 import type { Tombstones } from './memories.ts';
 import { TokenTable } from './token-table.ts';
 
@@ -89,6 +91,7 @@ export class CommandExecutor {
   readonly tokens = new TokenTable();
   /** The events of the registry itself. The journal stays empty below `causesLevel`. */
   readonly cluster = new ClusterJournal();
+  readonly audit = new AuditJournal();
   /** The revisions of the last changes. They are tracked only from `checksLevel` on, and `null` below that level. */
   changes: LastChanges | null = null;
   /** Who requested the command that is being applied. The events of the command record this. */
@@ -120,6 +123,8 @@ export class CommandExecutor {
   *execute(command: Command, lastWriteMs: number): Sliced<CommandResult> {
     this.#reason = undefined;
     this.#actor = 'actor' in command ? command.actor : undefined;
+    const refusal = refusalAtBoundary(command, this.#catalog);
+    if (refusal) return refusal;
     switch (command.type) {
       case 'register':
         return this.#register(command);
@@ -143,6 +148,9 @@ export class CommandExecutor {
         return yield* this.#openTerm(command, lastWriteMs);
       case 'note-cluster':
         if (this.featureLevel >= causesLevel) this.cluster.noted(command, this);
+        return { type: 'done' };
+      case 'record-audit':
+        if (this.featureLevel >= auditLevel) this.audit.record(command, this.leaseMs);
         return { type: 'done' };
       case 'advance-clock':
         return { type: 'done' };

@@ -1,5 +1,6 @@
 /** The table of command types. Each row says how the log stores a type, from which feature level on, and who may send it. */
 
+import type { AuditReport } from '../model/access/audit.ts';
 import { maxReasonCharacters } from '../model/causes/reasons.ts';
 import { type CheckResult, checkStatuses, maxOutputBytes } from '../model/checks/checks.ts';
 import type { CheckUpdate } from '../model/compat.ts';
@@ -9,14 +10,17 @@ import type {
   CreateTokenCommand,
   NotedMember,
   OpenTermCommand,
+  RecordAuditCommand,
   SetMaintenanceCommand,
   SlowPeriod,
 } from '../model/machine.ts';
 import type { MaintenanceUpdate } from '../model/records.ts';
 import { levelOfRegistration } from '../model/stored/fields.ts';
 import { registrationFromJson, registrationToJson } from '../model/stored/logged-registration.ts';
+import { rightsOf } from '../model/tokens.ts';
 import { parseTokenRequest, tokenName } from '../model/validation/token-request.ts';
 import { checkRegistration, parseHeartbeatTarget, parseMaintenance } from '../model/validation/validation.ts';
+import { isAuditReport, maxAuditCharacters, maxReportsPerAuditCommand } from './journal/audit-journal.ts';
 
 /** One heartbeat command renews at most this many leases. */
 export const maxLeasesPerCommand = 8_192;
@@ -65,9 +69,19 @@ export interface WireBodies {
   readonly setMaintenance?: MaintenanceUpdate & Pick<SetMaintenanceCommand, 'note'>;
   readonly setCheck?: CheckUpdate;
   readonly reportChecks?: { readonly reports: readonly CheckReport[] };
-  readonly createToken?: Pick<CreateTokenCommand, 'name' | 'hash' | 'write' | 'admin'> & { readonly validMs: number };
+  readonly createToken?: Pick<CreateTokenCommand, 'name' | 'hash' | 'write' | 'admin' | 'backup'> & {
+    readonly validMs: number;
+    readonly environments: readonly string[];
+  };
+  readonly recordAudit?: Omit<RecordAuditCommand, 'type'>;
   readonly deleteToken?: { readonly name: string };
   readonly noteTokenUse?: { readonly hashes: readonly string[] };
+}
+
+/** The parts of a command that are stored outside its body. Only those that are set are present. */
+export interface Requester {
+  readonly actor?: string;
+  readonly within?: readonly string[];
 }
 
 interface Row<C extends Command, Field extends keyof WireBodies> {
@@ -78,8 +92,7 @@ interface Row<C extends Command, Field extends keyof WireBodies> {
   /** Returns the level that one command needs, for a type that later levels have extended. */
   readonly levelOfContent?: (command: C) => number;
   readonly toWire: (command: C) => NonNullable<WireBodies[Field]>;
-  /** `requested` has the actor of the command, or is empty. */
-  readonly fromWire: (body: NonNullable<WireBodies[Field]>, requested: { readonly actor?: string }) => C;
+  readonly fromWire: (body: NonNullable<WireBodies[Field]>, requested: Requester) => C;
   /** Throws an error if a command from another member must not enter the log. It is `null` for a leader's own commands. */
   readonly check: C extends LeaderCommand ? null : (command: C) => void;
 }
@@ -98,13 +111,14 @@ const table: Table = {
       updatesRevision,
       leaseId,
     }),
-    fromWire: ({ registrationJson, validateDependencies, updatesRevision, leaseId }, { actor }) => ({
+    fromWire: ({ registrationJson, validateDependencies, updatesRevision, leaseId }, { actor, within }) => ({
       type: 'register',
       registration: registrationFromJson(registrationJson.toString()),
       validateDependencies,
       updatesRevision: updatesRevision || undefined,
       leaseId: leaseId || undefined,
       actor,
+      ...(within && { within }),
     }),
     check: ({ registration }) => checkRegistration(registration, registrationToJson(registration)),
   },
@@ -199,7 +213,7 @@ const table: Table = {
       ...given(body),
       ...requested,
     }),
-    check({ type: _type, actor: _actor, reason = '', note = '', ...update }) {
+    check({ type: _type, actor: _actor, within: _within, reason = '', note = '', ...update }) {
       parseMaintenance(update);
       if (Buffer.byteLength(reason) > maxOutputBytes || Buffer.byteLength(note) > maxReasonBytes)
         throw new Error('Its reason is too long.');
@@ -227,10 +241,22 @@ const table: Table = {
   'create-token': {
     field: 'createToken',
     level: 7,
-    toWire: ({ name, hash, write, admin, validMs }) => ({ name, hash, write, admin, validMs: validMs ?? 0 }),
-    fromWire: (body, requested) => ({ type: 'create-token', ...body, validMs: body.validMs || null, ...requested }),
-    check({ name, hash, write, admin, validMs }) {
-      parseTokenRequest({ name, write, admin, valid_seconds: validMs === null ? undefined : validMs / 1_000 });
+    levelOfContent: ({ environments, backup }) => (environments || backup ? 9 : 7),
+    toWire({ name, hash, validMs, ...rights }) {
+      // The log cannot tell an empty list from an absent list, which would allow all environments.
+      if (rights.environments?.length === 0) throw new Error('The list of environments of a token must not be empty.');
+      return { name, hash, ...rightsOf(rights), environments: rights.environments ?? [], validMs: validMs ?? 0 };
+    },
+    fromWire: ({ name, hash, validMs, environments, ...rights }, requested) => ({
+      type: 'create-token',
+      name,
+      hash,
+      ...rightsOf({ ...rights, environments: environments.length > 0 ? environments : undefined }),
+      validMs: validMs || null,
+      ...requested,
+    }),
+    check({ name, hash, validMs, ...rights }) {
+      parseTokenRequest({ name, ...rightsOf(rights), valid_seconds: validMs === null ? undefined : validMs / 1_000 });
       if (!/^[0-9a-f]{64}$/.test(hash)) throw new Error('The hash of its token is not a SHA-256 hash.');
     },
   },
@@ -248,6 +274,17 @@ const table: Table = {
     fromWire: ({ hashes }) => ({ type: 'note-token-use', hashes }),
     check({ hashes }) {
       if (hashes.length > maxHashesPerCommand) throw new Error(`It names more than ${maxHashesPerCommand} tokens.`);
+    },
+  },
+  'record-audit': {
+    field: 'recordAudit',
+    level: 9,
+    toWire: ({ member, batch, reports }) => ({ member, batch, reports }),
+    fromWire: ({ member, batch, reports }) => ({ type: 'record-audit', member, batch, reports: reports.map(copyOf) }),
+    check({ member, batch, reports }) {
+      if (Math.max(member.length, batch.length) > maxAuditCharacters) throw new Error('Its member or id is too long.');
+      if (reports.length <= maxReportsPerAuditCommand && reports.every(isAuditReport)) return;
+      throw new Error(`It must have at most ${maxReportsPerAuditCommand} valid entries of the audit.`);
     },
   },
 };
@@ -296,6 +333,13 @@ function termOpening(opening: Omit<OpenTermCommand, 'type'>): Omit<OpenTermComma
 /** Protobuf decodes an absent list as an empty list. The members are copied, so that snapshots get a fixed order of keys. */
 function notedMembers(members: readonly NotedMember[] = []): { readonly members?: readonly NotedMember[] } {
   return members.length === 0 ? {} : { members: members.map(({ id, role, generation }) => ({ id, role, generation })) };
+}
+
+/** Copies a decoded report, so that snapshots get a fixed order of keys. */
+function copyOf(report: AuditReport): AuditReport {
+  const { operation, target, identity, address, result, error, isRead, atMs, lastMs, count } = report;
+  const optional = { ...(target !== undefined && { target }), ...(error !== undefined && { error }) };
+  return { operation, identity, address, result, ...optional, isRead, atMs, lastMs, count };
 }
 
 function deltas(ascending: readonly number[]): number[] {

@@ -1,6 +1,7 @@
 import { loadCodec } from '../codec/load-proto.ts';
 import type { Command, Stamp } from '../model/machine.ts';
-import { type ClientCommand, commandTypes, rowOf, type WireBodies } from './command-table.ts';
+import { type ClientCommand, commandTypes, type Requester, rowOf, type WireBodies } from './command-table.ts';
+import { boundaryOf } from './environment-boundary.ts';
 
 export { type ClientCommand, maxHashesPerCommand, maxLeasesPerCommand, maxReportsPerCommand } from './command-table.ts';
 
@@ -17,6 +18,7 @@ const noActor = {};
 interface WireCommand extends WireBodies {
   readonly requestId?: string;
   readonly actor?: string | undefined;
+  readonly within?: { readonly environments: readonly string[] } | null;
   readonly stamp?: Stamp | null;
 }
 
@@ -39,7 +41,8 @@ const requestIds = loadCodec<{ readonly requestId: string }>('command.proto', 'm
 export function encodeCommand(requestId: string, command: Command, stamp?: Stamp): Uint8Array {
   const actor = 'actor' in command ? command.actor : undefined;
   const { field, toWire } = rowOf(command.type);
-  const wire: WireCommand = { requestId, actor, stamp: stamp ?? null };
+  const environments = boundaryOf(command);
+  const wire: WireCommand = { requestId, actor, within: environments ? { environments } : null, stamp: stamp ?? null };
   (wire as Record<typeof field, unknown>)[field] = toWire(command);
   return codec.encode(wire);
 }
@@ -88,10 +91,15 @@ export function decodeClientCommand(requestId: string, bytes: Uint8Array): Clien
 
 const rows = commandTypes.map(rowOf);
 
+function requesterOf({ actor, within }: WireCommand): Requester {
+  const named = actor ? { actor } : noActor;
+  return within ? { ...named, within: within.environments } : named;
+}
+
 function commandOf(wire: WireCommand): Command {
   for (const { field, fromWire } of rows) {
     const body = wire[field];
-    if (body) return fromWire(body, wire.actor ? { actor: wire.actor } : noActor);
+    if (body) return fromWire(body, requesterOf(wire));
   }
   throw new Error('Its type is unknown to this version.');
 }

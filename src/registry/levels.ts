@@ -3,6 +3,7 @@ import type { Command } from '../model/machine.ts';
 import type { Registration } from '../model/records.ts';
 import { levelOfCheck, levelOfCheckField, longTimeoutLevel } from '../model/stored/fields.ts';
 import { rowOf } from './command-table.ts';
+import { boundaryOf } from './environment-boundary.ts';
 
 /**
  * What each feature level, from `firstLevel` on, adds to the log and the snapshots. The level is part of the replicated
@@ -16,7 +17,7 @@ export const featureLevels: readonly string[] = [
   'standby members, read replicas, and members that rejoin with a new data directory',
   'tokens with rights',
   "health checks, permanent instances, and registrations of Consul's API",
-  'thresholds of checks, timeouts longer than the interval, failed checks that get no traffic after a restart, reasons of deregistrations and drains, and the events of the registry itself',
+  'thresholds of checks, timeouts longer than the interval, failed checks that get no traffic after a restart, reasons of deregistrations and drains, the events of the registry itself, limits to environments, the right to download backups, and the audit',
 ];
 
 /** The oldest supported feature level. Snapshots of lower levels can no longer be read. */
@@ -38,10 +39,15 @@ export const compactHistoryLevel = 9;
 /** From this level on, the log carries the reasons of deregistrations and drains, and the events of the registry itself. */
 export const causesLevel = 9;
 
+/** From this level on, a command can be limited to the environments of its caller. */
+const boundaryLevel = 9;
+
+export const auditLevel = 9;
+
 /** Returns the lowest feature level at which every member can apply the command. */
 export function levelOf(command: Command): number {
   const { level, levelOfContent } = rowOf(command.type);
-  return Math.max(level, levelOfContent?.(command) ?? level);
+  return Math.max(level, levelOfContent?.(command) ?? level, boundaryOf(command) ? boundaryLevel : level);
 }
 
 /**

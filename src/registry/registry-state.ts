@@ -4,6 +4,7 @@ import type { ApplyOutcome, Instance, NotedMember, RegistryEvent, Stamp, Tombsto
 import { Catalog, type ReadonlyCatalog } from './catalog/catalog.ts';
 import { CommandExecutor, type Position } from './command-executor.ts';
 import { type DecodedCommand, decodeCommand } from './commands.ts';
+import type { StoredAuditEntry } from './journal/audit-journal.ts';
 import { toClusterEvents } from './journal/cluster-event-texts.ts';
 import { LastChanges } from './last-changes.ts';
 import { latestLevel } from './levels.ts';
@@ -48,7 +49,8 @@ export class RegistryState {
     supportedLevel = latestLevel,
   ): Sliced<RegistryState> {
     const state = new RegistryState(limits, supportedLevel);
-    const { header, instances, tombstones, requests, tokens, tokenChanges, clusterEvents, ...unrestored } = capture;
+    const { header, instances, tombstones, requests, tokens, tokenChanges, clusterEvents, audit, ...unrestored } =
+      capture;
     // A new section of the snapshot fails to compile here until this function restores it.
     unrestored satisfies Record<string, never>;
     state.#appliedIndex = header.appliedIndex;
@@ -67,6 +69,7 @@ export class RegistryState {
     yield* takingEach(requests, (request) => state.#requests.remember(request));
     state.#executor.tokens.restore(tokens, tokenChanges);
     state.#executor.cluster.events.restore(clusterEvents);
+    state.#executor.audit.restore(audit);
     state.#executor.cluster.members = header.members;
     yield* state.#catalog.tidying();
     return state;
@@ -123,6 +126,11 @@ export class RegistryState {
     return toClusterEvents(this.#executor.cluster.events.entries);
   }
 
+  /** The admin operations, oldest first. */
+  get audit(): readonly StoredAuditEntry[] {
+    return this.#executor.audit.entries;
+  }
+
   /** The members as a leader last noted them for the events of the registry itself. */
   get notedMembers(): readonly NotedMember[] | undefined {
     return this.#executor.cluster.members;
@@ -164,6 +172,7 @@ export class RegistryState {
       tokens: this.tokens.all(),
       tokenChanges: this.tokens.changes,
       clusterEvents: this.#executor.cluster.events.entries,
+      audit: this.audit,
     };
     return { header, ...sections, instances: yield* this.#catalog.reading() };
   }
@@ -202,6 +211,7 @@ export class RegistryState {
     this.#tombstones.forget(this.#executor.leaseMs);
     this.#requests.forget(this.#executor.leaseMs);
     this.#executor.cluster.events.forget(this.#executor.leaseMs);
+    this.#executor.audit.forget(this.#executor.leaseMs);
 
     const remembered = requestId === null ? undefined : this.#requests.find(requestId);
     if (remembered) {

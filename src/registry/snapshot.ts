@@ -8,6 +8,7 @@ import { defaultWeight, orDefault } from '../model/maintenance.ts';
 import type { Status } from '../model/records.ts';
 import { registrationFromJson, registrationToJson } from '../model/stored/logged-registration.ts';
 import type { StoredToken } from '../model/tokens.ts';
+import { isAuditReport, type StoredAuditEntry } from './journal/audit-journal.ts';
 import type { StoredClusterEvent } from './journal/cluster-journal.ts';
 import type { StoredChanges } from './last-changes.ts';
 import { checkLevel, checksLevel, firstLevel, latestLevel } from './levels.ts';
@@ -53,6 +54,7 @@ const sections = {
   tokens: { read: withRightsIn<StoredToken>, isOptional: true },
   tokenChanges: { read: withRightsIn<TokenChange>, isOptional: true },
   clusterEvents: { read: clusterEventIn, isOptional: true },
+  audit: { read: auditEntryIn, isOptional: true },
 } satisfies Record<string, { readonly read: (line: string) => unknown; readonly isOptional: boolean }>;
 
 export type SectionName = keyof typeof sections;
@@ -326,9 +328,18 @@ function clusterEventIn(line: string): StoredClusterEvent {
   throw new Error(`The snapshot is damaged: an event of the registry has the unknown type '${event.type}'.`);
 }
 
+function auditEntryIn(line: string): StoredAuditEntry {
+  const entry = parsed<StoredAuditEntry>(line);
+  checkCounts(entry.number, entry.atLeaseMs);
+  if (isAuditReport(entry) && typeof entry.type === 'string' && typeof entry.member === 'string') return entry;
+  throw new Error(`The snapshot is damaged: entry ${entry.number} of the audit is not valid.`);
+}
+
 function withRightsIn<T extends StoredToken | TokenChange>(line: string): T {
   const value = parsed<T>(line);
-  if (typeof value.name === 'string' && Array.isArray(value.write) && typeof value.admin === 'boolean') return value;
+  const { name, write, admin, environments = [], backup = false } = value;
+  const hasLists = Array.isArray(write) && Array.isArray(environments);
+  if (typeof name === 'string' && hasLists && typeof admin === 'boolean' && typeof backup === 'boolean') return value;
   throw new Error('The snapshot is damaged: a token has no name or no rights.');
 }
 
@@ -346,6 +357,7 @@ function isComplete(result: CommandResult): boolean {
   const areTexts = (values: unknown) => Array.isArray(values) && values.every((each) => typeof each === 'string');
   if (result.type === 'registered') return areTexts([result.result?.name, result.result?.id, result.result?.version]);
   if (result.type !== 'refused' || result.code === 'service_not_found') return true;
+  if (result.code === 'forbidden') return areTexts([result.details?.side]);
   if (result.code === 'lease_mismatch') return Number.isSafeInteger(result.details?.current_lease_id);
   return areTexts(result.details?.missing_dependencies);
 }

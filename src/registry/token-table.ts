@@ -1,5 +1,5 @@
 import type { CommandResult, TokenCommand } from '../model/machine.ts';
-import type { Rights, StoredToken } from '../model/tokens.ts';
+import { type Rights, rightsOf, type StoredToken } from '../model/tokens.ts';
 
 /** The limit on the number of tokens. If each token has 32 long patterns, they take 30 MB together. */
 export const maxTokens = 10_000;
@@ -56,11 +56,12 @@ export class TokenTable {
       this.#byHash.delete(listed.hash);
       return this.#changed('deleted', listed, wallMs, actor);
     }
-    const { hash, write, admin, validMs } = command;
+    const { hash, validMs } = command;
     if (listed || this.#byHash.has(hash)) return { type: 'token', outcome: 'exists' };
     if (this.#byName.size >= maxTokens) return { type: 'token', outcome: 'full' };
     const expiresAtMs = validMs === null ? null : wallMs + validMs;
-    const token = { name, hash, write, admin, createdAtMs: wallMs, createdBy: actor, expiresAtMs, usedAtMs: null };
+    const rights = rightsOf(command);
+    const token = { name, hash, ...rights, createdAtMs: wallMs, createdBy: actor, expiresAtMs, usedAtMs: null };
     this.#set(token);
     return this.#changed('created', token, wallMs, actor);
   }
@@ -71,8 +72,8 @@ export class TokenTable {
   }
 
   #changed(type: TokenChange['type'], token: StoredToken, atMs: number, actor: string): CommandResult {
-    const { name, write, admin } = token;
-    this.#changes = [...this.#changes.slice(1 - keptChanges), { type, name, write, admin, atMs, actor }];
+    const change = { type, name: token.name, ...rightsOf(token), atMs, actor };
+    this.#changes = [...this.#changes.slice(1 - keptChanges), change];
     return { type: 'token', outcome: 'done', token };
   }
 }

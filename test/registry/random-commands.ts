@@ -1,8 +1,10 @@
+import { auditResults } from '../../src/model/access/audit.ts';
 import { completeChecks } from '../../src/model/checks/check-schemas.ts';
 import { type CheckBody, checkStatuses, isProbed } from '../../src/model/checks/checks.ts';
 import type { CheckReport, Command, ExpiryItem, Stamp } from '../../src/model/machine.ts';
 import type { Metadata, Registration } from '../../src/model/records.ts';
 import { commandTypes, rowOf } from '../../src/registry/command-table.ts';
+import { withoutBoundary } from '../../src/registry/environment-boundary.ts';
 import { latestLevel } from '../../src/registry/levels.ts';
 import type { RegistryState } from '../../src/registry/registry-state.ts';
 import { sample } from '../fields/samples.ts';
@@ -141,8 +143,38 @@ export class RandomLog {
       () => {
         const name = this.random.oneOf(tokenNames);
         const rights = { write: names.filter(() => this.random.boolean()), admin: this.random.boolean() };
-        return { name, hash: hashOfToken(name), ...rights, validMs: this.random.oneOf([null, 60_000]), actor: 'ops' };
+        const more = rights.admin
+          ? {}
+          : this.random.oneOf<object>([{}, { environments: ['staging'] }, { backup: true }]);
+        return {
+          name,
+          hash: hashOfToken(name),
+          ...rights,
+          ...more,
+          validMs: this.random.oneOf([null, 60_000]),
+          actor: 'ops',
+        };
       },
+    ],
+    'record-audit': [
+      3,
+      () => ({
+        member: this.random.oneOf(['node-1', 'node-2']),
+        batch: `batch-${this.random.integer(40)}`,
+        reports: [
+          {
+            operation: 'create-token',
+            ...(this.random.boolean() && { target: 'ci' }),
+            identity: 'ops',
+            address: '10.0.0.1',
+            result: this.random.oneOf(auditResults),
+            isRead: this.random.boolean(),
+            atMs: this.#wallMs,
+            lastMs: this.#wallMs,
+            count: 1,
+          },
+        ],
+      }),
     ],
     'delete-token': [2, () => ({ name: this.random.oneOf(tokenNames) })],
     'note-token-use': [2, () => ({ hashes: tokenNames.filter(() => this.random.boolean()).map(hashOfToken) })],
@@ -153,7 +185,8 @@ export class RandomLog {
 
   #command(state: RegistryState): Command {
     const type = this.#lots[this.random.integer(this.#lots.length)] ?? 'advance-clock';
-    return { type, ...this.#generators[type][1](state) } as Command;
+    const isBounded = rowOf(type).check !== null && !(type in withoutBoundary) && this.random.integer(10) === 0;
+    return { type, ...this.#generators[type][1](state), ...(isBounded && { within: ['staging'] }) } as Command;
   }
 
   #members() {

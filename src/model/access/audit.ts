@@ -54,3 +54,28 @@ export interface AuditService {
   record(note: AuditNote, isRead: boolean): Promise<void>;
   read(query: AuditQuery): Promise<AuditPage>;
 }
+
+/** A note on its way from a member into the replicated audit. */
+export interface AuditReport extends AuditNote {
+  readonly isRead: boolean;
+  /** When the first and the last of the `count` operations ended, by the wall clock of the member. */
+  readonly atMs: number;
+  readonly lastMs: number;
+  readonly count: number;
+}
+
+/** Only reads and refusals are combined. Each change has an entry of its own. */
+export function isCombinable({ isRead, result }: AuditReport): boolean {
+  return isRead || result === 'refused';
+}
+
+const keyFields = ['operation', 'target', 'identity', 'address', 'result', 'error', 'isRead'] as const;
+
+/** Reports with the same key differ only in their times and counts. */
+export function auditKeyOf(report: AuditReport): string {
+  return JSON.stringify(keyFields.map((field) => report[field]));
+}
+
+export function sameAuditKey(one: AuditReport, other: AuditReport): boolean {
+  return keyFields.every((field) => one[field] === other[field]);
+}

@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { RegistryError } from '../errors.ts';
-import { identityKinds, type TokenRequest } from '../tokens.ts';
-import { maxNameCharacters } from './registration-schemas.ts';
+import { identityKinds, rightsOf, type TokenRequest } from '../tokens.ts';
+import { environments, maxNameCharacters } from './registration-schemas.ts';
 
 export const maxPatterns = 32;
 
@@ -20,6 +20,11 @@ export const namePattern = z
   .max(maxNameCharacters)
   .regex(/^[a-z0-9-]*\*?[a-z0-9-]*$/, 'Use the name of a service with at most one *, such as "billing-*"');
 
+export const environmentList = z
+  .array(z.enum(environments, `Use one of ${environments.join(', ')}`))
+  .min(1, 'Name at least one environment, or omit the list to allow all environments')
+  .max(maxPatterns);
+
 export const tokenRequest = z.strictObject({
   name: tokenName
     .refine((name) => !reservedNames.includes(name), 'This name is reserved. Choose another one')
@@ -31,6 +36,10 @@ export const tokenRequest = z.strictObject({
     .default([])
     .describe('Names of the services that the token may change. Each name can have one *, which stands for any text.'),
   admin: z.boolean().default(false).describe('Whether the token has all rights.'),
+  environments: environmentList
+    .optional()
+    .describe('If present, the token may change only instances whose metadata.environment is in this list.'),
+  backup: z.boolean().optional().describe('Whether the token may download backups.'),
   valid_seconds: z
     .int()
     .min(1)
@@ -41,8 +50,16 @@ export const tokenRequest = z.strictObject({
 
 /** @throws RegistryError `validation_error` */
 export function parseTokenRequest(body: unknown): TokenRequest {
-  const { name, write, admin, valid_seconds } = parseRequest(tokenRequest, body);
-  return { name, write, admin, valid_seconds };
+  const { name, valid_seconds, ...rights } = parseRequest(tokenRequest, body);
+  if (rights.admin && rights.environments) {
+    throw new RegistryError(
+      'validation_error',
+      'An admin token cannot be limited to environments, because it could create a token without the limit. Use write with "*" instead of admin.',
+      { field: 'environments' },
+    );
+  }
+  const environments = rights.environments && [...new Set(rights.environments)];
+  return { name, ...rightsOf({ ...rights, environments }), valid_seconds };
 }
 
 /**

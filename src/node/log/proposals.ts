@@ -50,6 +50,7 @@ export const shareOf: Readonly<Record<ClientCommand['type'], number>> = {
   'report-checks': 0.9,
   'create-token': 0.9,
   'delete-token': 0.9,
+  'record-audit': 0.9,
   'note-token-use': 0.8,
   register: 0.8,
 };

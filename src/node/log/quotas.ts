@@ -93,7 +93,7 @@ export class Quotas {
    * @throws RegistryError when the write has to wait until earlier writes are forgotten
    */
   checkRate(command: Command, added: Amount): void {
-    if (command.type === 'heartbeats' || command.type === 'report-checks') return;
+    if (command.type === 'heartbeats' || command.type === 'report-checks' || command.type === 'record-audit') return;
     const state = this.#context.state;
     if (command.type === 'deregister') {
       // A deregistration frees more memory than it takes, and a stopped service must not stay listed.
@@ -193,7 +193,8 @@ export function sizeOfRegistration(registration: Registration): Amount {
 
 /** Estimated heap that a command takes before it is applied. */
 export function memoryOfCommand(command: Command): number {
-  if (command.type === 'report-checks') return bytesPerCommand * command.reports.length;
+  if (command.type === 'report-checks' || command.type === 'record-audit')
+    return bytesPerCommand * command.reports.length;
   const leaseBytes = command.type === 'heartbeats' ? 8 * command.leaseIds.length : 0;
   return bytesPerCommand + leaseBytes + (command.type === 'register' ? memoryOf(command.registration) : 0);
 }

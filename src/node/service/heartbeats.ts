@@ -1,4 +1,5 @@
 import type { Scheduler } from '../../base/runtime/scheduler.ts';
+import { crossingOf, isWithin, outsideEnvironments } from '../../model/access/environments.ts';
 import { RegistryError } from '../../model/errors.ts';
 import type { DelayedLease } from '../../model/gateway.ts';
 import { harmlessDelayMs } from '../../model/leases/heartbeat-delays.ts';
@@ -71,7 +72,7 @@ export class Heartbeats {
     const { catalog, position } = this.#state();
     const renewing: number[] = [];
     const waitsMs = leases.map((lease) => {
-      const leaseId = this.#leaseOf(lease);
+      const leaseId = this.#leaseOf(lease, options);
       const instance = leaseId === null ? undefined : catalog.entryOfLease(leaseId)?.instance;
       const { renews, askAgainMs } = extensionOf(instance, lease, position.leaseMs);
       if (instance && renews) renewing.push(instance.leaseId);
@@ -95,7 +96,7 @@ export class Heartbeats {
   ): Promise<readonly (RenewedLease | null)[]> {
     const leaseIds: number[] = [];
     for (const target of targets) {
-      const leaseId = this.#leaseOf(target);
+      const leaseId = this.#leaseOf(target, options);
       if (leaseId === null || this.#overLimit.has(leaseId)) continue;
       this.#overLimit.add(leaseId);
       leaseIds.push(leaseId);
@@ -113,7 +114,7 @@ export class Heartbeats {
   /** Renews all leases that this member knows in one write, and handles the remaining heartbeats one by one. */
   async #renewBatch(inputs: readonly unknown[], options: ServedOptions): Promise<HeartbeatsResult> {
     const { targets, malformed } = parseHeartbeatTargets(inputs);
-    const found = targets.map((target) => this.#leaseOf(target));
+    const found = targets.map((target) => this.#leaseOf(target, options));
     const known = found.filter((leaseId) => leaseId !== null);
     const renewed = known.length > 0 ? await this.#renewInLog(known, options) : [];
     if (renewed.length === inputs.length && !renewed.includes(null)) return { renewed: inputs.length, failed: [] };
@@ -170,7 +171,7 @@ export class Heartbeats {
   ): Promise<RenewedLease> {
     let isUpToDate = false;
     for (let lookup = 0; lookup < maxLookups; lookup++) {
-      const leaseId = this.#leaseOf(target);
+      const leaseId = this.#leaseOf(target, options);
       if (leaseId !== null) {
         const [renewed] = await this.#renewInLog([leaseId], options);
         if (renewed) return renewed;
@@ -181,7 +182,7 @@ export class Heartbeats {
       await level();
       isUpToDate = true;
     }
-    throw this.notRenewable(target, this.#state().catalog.find(target.name, target.id));
+    throw this.notRenewable(target, this.#state().catalog.find(target.name, target.id), options);
   }
 
   /**
@@ -202,13 +203,27 @@ export class Heartbeats {
     return this.#readiness.untilServing(options).then(() => this.#log.renew(leaseIds, client));
   }
 
-  /** The lease that a heartbeat for `target` renews; `null` if this member knows none. */
-  #leaseOf({ name, id, lease_id }: HeartbeatTarget): number | null {
-    const leaseId = this.#state().catalog.leaseIdOf(name, id);
+  /**
+   * The lease that a heartbeat for `target` renews; `null` if this member knows none that the caller may renew. Every
+   * kind of renewal finds its lease here, so this is where heartbeats meet the boundary of environments.
+   */
+  #leaseOf({ name, id, lease_id }: HeartbeatTarget, { environments }: ServedOptions): number | null {
+    const { catalog } = this.#state();
+    if (environments) {
+      const registration = catalog.registrationOf(name, id);
+      if (!registration || !isWithin(environments, registration)) return null;
+    }
+    const leaseId = catalog.leaseIdOf(name, id);
     return lease_id === undefined || lease_id === leaseId ? leaseId : null;
   }
 
-  notRenewable({ name, id, lease_id }: HeartbeatTarget, instance: Instance | undefined): RegistryError {
+  notRenewable(
+    { name, id, lease_id }: HeartbeatTarget,
+    instance: Instance | undefined,
+    { environments }: ServedOptions,
+  ): RegistryError {
+    const crossing = environments && crossingOf(environments, instance?.registration);
+    if (crossing) return outsideEnvironments({ name, id }, crossing, environments);
     if (lease_id !== undefined && instance && this.#state().isLeaseOfLostData(lease_id, instance)) {
       return new RegistryError(
         'service_not_found',

@@ -1,4 +1,5 @@
 import { createHash } from 'node:crypto';
+import { outsideEnvironments } from '../../model/access/environments.ts';
 import { asOutput, isProbed } from '../../model/checks/checks.ts';
 import type { CheckUpdate, Compat, CompatService } from '../../model/compat.ts';
 import { RegistryError } from '../../model/errors.ts';
@@ -6,7 +7,7 @@ import type { DelayedLease } from '../../model/gateway.ts';
 import { longestTtlSeconds } from '../../model/lease-times.ts';
 import type {
   CommandResult,
-  DeregisterCommand,
+  InstanceCommand,
   RegisterCommand,
   RegistryEvent,
   SetMaintenanceCommand,
@@ -45,6 +46,7 @@ import type { LevelKeeper } from '../membership/level-keeper.ts';
 import type { RecentClients } from '../status/recent-clients.ts';
 import { ClientShares, type EndRegistration } from './client-shares.ts';
 import { Heartbeats } from './heartbeats.ts';
+import { LocalAudit } from './local-audit.ts';
 import { LocalReads } from './local-reads.ts';
 import { LocalTokens } from './local-tokens.ts';
 import { type FoundingState, Readiness } from './readiness.ts';
@@ -53,8 +55,6 @@ import type { WatchHub } from './watch-hub.ts';
 
 /** How often the member generates a random instance id before it accepts an id that is in use. */
 const maxIdDraws = 8;
-
-type RequestedCommand = RegisterCommand | DeregisterCommand | SetMaintenanceCommand;
 
 /** The status warns about a gateway in which heartbeats wait for at least this long. */
 const reportedDelayMs = 1_000;
@@ -76,6 +76,7 @@ interface RegistryParts {
  */
 export class LocalRegistry extends LocalReads implements ServedRegistry {
   readonly tokens: LocalTokens;
+  readonly audit: LocalAudit;
   readonly compat: CompatService = {
     listing: (scope, view, options) => this.listings.read(scope, view, options),
     find: (key, options) => this.listings.find(key, options),
@@ -100,6 +101,7 @@ export class LocalRegistry extends LocalReads implements ServedRegistry {
     this.#parts = parts;
     this.#readiness = readiness;
     this.tokens = new LocalTokens(context, readiness, parts.log, parts.levels);
+    this.audit = new LocalAudit(context, readiness, parts.log);
     this.#heartbeats = new Heartbeats(() => context.state, parts.log, readiness, context.scheduler);
     this.#updates = new Updates(context, this.#heartbeats, (...update) => this.#submitUpdate(...update));
   }
@@ -132,7 +134,7 @@ export class LocalRegistry extends LocalReads implements ServedRegistry {
    * Rejects a command that needs a higher feature level than the cluster has. This member checks that itself, because a
    * leader of an older release could not say which members to upgrade.
    */
-  async #checkLevel(command: RequestedCommand, options: WriteOptions): Promise<void> {
+  async #checkLevel(command: InstanceCommand, options: WriteOptions): Promise<void> {
     if (levelOf(command) <= this.#context.state.position.featureLevel) return;
     await this.#readiness.catchUp(options);
     this.#parts.levels.check(command);
@@ -166,7 +168,7 @@ export class LocalRegistry extends LocalReads implements ServedRegistry {
         // The origin is omitted too, because it depends on the member that received the request.
         registration: registration.origin ? { ...registration, origin: undefined } : registration,
       });
-      if (result.type !== 'registered') throw refusal(result, registration);
+      if (result.type !== 'registered') throw refusal(result, registration, options);
       endWithLease();
       // A retry returns the result of the first attempt, but the instance may have been removed since.
       const isListed = this.#context.state.catalog.leaseIdOf(registration.name, registration.id) !== null;
@@ -231,7 +233,7 @@ export class LocalRegistry extends LocalReads implements ServedRegistry {
     const command = reason && (await this.#recordsReasons(options)) ? { ...write, reason } : write;
     // The idempotency key does not cover the reason, because the feature level can rise between two attempts.
     const result = await this.#submit(command, options, write);
-    if (result.type !== 'deregistered') throw refusal(result, { name, id });
+    if (result.type !== 'deregistered') throw refusal(result, { name, id }, options);
     return {
       message: `Instance '${id}' of service '${name}' is deregistered.`,
       deregistered_at: formatTimestamp(result.deregisteredAtMs),
@@ -249,7 +251,7 @@ export class LocalRegistry extends LocalReads implements ServedRegistry {
     const end = this.#beginRegistration(command.registration, options);
     // `end` gets no instance, so the instance stays counted for the client that registered it.
     const result = await this.#submit(command, options, { type: 'update', update }).finally(() => end());
-    if (result.type === 'refused') throw refusal(result, update);
+    if (result.type === 'refused') throw refusal(result, update, options);
     return result;
   }
 
@@ -271,16 +273,15 @@ export class LocalRegistry extends LocalReads implements ServedRegistry {
     // The idempotency key does not cover the note, because the feature level can rise between two attempts.
     const { note: _note, ...write } = command;
     const result = await this.#submit(command, options, write);
-    if (result.type !== 'maintenance') throw refusal(result, command);
+    if (result.type !== 'maintenance') throw refusal(result, command, options);
     const { draining, weight, revision } = result;
     return { name: command.name, id: command.id, draining, weight, revision };
   }
 
   async #setCheck(update: CheckUpdate, options: WriteOptions): Promise<void> {
     const command = { type: 'set-check', ...update, output: asOutput(update.output) } as const;
-    const actor = this.#actorOf(options);
-    const result = await this.#parts.log.write({ ...command, actor }, this.#readiness.timeoutMs(options));
-    if (result.type !== 'check-set') throw refusal(result, update);
+    const result = await this.#write(command, options);
+    if (result.type !== 'check-set') throw refusal(result, update, options);
   }
 
   heartbeat(input: unknown, options: WriteOptions = {}): Promise<HeartbeatResult> {
@@ -299,15 +300,25 @@ export class LocalRegistry extends LocalReads implements ServedRegistry {
   /**
    * @param write what the client asked for; a second request with the same `write` and idempotency key changes nothing
    */
-  async #submit(command: RequestedCommand, options: WriteOptions, write: unknown = command): Promise<CommandResult> {
+  async #submit(command: InstanceCommand, options: WriteOptions, write: unknown = command): Promise<CommandResult> {
     this.#parts.pauses.rejectOldWrite(options.arrivedMs);
     if (!this.#readiness.isServing) {
       return this.#readiness.untilServing(options).then(() => this.#submit(command, options, write));
     }
-    const { idempotencyKey } = options;
-    const requestId = idempotencyKey === undefined ? undefined : requestIdOf(write, idempotencyKey);
+    const { idempotencyKey, environments } = options;
+    // The id covers the environments, so that a caller never gets the remembered result of a caller with other limits.
+    const bounded = environments ? { write, environments: [...environments].sort() } : write;
+    const requestId = idempotencyKey === undefined ? undefined : requestIdOf(bounded, idempotencyKey);
+    return this.#write(command, options, requestId);
+  }
+
+  /** Every command that changes an instance passes here, and gets the name and the environments of its caller. */
+  #write(command: InstanceCommand, options: WriteOptions, requestId?: string): Promise<CommandResult> {
     const actor = this.#actorOf(options);
-    return this.#parts.log.write({ ...command, actor }, this.#readiness.timeoutMs(options), requestId);
+    const timeoutMs = this.#readiness.timeoutMs(options);
+    if (!options.environments) return this.#parts.log.write({ ...command, actor }, timeoutMs, requestId);
+    const bounded = { ...command, actor, within: options.environments };
+    return this.#checkLevel(bounded, options).then(() => this.#parts.log.write(bounded, timeoutMs, requestId));
   }
 
   #actorOf({ isMember, actor, client }: WriteOptions): string | undefined {
@@ -324,11 +335,17 @@ function requestIdOf(write: unknown, idempotencyKey: string): string {
 }
 
 /** Explains why the state machine did not carry out a command. */
-function refusal(result: CommandResult, { name, id }: InstanceKey): RegistryError {
+function refusal(
+  result: CommandResult,
+  { name, id }: InstanceKey,
+  { environments = [] }: ServedOptions,
+): RegistryError {
   if (result.type !== 'refused') {
     throw new Error(`A command got the result '${result.type}', which belongs to another type of command.`);
   }
   switch (result.code) {
+    case 'forbidden':
+      return outsideEnvironments({ name, id }, result.details, environments);
     case 'service_not_found':
       return new RegistryError(result.code, `No instance '${id}' of service '${name}' is registered.`);
     case 'lease_mismatch':

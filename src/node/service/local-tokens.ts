@@ -1,6 +1,13 @@
 import { RegistryError } from '../../model/errors.ts';
 import type { CommandResult, TokenCommand } from '../../model/machine.ts';
-import type { StoredToken, TokenChangeRecord, TokenRecord, TokenRequest, TokenService } from '../../model/tokens.ts';
+import {
+  rightsOf,
+  type StoredToken,
+  type TokenChangeRecord,
+  type TokenRecord,
+  type TokenRequest,
+  type TokenService,
+} from '../../model/tokens.ts';
 import { formatTimestamp } from '../../registry/catalog/views.ts';
 import { maxHashesPerCommand } from '../../registry/commands.ts';
 import { maxTokens } from '../../registry/token-table.ts';
@@ -58,10 +65,12 @@ export class LocalTokens implements TokenService {
     });
   }
 
-  async create({ name, write, admin, valid_seconds }: TokenRequest, hash: string, actor: string): Promise<TokenRecord> {
+  async create(request: TokenRequest, hash: string, actor: string): Promise<TokenRecord> {
+    const { name, valid_seconds } = request;
+    const rights = rightsOf(request);
     const validMs = valid_seconds === undefined ? null : valid_seconds * 1_000;
-    const token = tokenIn(await this.#submit({ type: 'create-token', name, hash, write, admin, validMs, actor }), name);
-    this.#context.environment.logger.info({ name, write, admin, actor }, 'created a token');
+    const token = tokenIn(await this.#submit({ type: 'create-token', name, hash, ...rights, validMs, actor }), name);
+    this.#context.environment.logger.info({ name, ...rights, actor }, 'created a token');
     return toRecord(token);
   }
 
@@ -110,11 +119,11 @@ function tokenIn(result: CommandResult, name: string): StoredToken {
   }
 }
 
-function toRecord({ name, write, admin, createdAtMs, createdBy, expiresAtMs, usedAtMs }: StoredToken): TokenRecord {
+function toRecord(token: StoredToken): TokenRecord {
+  const { name, createdAtMs, createdBy, expiresAtMs, usedAtMs } = token;
   return {
     name,
-    write,
-    admin,
+    ...rightsOf(token),
     created_at: formatTimestamp(createdAtMs),
     created_by: createdBy,
     expires_at: expiresAtMs === null ? null : formatTimestamp(expiresAtMs),

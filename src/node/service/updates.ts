@@ -51,7 +51,7 @@ export class Updates {
     while (this.#context.nowMs() < untilMs) {
       const instance = this.#context.state.catalog.find(name, id);
       if (!instance || (lease_id !== undefined && lease_id !== instance.leaseId)) {
-        throw this.#heartbeats.notRenewable(update, instance);
+        throw this.#heartbeats.notRenewable(update, instance, options);
       }
       // An update that changes nothing is written too. The registry must remember its idempotency key, or a late retry
       // could undo a newer write.

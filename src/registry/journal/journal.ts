@@ -11,6 +11,8 @@ export interface JournalEntry {
 export interface JournalLimits {
   /** Each type has its own limit, so that frequent entries cannot displace rare entries. */
   readonly entriesPerType: number;
+  /** The types whose limit differs from `entriesPerType`. */
+  readonly entriesOfType?: Readonly<Record<string, number>>;
   readonly maxAgeMs: number;
 }
 
@@ -18,6 +20,8 @@ export interface JournalLimits {
 export class Journal<Entry extends JournalEntry> {
   readonly #limits: JournalLimits;
   #entries: readonly Entry[] = [];
+  /** The number of entries of each type. */
+  readonly #counts = new Map<string, number>();
 
   constructor(limits: JournalLimits) {
     this.#limits = limits;
@@ -30,13 +34,28 @@ export class Journal<Entry extends JournalEntry> {
 
   restore(entries: readonly Entry[]): void {
     this.#entries = entries;
+    this.#counts.clear();
+    for (const { type } of entries) this.#counts.set(type, (this.#counts.get(type) ?? 0) + 1);
   }
 
   add(entry: Omit<Entry, 'number'>): void {
     const number = (this.#entries.at(-1)?.number ?? 0) + 1;
-    const ofType = this.#entries.filter(({ type }) => type === entry.type);
-    const displaced = ofType.length >= this.#limits.entriesPerType ? ofType[0] : undefined;
-    this.#entries = [...this.#entries.filter((each) => each !== displaced), { number, ...entry } as Entry];
+    const count = this.#counts.get(entry.type) ?? 0;
+    const entries = this.#entries.concat({ number, ...entry } as Entry);
+    if (count < (this.#limits.entriesOfType?.[entry.type] ?? this.#limits.entriesPerType)) {
+      this.#counts.set(entry.type, count + 1);
+    } else {
+      const oldest = entries.findIndex(({ type }) => type === entry.type);
+      entries.splice(oldest, 1);
+    }
+    this.#entries = entries;
+  }
+
+  /** The new entry must have the number, the type and the age of the earlier entry. */
+  protected replace(earlier: Entry, entry: Entry): void {
+    const entries = this.#entries.slice();
+    entries[entries.lastIndexOf(earlier)] = entry;
+    this.#entries = entries;
   }
 
   /** Drops the entries that are too old at this time of the lease clock. */
@@ -44,6 +63,6 @@ export class Journal<Entry extends JournalEntry> {
     const oldestMs = leaseMs - this.#limits.maxAgeMs;
     const last = this.#entries.length - 1;
     if (last < 1 || (this.#entries[0]?.atLeaseMs ?? 0) >= oldestMs) return;
-    this.#entries = this.#entries.filter(({ atLeaseMs }, position) => atLeaseMs >= oldestMs || position === last);
+    this.restore(this.#entries.filter(({ atLeaseMs }, position) => atLeaseMs >= oldestMs || position === last));
   }
 }

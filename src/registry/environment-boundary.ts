@@ -1,0 +1,34 @@
+import { crossingOf } from '../model/access/environments.ts';
+import type { Command, InstanceCommand, Refusal } from '../model/machine.ts';
+import type { ReadonlyCatalog } from './catalog/catalog.ts';
+import type { ClientCommand } from './command-table.ts';
+
+/**
+ * The client commands that do not carry the environments of their caller, each with the reason. A new command fails to
+ * compile until it is an `InstanceCommand` or has a row here.
+ */
+export const withoutBoundary: Readonly<Record<Exclude<ClientCommand, InstanceCommand>['type'], string>> = {
+  heartbeats: 'Many callers share one command, so the member checks each heartbeat before it adds the lease.',
+  'report-checks': 'Only members send the results of probes.',
+  'create-token': 'It changes no instance.',
+  'delete-token': 'It changes no instance.',
+  'note-token-use': 'It changes no instance.',
+  'record-audit': 'It changes no instance.',
+};
+
+/** Returns the environments to which the caller of a command is limited, if it is limited. */
+export function boundaryOf(command: Command): readonly string[] | undefined {
+  return 'within' in command ? command.within : undefined;
+}
+
+/**
+ * Refuses a command that would touch an instance outside its caller's environments. The state machine decides this, so
+ * that no other write can come between the check and the change.
+ */
+export function refusalAtBoundary(command: Command, catalog: ReadonlyCatalog): Refusal | null {
+  if (!('within' in command) || command.within === undefined) return null;
+  const after = command.type === 'register' ? command.registration : undefined;
+  const { name, id } = command.type === 'register' ? command.registration : command;
+  const crossing = crossingOf(command.within, catalog.registrationOf(name, id), after);
+  return crossing && { type: 'refused', code: 'forbidden', details: crossing };
+}
