@@ -12,7 +12,10 @@ export type TestServerSettings = Partial<
   Pick<
     ApiOptions,
     | 'allowedHosts'
+    | 'audit'
     | 'authToken'
+    | 'issuers'
+    | 'trustedProxies'
     | 'hasFastPath'
     | 'heartbeatRejected'
     | 'budget'

@@ -21,19 +21,31 @@ import { waitFor } from '../../process/wait-for.ts';
 import { adminToken, ca, instanceOf, open, type Secured, startSecured, temporaryDirectory } from './secured.ts';
 
 const target = { name: 'billing', id: 'billing-1' };
+const metadata = { environment: 'production' };
+const instance = { ...instanceOf(target.name), metadata };
 
 type Outcome = 'allowed' | 'unauthorized' | 'forbidden';
 const withoutToken = { none: 'unauthorized', expired: 'unauthorized', revoked: 'unauthorized' } as const;
 const admins = { admin: 'allowed', 'of the cluster secret': 'allowed' } as const;
-const ofReads = { ...withoutToken, read: 'allowed', foreign: 'allowed', own: 'allowed', ...admins } as const;
+const writers = { own: 'allowed', 'of this environment': 'allowed' } as const;
+const readers = {
+  read: 'allowed',
+  foreign: 'allowed',
+  'of another environment': 'allowed',
+  'for backups': 'allowed',
+} as const;
+const ofReads = { ...withoutToken, ...readers, ...writers, ...admins } as const;
 type Holder = keyof typeof ofReads;
+
+const forbidden = (holders: object) => Object.fromEntries(Object.keys(holders).map((holder) => [holder, 'forbidden']));
+const ofAdmins = { ...ofReads, ...forbidden(readers), ...forbidden(writers) };
 
 const expected: Record<Right, Record<Holder, Outcome>> = {
   none: { ...ofReads, none: 'allowed', expired: 'allowed', revoked: 'allowed' },
   read: ofReads,
-  write: { ...ofReads, read: 'forbidden', foreign: 'forbidden' },
-  backup: { ...ofReads, read: 'forbidden', foreign: 'forbidden', own: 'forbidden' },
-  admin: { ...ofReads, read: 'forbidden', foreign: 'forbidden', own: 'forbidden' },
+  write: { ...ofReads, ...forbidden(readers) },
+  backup: { ...ofAdmins, 'for backups': 'allowed' },
+  admin: ofAdmins,
 };
 
 let member: Secured;
@@ -50,6 +62,9 @@ beforeAll(async () => {
     read: await member.create('reader'),
     foreign: await member.create('foreign', { write: ['billing-*', 'orders'] }),
     own: await member.create('own', { write: ['orders', 'bill*'] }),
+    'of this environment': await member.create('production', { write: ['billing'], environments: ['production'] }),
+    'of another environment': await member.create('staging', { write: ['*'], environments: ['staging'] }),
+    'for backups': await member.create('backups', { backup: true }),
     admin: await member.create('operator', all),
     'of the cluster secret': adminToken,
   };
@@ -73,10 +88,23 @@ beforeAll(async () => {
   };
 });
 
-async function outcomesOf(call: (token: string | null) => Promise<Outcome>): Promise<Record<string, Outcome>> {
-  await member.member.registry.register(instanceOf(target.name));
-  const outcomes = Object.entries(tokens).map(async ([holder, token]) => [holder, await call(token)]);
-  return Object.fromEntries(await Promise.all(outcomes));
+/** Calls with each token. The tokens that must be refused go first, while the instance exists, and must not change it. */
+async function outcomesOf(
+  right: Right,
+  call: (token: string | null) => Promise<Outcome>,
+): Promise<Record<string, Outcome>> {
+  const { registry } = member.member;
+  const callWith = (isAllowed: boolean) =>
+    Promise.all(
+      Object.entries(tokens)
+        .filter(([holder]) => (expected[right][holder as Holder] === 'allowed') === isAllowed)
+        .map(async ([holder, token]) => [holder, await call(token)]),
+    );
+  await registry.register(instance);
+  const { value: before } = await registry.getInstances(target.name, {});
+  const refused = await callWith(false);
+  expect((await registry.getInstances(target.name, {})).value).toEqual(before);
+  return Object.fromEntries([...refused, ...(await callWith(true))]);
 }
 
 const ofConsul = consulRoutes({ nodeId: '', datacenter: 'dc1', consulIds: 'agent', service: null as never })
@@ -105,12 +133,12 @@ describe.each([
   test.each(served)('$method $path', async (endpoint) => {
     const { id, method, body, prefixes, operation } = endpoint;
     const ofInstance = {
-      registerInstance: instanceOf(target.name),
+      registerInstance: instance,
       heartbeat: target,
       heartbeats: { instances: [target] },
     };
     const sent = ofInstance[id as keyof typeof ofInstance] ?? (body?.required ? body.example : undefined);
-    const outcomes = await outcomesOf(async (token) => {
+    const outcomes = await outcomesOf(operation.right, async (token) => {
       const response = await open(urlOf() + prefixes[0] + pathOf(endpoint, target), token, method, sent, headers);
       const inBatch = id === 'heartbeats' && (await text(response)).includes('"forbidden"');
       response.destroy();
@@ -128,16 +156,18 @@ describe.each([
 test.each(methods)('gRPC $path', async ({ id, path, operation, requestSerialize }) => {
   // All tokens share the connection, as behind a proxy.
   const session = http2.connect(`https://${member.grpc}`, { ca });
-  const outcomes = await outcomesOf(async (token) => {
+  const outcomes = await outcomesOf(operation.right, async (token) => {
     const stream = requestBeside(session, path.slice(1), token === null ? {} : { authorization: `Bearer ${token}` });
-    stream.end(withPrefix(requestSerialize(messageFor(id, target))));
+    stream.end(withPrefix(requestSerialize({ ...messageFor(id, target), ...(id === 'Register' && instance) })));
     const status = Number((await once(stream, 'response'))[0]['grpc-status']);
     const inBatch = operation === operations.heartbeats && (await text(stream)).includes('forbidden');
     stream.close();
     if (status === grpcStatus.UNAUTHENTICATED) return 'unauthorized';
     return status === grpcStatus.PERMISSION_DENIED || inBatch ? 'forbidden' : 'allowed';
   }).finally(() => session.destroy());
-  expect(outcomes).toEqual(expected[operation.right]);
+  // The member skips the leases of other environments without an error, as test/api/access/environments.test.ts shows.
+  const skipped = operation === operations.extendLeases && { 'of another environment': 'allowed' };
+  expect(outcomes).toEqual({ ...expected[operation.right], ...skipped });
 });
 
 test('a gateway ends the watch of a deleted token', async () => {
