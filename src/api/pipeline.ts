@@ -4,8 +4,9 @@ import { processScheduler } from '../base/runtime/scheduler.ts';
 import { RegistryError } from '../model/errors.ts';
 import type { Consistency, LongPoll, ServedOptions, Source } from '../model/service.ts';
 import { Access } from './access/access.ts';
-import { type AuditRule, AuditTrail } from './access/audit-trail.ts';
-import { type Caller, tokenOf } from './access/credentials.ts';
+import { AuditTrail, PendingEntry } from './access/audit-trail.ts';
+import type { Caller } from './access/credentials.ts';
+import { idempotencyKeyOf, tokenToPassOn } from './access/forwarded-headers.ts';
 import { environmentsOf, nameIn } from './access/grants.ts';
 import { actorOf, type Identity } from './access/identity.ts';
 import { Rejections } from './access/rejections.ts';
@@ -20,7 +21,6 @@ import { asRegistryError } from './error-table.ts';
 import type { Protocol } from './metrics/api-metrics.ts';
 import type { Permissions, Services } from './operation-context.ts';
 import { type Operation, operations } from './operations.ts';
-import { idempotencyKeyHeader } from './request-id.ts';
 import { stopping } from './stopping.ts';
 
 /**
@@ -28,12 +28,6 @@ import { stopping } from './stopping.ts';
  * their turn, because parsing 1 MiB can take 50 ms.
  */
 const shortBytes = 4 * 1024;
-
-/**
- * The longest header value that a gateway forwards. Members reject more than 16 KiB of headers, and the gateway would
- * mistake that rejection for a failure of the member.
- */
-const maxForwardedCharacters = 4 * 1024;
 
 /** What a protocol knows of a request before it reads the body. */
 export interface Arrival extends Caller {
@@ -120,8 +114,8 @@ export class Call implements Permissions {
   #operation: Operation | null = null;
   /** Who calls. The identity is set before its rights are checked, so that a rejection can name it. */
   #identity: Identity;
-  /** The rule of an admin operation that was requested, until the audit has the entry for it. */
-  #unaudited: AuditRule | undefined;
+  /** Only a call of an admin operation has an entry in the audit. */
+  #entry: PendingEntry | undefined;
   /**
    * This promise is pending while the caller's token is being verified. If the caller lacks the right, the rejected
    * promise stays here, so that the call cannot run.
@@ -150,7 +144,7 @@ export class Call implements Permissions {
   admit(operation: Operation, lane: CallLane = operation.lane): void {
     const { services, budget } = this.#pipeline;
     this.#operation = operation;
-    this.#unaudited = operation.audit;
+    this.#entry = operation.audit && new PendingEntry(this.#pipeline.trail, operation.audit, this);
     try {
       const identity = services.access.identify(operation.right, this.arrival);
       if (identity instanceof Promise) this.#awaitIdentity(operation, identity);
@@ -242,7 +236,7 @@ export class Call implements Permissions {
     result.then(
       () => this.#worked(),
       (thrown: unknown) => {
-        if (this.#unaudited) void this.#audit(asRegistryError(thrown).code);
+        this.#entry?.endEarly(asRegistryError(thrown).code);
         this.#worked();
         fail(thrown);
       },
@@ -281,38 +275,15 @@ export class Call implements Permissions {
     if (end) throw end;
     if (operation.right !== 'write') {
       if (this.#bodyBytes > 0) this.#ticket?.keep(this.#bodyBytes);
-      if (operation.audit) return this.#runAudited(operation, operation.audit, input);
-      const result = operation.run(services, input, this.#options(operation, freshness), this);
+      const options = this.#options(operation, freshness);
+      if (this.#entry) return this.#entry.run(input, () => operation.run(services, input, options, this));
+      const result = operation.run(services, input, options, this);
       return freshness?.longPoll ? this.#unlessTokenEnded(result) : result;
     }
     const refusal = this.refusalToChange(input);
     if (refusal) throw refusal;
     this.#ticket?.keep(memoryOfBody(input) + (operation.workBytes?.(input) ?? 0));
     return operation.run(services, input, this.#options(operation, undefined, nameIn(input)), this);
-  }
-
-  /** The response waits for the entry, so that whoever has the result also finds the operation in the audit. */
-  async #runAudited<In, Out>(operation: Operation<In, Out>, rule: AuditRule<In, Out>, input: In): Promise<Out> {
-    // From here on, only the result decides about the entry, even if the client disconnects.
-    this.#unaudited = undefined;
-    let result: Out;
-    try {
-      result = await operation.run(this.#pipeline.services, input, this.#options(operation), this);
-    } catch (thrown) {
-      await this.#audit(asRegistryError(thrown).code, rule, rule.target(input, undefined));
-      throw thrown;
-    }
-    await this.#audit(undefined, rule, rule.target(input, result));
-    return result;
-  }
-
-  async #audit(error: RegistryError['code'] | undefined, rule = this.#unaudited, target?: string): Promise<void> {
-    if (!rule) return;
-    this.#unaudited = undefined;
-    const { kind, name } = this.#identity;
-    const identity = kind === 'anonymous' && tokenOf(this.arrival) !== null ? 'unknown token' : name;
-    const address = this.source.address || this.client;
-    await this.#pipeline.trail.add(rule, { identity, address, target, error, requestId: this.arrival.requestId });
   }
 
   /** A long poll returns the current result when it is aborted. A caller whose token has ended must not get it. */
@@ -362,7 +333,7 @@ export class Call implements Permissions {
     // A client asks a newly discovered member for its identity before it sends its token. That rejection is expected,
     // so it is not counted.
     const isIntroduction = this.#operation === operations.status && error.details?.node !== undefined;
-    if (this.#unaudited) void this.#audit(asRegistryError(error).code);
+    this.#entry?.endEarly(asRegistryError(error).code);
     if (this.#isRejected || isIntroduction) return error;
     this.#isRejected = true;
     rejections.add(error, this.arrival, this.#identity.kind === 'anonymous' ? undefined : this.#identity.name);
@@ -385,11 +356,11 @@ export class Call implements Permissions {
       arrivedMs,
       // An expired deadline is passed on as 1 ms, because only the registry knows whether the request had an effect.
       timeoutMs: deadlineMs === undefined ? undefined : Math.max(1, deadlineMs - Date.now()),
-      idempotencyKey: right === 'write' ? this.#idempotencyKey() : undefined,
+      idempotencyKey: right === 'write' ? idempotencyKeyOf(this.arrival) : undefined,
       actor: right === 'write' ? actorOf(this.#identity, this.client) : undefined,
       source: right === 'write' && lane !== 'heartbeat' ? this.source : undefined,
       environments: right === 'write' ? environmentsOf(this.#identity, service) : undefined,
-      authToken: this.#tokenToPassOn(),
+      authToken: this.#pipeline.services.passTokenOn ? tokenToPassOn(this.arrival) : undefined,
       overLimit: this.#ticket?.overLimit,
       consistency: freshness?.consistency,
       longPoll: longPoll && { after: longPoll.after, waitMs: longPoll.waitMs, signal: this.signal },
@@ -398,28 +369,6 @@ export class Call implements Permissions {
       keep: isRead ? (bytes) => (this.#ticket as Ticket).keep(bytes) : undefined,
       reserve: isRead ? (bytes) => this.#reserve(bytes) : undefined,
     };
-  }
-
-  /** @throws RegistryError `validation_error` for characters that a gateway could not send to a member in gRPC metadata */
-  #idempotencyKey(): string | undefined {
-    const key = this.arrival.header(idempotencyKeyHeader) || undefined;
-    if (key === undefined || /^[ -~]*$/.test(key)) return key;
-    throw new RegistryError(
-      'validation_error',
-      'The header "Idempotency-Key" can contain only printable ASCII characters. Use a UUID, for example.',
-      { field: idempotencyKeyHeader },
-    );
-  }
-
-  /** @throws RegistryError `validation_error` for a header that is too long to send to a member */
-  #tokenToPassOn(): string | undefined {
-    if (!this.#pipeline.services.passTokenOn) return undefined;
-    for (const field of [idempotencyKeyHeader, 'authorization']) {
-      if ((this.arrival.header(field)?.length ?? 0) <= maxForwardedCharacters) continue;
-      const message = `The header "${field}" must have at most ${maxForwardedCharacters} characters.`;
-      throw new RegistryError('validation_error', message, { field });
-    }
-    return tokenOf(this.arrival) ?? undefined;
   }
 
   /**
@@ -483,7 +432,7 @@ export class Call implements Permissions {
   explain(thrown: unknown): RegistryError {
     const error = asRegistryError(thrown);
     // An admin request can fail before its operation runs, for example because its body is too long.
-    if (this.#unaudited && !this.#identifying) void this.#audit(error.code);
+    this.#failEntry(error.code);
     if (error.code === 'internal_error') {
       const facts = { requestId: this.arrival.requestId, err: thrown };
       this.#pipeline.services.logger.error(facts, 'a request failed with an unexpected error');
@@ -513,9 +462,16 @@ export class Call implements Permissions {
     services.logger.debug({ requestId, method, endpoint, status, durationMs: Math.round(durationMs) }, 'answered');
   }
 
+  /** Records an admin request that ends before its operation runs. The entry waits until the caller is known. */
+  #failEntry(code: RegistryError['code']): void {
+    const entry = this.#entry;
+    if (entry && this.#identifying) void Promise.allSettled([this.#identifying]).then(() => entry.endEarly(code));
+    else entry?.endEarly(code);
+  }
+
   #release(): void {
-    // The client has disconnected before its admin operation could run. The entry waits for the caller's name.
-    if (this.#unaudited) void Promise.allSettled([this.#identifying]).then(() => this.#audit('service_unavailable'));
+    // The client can disconnect before its admin operation runs.
+    this.#failEntry('service_unavailable');
     this.#endResponse?.();
     this.#ticket?.close();
   }

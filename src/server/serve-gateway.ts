@@ -5,6 +5,7 @@ import { PrometheusMetrics } from '../api/metrics/metrics.ts';
 import { createRestServer } from '../api/rest/server.ts';
 import type { CaSource } from '../client/calls/member.ts';
 import { GatewayCalls } from './gateway/gateway-calls.ts';
+import { certificateGauges } from './security/certificate-expiry.ts';
 import { listeningText, tlsFromFiles } from './security/client-tls.ts';
 
 export interface GatewayOptions {
@@ -41,6 +42,7 @@ export async function serveGateway(
   const client = new GatewayCalls(endpoints, { maxRequests: Number.POSITIVE_INFINITY, ca });
   const metrics = new PrometheusMetrics();
   metrics.watchServices(client);
+  metrics.watchMember(() => certificateGauges(tls?.chain()));
   const rest = createRestServer({
     registry: client,
     cluster: client,

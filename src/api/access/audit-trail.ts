@@ -1,6 +1,10 @@
+import type { Eventually } from '../../base/eventually.ts';
 import type { AuditNote } from '../../model/access/audit.ts';
 import type { RegistryError } from '../../model/errors.ts';
 import type { ApiOptions } from '../api-options.ts';
+import { asRegistryError } from '../error-table.ts';
+import type { Call } from '../pipeline.ts';
+import { tokenOf } from './credentials.ts';
 
 /** Anybody can cause refusals, so only this many of them are logged in a period. The audit still counts the others. */
 const refusalsPerPeriod = 100;
@@ -21,7 +25,7 @@ export interface AuditRule<In = never, Out = unknown> {
 }
 
 /** What a call knows about an audited operation that has ended. */
-export interface AuditFacts extends Pick<AuditNote, 'identity' | 'address' | 'target'> {
+interface AuditFacts extends Pick<AuditNote, 'identity' | 'address' | 'target'> {
   readonly requestId: string;
   /** It is absent if the operation has succeeded. */
   readonly error?: RegistryError['code'] | undefined;
@@ -63,6 +67,61 @@ export class AuditTrail {
       this.#refusals = 0;
     }
     return this.#refusals++ < refusalsPerPeriod;
+  }
+}
+
+/** The entry of one admin request. Each request gets exactly one entry, whether or not its operation runs. */
+export class PendingEntry {
+  readonly #trail: AuditTrail;
+  readonly #rule: AuditRule;
+  readonly #call: Pick<Call, 'arrival' | 'identity' | 'source'>;
+  #isDecided = false;
+
+  constructor(trail: AuditTrail, rule: AuditRule, call: Pick<Call, 'arrival' | 'identity' | 'source'>) {
+    this.#trail = trail;
+    this.#rule = rule;
+    this.#call = call;
+  }
+
+  /**
+   * Runs the operation and records its result, even if the client disconnects meanwhile. The promise waits for the
+   * entry, so that whoever has the response also finds the operation in the audit.
+   */
+  async run<In, Out>(input: In, work: () => Eventually<Out>): Promise<Out> {
+    this.#isDecided = true;
+    const { target } = this.#rule as AuditRule<In, Out>;
+    // A closed connection has no address, so the caller is noted before the work.
+    const caller = this.#caller();
+    let result: Out;
+    try {
+      result = await work();
+    } catch (thrown) {
+      await this.#trail.add(this.#rule, {
+        ...caller,
+        target: target(input, undefined),
+        error: asRegistryError(thrown).code,
+      });
+      throw thrown;
+    }
+    await this.#trail.add(this.#rule, { ...caller, target: target(input, result) });
+    return result;
+  }
+
+  /** Records that the request has ended with an error. It does nothing if the operation has begun, or after the first call. */
+  endEarly(error: RegistryError['code']): void {
+    if (this.#isDecided) return;
+    this.#isDecided = true;
+    void this.#trail.add(this.#rule, { ...this.#caller(), error });
+  }
+
+  #caller(): AuditFacts {
+    const { arrival, identity, source } = this.#call;
+    const isUnknown = identity.kind === 'anonymous' && tokenOf(arrival) !== null;
+    return {
+      identity: isUnknown ? 'unknown token' : identity.name,
+      address: source.address || arrival.client,
+      requestId: arrival.requestId,
+    };
   }
 }
 

@@ -32,8 +32,10 @@ const tokens: TokenService = {
   changes: async () => examples.TokenHistory.changes,
 };
 
+const audit = { record: async () => {}, read: async () => examples.Audit };
+
 async function begin(settings: TestServerSettings = {}): Promise<void> {
-  testServer = await startInside({ tokens, ...settings });
+  testServer = await startInside({ tokens, audit, ...settings });
   documented = await Documented.at(testServer.url);
 }
 

@@ -1,0 +1,30 @@
+import { RegistryError } from '../../model/errors.ts';
+import { idempotencyKeyHeader } from '../request-id.ts';
+import { type Caller, tokenOf } from './credentials.ts';
+
+/**
+ * The longest header value that a gateway forwards. Members reject more than 16 KiB of headers, and the gateway would
+ * mistake that rejection for a failure of the member.
+ */
+const maxForwardedCharacters = 4 * 1024;
+
+/** @throws RegistryError `validation_error` for characters that a gateway could not send to a member in gRPC metadata */
+export function idempotencyKeyOf(caller: Caller): string | undefined {
+  const key = caller.header(idempotencyKeyHeader) || undefined;
+  if (key === undefined || /^[ -~]*$/.test(key)) return key;
+  throw new RegistryError(
+    'validation_error',
+    'The header "Idempotency-Key" can contain only printable ASCII characters. Use a UUID, for example.',
+    { field: idempotencyKeyHeader },
+  );
+}
+
+/** @throws RegistryError `validation_error` for a header that is too long to send to a member */
+export function tokenToPassOn(caller: Caller): string | undefined {
+  for (const field of [idempotencyKeyHeader, 'authorization']) {
+    if ((caller.header(field)?.length ?? 0) <= maxForwardedCharacters) continue;
+    const message = `The header "${field}" must have at most ${maxForwardedCharacters} characters.`;
+    throw new RegistryError('validation_error', message, { field });
+  }
+  return tokenOf(caller) ?? undefined;
+}
