@@ -68,6 +68,7 @@ export async function startTestRegistry({ authToken }: TestRegistryOptions = {})
     cluster,
     compat,
     tokens: registry.tokens,
+    audit: member.audit,
     authToken: authToken ?? null,
     passTokenOn: false,
     logger,
