@@ -6,6 +6,7 @@ import './kept-focus.ts';
 import { Loading } from './parts/frame/loading.tsx';
 import { LostBar } from './parts/frame/lost-bar.tsx';
 import { pageTitles, TopBar } from './parts/frame/top-bar.tsx';
+import { withoutBidiControls } from './plain-direction.ts';
 import { registryUrl } from './registry-url.ts';
 import { type Route, route, unknownParameters, visits } from './route.ts';
 import { restoreScrollPosition } from './scroll-position.ts';
@@ -23,6 +24,7 @@ const pages: Readonly<Record<string, () => Promise<{ readonly default: Page }>>>
   cluster: () => import('./pages/cluster/cluster-page.tsx'),
   timeline: () => import('./pages/timeline/timeline-page.tsx'),
   tokens: () => import('./pages/tokens/tokens-page.tsx'),
+  audit: () => import('./pages/audit/audit-page.tsx'),
 };
 
 /**
@@ -94,6 +96,7 @@ function usePage(name: string): Page | null {
  */
 function ignoredParameters({ page, subject, query }: Route): readonly string[] {
   if (page === '' || page === 'tokens') return unknownParameters(query, []);
+  if (page === 'audit') return unknownParameters(query, ['before']);
   if (page === 'graph') return unknownParameters(query, ['show']);
   if (page === 'cluster') return unknownParameters(query, ['member']);
   return page === 'services' && subject !== null ? unknownParameters(query, ['instance']) : [];
@@ -122,7 +125,7 @@ function Registry() {
   const isFirst = useRef(true);
   useEffect(() => {
     const title = pageTitles.get(page);
-    document.title = [subject, title, 'Manifest'].filter(Boolean).join(' – ');
+    document.title = withoutBidiControls([subject, title, 'Manifest'].filter(Boolean).join(' – '));
   }, [page, subject]);
   // Move the focus to the content if a navigation has removed the focused link or closed the search. This is a layout
   // effect, because a deferred effect could take the focus from a field in which the user has begun to type.

@@ -28,6 +28,9 @@ import { mcpRoute } from '../mcp/route.ts';
 import { mcpRegistryPrefix, mcpRegistryRoutes } from '../mcp-registry/routes.ts';
 import { type Call, Pipeline } from '../pipeline.ts';
 import { requestIdFrom, requestIdHeader } from '../request-id.ts';
+import { ProtectedResource } from '../sign-in/protected-resource.ts';
+import { signInRoutes } from '../sign-in/routes.ts';
+import type { SignInService } from '../sign-in/sign-in-service.ts';
 import { clusterRoutes } from './cluster.ts';
 import { describeApi } from './contract/openapi.ts';
 import { dependencyRoutes } from './dependencies.ts';
@@ -62,11 +65,16 @@ const closeGraceMs = 2_000;
  */
 const maxPathParameterCharacters = 16 * 1024;
 
+export interface RestOptions extends ApiOptions {
+  /** Signs people in at an OpenID provider. A gateway has no such service. */
+  readonly signIn?: SignInService | undefined;
+}
+
 /**
  * Creates the server of the REST API, which does not listen yet. Its `close` ends watches and long polls, and rejects
  * new requests.
  */
-export function createRestServer(options: ApiOptions): FastifyInstance {
+export function createRestServer(options: RestOptions): FastifyInstance {
   const pipeline = new Pipeline(options, 'REST');
   const routes: Route[] = [
     ...writeRoutes(pipeline.services),
@@ -84,7 +92,15 @@ export function createRestServer(options: ApiOptions): FastifyInstance {
         ),
     }),
   ];
-  const served = [...routes, mcpRoute, ...mcpRegistryRoutes, ...consulRoutes(options.compat)];
+  const resource = new ProtectedResource(options.signIn?.providers ?? [], options.tls !== undefined);
+  const served = [
+    ...routes,
+    mcpRoute,
+    ...mcpRegistryRoutes,
+    ...consulRoutes(options.compat),
+    ...signInRoutes(options.signIn, options.tls?.allowsPlaintext === false),
+    ...resource.routes(),
+  ];
   const table = new RouteTable(served);
   const compression = new Compression();
   const { hosts } = pipeline.services.access;
@@ -110,6 +126,7 @@ export function createRestServer(options: ApiOptions): FastifyInstance {
   });
   if (options.memberAddresses) allowPagesOfMembers(app, options.memberAddresses, options.allowedHosts);
   allowEditors(app, mcpRegistryPrefix);
+  resource.addChallenge(app);
   refuseUnmatched(app, table);
   app.setErrorHandler(sendFastifyError);
   for (const route of served) serve(app, route);

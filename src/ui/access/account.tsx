@@ -1,9 +1,9 @@
 import { rightsText } from '../../model/tokens.ts';
 import { state } from '../live/freshness.ts';
-import { changeSession, gate, session } from './session.ts';
+import { gate, session, signOut } from './session.ts';
 import './access.css';
 
-/** Shows the name of the signed-in token in the top bar, with a button to sign in or out. */
+/** Shows the name of the signed-in token or person in the top bar, with a button to sign in or out. */
 export function Account() {
   if (!session.value) {
     const choose = () => {
@@ -23,7 +23,7 @@ export function Account() {
       <span title={identity ? `${identity.name}: ${rightsText(identity)}` : undefined}>
         {identity?.name ?? 'Signed in'}
       </span>
-      <button type="button" class="action" onClick={() => changeSession(null)}>
+      <button type="button" class="action" onClick={signOut}>
         Sign out
       </button>
     </p>

@@ -24,7 +24,7 @@ export async function askMember<Body>(rest: RestRequest): Promise<Body> {
 }
 
 /** Verifies a token, and signs this tab in with it. @throws Error that explains what is wrong with the token */
-export async function signIn(text: string): Promise<void> {
+export async function signIn(text: string, isFromProvider = false): Promise<void> {
   const authToken = await bearerToken(text).catch(() => undefined);
   if (!authToken) throw new Error('This is not a token. Copy all of it again.');
   const whoAmI = { method: 'GET', path: '/v1/whoami', returns: ['kind', 'name'] } as const;
@@ -38,5 +38,5 @@ export async function signIn(text: string): Promise<void> {
   );
   // A registry that allows anonymous callers ignores a text that does not look like one of its tokens.
   if (identity?.kind === 'anonymous') throw new Error('The token is wrong.');
-  changeSession({ token: authToken, identity });
+  changeSession({ token: authToken, identity, isFromProvider });
 }

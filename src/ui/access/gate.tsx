@@ -1,17 +1,36 @@
-import { useLayoutEffect, useRef, useState } from 'preact/hooks';
+import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { errorText } from '../../base/text/error-text.ts';
 import { signIn } from './ask-member.ts';
-import { changeSession, gate } from './session.ts';
+import { ProviderButtons } from './provider-buttons.tsx';
+import { listProviders, returnFromProvider } from './provider-sign-in.ts';
+import { changeSession, gate, session } from './session.ts';
+import { useResponse } from './use-response.ts';
 import './access.css';
 
 /** Replaces the whole page with the sign-in form, or with a notice that the registry requires TLS. */
 export default function Gate() {
-  const { needs, reason = null } = gate.value ?? {};
+  const shown = gate.value;
+  if (!shown) return null;
   return (
     <main class="gate">
-      {needs === 'tls' ? <NeedsTls /> : <SignIn reason={reason} isChoice={needs === 'choice'} />}
+      {shown.needs === 'exchange' ? (
+        <Exchange response={shown.response} />
+      ) : shown.needs === 'tls' ? (
+        <NeedsTls />
+      ) : (
+        <SignIn reason={shown.reason} isChoice={shown.needs === 'choice'} />
+      )}
     </main>
   );
+}
+
+function Exchange({ response }: { readonly response: string }) {
+  useEffect(() => {
+    returnFromProvider(response).catch((thrown) => {
+      gate.value = { needs: 'choice', reason: errorText(thrown) };
+    });
+  }, [response]);
+  return <h1>Signing in…</h1>;
 }
 
 /**
@@ -31,7 +50,12 @@ function NeedsTls() {
             Continue at https://{location.host}
           </a>
           <p class="soft">
-            If your browser does not trust the certificate, import the CA that <code>chora-manifest ca</code> prints.
+            If your browser does not trust the certificate, ask an admin to give the members a certificate from your
+            organisation's CA with <code>--tls-cert</code>.
+          </p>
+          <p class="warn">
+            Import the cluster's own CA (<code>chora-manifest ca</code>) only into a separate browser profile. Anybody
+            who has the cluster secret can pose as any website to a browser that trusts this CA.
           </p>
         </>
       )}
@@ -42,6 +66,7 @@ function NeedsTls() {
 function SignIn({ reason, isChoice }: { readonly reason: string | null; readonly isChoice: boolean }) {
   const field = useRef<HTMLInputElement>(null);
   const [error, setError] = useState(reason);
+  const providers = useResponse('providers', listProviders);
   useLayoutEffect(() => field.current?.focus(), [error]);
   const submit = (event: Event) => {
     event.preventDefault();
@@ -55,23 +80,24 @@ function SignIn({ reason, isChoice }: { readonly reason: string | null; readonly
     <form onSubmit={submit}>
       <h1>Sign in to Manifest</h1>
       {!isSecureContext && <p class="warn">This page has no TLS: others on the network can read your token.</p>}
-      <label class="field">
-        Token
-        {/* The field has no name, so that no browser can put the token into a URL. */}
-        <input ref={field} type="password" autocomplete="off" required />
-      </label>
       {error && (
         <p class="bad" role="alert">
           {error}
         </p>
       )}
+      {!!providers?.length && <ProviderButtons providers={providers} onError={setError} />}
+      <label class="field">
+        Token
+        {/* The field has no name, so that no browser can put the token into a URL. */}
+        <input ref={field} type="password" autocomplete="off" required />
+      </label>
       <div class="buttons">
         <button type="submit" class="button">
           Sign in
         </button>
         {isChoice && (
-          <button type="button" class="action" onClick={() => changeSession(null)}>
-            Continue without a token
+          <button type="button" class="action" onClick={() => changeSession(session.value)}>
+            {session.value ? 'Stay signed in' : 'Continue without a token'}
           </button>
         )}
       </div>

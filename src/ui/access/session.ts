@@ -10,10 +10,15 @@ interface Session {
    * The name and rights of the token, which never change. It is `null` behind a gateway, which does not report them.
    */
   readonly identity: IdentityRecord | null;
+  /** Whether the person signed in at an OpenID provider, and did not paste the token. */
+  readonly isFromProvider?: boolean;
 }
 
 /** The storage key includes the URL, because a reverse proxy can serve several registries under one origin. */
 const key = `manifest-session ${registryUrl()}`;
+
+/** While this key is stored, the provider must ask for credentials, although the person may still be signed in there. */
+export const asksAgainKey = `manifest-asks-again ${registryUrl()}`;
 
 function recalled(): Session | null {
   try {
@@ -31,13 +36,26 @@ export const session = signal(recalled());
 
 export const token = computed(() => session.value?.token ?? null);
 
+type Gate =
+  | Refusal
+  | { readonly needs: 'choice'; readonly reason: string | null }
+  | { readonly needs: 'exchange'; readonly response: string };
+
+/** Takes the response of an OpenID provider from the URL, so that its code stays out of the address bar and the history. */
+function takeProviderResponse(): Gate | null {
+  const response = location.search;
+  if (!new URLSearchParams(response).has('state')) return null;
+  history.replaceState(history.state, '', location.origin + location.pathname + location.hash);
+  return { needs: 'exchange', response };
+}
+
 /**
  * Unless this is `null`, the sign-in form or the TLS notice replaces the page. With `choice`, the form also offers to
- * continue without a token.
+ * continue without a token. With `exchange`, the browser has just returned from a provider.
  */
-export const gate = signal<Refusal | { readonly needs: 'choice'; readonly reason: string | null } | null>(null);
+export const gate = signal(takeProviderResponse());
 
-export function changeSession(next: Session | null, nextGate: typeof gate.value = null): void {
+export function changeSession(next: Session | null, nextGate: Gate | null = null): void {
   remember('sessionStorage', key, next && JSON.stringify(next));
   batch(() => {
     session.value = next;
@@ -51,5 +69,14 @@ export function changeSession(next: Session | null, nextGate: typeof gate.value 
  */
 export function refuse(refusal: Refusal): void {
   const hasLostToken = refusal.needs === 'token' && token.value !== null;
-  changeSession(null, hasLostToken ? { ...refusal, needs: 'choice' } : refusal);
+  // A person who signed in at a provider never saw a token, so the member's advice to use a new token would not help.
+  const hasExpired = session.value?.isFromProvider && refusal.reason?.includes('expired');
+  const reason = hasExpired ? 'Your session has expired. Sign in again.' : refusal.reason;
+  changeSession(null, hasLostToken ? { needs: 'choice', reason } : refusal);
+}
+
+/** Forgets the token. The session at the provider goes on, so the next sign-in there asks for credentials. */
+export function signOut(): void {
+  if (session.value?.isFromProvider) remember('sessionStorage', asksAgainKey, 'true');
+  changeSession(null);
 }

@@ -57,9 +57,13 @@ function TokenForm({ onCreated, onChange }: TokenFormProps) {
     if (isBusy) return;
     const fields = new FormData(event.currentTarget as HTMLFormElement);
     const text = (name: string) => String(fields.get(name) ?? '').trim();
+    const list = (name: string) => text(name).match(/[^\s,]+/g) ?? [];
     const body = {
       name: text('name'),
-      write: text('write').match(/[^\s,]+/g) ?? [],
+      write: list('write'),
+      // Text without a name, such as a comma, is sent as an empty list. The member rejects it, and creates no unlimited token.
+      environments: text('environments') === '' ? undefined : list('environments'),
+      backup: fields.has('backup') || undefined,
       admin: right === 'admin',
       valid_seconds: Number(text('days')) * 86_400 || undefined,
     };
@@ -87,9 +91,21 @@ function TokenForm({ onCreated, onChange }: TokenFormProps) {
         </select>
       </label>
       {right === 'write' && (
-        <label class="field">
-          Services
-          <input name="write" placeholder="billing-*, orders" autocapitalize="none" required />
+        <>
+          <label class="field">
+            Services
+            <input name="write" placeholder="billing-*, orders" autocapitalize="none" required />
+          </label>
+          <label class="field">
+            Environments (empty for all)
+            <input name="environments" placeholder="staging, development" autocapitalize="none" />
+          </label>
+        </>
+      )}
+      {right !== 'admin' && (
+        <label class="choice">
+          <input name="backup" type="checkbox" />
+          May download backups
         </label>
       )}
       <label class="field">

@@ -2,6 +2,7 @@ import { useEffect, useState } from 'preact/hooks';
 import { errorText } from '../../../base/text/error-text.ts';
 import { RegistryError } from '../../../model/errors.ts';
 import { rightsText, type TokenChangeRecord, type TokenRecord } from '../../../model/tokens.ts';
+import { adminErrorText } from '../../access/admin-error.ts';
 import { askMember } from '../../access/ask-member.ts';
 import { Loading } from '../../parts/frame/loading.tsx';
 import { clockTime, counted, exactTime, inSeconds, Since, secondsUntil } from '../../parts/time.tsx';
@@ -15,11 +16,6 @@ interface Shown {
   readonly tokens?: readonly TokenRecord[];
   readonly changes?: readonly TokenChangeRecord[];
   readonly error?: string;
-}
-
-function explained(error: unknown): string {
-  const isDenied = error instanceof RegistryError && error.details?.required === 'admin_token';
-  return isDenied ? 'Sign in with a token that has the right "admin".' : errorText(error);
 }
 
 /** Polls the tokens and their changes. @returns the data, and a function that reads it again at once */
@@ -40,7 +36,7 @@ function useTokens(): readonly [Shown, () => void] {
           if (isWanted) show({ ...list, ...history });
         }
       } catch (error) {
-        if (isWanted) show({ error: explained(error) });
+        if (isWanted) show({ error: adminErrorText(error) });
         if (error instanceof RegistryError && !error.retryable) return;
       }
       if (isWanted) timer = setTimeout(read, readEveryMs);

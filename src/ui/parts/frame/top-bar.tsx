@@ -18,7 +18,10 @@ export const pageTitles: ReadonlyMap<string, string> = new Map([
   ['timeline', 'Timeline'],
   ['cluster', 'Cluster'],
   ['tokens', 'Tokens'],
+  ['audit', 'Audit'],
 ]);
+
+const adminPages = ['tokens', 'audit'];
 
 const connectionTexts = { connecting: 'Connecting', lost: 'Not connected' } as const;
 
@@ -50,7 +53,7 @@ function Connection() {
 }
 
 export function TopBar({ page }: { readonly page: string }) {
-  const links = [...pageTitles].filter(([name]) => name !== 'tokens' || session.value?.identity?.admin);
+  const links = [...pageTitles].filter(([name]) => !adminPages.includes(name) || session.value?.identity?.admin);
   return (
     <header class="top-bar">
       <div>

@@ -1,10 +1,11 @@
 import { membersService } from '../../../../model/members-service.ts';
 import type { InstanceRecord } from '../../../../model/records.ts';
-import { type IdentityRecord, matchesPattern } from '../../../../model/tokens.ts';
+import type { IdentityRecord } from '../../../../model/tokens.ts';
 import { askMember } from '../../../access/ask-member.ts';
 import { session } from '../../../access/session.ts';
 import { useResponse } from '../../../access/use-response.ts';
 import { type Action, labels } from './actions.ts';
+import { obstacleFor } from './rights.ts';
 import './actions.css';
 
 interface ActionButtonsProps {
@@ -24,11 +25,16 @@ export function ActionButtons({ instance, onAction }: ActionButtonsProps) {
   // The empty line keeps the room, so that the details below do not move when the rights arrive.
   if (identity === undefined) return <p class="instance-actions" />;
   // A gateway does not report rights. The actions are then offered, and the confirmation shows a refusal.
-  if (identity && !identity.admin && !identity.write.some((pattern) => matchesPattern(pattern, name))) {
+  const obstacle = identity && obstacleFor(identity, instance);
+  if (obstacle) {
+    const { environment } = instance.metadata;
+    const where = environment ? `in the environment ${environment}` : 'without an environment';
+    const what = obstacle === 'service' ? name : `instances of ${name} ${where}`;
+    const who = session.value?.isFromProvider ? 'Your account' : 'The token';
     return (
       <p class="instance-actions soft">
         {session.value
-          ? `The token "${identity.name}" may not change ${name}.`
+          ? `${who} "${identity.name}" may not change ${what}.`
           : `To drain or deregister this instance, sign in with a token that may change ${name}.`}
       </p>
     );

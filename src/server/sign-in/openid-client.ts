@@ -1,0 +1,154 @@
+import * as oauth from 'oauth4webapi';
+import type { Logger } from 'pino';
+import type { ConfiguredProvider } from '../../api/sign-in/sign-in-service.ts';
+import { errorText } from '../../base/text/error-text.ts';
+import { shortLine } from '../../base/text/printable.ts';
+import { readSavedFile } from '../../config/saved-file.ts';
+import { isSafeUrl } from '../../config/security/jwt-issuers.ts';
+import type { SignInCallback, SignInRequest, StartedSignIn } from '../../model/access/sign-in.ts';
+import { RegistryError } from '../../model/errors.ts';
+import { explainSignInFailure, isClientRejected } from './provider-errors.ts';
+import { fetchFromProvider, type ProviderRequest } from './provider-fetch.ts';
+
+/**
+ * Anybody can start a sign-in, so the provider's configuration is requested at most this often. The time is short, so
+ * that a provider that is down causes a message in the web UI, and not the error page of the browser.
+ */
+const keepConfigurationMs = 2_000;
+
+/** The clock of a provider may differ from this member's clock by this much. */
+const clockToleranceSeconds = 60;
+
+export interface ClientFiles {
+  readonly 'client-secret-file': string | undefined;
+  readonly 'ca-file': string | undefined;
+}
+
+/** Runs the authorization code flow with PKCE for one client at one provider. It keeps nothing about a sign-in. */
+export class OpenIdClient {
+  readonly provider: ConfiguredProvider;
+  readonly #files: ClientFiles;
+  readonly #logger: Logger;
+  readonly #requestOptions = {
+    // `fetchFromProvider` allows http:// only on loopback.
+    [oauth.allowInsecureRequests]: true,
+    [oauth.customFetch]: (url: string, request: ProviderRequest) =>
+      fetchFromProvider(url, request, this.#read('ca-file')),
+  };
+  #configuration: Promise<oauth.AuthorizationServer> | null = null;
+
+  constructor(provider: ConfiguredProvider, files: ClientFiles, logger: Logger) {
+    this.provider = provider;
+    this.#files = files;
+    this.#logger = logger;
+  }
+
+  async start({ redirect_uri, asks_again }: SignInRequest): Promise<StartedSignIn> {
+    const { issuer, client_id, scopes } = this.provider;
+    const url = new URL((await this.#discover()).authorization_endpoint ?? '');
+    const state = oauth.generateRandomState();
+    const nonce = oauth.generateRandomNonce();
+    const code_verifier = oauth.generateRandomCodeVerifier();
+    const parameters = {
+      response_type: 'code',
+      client_id,
+      redirect_uri,
+      scope: scopes.join(' '),
+      state,
+      nonce,
+      code_challenge: await oauth.calculatePKCECodeChallenge(code_verifier),
+      code_challenge_method: 'S256',
+      ...(asks_again && { prompt: 'login' }),
+    };
+    for (const [name, value] of Object.entries(parameters)) url.searchParams.set(name, value);
+    return { url: url.href, attempt: { issuer, client_id, redirect_uri, state, nonce, code_verifier } };
+  }
+
+  async finish(callback: SignInCallback): Promise<string> {
+    const server = await this.#discover();
+    const [usual, other] = this.#authenticationsAt(server);
+    try {
+      return await this.#exchange(server, usual, callback).catch((error: unknown) => {
+        if (other && isClientRejected(error)) return this.#exchange(server, other, callback);
+        throw error;
+      });
+    } catch (error) {
+      throw explainSignInFailure(error);
+    }
+  }
+
+  async #exchange(
+    server: oauth.AuthorizationServer,
+    authentication: oauth.ClientAuth,
+    { attempt: { redirect_uri, state, nonce, code_verifier }, response }: SignInCallback,
+  ): Promise<string> {
+    const client = { client_id: this.provider.client_id, [oauth.clockTolerance]: clockToleranceSeconds };
+    const parameters = oauth.validateAuthResponse(server, client, new URLSearchParams(response), state);
+    const granted = await oauth.authorizationCodeGrantRequest(
+      server,
+      client,
+      authentication,
+      parameters,
+      redirect_uri,
+      code_verifier,
+      this.#requestOptions,
+    );
+    const expected = { expectedNonce: nonce, requireIdToken: true };
+    return (await oauth.processAuthorizationCodeResponse(server, client, granted, expected)).id_token as string;
+  }
+
+  /**
+   * Returns the ways to send the client secret, in the order in which they are tried. A provider can list both the header
+   * and the body, and yet accept only one of them from this client.
+   */
+  #authenticationsAt(server: oauth.AuthorizationServer): readonly [oauth.ClientAuth, oauth.ClientAuth?] {
+    const secret = this.#read('client-secret-file');
+    if (secret === undefined) return [oauth.None()];
+    const methods = server.token_endpoint_auth_methods_supported;
+    const isBodyOnly = Array.isArray(methods) && !methods.includes('client_secret_basic');
+    const inBody = oauth.ClientSecretPost(secret);
+    return isBodyOnly ? [inBody] : [oauth.ClientSecretBasic(secret), inBody];
+  }
+
+  #discover(): Promise<oauth.AuthorizationServer> {
+    const forget = () => {
+      this.#configuration = null;
+    };
+    this.#configuration ??= this.#requestConfiguration().finally(() => setTimeout(forget, keepConfigurationMs).unref());
+    return this.#configuration;
+  }
+
+  async #requestConfiguration(): Promise<oauth.AuthorizationServer> {
+    const { issuer } = this.provider;
+    try {
+      const url = new URL(issuer);
+      const server = await oauth.processDiscoveryResponse(url, await oauth.discoveryRequest(url, this.#requestOptions));
+      // The browser opens the authorization endpoint, so an address such as `javascript:…` must never pass.
+      for (const field of ['authorization_endpoint', 'token_endpoint'] as const) {
+        if (!isSafeUrl(String(server[field]))) throw new Error(`${field} is not an https:// URL`);
+      }
+      return server;
+    } catch (error) {
+      if (error instanceof RegistryError) throw error;
+      throw new RegistryError(
+        'service_unavailable',
+        `${issuer} has no usable OpenID configuration (${shortLine(errorText(error), 300)}). An admin must check "issuer" in jwt-issuers.`,
+      );
+    }
+  }
+
+  /** Reads a file at each use, so that a new secret needs no restart. Only the log names the path of the file. */
+  #read(option: keyof ClientFiles): string | undefined {
+    const file = this.#files[option];
+    if (file === undefined) return undefined;
+    try {
+      const text = readSavedFile(file).trim();
+      if (text === '') throw new Error('the file is empty');
+      return text;
+    } catch (error) {
+      this.#logger.warn({ file, reason: errorText(error) }, `cannot read the ${option} of jwt-issuers for a sign-in`);
+      const message = `The member cannot read the "${option}" of jwt-issuers. An admin finds the reason in its log.`;
+      throw new RegistryError('service_unavailable', message);
+    }
+  }
+}

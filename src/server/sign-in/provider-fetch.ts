@@ -1,0 +1,52 @@
+import { errorText } from '../../base/text/error-text.ts';
+import { fetchTrusting } from '../../client/rest/fetch-trusting.ts';
+import { partsOf } from '../../client/rest/requests.ts';
+import { isSafeUrl } from '../../config/security/jwt-issuers.ts';
+import { RegistryError } from '../../model/errors.ts';
+
+/** A step of the sign-in makes at most three requests, and the web UI waits 20 s for it. */
+const timeoutMs = 5_000;
+
+const maxResponseBytes = 256 * 1024;
+
+export interface ProviderRequest {
+  readonly method: string;
+  readonly headers: Readonly<Record<string, string>>;
+  readonly body?: URLSearchParams | undefined;
+}
+
+/**
+ * Sends a request to an OpenID provider, with limits for the time and for the size of the response. It follows no
+ * redirect, which could lead the client secret to another server.
+ * @param ca replaces the usual CAs
+ * @throws RegistryError `service_unavailable`
+ */
+export async function fetchFromProvider(
+  url: string,
+  { method, headers, body }: ProviderRequest,
+  ca: string | undefined,
+): Promise<Response> {
+  const signal = AbortSignal.timeout(timeoutMs);
+  const sent = { method, headers, signal, ...(body && { body: body.toString() }) };
+  try {
+    if (!isSafeUrl(url)) throw new Error('the address does not begin with https://');
+    const response = await (ca && url.startsWith('https:')
+      ? fetchTrusting(ca, url, sent)
+      : fetch(url, { ...sent, redirect: 'manual' }));
+    const parts: Uint8Array[] = [];
+    let bytes = 0;
+    for await (const part of response.body ? partsOf(response.body, signal) : []) {
+      bytes += part.length;
+      if (bytes > maxResponseBytes) throw new Error(`the response has more than ${maxResponseBytes} bytes`);
+      parts.push(part);
+    }
+    if (response.status >= 500) throw new Error(`status ${response.status}`);
+    return new Response(bytes > 0 ? Buffer.concat(parts) : null, response);
+  } catch (error) {
+    const reason = errorText((error as Error).cause ?? error);
+    throw new RegistryError(
+      'service_unavailable',
+      `The member cannot reach the provider at ${url} (${reason}). Try again later, or sign in with a token. If this lasts, an admin must check the provider, and "issuer" and "ca-file" in jwt-issuers.`,
+    );
+  }
+}
