@@ -4,12 +4,13 @@ import {
   StreamableHTTPClientTransport,
   type Transport,
 } from '@modelcontextprotocol/client';
+import { pino } from 'pino';
 import { describe, expect, it, onTestFinished } from 'vitest';
+import { serveGateway } from '../../../src/server/serve-gateway.ts';
 import { freePorts } from '../../process/cluster.ts';
-import { instanceOf } from '../../server/security/secured.ts';
+import { adminToken, instanceOf } from '../../server/security/secured.ts';
 import { agentCallback, logIn, startMemberFor, startProvider } from '../../server/sign-in/provider.ts';
 import { connectAgent } from '../mcp/agent.ts';
-import { startInFront } from '../servers.ts';
 
 const wellKnown = '/.well-known/oauth-protected-resource';
 
@@ -56,7 +57,7 @@ describe('the sign-in of MCP clients', () => {
     const { code = '', iss = '' } = Object.fromEntries((await logIn(saved.url, 'biller')).searchParams);
     expect(await auth(authProvider, { serverUrl, authorizationCode: code, iss })).toBe('AUTHORIZED');
     const { ask } = await connect();
-    expect(JSON.stringify(await ask('get_service', { name: 'billing' }))).toContain('billing-1');
+    expect(JSON.stringify(await ask('get_service', { service: 'billing' }))).toContain('billing-1');
   });
 
   it('names the address that a proxy reports, unless an audience names the public address', async () => {
@@ -87,10 +88,14 @@ describe('the sign-in of MCP clients', () => {
   });
 
   it('gets 401 for a wrong token through a gateway, which offers no sign-in', async () => {
-    const gateway = await startInFront({ authToken: 'right', anonymous: 'none' });
-    onTestFinished(() => gateway.close());
+    const { grpc } = await startMemberFor({ issuer: (await startProvider('http://127.0.0.1')).issuer });
+    const [port = 0] = await freePorts(1);
+    const options = { endpoints: [grpc], host: '127.0.0.1', port, allowedHosts: [] };
+    const { stop } = await serveGateway(options, pino({ level: 'silent' }));
+    onTestFinished(stop);
+    const gateway = { url: `http://127.0.0.1:${port}` };
     expect((await listTools(gateway.url, { authorization: 'Bearer wrong' })).status).toBe(401);
-    expect((await listTools(gateway.url, { authorization: 'Bearer right' })).status).toBe(200);
+    expect((await listTools(gateway.url, { authorization: `Bearer ${adminToken}` })).status).toBe(200);
     expect((await fetch(gateway.url + wellKnown)).status).toBe(404);
     expect(await (await fetch(`${gateway.url}/sign-in`)).json()).toEqual({ providers: [] });
   });
