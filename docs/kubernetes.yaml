@@ -34,6 +34,12 @@ spec:
   selector:
     matchLabels: { app.kubernetes.io/name: manifest }
 ---
+# This account needs no role. By default, every service account may read the public keys of the API server.
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: manifest
+---
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -57,7 +63,9 @@ spec:
       terminationGracePeriodSeconds: 15
       # Otherwise the member has process id 1, and cannot kill itself when its disk hangs.
       shareProcessNamespace: true
-      automountServiceAccountToken: false
+      serviceAccountName: manifest
+      # Members use this token only to request the keys for workload identity. See docs/workloads.md.
+      automountServiceAccountToken: true
       enableServiceLinks: false
       affinity:
         podAntiAffinity:

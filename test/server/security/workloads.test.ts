@@ -5,7 +5,7 @@ import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { exportJWK, generateKeyPair, type JWTPayload, SignJWT, UnsecuredJWT } from 'jose';
-import { beforeAll, expect, test } from 'vitest';
+import { beforeAll, expect, onTestFinished, test } from 'vitest';
 import { readOptions } from '../../../src/config/options.ts';
 import { issueClientPortCertificate } from '../../../src/transport/tls/client-certificates.ts';
 import { clusterSecret } from '../../process/cluster.ts';
@@ -102,6 +102,20 @@ test.each<[string, () => Promise<string> | string, number]>([
   ['the signature of another key', async () => sign({}, 'old', (await generateKeyPair('ES256')).privateKey), 401],
 ])('a token with %s is rejected', async (_what, tokenOf, status) => {
   expect((await whoAmI(await tokenOf())).status).toBe(status);
+});
+
+test.each(['/v1/whoami', '/v1/tokens'])('the refusal of %s names an unknown issuer', async (path) => {
+  const { status, body } = await member.ask(await sign({ iss: 'https://other.example' }), 'GET', path);
+  expect([status, body.message]).toEqual([401, expect.stringContaining('issuer "https://other.example"')]);
+});
+
+test('a JWT for a proxy counts as no token where anonymous access suffices', async () => {
+  const behindProxy = await startSecured({ 'jwt-issuers': `${flags['jwt-issuers']}`, anonymous: 'read' });
+  onTestFinished(() => behindProxy.stop());
+  const token = await sign({ iss: 'https://proxy.example' });
+  expect((await behindProxy.ask(token, 'GET', '/v1/services')).status).toBe(200);
+  const { status, body } = await behindProxy.ask(token, 'POST', '/v1/services', instanceOf('billing'));
+  expect([status, body.message]).toEqual([401, expect.stringContaining('issuer "https://proxy.example"')]);
 });
 
 test('a new key of the issuer works at once, also just after the last request for its keys', async () => {

@@ -1,0 +1,190 @@
+import { expect, test } from 'vitest';
+import { readOptions } from '../../../../src/config/options.ts';
+import { inSeconds, newKey, saved, trusting } from './issuer.ts';
+
+const key = await newKey('k');
+const issuer = 'https://issuer.example';
+const base = { issuer, audience: 'manifest', claims: { sub: 'someone' } };
+
+function identify(rules: readonly object[], claims: object = {}, header: object = {}) {
+  const keys = saved({ keys: [key.jwk] });
+  return trusting(rules.map((rule) => ({ ...base, keys, ...rule }))).identify(
+    key.sign({ iss: issuer, ...claims }, header),
+  );
+}
+
+const normalFormOf = (rule: object) =>
+  readOptions({ flags: { 'jwt-issuers': JSON.stringify([rule]) }, environment: {} }).jwtIssuers;
+
+const pod = { 'kubernetes.io': { namespace: 'prod', serviceaccount: { name: 'web' } } };
+const roles = {
+  roles: [
+    { app: 'manifest', role: 'reader' },
+    { app: 'wiki', role: 'owner' },
+  ],
+};
+
+test.each<[object, object, boolean]>([
+  [{ groups: 'ops' }, { groups: ['dev', 'ops'] }, true],
+  [{ groups: 'ops' }, { groups: ['devops'] }, false],
+  [{ groups: 'dev,ops' }, { groups: ['dev', 'ops'] }, false],
+  [{ groups: '*' }, { groups: [] }, false],
+  [{ groups: '*' }, { groups: null }, false],
+  [{ groups: '*' }, { groups: {} }, false],
+  [{ groups: '*' }, { groups: 'x'.repeat(501) }, false],
+  [{ groups: ['ops', 'sre'] }, { groups: ['sre'] }, true],
+  [{ id: 42 }, { id: 42 }, true],
+  [{ id: 42 }, { id: '42' }, true],
+  [{ id: '42' }, { id: 42 }, true],
+  [{ id: 42 }, { id: 420 }, false],
+  [{ id: '9007199254740992' }, { id: 2 ** 53 }, false],
+  [{ protected: true }, { protected: true }, true],
+  [{ protected: true }, { protected: false }, false],
+  [{ protected: false }, {}, false],
+  [{ 'kubernetes.io': { namespace: 'prod' } }, pod, true],
+  [{ 'kubernetes.io': { namespace: 'test' } }, pod, false],
+  [{ 'kubernetes.io.serviceaccount.name': 'web' }, pod, true],
+  [{ 'https://acme.example/roles': 'ops' }, { 'https://acme.example/roles': ['ops'] }, true],
+  [{ 'a.b': 'nested' }, { 'a.b': 'literal', a: { b: 'nested' } }, false],
+  [{ 'constructor.name': 'Object' }, {}, false],
+  [{ roles: { app: 'manifest', role: 'reader' } }, roles, true],
+  [{ roles: { app: 'manifest', role: 'owner' } }, roles, false],
+  [{ email: '*@acme.example' }, { email: 'a@acme.example' }, true],
+  [{ email: '*@acme.example' }, { email: 'a@acme.example', email_verified: false }, false],
+  [{ email: '*@acme.example' }, { email: 'a@acme.example', email_verified: 'false' }, false],
+])('whether the rule %j matches the claims %j is %s', async (claims, signed, matches) => {
+  expect((await identify([{ claims }], signed)).refused).toBe(matches ? undefined : 'forbidden');
+});
+
+test('a placeholder captures from each matching element of a list, and never captures a *', async () => {
+  const rule = { claims: { groups: 'team-{team}', sites: '{site}' }, write: ['{team}-{site}'] };
+  const { write } = await identify([rule], { groups: ['team-a', 'staff', 'team-*', 'team-b'], sites: ['x', 'y'] });
+  expect(write).toEqual(['a-x', 'a-y', 'b-x', 'b-y']);
+});
+
+test('the refusal names the nearest rule and its differing claims, but not their patterns', async () => {
+  const { message } = await identify([{ claims: { a: 1, b: 2 } }, { claims: { sub: 'someone', ref: 'hidden' } }]);
+  expect(message).toMatch(/"someone" match no rule in jwt-issuers\. Rule 2 comes nearest, and differs in: ref\./);
+  expect(message).not.toContain('hidden');
+});
+
+const staging = { write: ['*'], environments: ['staging'] };
+const production = { write: ['web'], environments: ['production'] };
+
+test.each<[string, object[], object]>([
+  ['one limited rule', [staging, {}], staging],
+  [
+    'two limited rules',
+    [staging, production],
+    { write: ['*', 'web'], environments: ['staging', 'production'], grants: [staging, production] },
+  ],
+  [
+    'a limited and an unlimited rule',
+    [staging, { write: ['web'] }],
+    { write: ['*', 'web'], grants: [staging, { write: ['web'] }] },
+  ],
+  ['a limited rule and an admin rule', [staging, { admin: true }], { write: ['*'], admin: true }],
+  ['a rule for backups', [{ backup: true }], { write: [], backup: true }],
+  [
+    'rules that do not match',
+    [{}, { claims: { sub: 'other' }, admin: true, backup: true, write: ['*'] }],
+    { write: [] },
+  ],
+  ['a rule with another audience', [{}, { audience: 'other', admin: true }], { write: [] }],
+  ['a rule whose lifetime is exceeded', [{}, { 'max-lifetime-seconds': 60, admin: true }], { write: [] }],
+])('the rights from %s', async (_what, rules, expected) => {
+  const { write, environments, grants, admin, backup } = await identify(rules);
+  expect({ write, environments, grants, admin, backup }).toEqual({ admin: false, ...expected });
+});
+
+const names = { email: 'a@acme.example', preferred_username: 'a', profile: { login: 'b' } };
+
+test.each<[object, object, string]>([
+  [{}, names, 'someone'],
+  [{ 'client-id': 'ui' }, names, 'a@acme.example'],
+  [{ 'client-id': 'ui' }, { ...names, email_verified: false }, 'a'],
+  [{ 'client-id': 'ui' }, { preferred_username: 'admin-token' }, 'someone'],
+  [{ 'client-id': 'ui' }, { preferred_username: 'a\u001bb' }, 'a\uFFFDb'],
+  [{ 'name-claim': 'profile.login' }, names, 'b'],
+  [{ 'name-claim': 'email' }, { ...names, email_verified: false }, 'someone'],
+])('the rule %j names the claims %j %j', async (rule, claims, name) => {
+  expect((await identify([rule], claims)).name).toBe(name);
+});
+
+test.each([
+  ['at the limit', 0, 600, undefined],
+  ['above the limit', 0, 601, 'unauthorized'],
+  ['above the limit, near its end', -3_600, 10, 'unauthorized'],
+  ['that begins in the future', 3_600, 3_700, 'unauthorized'],
+  ['without a beginning', undefined, 10, 'unauthorized'],
+])('a lifetime %s', async (_what, from, to, refused) => {
+  const now = inSeconds(0);
+  const claims = { iat: from === undefined ? undefined : now + from, exp: now + to };
+  expect((await identify([{ 'max-lifetime-seconds': 600 }], claims)).refused).toBe(refused);
+});
+
+test.each([
+  ['JWT', undefined],
+  ['JOSE', undefined],
+  ['at+jwt', undefined],
+  ['application/at+JWT', undefined],
+  ['logout+jwt', 'unauthorized'],
+  ['secevent+jwt', 'unauthorized'],
+])('a token of the type %s', async (typ, refused) => {
+  expect((await identify([{}], {}, { typ })).refused).toBe(refused);
+});
+
+test('a logout token without a type is refused', async () => {
+  const events = { 'http://schemas.openid.net/event/backchannel-logout': {} };
+  expect((await identify([{}], { events })).message).toContain('logout token');
+});
+
+test('the normal form of a configuration without newer fields is that of the earlier releases', () => {
+  const rule = {
+    claims: { z: 'a', sub: '{n}' },
+    'token-file': 't',
+    'ca-file': 'c',
+    keys: 'k',
+    audience: 'a',
+    issuer: 'i',
+  };
+  expect(normalFormOf(rule)).toBe(
+    '[{"issuer":"i","audience":"a","keys":"k","ca-file":"c","token-file":"t","claims":{"z":"a","sub":"{n}"},"write":[]}]',
+  );
+});
+
+test('a rule for people needs no audience, and a new member can read its normal form', () => {
+  const text = normalFormOf({ issuer, 'client-id': 'ui', claims: { a: { b: [1, true] } }, scopes: ['openid'] });
+  expect(JSON.parse(text)).toMatchObject([{ audience: 'ui' }]);
+  expect(normalFormOf(JSON.parse(text)[0])).toBe(text);
+});
+
+test.each([
+  [{ claims: { groups: [] } }, '"claims.groups": an empty list never matches'],
+  [{ claims: { a: {} } }, '"claims.a": give a text'],
+  [{ claims: { a: '' } }, '"claims.a": give a text'],
+  // YAML reads a placeholder without quotes as this map.
+  [{ claims: { sub: { name: null } } }, 'such as "{name}" in quotes'],
+  [{ claims: { id: 2 ** 60 } }, 'put it in quotes'],
+  [{ claims: { a: 'x'.repeat(501) } }, 'shorten the pattern'],
+  [{ claims: { '/a/b': 'c' } }, 'write a nested claim with dots'],
+  [{ claims: { a: ['{x}', 'y'] } }, 'the same {placeholders}'],
+  [{ claims: { a: '{x}', b: { c: '{x}' } } }, 'only once'],
+  [{ claims: { iss: 'https://other.example' } }, 'differs from "issuer"'],
+  [{ issuer: 'spiffe://a.example', keys: 'file', claims: { sub: 'spiffe://b.example/*' } }, 'outside the trust domain'],
+  [{ claims: { email: 'a@b.example', email_verified: false } }, 'not verified never matches'],
+  [{ admin: true, claims: { sub: '*' } }, '"admin": these claims could give the right to every caller'],
+  [{ admin: true, claims: { email: '*@*' } }, 'name a group or a subject'],
+  [{ admin: true, claims: { groups: ['ops', '*'] } }, 'name a group or a subject'],
+  [{ admin: true, claims: { email_verified: true } }, 'name a group or a subject'],
+  [{ backup: true, claims: { sub: '{name}' } }, '"backup": these claims'],
+  [{ admin: true, environments: ['staging'] }, 'an admin cannot be limited'],
+  [{ environments: [] }, 'name at least one environment'],
+  [{ environments: ['prod'] }, 'use one of development, staging, production'],
+  [{ scopes: ['openid'] }, 'add "client-id"'],
+  [{ 'client-secret-file': 'file' }, 'add "client-id"'],
+  [{ 'client-id': 'ui', scopes: ['openid email'] }, 'each scope as its own entry'],
+  [{ 'client-id': 'ui', issuer: 'provider', keys: 'file' }, 'needs the https:// URL'],
+])('the rule %j is refused with its fix', (change, problem) => {
+  expect(() => normalFormOf({ ...base, ...change })).toThrow(problem);
+});
