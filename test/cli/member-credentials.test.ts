@@ -57,6 +57,8 @@ const runs: Readonly<Record<string, readonly [args: string, exitCode?: number]>>
   deregister: ['web web-1'],
   get: ['web'],
   wait: ['web'],
+  why: ['web'],
+  search: ['invoices'],
   import: [`consul ${otherUrl}`],
   'member invite': ['--valid-minutes 1'],
   'member replace': ['nobody', 3],
@@ -95,12 +97,12 @@ describe.each([
       await member.ask(adminToken, 'POST', '/v1/services', instanceOf('web'));
       const [args = '', exitCode = 0] = runs[name] ?? [];
       const signals = new EventEmitter();
-      const { code, err } = await run(`${name} ${args}`.trim().split(' '), {
+      const { code, out, err } = await run(`${name} ${args}`.trim().split(' '), {
         environment: { MANIFEST_CONFIG: config },
         signals,
         onWrite: (out) => name === 'watch' && out.includes('web-1') && signals.emit('SIGINT'),
       });
-      expect(code, err).toBe(exitCode);
+      expect(code, out + err).toBe(exitCode);
     },
   );
 
