@@ -153,6 +153,7 @@ export async function serveMember(
     authToken: options.authTokens,
     anonymous: anonymousOf(options),
     tokens: member.registry.tokens,
+    audit: member.audit,
     compat: compatOf(member, options),
     trustedProxies: networksIn(options.trustedProxies),
     issuers,
@@ -167,7 +168,10 @@ export async function serveMember(
     metrics,
     limits: { connections: connectionLimit() },
   };
-  const rest = createRestServer(apis);
+  const signIn = options.jwtIssuers
+    ? (await import('./sign-in/sign-in.ts')).signInOf(JSON.parse(options.jwtIssuers), logger)
+    : undefined;
+  const rest = createRestServer({ ...apis, signIn });
   const grpc = createGrpcServer(apis);
   const dns =
     options.dnsPort === null
