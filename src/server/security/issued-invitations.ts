@@ -2,11 +2,12 @@ import { randomBytes } from 'node:crypto';
 import type { Logger } from 'pino';
 import type { Identity } from '../../api/access/identity.ts';
 import type { MemberOptions } from '../../config/options.ts';
+import type { AuditService } from '../../model/access/audit.ts';
 import type { InvitationList, InvitationRecord } from '../../model/access/invitations.ts';
 import { RegistryError } from '../../model/errors.ts';
 import type { TokenService } from '../../model/tokens.ts';
 import { formatTimestamp } from '../../registry/catalog/views.ts';
-import type { Invitations } from '../../transport/tls/invitations.ts';
+import type { Invitations, Outcome } from '../../transport/tls/invitations.ts';
 
 /** What an invitation offers to a new member. */
 export type Offer = Pick<InvitationRecord, 'node' | 'role' | 'replaces'> & { readonly validMs: number };
@@ -20,6 +21,7 @@ export interface Issued {
 /** The parts of a member that its invitations need. */
 export interface InvitingMember {
   readonly registry: { readonly tokens: Pick<TokenService, 'find' | 'catchUp'> };
+  readonly audit: Pick<AuditService, 'record'>;
 }
 
 type Names = Pick<MemberOptions, 'nodeId' | 'clusterId'>;
@@ -59,6 +61,7 @@ export class IssuedInvitations {
     const token = this.#invitations.create(secret, this.#names.clusterId, validMs, admitWhileValid, {
       name: offer.node,
       prepare: () => this.#catchUpFor(creator),
+      report: (address, outcome) => this.#audit(record, address, outcome),
     });
     const issued = { token, record, creator };
     this.#issued = [...this.#open(), issued];
@@ -89,6 +92,24 @@ export class IssuedInvitations {
     this.#invitations.revoke(found.token);
   }
 
+  /** The use of an invitation does not pass the pipeline of the APIs, which audits all other admin operations. */
+  #audit({ id, node, created_by }: InvitationRecord, address: string, outcome: Outcome): Promise<void> {
+    const error = 'error' in outcome ? codeOf(outcome.error) : undefined;
+    // The new member can choose another name than the reserved one.
+    const name = 'granted' in outcome && 'nodeId' in outcome.granted ? outcome.granted.nodeId : node;
+    const note = {
+      operation: 'use-invitation',
+      target: `${name} (invitation ${id})`,
+      identity: created_by,
+      address,
+      result: error === undefined ? 'done' : error === 'unauthorized' ? 'refused' : 'failed',
+      error,
+    } as const;
+    this.#logger.info(note, 'audit');
+    // A failed attempt leaves the invitation open and can be repeated at will, so equal failures are combined like reads.
+    return this.#member.audit.record(note, error !== undefined);
+  }
+
   #open(): readonly Issued[] {
     return this.#issued.filter(({ token }) => this.#invitations.isOpen(token));
   }
@@ -113,3 +134,5 @@ export class IssuedInvitations {
     return isWithdrawn?.() ? 'was signed with a key that its issuer has withdrawn' : null;
   }
 }
+
+const codeOf = (error: Error) => (error instanceof RegistryError ? error.code : 'validation_error');

@@ -162,14 +162,14 @@ export class PeerListener {
       },
     });
     handshakes.on('secureConnection', (secure) => {
+      // Node sets the remote address and port only if TLS reads directly from the TCP socket.
+      Object.defineProperties(secure, { remoteAddress: { value: remoteAddress }, remotePort: { value: remotePort } });
       // An invited connection keeps counting as a handshake, so the limits on their number and size still apply.
       if (invited) return invited(secure);
       stream.complete();
       this.#handshakes.delete(socket);
       // Node 24 with OpenSSL 3.6 reports no ALPN protocol for clients on Node 20, and would reject their HTTP/2.
       secure.alpnProtocol = 'h2';
-      // Node sets the remote address and port only if TLS reads directly from the TCP socket.
-      Object.defineProperties(secure, { remoteAddress: { value: remoteAddress }, remotePort: { value: remotePort } });
       this.#accept(secure);
     });
     handshakes.on('tlsClientError', (error, secure) => {

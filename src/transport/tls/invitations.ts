@@ -34,6 +34,8 @@ export const isInvitation = (text: string) => invitationPattern.test(text);
  */
 export type Admit = (request: unknown) => object;
 
+export type Outcome = { readonly granted: object } | { readonly error: Error };
+
 /** What the issuing member attaches to an invitation. */
 export interface Terms {
   /** A member name that is reserved for the new member while the invitation is valid. */
@@ -44,7 +46,7 @@ export interface Terms {
    */
   prepare?(): Promise<void>;
   /** Runs after each attempt with the right key, before the response is sent. It must not reject. */
-  report?(address: string, outcome: { readonly granted: object } | { readonly error: Error }): Promise<void>;
+  report?(address: string, outcome: Outcome): Promise<void>;
 }
 
 interface OpenInvitation extends Terms {
