@@ -14,6 +14,7 @@ const hints: readonly (readonly [guesses: readonly string[], hint: string])[] = 
     ['leave', 'member leave', 'member delete', 'member rm'],
     'to remove a member, run: chora-manifest member remove NODE-ID',
   ],
+  [['invitations', 'invites', 'member invites'], 'to see the open invitations, run: chora-manifest member invitations'],
   [['ls', 'catalog'], 'to find instances, run: chora-manifest list'],
   [['find', 'discover', 'capabilities'], 'to find services by a task, run: chora-manifest search TASK'],
   [['delete', 'remove', 'rm', 'unregister'], 'to remove an instance, run: chora-manifest deregister NAME ID'],

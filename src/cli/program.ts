@@ -50,6 +50,7 @@ const groups: Readonly<Record<string, Readonly<Record<string, () => Promise<AddC
     secret: async () => (await import('./commands/cluster/secret.ts')).addSecretCommand,
     token: async () => (await import('./commands/cluster/token.ts')).addTokenCommand,
     whoami: async () => (await import('./commands/cluster/whoami.ts')).addWhoAmICommand,
+    audit: async () => (await import('./commands/cluster/audit.ts')).addAuditCommand,
     ca: async () => (await import('./commands/cluster/ca.ts')).addCaCommand,
   },
   Other: {

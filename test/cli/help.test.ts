@@ -47,6 +47,7 @@ describe('help', () => {
       'secret',
       'token',
       'whoami',
+      'audit',
       'ca',
       'completion',
     ]);

@@ -131,7 +131,7 @@ async function workingFirst(flags: OperatorFlags, authToken?: string, leaving?: 
 const hintFor = ({ details }: RegistryError) =>
   details?.required === 'admin_token'
     ? null
-    : 'set MANIFEST_AUTH_TOKEN to the auth-token of the member, or use --config';
+    : 'set MANIFEST_AUTH_TOKEN to a valid token or to the auth-token of the member, or use --config';
 
 export function operatorTokensOf(flags: MemberFlags): readonly string[] {
   const tokens = optionsOfMembers(flags).flatMap(({ clusterSecrets, authTokens }) => {

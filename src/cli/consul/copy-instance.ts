@@ -28,12 +28,14 @@ type Put = (path: string, query?: Readonly<Record<string, string>>, body?: unkno
 /**
  * Registers the instance in the name of its node, so that the service replaces this copy when it later registers itself.
  * @param manifest is `null` in a dry run
+ * @param onForbidden if given, it is called when the token may not change this instance, and only this instance fails
  * @throws CommandError if the registry is unavailable or refuses the token
  */
 export async function copyInstance(
   entry: HealthEntry,
   manifest: ConsulApi | null,
   validSeconds: number,
+  onForbidden?: () => void,
 ): Promise<Copy> {
   const { Node, Service, Checks } = entry;
   const names = { service: Service.Service, id: Service.ID, node: Node.Address };
@@ -42,8 +44,14 @@ export async function copyInstance(
   };
   const put: Put = async (path, query, body) => {
     const parameters = new URLSearchParams({ ...query, agent: Node.Address });
-    const response = await manifest?.call({ method: 'PUT', path: `/v1/agent/${path}`, query: parameters, body });
-    return response ?? { status: 200, text: '' };
+    if (!manifest) return { status: 200, text: '' };
+    const response = await manifest.send({ method: 'PUT', path: `/v1/agent/${path}`, query: parameters, body });
+    if (response.status === 403 && onForbidden) {
+      onForbidden();
+      throw new Refusal(response.text.trim().slice(0, 500));
+    }
+    manifest.throwIfUnusable(response);
+    return response;
   };
   if (Service.Kind !== '') return without('skipped', 'It is part of the service mesh, which Manifest does not have.');
   if (nativeName(Service.Service) === membersService)

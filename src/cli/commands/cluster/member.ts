@@ -26,6 +26,7 @@ import {
   viewOf,
   viewsOf,
 } from '../../cluster/member-views.ts';
+import { listInvitations, revokeInvitation } from '../../cluster/open-invitations.ts';
 import {
   addOperatorOptions,
   callAsOperator,
@@ -35,6 +36,7 @@ import {
 import { addSecretOptions } from '../../options/config-option.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';
 import { CommandError, exitCodes, exitCodesHelp } from '../../terminal/exit-codes.ts';
+import { type OutputFormat, outputOption } from '../../terminal/output.ts';
 
 interface InviteFlags extends OperatorFlags {
   readonly role?: MemberRole;
@@ -100,6 +102,19 @@ ${secretHelp}`,
     .argument(...memberArgument)
     .option(...validOption)
     .action((id: string, flags: InviteFlags) => invite(id, flags, io));
+
+  add(
+    'invitations',
+    'list the open invitations',
+    'Lists the invitations that can still be used. The command asks every member, and fails if a member does not respond.',
+    '',
+  )
+    .addOption(outputOption(['table', 'json', 'yaml']))
+    .action((flags: OperatorFlags & { readonly output: OutputFormat }) => listInvitations(flags, io));
+
+  add('revoke', 'revoke an invitation', 'Revokes an invitation that has not been used yet.', '5f0c2a9e71b4 ')
+    .argument('<ID>', 'the invitation, as in "chora-manifest member invitations"')
+    .action((id: string, flags: OperatorFlags) => revokeInvitation(id, flags, io));
 
   add(
     'remove',
@@ -176,7 +191,7 @@ async function invite(replaces: string | undefined, flags: InviteFlags, io: Comm
   const body = { replaces, role: flags.role, valid_seconds: minutes * 60 };
   // The member to be replaced is asked last, because an invitation is valid only while the member that issued it runs.
   const response = await callAsOperator(flags, { method: 'POST', path: '/v1/cluster/invitations', body }, replaces);
-  const { token, address, node, expires_at, secret_file } = (await json(response)) as Invitation;
+  const { id, token, address, node, expires_at, secret_file } = (await json(response)) as Invitation;
   const isLocal = isLoopback(parseAddress(address).host);
   const cluster = isLocal ? (await viewsOf(flags, longestWaitMs)).find(({ status }) => status?.leader) : undefined;
   const options = isLocal ? ` ${await optionsOnSameMachine(node, cluster?.status ?? null)}` : '';
@@ -186,6 +201,7 @@ async function invite(replaces: string | undefined, flags: InviteFlags, io: Comm
   io.writeError(
     `\nIt works once, until ${expires_at}, while the member at ${address} keeps running.\nKeep it secret: whoever runs it gets the cluster secret.\n`,
   );
+  if (id) io.writeError(`To revoke it, run: chora-manifest member revoke ${id}\n`);
   if (isLocal)
     io.writeError('Other machines can join only if the members listen beyond loopback: see --host and --peer-host.\n');
   if (secret_file) {

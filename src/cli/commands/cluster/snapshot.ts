@@ -48,6 +48,9 @@ const memberFlags = [
 const keepSecret =
   'note: the backup does not contain the cluster secret. Keep a copy of the secret outside the data directories: a restore without it changes the CA and the admin token.\n';
 
+const keepPrivate =
+  'note: keep the backup private. It shows all registrations, the headers and bodies of their checks, and the names and rights of the tokens.\n';
+
 type SnapshotFlags = OperatorFlags & ServeFlags & { readonly output: OutputFormat };
 
 function addMemberFlags(command: Command, prefix: string): Command {
@@ -91,10 +94,14 @@ Examples:
   Back up the registry from any machine that has the cluster secret:
   $ chora-manifest snapshot save backup.snapshot --cluster-secret-file cluster-secret
 
+  Back up the registry with a token from "chora-manifest token create backups --backup":
+  $ chora-manifest snapshot save backup.snapshot --token-file backups.token
+
   Begin a new cluster with a backup. This prints the commands that start a member and add the others:
   $ chora-manifest snapshot restore backup.snapshot --data-dir /var/lib/manifest --cluster-secret-file cluster-secret
 
-A backup contains no secrets. Keep a copy of the cluster secret outside the data directories.
+A backup shows all registrations, including the headers and bodies of checks, so keep it private.
+It contains no token and no cluster secret. Keep a copy of the cluster secret outside the data directories.
 The secret and the data directory can also come from the variables of the member, or from its --config file.
 With "chora-manifest dev", save needs no options in its folder. A dev cluster cannot be restored.
 ${exitCodesHelp}`,
@@ -154,6 +161,7 @@ async function runAndReport(action: Action, file: string, flags: SnapshotFlags, 
     // The next steps are printed even without a terminal. They name the data directory, which is the only sign of a
     // forgotten --data-dir.
     if (nextSteps) io.writeError(nextSteps);
+    if (action === 'save') hint(io, keepPrivate);
     if (action === 'save' && backup.origin?.fingerprints?.clusterSecrets.length !== 0) hint(io, keepSecret);
   } catch (error) {
     if (error instanceof StorageLockedError) {

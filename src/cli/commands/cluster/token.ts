@@ -1,6 +1,13 @@
 import { json } from 'node:stream/consumers';
 import type { Command } from 'commander';
-import { type CreatedToken, rightsText, type TokenChangeRecord, type TokenRecord } from '../../../model/tokens.ts';
+import { RegistryError } from '../../../model/errors.ts';
+import {
+  type CreatedToken,
+  type Rights,
+  rightsText,
+  type TokenChangeRecord,
+  type TokenRecord,
+} from '../../../model/tokens.ts';
 import { parseRequest, parseTokenRequest, tokenName } from '../../../model/validation/token-request.ts';
 import { addOperatorOptions, callAsOperator, type OperatorFlags } from '../../cluster/operator-call.ts';
 import { collect, durationMsOf } from '../../options/flag-values.ts';
@@ -13,6 +20,8 @@ type ListFlags = OperatorFlags & { readonly output: OutputFormat };
 interface CreateFlags extends OperatorFlags {
   readonly read?: true;
   readonly write?: readonly string[];
+  readonly environment?: readonly string[];
+  readonly backup?: true;
   readonly admin?: true;
   readonly expires?: string;
 }
@@ -72,6 +81,12 @@ export function addTokenCommand(program: Command, io: CommandIo): void {
       'allow changes to the services whose name matches; * stands for any text (can be repeated, or a list with commas)',
       collect,
     )
+    .option(
+      '--environment <NAME>',
+      'limit --write to the instances of this environment (can be repeated, or a list with commas)',
+      collect,
+    )
+    .option('--backup', 'allow saving backups, which contain all registrations but no token and no cluster secret')
     .option('--admin', 'allow everything, including invitations, which reveal the cluster secret')
     .option('--expires <TIME>', 'the token expires after this time, such as 12h or 90d')
     .action((name: string, flags: CreateFlags) => create(name, flags, io));
@@ -97,17 +112,63 @@ export function addTokenCommand(program: Command, io: CommandIo): void {
 
 /** Creates a token. Only its secret goes to standard output, so that the user can redirect it to a file. */
 async function create(name: string, flags: CreateFlags, io: CommandIo): Promise<void> {
-  const { read, write = [], admin = false, expires } = flags;
-  if (!read && !admin && write.length === 0) {
-    throw new CommandError('the token has no right', exitCodes.usage, "add --read, --write 'PATTERN' or --admin");
+  const { read, write = [], environment, backup, admin = false, expires } = flags;
+  if (environment && admin) {
+    const hint = "replace --admin with --write '*'";
+    throw new CommandError('an admin token cannot be limited to environments', exitCodes.usage, hint);
+  }
+  if (environment && write.length === 0) {
+    const hint = "add --write 'PATTERN', or --write '*' for all services of the environment";
+    throw new CommandError(
+      '--environment limits only writes, and every token may read everything',
+      exitCodes.usage,
+      hint,
+    );
+  }
+  if (!read && !admin && !backup && write.length === 0) {
+    throw new CommandError(
+      'the token has no right',
+      exitCodes.usage,
+      "add --read, --write 'PATTERN', --backup or --admin",
+    );
   }
   const valid_seconds =
     expires === undefined ? undefined : Math.ceil(durationMsOf(expires, '--expires', tenYearsMs) / 1_000);
-  const body = parseTokenRequest({ name, write: write.flatMap((each) => each.split(',')), admin, valid_seconds });
-  const created = (await json(
-    await callAsOperator(flags, { method: 'POST', path: '/v1/tokens', body }),
-  )) as CreatedToken;
+  // The unused rights are omitted, because a member of an earlier release rejects fields that it does not know.
+  const environments = environment && [...new Set(itemsIn(environment))];
+  const body = { name, write: itemsIn(write), admin, environments, backup, valid_seconds };
+  parseTokenRequest(body);
+  const response = await callAsOperator(flags, { method: 'POST', path: '/v1/tokens', body }).catch((error: unknown) => {
+    const isUnknownField = error instanceof RegistryError && /Unrecognized key/.test(error.message);
+    throw isUnknownField ? tooOld('No token was created.') : error;
+  });
+  const created = (await json(response)) as CreatedToken;
+  if (!hasLimitsOf(body, created)) throw await withdraw(name, flags);
   io.write(`${created.token}\n`);
   const until = created.expires_at ? ` until ${created.expires_at}` : '';
   io.writeError(`Created the token ${name} (${rightsText(created)})${until}. Save it now: it is not shown again.\n`);
+}
+
+const itemsIn = (lists: readonly string[]) => lists.flatMap((each) => each.split(','));
+
+function hasLimitsOf({ environments, backup }: Rights, created: Rights): boolean {
+  const text = (list?: readonly string[]) => JSON.stringify(list?.toSorted());
+  return text(created.environments) === text(environments) && (!backup || created.backup === true || created.admin);
+}
+
+/** Deletes a token that has other rights than were asked for. Its secret is never printed, so nobody can use it. */
+async function withdraw(name: string, flags: OperatorFlags): Promise<CommandError> {
+  const outcome = await callAsOperator(flags, { method: 'DELETE', path: `/v1/tokens/${name}` }).then(
+    () => 'The token that it created is deleted.',
+    () => `Its token is not shown. Run "chora-manifest token delete ${name}".`,
+  );
+  return tooOld(outcome);
+}
+
+function tooOld(outcome: string): CommandError {
+  return new CommandError(
+    `The member does not support --environment and --backup. ${outcome}`,
+    exitCodes.failure,
+    'upgrade all members first: see docs/upgrade.md',
+  );
 }

@@ -17,9 +17,17 @@ import { type Column, renderData, renderTable } from '../../terminal/output.ts';
 const columns: readonly Column<IdentityRecord>[] = [
   { title: 'NAME', value: ({ name }) => name },
   { title: 'KIND', value: ({ kind }) => kind },
-  { title: 'RIGHTS', value: rightsText },
+  { title: 'RIGHTS', value: rightsOf },
   { title: 'EXPIRES', value: ({ expires_at }) => expires_at ?? 'never' },
 ];
+
+/** A JWT that matches several rules has the patterns of each rule only in the environments of that rule. */
+function rightsOf(identity: IdentityRecord): string {
+  const { grants, admin, backup } = identity;
+  if (!grants || admin) return rightsText(identity);
+  const writes = grants.filter(({ write }) => write.length > 0).map((grant) => rightsText({ ...grant, admin }));
+  return [...writes, ...(backup ? ['backup'] : [])].join('; ') || 'read';
+}
 
 export function addWhoAmICommand(program: Command, io: CommandIo): void {
   addConnectionOptions(program.command('whoami'))

@@ -1,13 +1,13 @@
 import { Argument, type Command } from 'commander';
 import { z } from 'zod';
 import { type HealthEntry, healthEntries } from '../../../model/consul/imported.ts';
-import { ConsulApi } from '../../consul/consul-api.ts';
+import { bodyOf, ConsulApi } from '../../consul/consul-api.ts';
 import { type Copy, copyInstance } from '../../consul/copy-instance.ts';
 import { leftoversIn } from '../../consul/leftovers.ts';
 import { addConnectionOptions, type ConnectionFlags, membersIn } from '../../options/connection-options.ts';
 import { durationMsOf } from '../../options/flag-values.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';
-import { CommandError, exitCodes, exitCodesHelp } from '../../terminal/exit-codes.ts';
+import { CommandError, type ExitCode, exitCodes, exitCodesHelp } from '../../terminal/exit-codes.ts';
 import { type Column, printable, renderData, renderTable } from '../../terminal/output.ts';
 
 interface ImportFlags extends ConnectionFlags {
@@ -52,12 +52,25 @@ async function importConsul(url: string, flags: ImportFlags, io: CommandIo): Pro
     throw new CommandError(`${flags.url} does not respond as a member does`, exitCodes.usage, hint);
   }
   const copies: Copy[] = [];
-  for (const entry of entries) copies.push(await copyInstance(entry, flags.dryRun ? null : manifest, validSeconds));
+  let exitCode: ExitCode = exitCodes.failure;
+  const noteForbidden = () => {
+    exitCode = exitCodes.unauthorized;
+  };
+  // A token for some services or environments copies what it may. Without any right to write, the import stops at once.
+  const onForbidden = !flags.dryRun && (await mayWrite(manifest)) ? noteForbidden : undefined;
+  for (const entry of entries) {
+    copies.push(await copyInstance(entry, flags.dryRun ? null : manifest, validSeconds, onForbidden));
+  }
   io.write((await renderData(copies, flags.output)) ?? `${renderTable(columns(flags), copies, io.colour)}\n`);
   const warnings = [...warningsAbout(copies, flags), ...(await leftoversIn(consul, entries))];
   for (const warning of warnings) io.writeError(`warning: ${printable(warning)}\n`);
   const failed = copies.filter(({ result }) => result === 'failed').length;
-  if (failed > 0) throw new CommandError(`${failed} of ${copies.length} instances could not be copied`);
+  if (failed > 0) throw new CommandError(`${failed} of ${copies.length} instances could not be copied`, exitCode);
+}
+
+async function mayWrite(manifest: ConsulApi): Promise<boolean> {
+  const response = await manifest.send({ method: 'GET', path: '/v1/whoami' });
+  return bodyOf(response, z.object({ write: z.array(z.string()).min(1) })) !== null;
 }
 
 function consulAt(url: string, timeoutMs: number): ConsulApi {

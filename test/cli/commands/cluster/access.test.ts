@@ -1,0 +1,198 @@
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
+import { redeem } from '../../../../src/transport/tls/invitations.ts';
+import { adminToken, ca, type Secured, startSecured, temporaryDirectory } from '../../../server/security/secured.ts';
+import { run } from '../../command-line.ts';
+import { type PreparedAnswer, ScriptedMember, type SeenRequest, statusOf } from '../../scripted-member.ts';
+
+async function scripted(answer: (request: SeenRequest) => PreparedAnswer): Promise<ScriptedMember> {
+  const member = await ScriptedMember.start(answer);
+  onTestFinished(() => member.stop());
+  return member;
+}
+
+describe('at a secured member', () => {
+  let member: Secured;
+  let folder: string;
+  let staging: string;
+  const as = (token: string, line: string, input = '') =>
+    run([...line.split(' '), '--url', member.url, '--ca', join(folder, 'ca.pem'), '--token', token], { input });
+  const create = async (line: string) => (await as(adminToken, `token create ${line}`)).out.trim();
+  const register = (token: string, id: string, environment: string) =>
+    as(token, `register web --id ${id} --version 1.0.0 --interface CLI=web --environment ${environment}`);
+
+  beforeAll(async () => {
+    const directory = temporaryDirectory();
+    folder = directory.path;
+    writeFileSync(join(folder, 'ca.pem'), ca);
+    member = await startSecured();
+    await vi.waitUntil(() => member.member.featureLevel >= 9, 20_000);
+    staging = await create('staging --write * --environment staging --environment development,staging');
+    return () => member.stop().finally(directory.remove);
+  });
+
+  test.each(['token list', 'token history', 'whoami'])('%s shows the environments', async (command) => {
+    const { out } = await as(command === 'whoami' ? staging : adminToken, command);
+    expect(out).toMatch(/write \*.*(staging, development|development, staging)/);
+  });
+
+  test('register, drain and apply name the environment that the token may not change', async () => {
+    await register(adminToken, 'live', 'production');
+    const entry = (id: string, environment: string) => ({
+      name: 'web',
+      id,
+      interfaces: { CLI: 'web' },
+      metadata: { environment },
+    });
+    const services = [entry('new', 'production'), entry('own', 'staging')];
+    const applied = await as(staging, 'apply -', JSON.stringify({ services }));
+    expect(applied.out).toBe('rejected web/new\ncreated web/own\n');
+    for (const outcome of [
+      applied,
+      await register(staging, 'new', 'production'),
+      await as(staging, 'drain web live'),
+    ]) {
+      expect(outcome).toMatchObject({ code: 5, err: expect.stringMatching(/production.*\[forbidden\]/) });
+    }
+  });
+
+  test('import copies the instances of the environments of its token, and names the others', async () => {
+    const entries = ['production', 'staging'].map((environment) => ({
+      Node: { Node: 'n1', Address: '127.0.0.1' },
+      Service: { ID: environment, Service: 'shop', Address: '', Port: 80, Tags: [], Meta: { environment } },
+      Checks: [],
+    }));
+    const bodies: Record<string, unknown> = {
+      '/v1/catalog/services': { shop: [] },
+      '/v1/health/service/shop': entries,
+    };
+    const consul = await scripted(({ url }) => ({ body: bodies[url.pathname] ?? [] }));
+    const { code, out, err } = await as(staging, `import consul ${consul.url}`);
+    expect(out).toMatch(/production .* failed\n.*staging .* copied\n/);
+    expect([code, err]).toEqual([5, expect.stringMatching(/production on 127.0.0.1: .*environment/)]);
+  });
+
+  test('a token for backups saves a backup and nothing more, and the audit names it', async () => {
+    const token = await create('nightly --backup');
+    expect((await as(token, 'whoami')).out).toMatch(/nightly .*backup/);
+    expect((await as(token, `snapshot save ${join(folder, 'backup')}`)).code).toBe(0);
+    for (const command of ['token list', 'member invite', 'member invitations', 'audit']) {
+      expect((await as(token, command)).code, command).toBe(5);
+    }
+    expect((await as(adminToken, 'audit --since 1h')).out).toMatch(/ nightly +127.0.0.1 +\S+ +done\n/);
+  });
+
+  test('invitations are listed until they are revoked, used, or their token is deleted', async () => {
+    const token = await create('contractor --admin');
+    const invite = async (creator: string) => (await member.ask(creator, 'POST', '/v1/cluster/invitations', {})).body;
+    const [orphan, revoked, used] = [await invite(token), await invite(adminToken), await invite(adminToken)];
+    const ids = async () =>
+      JSON.parse((await as(adminToken, 'member invitations -o json')).out).map(({ id }: { id: string }) => id);
+    const use = (invitation: typeof used) =>
+      redeem(invitation.address, invitation.token, () => ({ address: '127.0.0.1:1' }));
+    expect(await ids()).toEqual([orphan.id, revoked.id, used.id]);
+    await as(adminToken, 'token delete contractor');
+    await expect(use(orphan)).rejects.toThrow(/token that created it was deleted/);
+    expect((await as(adminToken, `member revoke ${revoked.id}`)).code).toBe(0);
+    await expect(use(revoked)).rejects.toThrow(/does not accept the invitation/);
+    await use(used);
+    expect(await ids()).toEqual([]);
+    expect((await as(adminToken, `member revoke ${used.id}`)).code).toBe(3);
+    expect((await as(adminToken, 'audit')).out).toMatch(
+      new RegExp(`use-invitation .*${used.id}.* admin-token .* done`),
+    );
+  });
+});
+
+test.each([
+  ['--admin --environment staging', /admin token cannot be limited/],
+  ['--read --environment staging', /limits only writes/],
+])('token create refuses %s', async (flags, message) => {
+  const member = await scripted(() => ({}));
+  const { code, err } = await run(['token', 'create', 'a', ...flags.split(' '), '--url', member.url]);
+  expect([code, err, member.requests]).toEqual([2, expect.stringMatching(message), []]);
+});
+
+test('token create deletes a token that has come back without its environments, and never prints it', async () => {
+  const member = await scripted(() => ({
+    status: 201,
+    body: { name: 'a', write: ['*'], admin: false, token: 'mft_x' },
+  }));
+  const { code, out, err } = await run([
+    'token',
+    'create',
+    'a',
+    '--write',
+    '*',
+    '--environment',
+    'staging',
+    '--url',
+    member.url,
+  ]);
+  expect([code, out, err]).toEqual([1, '', expect.stringContaining('upgrade all members')]);
+  expect([member.last.method, member.last.url.pathname]).toEqual(['DELETE', '/v1/tokens/a']);
+});
+
+test('token create sends no new field for a token that an earlier release can create', async () => {
+  const member = await scripted(({ body }) => ({ status: 201, body }));
+  await run(['token', 'create', 'a', '--write', 'a', '--url', member.url]);
+  expect(member.last.body).toEqual({ name: 'a', write: ['a'], admin: false });
+});
+
+test('whoami shows the environments of each rule that a JWT matches', async () => {
+  const grants = [{ write: ['*'], environments: ['staging'] }, { write: ['web'] }];
+  const body = { kind: 'workload', name: 'ci', write: ['*', 'web'], admin: false, grants, expires_at: null };
+  const member = await scripted(() => ({ body }));
+  expect((await run(['whoami', '--url', member.url])).out).toContain(' write * in staging; write web ');
+});
+
+test('audit reads pages up to --limit, and escapes the text of clients', async () => {
+  const entry = {
+    at: 'now',
+    operation: 'invite',
+    identity: 'a\u001b[2J\n\u202e',
+    address: '::1',
+    member: 'a',
+    result: 'done',
+    count: 1,
+  };
+  const member = await scripted(({ url }) => ({
+    body: { entries: Array(Number(url.searchParams.get('limit'))).fill(entry), next: 7 },
+  }));
+  const { out, err } = await run(['audit', '--limit', '1001', '--url', member.url]);
+  expect(member.requests.map(({ url }) => url.search)).toEqual(['?limit=1000', '?limit=1&before=7']);
+  expect([out.trimEnd().split('\n').length, out.includes('\u001b'), out.includes('\u202e')]).toEqual([
+    1002,
+    false,
+    false,
+  ]);
+  expect(err).toContain('Raise --limit');
+});
+
+test('the commands for invitations ask every member, and fail if a member does not respond', async () => {
+  const addresses: string[] = [];
+  const start = (node: string, id: string) =>
+    scripted(({ url }) => {
+      const members = statusOf().members.map((each, i) => ({ ...each, rest_address: addresses[i] ?? '' }));
+      const invitations = [{ id, node: 'node-4', role: 'voter', created_by: 'ops', expires_at: 'soon' }];
+      return {
+        body: url.pathname === '/v1/cluster' ? statusOf('node-1', { node, members }) : { member: node, invitations },
+      };
+    });
+  const [first, second] = [await start('node-1', 'aaaaaaaaaaaa'), await start('node-2', 'bbbbbbbbbbbb')];
+  addresses.push(first.url, second.url);
+  const command = (...words: string[]) => run(['member', ...words, '--url', first.url]);
+  expect(await command('invitations')).toEqual({
+    code: 4,
+    out: expect.stringMatching(/aaaaaaaaaaaa .*node-1.*\nbbbbbbbbbbbb .*node-2/),
+    err: expect.stringContaining('node-3 does not respond'),
+  });
+  expect((await command('revoke', 'bbbbbbbbbbbb')).code).toBe(0);
+  expect(second.last.method).toBe('DELETE');
+  expect(await command('revoke', 'cccccccccccc')).toMatchObject({
+    code: 4,
+    err: expect.stringContaining('may still be open'),
+  });
+  expect(await command('revoke', 'mjt_secret')).toMatchObject({ code: 2, err: expect.not.stringContaining('mjt_') });
+});
