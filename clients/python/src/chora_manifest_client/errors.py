@@ -57,7 +57,7 @@ class UnauthorizedError(ManifestError):
 
 
 class ForbiddenError(ManifestError):
-    """The token does not allow this."""
+    """The token does not allow this, for example because it is limited to other services or environments."""
 
 
 class ServiceNotFoundError(ManifestError):

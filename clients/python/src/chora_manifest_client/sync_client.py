@@ -141,6 +141,7 @@ class SyncManifestClient(HistoryCalls):
 
         Raises:
             ValidationError, DependencyNotFoundError, UnauthorizedError, RateLimitError: the registry rejected it.
+            ForbiddenError: the token may not change this service, or the instances of this environment.
             OutcomeUnknownError: it was not confirmed. Register again with ``details["instance_id"]`` as ``instance_id``.
             UnavailableError: no member could be reached.
         """
