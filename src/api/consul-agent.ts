@@ -1,10 +1,12 @@
+import { crossingOf, outsideEnvironments } from '../model/access/environments.ts';
 import { type CheckResult, maxChecks } from '../model/checks/checks.ts';
 import { type CompatService, consulKey } from '../model/compat.ts';
 import type { CheckDefinition, ServiceDefinition } from '../model/consul/definitions.ts';
 import { toDefinition, toRegistration } from '../model/consul/mapping.ts';
 import { RegistryError } from '../model/errors.ts';
 import type { Instance } from '../model/machine.ts';
-import type { ServedOptions } from '../model/service.ts';
+import type { Registration } from '../model/records.ts';
+import type { InstanceKey, ServedOptions } from '../model/service.ts';
 import { renewOne } from './heartbeats.ts';
 import type { Permissions, Services } from './operation-context.ts';
 
@@ -68,9 +70,10 @@ export class ConsulAgent {
     }
     const isHeartbeat = result.status === 'passing' && instance.checks?.[position]?.status === 'passing';
     if (!isHeartbeat && this.#options.overLimit) throw this.#options.overLimit;
+    if (!isHeartbeat) this.#caller.requireValidToken();
     try {
-      if (isHeartbeat) await renewOne(this.#services, { name, id }, this.#options);
-      else await this.#compat.setCheck({ name, id, check, ...result }, this.#options);
+      if (isHeartbeat) await renewOne(this.#services, { name, id }, this.#optionsFor(name));
+      else await this.#compat.setCheck({ name, id, check, ...result }, this.#optionsFor(name));
     } catch (error) {
       throw hasCode(error, 'service_gone', 'service_not_found') ? unknown('check', check) : error;
     }
@@ -80,7 +83,7 @@ export class ConsulAgent {
   async drain(id: string, reason: string | null): Promise<void> {
     const instance = await this.#find('service', id);
     if (!instance) throw unknown('service', id);
-    await this.#compat.drain(instance.registration, reason, this.#options);
+    await this.#compat.drain(instance.registration, reason, this.#optionsFor(instance.registration.name));
   }
 
   /** Reads, changes and writes a service. If another write has changed the service in between, it begins again. */
@@ -93,14 +96,15 @@ export class ConsulAgent {
       const before = await this.#find(kind, id);
       const service = change(before ? toDefinition(before.registration) : null);
       const { body, compat } = toRegistration(service);
-      this.#checkRight(body);
+      const refusal = this.#caller.refusalToChange(body) ?? this.#refusalAtBoundary(body, 'after');
+      if (refusal) throw refusal;
       await this.#refuseTakenIds(service, before);
       const isRenamed = before !== undefined && before.registration.name !== body.name;
       try {
         await this.#compat.register(
           before && !isRenamed ? { ...body, lease_id: before.leaseId } : body,
           compat,
-          this.#options,
+          this.#optionsFor(body.name),
         );
         // The instance with the old name is removed last, so that it stays if the new registration is rejected.
         if (isRenamed) await this.#remove(before);
@@ -127,7 +131,7 @@ export class ConsulAgent {
 
   async #remove({ registration: { name, id } }: Instance): Promise<void> {
     try {
-      await this.#services.registry.deregister({ name, id }, this.#options);
+      await this.#services.registry.deregister({ name, id }, this.#optionsFor(name));
     } catch (error) {
       if (!hasCode(error, 'service_not_found')) throw error;
     }
@@ -136,13 +140,31 @@ export class ConsulAgent {
   /** @throws RegistryError if the caller must not change the instance */
   async #find(kind: 'service' | 'check', id: string, options = this.#options): Promise<Instance | undefined> {
     const instance = await this.#compat.find(consulKey(this.#agent, kind, id), options);
-    if (instance) this.#checkRight(instance.registration);
+    if (!instance) return undefined;
+    const { registration } = instance;
+    // A stale read can show an old environment, so only the write itself may refuse because of it.
+    const isCurrent = options.consistency !== 'stale';
+    const refusal =
+      this.#caller.refusalToChange(registration) ?? (isCurrent && this.#refusalAtBoundary(registration, 'before'));
+    if (refusal) throw refusal.code === 'forbidden' ? heldByOther(kind, id, registration, refusal) : refusal;
     return instance;
   }
 
-  #checkRight(target: { readonly name: string }): void {
-    const refusal = this.#caller.refusalToChange(target);
-    if (refusal) throw refusal;
+  /**
+   * The registry enforces the environments with each write. This earlier check is needed because a change of the name
+   * takes two writes, and the first must not succeed if the second is forbidden.
+   */
+  #refusalAtBoundary(
+    target: InstanceKey & Pick<Registration, 'metadata'>,
+    side: 'before' | 'after',
+  ): RegistryError | null {
+    const { environments } = this.#optionsFor(target.name);
+    const crossing = environments && crossingOf(environments, target);
+    return crossing ? outsideEnvironments(target, { ...crossing, side }, environments, 'Meta.environment') : null;
+  }
+
+  #optionsFor(service: string): ServedOptions {
+    return this.#caller.optionsFor(service, this.#options);
   }
 }
 
@@ -155,6 +177,21 @@ function withChecks(service: ServiceDefinition, more: readonly CheckDefinition[]
 export function unknown(kind: 'service' | 'check', id: string): RegistryError {
   const message = `Unknown ${kind} ID ${quoted(id)}. Ensure that the ${kind} ID is passed, not the ${kind} name.`;
   return new RegistryError('service_not_found', message);
+}
+
+/** The request names only an id, so the caller may not know that the id belongs to another service. */
+function heldByOther(
+  kind: 'service' | 'check',
+  id: string,
+  holder: Registration,
+  refusal: RegistryError,
+): RegistryError {
+  const { name = holder.name, agent = '' } = holder.compat?.consul ?? {};
+  const place = agent === '' ? 'in this cluster' : `at the agent ${agent}`;
+  return new RegistryError(
+    'forbidden',
+    `The ${kind} ID ${quoted(id)} ${place} belongs to the service ${quoted(name)}. ${refusal.message} If that is not your instance, choose another ID, or ask its owner or an admin to deregister it.`,
+  );
 }
 
 /** The registry's own message names the three lease times, which Consul's clients never set. */

@@ -43,9 +43,9 @@ const unsupportedChecks = [
  */
 export function parseService(body: unknown, agent: string, source: string): ServiceDefinition {
   const fields = fieldsOfBody(body, known.serviceFields);
-  const name = fields.text('Name');
+  const name = lineIn(fields, 'Name');
   if (name === '') throw invalid('Missing service name. Set Name.');
-  const id = fields.text('ID') || name;
+  const id = lineIn(fields, 'ID') || name;
   if (Math.max(id.length, name.length) > maxIdCharacters) {
     throw invalid(`ID and Name must have at most ${maxIdCharacters} characters.`);
   }
@@ -59,15 +59,18 @@ export function parseService(body: unknown, agent: string, source: string): Serv
   }
   // Manifest ignores the locality, but reports a misspelled field in it as Consul does.
   fields.object('Locality', known.localityFields);
-  const address = fields.text('Address') || source;
+  const address = lineIn(fields, 'Address') || source;
   if (['0.0.0.0', '::', '[::]'].includes(address))
     throw invalid('Invalid service address. Use the address at which clients reach the machine.');
   const ports = fields
     .objects('Ports', known.portFields)
-    .map((each) => ({ Name: each.text('Name'), Port: each.count('Port'), Default: each.flag('Default') }));
+    .map((each) => ({ Name: lineIn(each, 'Name'), Port: each.count('Port'), Default: each.flag('Default') }));
   const tagged = fields
     .objectMap('TaggedAddresses', known.taggedAddressFields)
-    .map(([tag, each]) => [tag, { Address: each.text('Address'), Port: each.count('Port') }]);
+    .map(([tag, each]) => [
+      asLine(tag, 'TaggedAddresses'),
+      { Address: lineIn(each, 'Address'), Port: each.count('Port') },
+    ]);
   const checks = [
     fields.object('Check', known.embeddedCheckFields),
     ...fields.objects('Checks', known.embeddedCheckFields),
@@ -78,7 +81,7 @@ export function parseService(body: unknown, agent: string, source: string): Serv
     name,
     address,
     port: fields.count('Port') || (ports.find((each) => each.Default)?.Port ?? 0),
-    tags: fields.texts('Tags'),
+    tags: tagsIn(fields),
     meta: metaIn(fields),
     weights: weightsIn(fields),
     others: {
@@ -88,7 +91,7 @@ export function parseService(body: unknown, agent: string, source: string): Serv
     },
     checks: checks.map((check, position) => {
       const defaultId = checks.length === 1 ? `service:${id}` : `service:${id}:${position + 1}`;
-      return checkIn(check, check.text('CheckID') || defaultId, check.text('Name') || `Service '${name}' check`);
+      return checkIn(check, lineIn(check, 'CheckID') || defaultId, lineIn(check, 'Name') || `Service '${name}' check`);
     }),
   };
 }
@@ -96,9 +99,9 @@ export function parseService(body: unknown, agent: string, source: string): Serv
 /** @throws RegistryError as `parseService` */
 export function parseCheck(body: unknown): { readonly serviceId: string; readonly definition: CheckDefinition } {
   const fields = fieldsOfBody(body, known.standaloneCheckFields);
-  const [name, serviceId] = [fields.text('Name'), fields.text('ServiceID')];
+  const [name, serviceId] = [lineIn(fields, 'Name'), fields.text('ServiceID')];
   if (name === '') throw invalid('Missing check name. Set Name.');
-  const definition = checkIn(fields, fields.text('ID') || fields.text('CheckID') || name, name);
+  const definition = checkIn(fields, lineIn(fields, 'ID') || lineIn(fields, 'CheckID') || name, name);
   if (serviceId !== '') return { serviceId, definition };
   throw new RegistryError('not_found', 'Manifest has no checks of nodes. Set ServiceID.');
 }
@@ -112,6 +115,25 @@ export function parseCheckUpdate(body: unknown): { readonly status: CheckStatus;
 function fieldsOfBody(body: unknown, names: readonly string[]): Fields {
   checkJson(body);
   return new Fields(body, names);
+}
+
+function lineIn(fields: Fields, field: string): string {
+  return asLine(fields.text(field), field);
+}
+
+/** Consul's own tools print names, ids and addresses raw, so such characters could control a terminal or disguise a name. */
+function asLine(text: string, field: string): string {
+  const [character] = /[\p{Cc}\p{Bidi_Control}]/u.exec(text) ?? [];
+  if (character === undefined) return text;
+  const code = character.charCodeAt(0).toString(16).toUpperCase().padStart(4, '0');
+  throw invalid(`Invalid ${field}: it contains the control character U+${code}. Remove that character.`);
+}
+
+/** A tag can hold several lines of configuration for a proxy, so it may contain tabs and line breaks. */
+function tagsIn(fields: Fields): readonly string[] {
+  const tags = fields.texts('Tags');
+  for (const tag of tags) asLine(tag.replace(/[\t\n\r]/g, ''), 'Tags');
+  return tags;
 }
 
 function statusIn(text: string): CheckStatus {

@@ -20,7 +20,7 @@ export function nativeName(name: string): string {
 
 /** Converts a service of Consul into a registration. It is permanent, because Consul's clients send no heartbeats. */
 export function toRegistration(service: ServiceDefinition): {
-  readonly body: RegistrationBody;
+  readonly body: RegistrationBody & Pick<Registration, 'id' | 'metadata'>;
   readonly compat: Compat;
 } {
   const { agent, id, name, tags, meta, checks } = service;
@@ -69,7 +69,9 @@ function interfacesOf({ address, port, meta, checks, others }: ServiceDefinition
 function metadataOf({ meta, tags }: ServiceDefinition): Metadata {
   const entries = Object.entries(meta).filter(([key, value]) => metadataSchema.safeParse({ [key]: value }).success);
   const valid = fitting([...new Set(tags.filter(isTag))]).slice(0, maxIndexedValues);
-  return { ...Object.fromEntries(fitting(entries)), ...(valid.length > 0 && { tags: valid }) };
+  // The environment decides who may change the instance, so it is kept however large the rest of `Meta` is.
+  const environment = entries.filter(([key]) => key === 'environment');
+  return { ...Object.fromEntries([...fitting(entries), ...environment]), ...(valid.length > 0 && { tags: valid }) };
 }
 
 function fitting<T>(values: readonly T[]): T[] {

@@ -1,4 +1,5 @@
 import { isLoopback } from '../../base/loopback.ts';
+import { hasSecret } from './secret-in-address.ts';
 
 export interface AddressUse {
   /** Whether the registration came from another machine, in which case `localhost` is a mistake. */
@@ -25,8 +26,8 @@ const networkAddress =
 export function addressProblems(address: string, { isRemote, isEndpoint }: AddressUse): string[] {
   if (ordinary.test(address)) return [];
   const problems: string[] = [];
-  if (/:\/\/[^/?#@:]*:[^/?#]+@|[?&](password|(access_|auth_)?token|api_?key|secret)=[^&]/i.test(address)) {
-    problems.push('The address contains a password, and everybody can read it without a token. Remove it.');
+  if (hasSecret(address)) {
+    problems.push('The address contains a password, and every reader of the registry can see it. Remove it.');
   }
   const isChecked = isEndpoint || networkAddress.test(address);
   if (isChecked && /\$[{(]|\{\{/.test(address)) return [...problems, unreplaced];

@@ -34,6 +34,7 @@ export const sharedOptions = [
   'consul-ids',
   'datacenter',
   ...servingOptions,
+  'check-only',
 ] as const;
 
 /** Hashes the value of each shared option. Members exchange the hashes, because some values are secret. */

@@ -1,3 +1,4 @@
+import { printable } from '../../base/text/printable.ts';
 import {
   type AuditEntry,
   type AuditNote,
@@ -81,7 +82,7 @@ export class LocalAudit implements AuditService {
     this.#isStopped = true;
     this.#cancelGathering?.();
     this.#cancelRetry?.();
-    const entries = this.#queue.size + (this.#command?.reports.length ?? 0);
+    const entries = this.#queue.size + this.#queue.takeDropped() + (this.#command?.reports.length ?? 0);
     if (entries > 0) this.#warnOfLoss(entries);
   }
 
@@ -181,7 +182,7 @@ function reportOf(note: AuditNote, isRead: boolean, atMs: number): AuditReport {
 
 /** A refused caller chooses some of the texts, and an admin reads them in a terminal. */
 function storable(text: string): string {
-  return text.slice(0, maxAuditCharacters).replace(/[\p{Cc}\p{Cs}\p{Bidi_Control}]/gu, '\ufffd');
+  return printable(text.slice(0, maxAuditCharacters));
 }
 
 function toEntry(stored: StoredAuditEntry): AuditEntry {

@@ -92,3 +92,58 @@ test.each([
   await agentAt('10.0.0.2', token, own)('service/register', { Name: 'web' });
   expect((await agentAt('10.0.0.3', token, own)('services')).body).toMatchObject({ web: { Address } });
 });
+
+test('a token changes only the services of its environments', async () => {
+  const ofStaging = await member.create('staging', { write: ['*'], environments: ['staging'] });
+  const [web, staging] = [agentAt('10.0.1.1'), agentAt('10.0.1.1', ofStaging)];
+  const Check = { TTL: '10m', Status: 'passing' };
+  await web('service/register', { Name: 'web', Meta: { environment: 'production' }, Check });
+  // The native metadata has no room for all of this `Meta`.
+  const large = Object.fromEntries(Array.from({ length: 63 }, (_, at) => [`a${at}`, 'x'.repeat(41)]));
+  const Meta = { environment: 'staging' };
+  expect((await staging('service/register', { Name: 'shop', Meta: { ...large, ...Meta }, Check })).status).toBe(200);
+  const before = await read('health/state/any');
+  const ofService = (id: string): readonly [string, unknown?][] => [
+    [`check/pass/service:${id}`],
+    [`check/fail/service:${id}`],
+    [`check/update/service:${id}`, { Status: 'warning' }],
+    [`service/maintenance/${id}?enable=true`],
+    [`check/deregister/service:${id}`],
+    ['check/register', { Name: 'a', ServiceID: id, TTL: '10m' }],
+    ['service/register', { Name: id, Meta }],
+    ['service/register', { Name: 'renamed', ID: id, Meta }],
+    [`service/deregister/${id}`],
+  ];
+  for (const attempt of ofService('web')) expect((await staging(...attempt)).status, attempt[0]).toBe(403);
+  for (const outside of [{}, { environment: 'production' }, { environment: 'prod' }]) {
+    const refusal = { status: 403, body: expect.stringContaining('Set Meta.environment to staging') };
+    for (const Name of ['shop', 'new'])
+      expect(await staging('service/register', { Name, Meta: outside })).toEqual(refusal);
+  }
+  expect(await read('health/state/any')).toEqual(before);
+  for (const attempt of ofService('shop')) expect((await staging(...attempt)).status, attempt[0]).toBe(200);
+});
+
+test('the refusal of a taken id names the service that has the id', async () => {
+  await agentAt('10.0.1.2', ofShop)('service/register', { Name: 'shop', ID: 'web' });
+  expect(await agentAt('10.0.1.2')('service/register', { Name: 'web' })).toEqual({
+    status: 403,
+    body: expect.stringMatching(/ID "web" at the agent 10.0.1.2 belongs to the service "shop".*choose another ID/),
+  });
+});
+
+test.each(['\u001b', '\u009b', '\u202e'])('names, ids, addresses and tags must not contain %j', async (character) => {
+  const text = `a${character}`;
+  for (const fields of [
+    { Name: text, ID: 'a' },
+    { ID: text },
+    { Address: text },
+    { Tags: [text] },
+    { TaggedAddresses: { lan: { Address: text } } },
+    { Check: { CheckID: text, TTL: '10m' } },
+    { Check: { Name: text, TTL: '10m' } },
+  ]) {
+    const response = await agentAt('10.0.1.3')('service/register', { Name: 'web', ...fields });
+    expect(response).toEqual({ status: 400, body: expect.stringContaining('control character U+') });
+  }
+});
