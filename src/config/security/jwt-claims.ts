@@ -48,9 +48,8 @@ export function conditionsOf(claims: Readonly<Record<string, unknown>>, parent: 
 /** Returns the text of a pattern that a claim must contain literally. */
 export const literalOf = (pattern: unknown): string => String(pattern).replace(placeholder, '').replaceAll('*', '');
 
-/** Returns why a condition is invalid or can never match, or `null` if it is valid. */
-export function problemOf({ path, alternatives }: Condition): string | null {
-  if (path[0]?.startsWith('/')) return 'write a nested claim with dots, such as "kubernetes.io.namespace"';
+/** Returns why a condition is invalid, or `null`. Any text is valid, because earlier releases started with any text. */
+export function problemOf({ alternatives }: Condition): string | null {
   if (alternatives.length === 0) return 'an empty list never matches; name at least one value';
   for (const value of alternatives) {
     if (typeof value === 'number' && !Number.isSafeInteger(value)) {
@@ -58,9 +57,6 @@ export function problemOf({ path, alternatives }: Condition): string | null {
     }
     if (value === '' || !['string', 'number', 'boolean'].includes(typeof value)) {
       return 'give a text, a number, true or false, or a list of them; put a text such as "{name}" in quotes';
-    }
-    if (literalOf(value).length > mostClaimCharacters) {
-      return `a claim of more than ${mostClaimCharacters} characters never matches; shorten the pattern with *`;
     }
   }
   const captured = new Set(alternatives.map((value) => placeholdersIn(String(value)).sort().join()));

@@ -5,7 +5,6 @@ import { namePattern } from '../../model/validation/token-request.ts';
 import {
   type ClaimPattern,
   conditionsOf,
-  expressionOf,
   isMap,
   literalOf,
   placeholder,
@@ -76,7 +75,7 @@ type Problem = readonly [path: readonly string[], message: string];
 /** All callers of an issuer can have the same value in these claims. */
 const commonClaims = ['iss', 'aud', 'azp', 'client_id', 'typ', 'email_verified'];
 
-function* problemsOfClaims({ issuer, claims, write, admin, backup }: JwtIssuer): Generator<Problem> {
+function* problemsOfClaims({ claims, write, admin, backup }: JwtIssuer): Generator<Problem> {
   const conditions = conditionsOf(claims);
   for (const condition of conditions) {
     const problem = problemOf(condition);
@@ -86,21 +85,6 @@ function* problemsOfClaims({ issuer, claims, write, admin, backup }: JwtIssuer):
   if (new Set(captured).size < captured.length) return yield [['claims'], 'use each {placeholder} only once'];
   if (!write.flatMap(placeholdersIn).every((each) => captured.includes(each))) {
     yield [['write'], 'each {placeholder} must be in one of the claims'];
-  }
-
-  const patternsOf = (claim: string) => [claims[claim] ?? '*'].flat().map(String);
-  if (!patternsOf('iss').some((pattern) => expressionOf(pattern).test(issuer))) {
-    yield [['claims', 'iss'], 'it differs from "issuer", so the rule never matches; remove this claim'];
-  }
-  const canBeInDomain = (pattern: string) => {
-    const [start = ''] = pattern.split(/[*{]/);
-    return `${issuer}/`.startsWith(start) || start.startsWith(`${issuer}/`);
-  };
-  if (/^spiffe:\/\/[^/]+$/.test(issuer) && !patternsOf('sub').some(canBeInDomain)) {
-    yield [['claims', 'sub'], `it is outside the trust domain, so the rule never matches; begin it with ${issuer}/`];
-  }
-  if (claims.email !== undefined && String(claims.email_verified) === 'false') {
-    yield [['claims', 'email_verified'], 'an address that is not verified never matches; remove this claim'];
   }
 
   const hasWildcard = conditions.some(({ alternatives }) =>

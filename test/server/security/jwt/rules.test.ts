@@ -159,6 +159,13 @@ test('a rule for people needs no audience, and a new member can read its normal 
   expect(normalFormOf(JSON.parse(text)[0])).toBe(text);
 });
 
+test.each([{ a: 'x'.repeat(501) }, { '/a/b': 'c' }, { iss: 'https://other.example' }])(
+  'a rule that earlier releases accepted still loads, although it may match nothing: %j',
+  (claims) => {
+    expect(JSON.parse(normalFormOf({ issuer, audience: 'manifest', claims }))).toMatchObject([{ claims }]);
+  },
+);
+
 test.each([
   [{ claims: { groups: [] } }, '"claims.groups": an empty list never matches'],
   [{ claims: { a: {} } }, '"claims.a": give a text'],
@@ -166,13 +173,8 @@ test.each([
   // YAML reads a placeholder without quotes as this map.
   [{ claims: { sub: { name: null } } }, 'such as "{name}" in quotes'],
   [{ claims: { id: 2 ** 60 } }, 'put it in quotes'],
-  [{ claims: { a: 'x'.repeat(501) } }, 'shorten the pattern'],
-  [{ claims: { '/a/b': 'c' } }, 'write a nested claim with dots'],
   [{ claims: { a: ['{x}', 'y'] } }, 'the same {placeholders}'],
   [{ claims: { a: '{x}', b: { c: '{x}' } } }, 'only once'],
-  [{ claims: { iss: 'https://other.example' } }, 'differs from "issuer"'],
-  [{ issuer: 'spiffe://a.example', keys: 'file', claims: { sub: 'spiffe://b.example/*' } }, 'outside the trust domain'],
-  [{ claims: { email: 'a@b.example', email_verified: false } }, 'not verified never matches'],
   [{ admin: true, claims: { sub: '*' } }, '"admin": these claims could give the right to every caller'],
   [{ admin: true, claims: { email: '*@*' } }, 'name a group or a subject'],
   [{ admin: true, claims: { groups: ['ops', '*'] } }, 'name a group or a subject'],
