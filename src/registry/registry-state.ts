@@ -49,8 +49,8 @@ export class RegistryState {
     supportedLevel = latestLevel,
   ): Sliced<RegistryState> {
     const state = new RegistryState(limits, supportedLevel);
-    const { header, instances, tombstones, requests, tokens, tokenChanges, clusterEvents, audit, ...unrestored } =
-      capture;
+    const { header, instances, ...sections } = capture;
+    const { tombstones, requests, tokens, tokenChanges, clusterEvents, audit, ...unrestored } = sections;
     // A new section of the snapshot fails to compile here until this function restores it.
     unrestored satisfies Record<string, never>;
     state.#appliedIndex = header.appliedIndex;

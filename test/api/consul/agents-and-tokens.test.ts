@@ -124,6 +124,15 @@ test('a token changes only the services of its environments', async () => {
   for (const attempt of ofService('shop')) expect((await staging(...attempt)).status, attempt[0]).toBe(200);
 });
 
+test('the history names the token that fails a check', async () => {
+  const shop = agentAt('10.0.1.4', ofShop);
+  await shop('service/register', { Name: 'shop', Check: { TTL: '10m', Status: 'passing' } });
+  await shop('check/fail/service:shop');
+  const { changes } = (await member.member.registry.history({})).value;
+  const failures = changes.filter(({ type }) => type === 'status');
+  expect(failures.map(({ actor }) => actor)).toContainEqual(expect.stringMatching(/^shop /));
+});
+
 test('the refusal of a taken id names the service that has the id', async () => {
   await agentAt('10.0.1.2', ofShop)('service/register', { Name: 'shop', ID: 'web' });
   expect(await agentAt('10.0.1.2')('service/register', { Name: 'web' })).toEqual({

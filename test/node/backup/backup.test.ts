@@ -72,6 +72,22 @@ test('a restored cluster keeps the events of the old cluster, and records the re
   expect(value.changes.map(({ reason }) => reason)).toEqual(['the registry was restored from a backup']);
 });
 
+test('a restored cluster keeps the audit and the limits of tokens', async () => {
+  await cluster.start();
+  const rights = { write: ['*'], admin: false, environments: ['staging'], backup: true };
+  const note = { operation: 'create-token', identity: 'ops', address: '10.0.0.1', result: 'done' } as const;
+  await cluster.member('a').registry.tokens.create({ name: 'ci', ...rights }, 'a'.repeat(64), 'ops');
+  await cluster.member('a').audit.record(note, false);
+  await save(await cluster.member('a').backUp());
+  await cluster.stop();
+  cluster = await restoredCluster('b');
+  await cluster.start();
+  const { registry, audit } = cluster.member('c');
+  expect(await registry.tokens.list()).toMatchObject([rights]);
+  await audit.record(note, false);
+  expect((await audit.read({})).entries).toMatchObject([{ number: 2 }, { ...note, number: 1, member: 'a' }]);
+});
+
 test('a new cluster begins with the state at one revision, whichever member has the backup', async () => {
   await cluster.start();
   const { registry } = cluster.member('a');
