@@ -35,6 +35,7 @@ describeInBrowser('the web UI of a secure registry', () => {
         await page.getByLabel('Token', { exact: true }).fill(token);
         await page.getByRole('button', { name: 'Sign in' }).click();
       };
+      await page.getByText('can pose as any website').waitFor();
       await page.getByRole('link', { name: 'Continue at https://' }).click();
       await signIn('wrong');
       await page.getByText('The token is wrong').waitFor();

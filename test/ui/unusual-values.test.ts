@@ -27,6 +27,16 @@ describeInBrowser('unusual values', () => {
     await page.getByText('Cannot show the instance 10.0.0.1:9000: ').waitFor({ timeout: 30_000 });
   });
 
+  it('lose their bidirectional controls in text, tooltips and the title', async () => {
+    const text = 'invoice\u202efdp.exe \u2066\u202b';
+    await using registry = await startWith(instancesOf('mail', 1, { metadata: { description: text, owner: text } }));
+    await using page = await openUi(registry.url, { path: '/services/mail?instance=mail-1' });
+    await page.getByText('invoice\ufffdfdp.exe').first().waitFor();
+    expect(await page.content()).not.toMatch(/[\u202a-\u202e\u2066-\u2069]/);
+    await page.goto(`${registry.url}/ui/#/services/%E2%80%AEmail`);
+    await expect.poll(() => page.title()).toContain('\ufffdmail');
+  });
+
   it('do not reverse the other facts of a service', async () => {
     await using registry = await startWith(instancesOf('mail', 1, { metadata: { owner: '\u202eshop', region: 'eu' } }));
     await using page = await openUi(registry.url, { path: '/services/mail' });

@@ -1,0 +1,128 @@
+import { createServer, request } from 'node:http';
+import type { Page } from 'playwright-core';
+import { expect, it } from 'vitest';
+import { freePorts } from '../process/cluster.ts';
+import { clientSecret, listen, startMemberFor, startProvider } from '../server/sign-in/provider.ts';
+import { describeInBrowser, expectAccessible, openUi } from './browser.ts';
+import { instancesOf } from './registry.ts';
+
+const prefix = '/registry';
+const billing = '/services/billing?instance=billing-1';
+
+const button = (page: Page, name: string) => page.getByRole('button', { name, exact: true });
+
+/** Starts a provider, and a member with two instances behind a reverse proxy that serves it under a path prefix. */
+async function setUp() {
+  const [port = 0] = await freePorts(1);
+  const url = `http://127.0.0.1:${port}${prefix}`;
+  const provider = await startProvider(url);
+  const { member, url: memberUrl } = await startMemberFor({ issuer: provider.issuer });
+  const proxy = createServer((incoming, outgoing) => {
+    const { method, headers, url: path = '' } = incoming;
+    const forwarded = request(memberUrl + path.slice(prefix.length), { method, headers }, (response) =>
+      response.pipe(outgoing.writeHead(response.statusCode ?? 502, response.headers)),
+    );
+    incoming.pipe(forwarded).on('error', () => outgoing.destroy());
+    outgoing.on('close', () => forwarded.destroy());
+  });
+  await listen(proxy, port);
+  for (const [i, instance] of instancesOf('billing', 2).entries())
+    await member.registry.register({ ...instance, metadata: { environment: ['production', 'staging'][i] } });
+  const isDraining = async () =>
+    (await member.registry.getInstances('billing', {})).value.some((each) => each.draining);
+  return { url, provider, isDraining };
+}
+
+async function signInAs(page: Page, account: string, answer = 'Allow'): Promise<void> {
+  await page.getByRole('button', { name: 'Continue with 127.0.0.1' }).click();
+  await page.getByLabel('Account').fill(account);
+  await button(page, answer).click();
+}
+
+describeInBrowser('the sign-in through an OpenID provider', () => {
+  it('lets each group change only its own service and environment', async () => {
+    const { url, isDraining } = await setUp();
+    await using page = await openUi(url, { path: billing });
+    await page.getByRole('button', { name: 'Continue with' }).waitFor();
+    await expectAccessible(page);
+    if (process.env.SHOT) await page.screenshot({ path: '/tmp/signin-form.png' });
+
+    await signInAs(page, 'orderer');
+    await page.getByText('Your account "orderer@example.com" may not change billing.').waitFor();
+    expect(page.url()).toBe(`${url}/ui/#${billing}`);
+    const stored = String(await page.evaluate('Object.values(sessionStorage).join()'));
+    expect(stored).not.toContain(clientSecret);
+    const refusal = await fetch(`${url}/v1/services/billing/billing-1/maintenance`, {
+      method: 'PATCH',
+      headers: { authorization: `Bearer ${JSON.parse(stored).token}`, 'content-type': 'application/json' },
+      body: '{"draining":true}',
+    });
+    expect(refusal.status).toBe(403);
+    expect(await isDraining()).toBe(false);
+
+    await button(page, 'Sign out').click();
+    await signInAs(page, 'tester');
+    await page.getByText('may not change instances of billing in the environment production.').waitFor();
+    await page.goto(`${url}/ui/#/services/billing?instance=billing-2`);
+    await button(page, 'Drain billing-2').waitFor();
+
+    await page.goto(`${url}/ui/#${billing}`);
+    await button(page, 'Sign out').click();
+    await signInAs(page, 'biller');
+    await button(page, 'Drain billing-1').click();
+    await button(page, 'Drain').click();
+    await page.locator('.change', { hasText: 'biller@example.com' }).waitFor();
+    expect(await isDraining()).toBe(true);
+    expect(await page.getByRole('link', { name: 'Audit' }).count()).toBe(0);
+  });
+
+  it('lets an admin create a limited token, and names that person in the audit', async () => {
+    const { url } = await setUp();
+    await using page = await openUi(url, { path: '/tokens' });
+    await signInAs(page, 'operator');
+    await page.getByLabel('Name').fill('staging-deploy');
+    await page.getByLabel('Rights').selectOption('write');
+    await page.getByRole('textbox', { name: 'Services', exact: true }).fill('billing');
+    await page.getByLabel('Environments').fill('staging, development');
+    await page.getByLabel('May download backups').check();
+    if (process.env.SHOT) await page.screenshot({ path: '/tmp/signin-tokens.png' });
+    await button(page, 'Create token').click();
+    await page.getByRole('cell', { name: /billing.*staging.*backup/ }).waitFor();
+
+    await page.getByRole('link', { name: 'Audit' }).click();
+    await page.getByRole('row', { name: /operator@example.com create-token staging-deploy done/ }).waitFor();
+    await expectAccessible(page);
+    if (process.env.SHOT) await page.screenshot({ path: '/tmp/signin-audit.png' });
+    for (const width of [360, 740, 980]) {
+      await page.setViewportSize({ width, height: 700 });
+      if (process.env.SHOT) await page.screenshot({ path: `/tmp/signin-audit-${width}.png` });
+      expect.soft(await page.evaluate('document.documentElement.scrollWidth')).toBeLessThanOrEqual(width);
+    }
+  });
+
+  it('explains each failure, and offers to sign in again', async () => {
+    const { url, provider } = await setUp();
+    await using page = await openUi(url, { path: billing });
+    const alert = (text: string | RegExp) => page.getByRole('alert').filter({ hasText: text }).waitFor();
+    await signInAs(page, 'biller', 'Deny');
+    await alert('(access_denied). Sign in again and give your consent');
+    await signInAs(page, 'visitor');
+    await alert(/visitor@example.com.*no rule|no rule.*visitor@example.com/);
+    await signInAs(page, 'brief');
+    await alert('Your session has expired. Sign in again.');
+    expect(page.url()).toBe(`${url}/ui/#${billing}`);
+
+    await page.goto(`${url}/ui/?code=foreign&state=foreign`);
+    await alert('This tab did not start that sign-in');
+    expect(page.url()).toBe(`${url}/ui/`);
+
+    provider.stop();
+    // The member keeps the configuration of the provider for a moment.
+    const body = JSON.stringify({ issuer: provider.issuer, client_id: 'manifest', redirect_uri: `${url}/ui/` });
+    const start = () =>
+      fetch(`${url}/sign-in/start`, { method: 'POST', headers: { 'content-type': 'application/json' }, body });
+    await expect.poll(async () => (await start()).status, { timeout: 30_000 }).toBe(503);
+    await page.getByRole('button', { name: 'Continue with 127.0.0.1' }).click();
+    await alert('The member cannot reach the provider');
+  });
+});
