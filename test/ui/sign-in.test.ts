@@ -54,7 +54,7 @@ describeInBrowser('the sign-in through an OpenID provider', () => {
     expect(stored).not.toContain(clientSecret);
     const refusal = await fetch(`${url}/v1/services/billing/billing-1/maintenance`, {
       method: 'PATCH',
-      headers: { authorization: `Bearer ${JSON.parse(stored).token}`, 'content-type': 'application/json' },
+      headers: { authorization: `Bearer ${/"token":"([^"]+)/.exec(stored)?.[1]}`, 'content-type': 'application/json' },
       body: '{"draining":true}',
     });
     expect(refusal.status).toBe(403);
@@ -71,7 +71,7 @@ describeInBrowser('the sign-in through an OpenID provider', () => {
     await signInAs(page, 'biller');
     await button(page, 'Drain billing-1').click();
     await button(page, 'Drain').click();
-    await page.locator('.change', { hasText: 'biller@example.com' }).waitFor();
+    await button(page, 'Undrain billing-1').waitFor();
     expect(await isDraining()).toBe(true);
     expect(await page.getByRole('link', { name: 'Audit' }).count()).toBe(0);
   });
@@ -93,7 +93,7 @@ describeInBrowser('the sign-in through an OpenID provider', () => {
     await page.getByRole('row', { name: /operator@example.com create-token staging-deploy done/ }).waitFor();
     await expectAccessible(page);
     if (process.env.SHOT) await page.screenshot({ path: '/tmp/signin-audit.png' });
-    for (const width of [360, 740, 980]) {
+    for (const width of [360, 721, 961, 1241]) {
       await page.setViewportSize({ width, height: 700 });
       if (process.env.SHOT) await page.screenshot({ path: `/tmp/signin-audit-${width}.png` });
       expect.soft(await page.evaluate('document.documentElement.scrollWidth')).toBeLessThanOrEqual(width);

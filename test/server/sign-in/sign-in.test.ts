@@ -1,5 +1,7 @@
+import { readFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { describe, expect, it } from 'vitest';
+import { parse } from 'yaml';
 import type { SignInAttempt } from '../../../src/model/access/sign-in.ts';
 import { freePorts } from '../../process/cluster.ts';
 import { waitFor } from '../../process/wait-for.ts';
@@ -41,6 +43,32 @@ describe('the sign-in through an OpenID provider', () => {
     expect([...member.lines, ...other.lines].join()).not.toMatch(
       new RegExp(`${token}|${clientSecret}|${callback.attempt.code_verifier}`),
     );
+  });
+
+  it('gives each group its rights with the lines of the manual, and refuses other accounts', async () => {
+    const { issuer } = await startProvider(registryUrl);
+    const [, lines = ''] = /```yaml\n(.*?)```/s.exec(readFileSync('docs/sign-in.md', 'utf8')) ?? [];
+    const own = lines
+      .replaceAll('https://login.example.com', issuer)
+      .replace('/etc/manifest/client-secret', fileWith(clientSecret));
+    const { url } = await startMemberFor({}, { 'jwt-issuers': JSON.stringify(parse(own)['jwt-issuers']) });
+    for (const [account, expected] of Object.entries({
+      biller: { name: 'biller@example.com', write: ['billing'], admin: false },
+      operator: { name: 'operator@example.com', admin: true },
+      visitor: { error: 'forbidden' },
+    })) {
+      const { attempt, url: login } = await post(`${url}/sign-in/start`, {
+        issuer,
+        client_id: 'manifest',
+        redirect_uri,
+      });
+      const { token } = await post(`${url}/sign-in/finish`, {
+        attempt,
+        response: (await logIn(login, account)).search,
+      });
+      const whoAmI = await fetch(`${url}/v1/whoami`, { headers: { authorization: `Bearer ${token}` } });
+      expect(await whoAmI.json()).toMatchObject(expected);
+    }
   });
 
   it('works for a client without a secret', async () => {

@@ -9,7 +9,12 @@ import { clockTime, counted, exactTime, inSeconds, Since, secondsUntil } from '.
 import { NewToken } from './new-token.tsx';
 import './tokens.css';
 
-const readEveryMs = 5_000;
+/** The audit logs each read, and the time of a token's last use changes at most once a minute. */
+const readEveryMs = 60_000;
+
+/** The page checks again after this time if a read has failed, or if the tab is hidden. */
+const retryMs = 5_000;
+
 const shownChanges = 20;
 
 interface Shown {
@@ -27,6 +32,7 @@ function useTokens(): readonly [Shown, () => void] {
     let timer: ReturnType<typeof setTimeout> | undefined;
     const get = (path: string, field: keyof Shown) => askMember<Shown>({ method: 'GET', path, returns: [field] });
     const read = async () => {
+      let pauseMs = retryMs;
       try {
         if (!document.hidden) {
           const [list, history] = await Promise.all([
@@ -34,12 +40,13 @@ function useTokens(): readonly [Shown, () => void] {
             get('/v1/history/tokens', 'changes'),
           ]);
           if (isWanted) show({ ...list, ...history });
+          pauseMs = readEveryMs;
         }
       } catch (error) {
         if (isWanted) show({ error: adminErrorText(error) });
         if (error instanceof RegistryError && !error.retryable) return;
       }
-      if (isWanted) timer = setTimeout(read, readEveryMs);
+      if (isWanted) timer = setTimeout(read, pauseMs);
     };
     void read();
     return () => {

@@ -53,9 +53,10 @@ function Connection() {
 }
 
 export function TopBar({ page }: { readonly page: string }) {
-  const links = [...pageTitles].filter(([name]) => !adminPages.includes(name) || session.value?.identity?.admin);
+  const isAdmin = session.value?.identity?.admin;
+  const links = [...pageTitles].filter(([name]) => !adminPages.includes(name) || isAdmin);
   return (
-    <header class="top-bar">
+    <header class={isAdmin ? 'top-bar admin' : 'top-bar'}>
       <div>
         <button type="button" class="skip" onClick={() => document.querySelector('main')?.focus()}>
           Skip to content
