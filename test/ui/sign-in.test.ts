@@ -45,7 +45,6 @@ describeInBrowser('the sign-in through an OpenID provider', () => {
     await using page = await openUi(url, { path: billing });
     await page.getByRole('button', { name: 'Continue with' }).waitFor();
     await expectAccessible(page);
-    if (process.env.SHOT) await page.screenshot({ path: '/tmp/signin-form.png' });
 
     await signInAs(page, 'orderer');
     await page.getByText('Your account "orderer@example.com" may not change billing.').waitFor();
@@ -85,17 +84,14 @@ describeInBrowser('the sign-in through an OpenID provider', () => {
     await page.getByRole('textbox', { name: 'Services', exact: true }).fill('billing');
     await page.getByLabel('Environments').fill('staging, development');
     await page.getByLabel('May download backups').check();
-    if (process.env.SHOT) await page.screenshot({ path: '/tmp/signin-tokens.png' });
     await button(page, 'Create token').click();
     await page.getByRole('cell', { name: /billing.*staging.*backup/ }).waitFor();
 
     await page.getByRole('link', { name: 'Audit' }).click();
     await page.getByRole('row', { name: /operator@example.com create-token staging-deploy done/ }).waitFor();
     await expectAccessible(page);
-    if (process.env.SHOT) await page.screenshot({ path: '/tmp/signin-audit.png' });
-    for (const width of [360, 721, 961, 1241]) {
+    for (const width of [360, 721, 861, 961, 1241]) {
       await page.setViewportSize({ width, height: 700 });
-      if (process.env.SHOT) await page.screenshot({ path: `/tmp/signin-audit-${width}.png` });
       expect.soft(await page.evaluate('document.documentElement.scrollWidth')).toBeLessThanOrEqual(width);
     }
   });

@@ -22,10 +22,10 @@ function listTools(url: string, headers = {}): Promise<Response> {
   });
 }
 
-/** The storage of an MCP client that is registered at the provider, and that knows nothing else about the provider. */
-function agentStorage() {
+/** The storage of an MCP client that is registered at the provider. */
+function agentStorage(issuer: string) {
   // biome-ignore lint/suspicious/noExplicitAny: the SDK gets back exactly what it has saved
-  const saved: Record<string, any> = { client: { client_id: 'agent' } };
+  const saved: Record<string, any> = { client: { client_id: 'agent', issuer } };
   const save = (key: string) => (value: unknown) => void Object.assign(saved, { [key]: value });
   const authProvider: OAuthClientProvider = {
     redirectUrl: agentCallback,
@@ -50,7 +50,7 @@ describe('the sign-in of MCP clients', () => {
     const { issuer } = await startProvider(`http://127.0.0.1:${port}`);
     const { member } = await startMemberFor({ issuer, audience: serverUrl }, { 'rest-port': String(port) });
     await member.registry.register(instanceOf('billing'));
-    const { authProvider, saved } = agentStorage();
+    const { authProvider, saved } = agentStorage(issuer);
     const connect = () =>
       connectAgent(new StreamableHTTPClientTransport(new URL(serverUrl), { authProvider }) as Transport);
     await expect(connect()).rejects.toThrow();

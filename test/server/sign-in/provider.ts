@@ -40,7 +40,7 @@ export async function listen(server: Server, port: number): Promise<() => void> 
  * Starts a real OpenID provider that sends no CORS headers. Its client `manifest` has a secret, and its clients `public`
  * and `agent` have none. The tokens of the account `brief` expire after a few seconds.
  */
-export async function startProvider(registryUrl: string) {
+export async function startProvider(registryUrl: string, { rejectsSecretInHeader = false } = {}) {
   const [port = 0] = await freePorts(1);
   const issuer = `http://127.0.0.1:${port}`;
   const redirect_uris = [`${registryUrl}/ui/`];
@@ -78,6 +78,10 @@ export async function startProvider(registryUrl: string) {
   const server = createServer((request, response) =>
     request.url?.startsWith('/interaction/') ? void interact(provider, request, response) : serve(request, response),
   );
+  if (rejectsSecretInHeader)
+    server.prependListener('request', ({ headers }) => {
+      headers.authorization &&= `Basic ${btoa('manifest:wrong')}`;
+    });
   return { issuer, stop: await listen(server, port) };
 }
 

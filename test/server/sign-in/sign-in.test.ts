@@ -1,10 +1,11 @@
 import { readFileSync } from 'node:fs';
 import { createServer } from 'node:http';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import { parse } from 'yaml';
 import type { SignInAttempt } from '../../../src/model/access/sign-in.ts';
 import { freePorts } from '../../process/cluster.ts';
 import { waitFor } from '../../process/wait-for.ts';
+import { ca, startSecured } from '../security/secured.ts';
 import { clientSecret, fileWith, listen, logIn, startMemberFor, startProvider } from './provider.ts';
 
 /** Nobody listens at this address. The tests read the redirect to it, and do not follow the redirect. */
@@ -19,8 +20,8 @@ async function post(url: string, body: object) {
   return { status: response.status, ...JSON.parse(text) };
 }
 
-async function setUp(fields: { 'client-id'?: string; 'client-secret-file'?: string | undefined } = {}) {
-  const provider = await startProvider(registryUrl);
+async function setUp(fields: { 'client-id'?: string; 'client-secret-file'?: string | undefined } = {}, quirks = {}) {
+  const provider = await startProvider(registryUrl, quirks);
   const member = await startMemberFor({ issuer: provider.issuer, ...fields });
   const client = { issuer: provider.issuer, client_id: fields['client-id'] ?? 'manifest', redirect_uri };
   const start = (changes = {}) => post(`${member.url}/sign-in/start`, { ...client, ...changes });
@@ -74,6 +75,26 @@ describe('the sign-in through an OpenID provider', () => {
   it('works for a client without a secret', async () => {
     const { visit, finish } = await setUp({ 'client-id': 'public', 'client-secret-file': undefined });
     expect(await finish(await visit())).toMatchObject({ status: 200, token: expect.any(String) });
+  });
+
+  it('sends the secret in the body if the provider rejects it in the header', async () => {
+    const { visit, finish } = await setUp({}, { rejectsSecretInHeader: true });
+    expect(await finish(await visit())).toMatchObject({ status: 200, token: expect.any(String) });
+  });
+
+  it('trusts a private CA only if ca-file names it', async () => {
+    // Another member serves as an HTTPS server. It has no OpenID configuration, which only a trusting client can see.
+    const { url: issuer, stop } = await startSecured();
+    onTestFinished(stop);
+    for (const [fields, cause] of [
+      [{}, 'cannot reach the provider'],
+      [{ 'ca-file': fileWith(ca) }, 'no usable OpenID configuration'],
+    ] as const) {
+      const { url } = await startMemberFor({ issuer, ...fields });
+      expect((await post(`${url}/sign-in/start`, { issuer, client_id: 'manifest', redirect_uri })).message).toContain(
+        cause,
+      );
+    }
   });
 
   it('refuses another state, nonce, code verifier or issuer', async () => {
