@@ -37,10 +37,8 @@ export function actorOf({ kind, name }: Identity, client: string): string {
   return `${name.length > 64 ? `…${name.slice(-63)}` : name} (${client})`;
 }
 
-/** The response of `whoami`. It has `grants` only if the environments can differ between the caller's services. */
-export type CallerRecord = IdentityRecord & Pick<Identity, 'grants'>;
-
-export function toIdentityRecord(identity: Identity): CallerRecord {
+/** The record has `grants` only if the environments can differ between the caller's services. */
+export function toIdentityRecord(identity: Identity): IdentityRecord {
   const { kind, name, write, admin, environments, backup, grants, expiresAtMs } = identity;
   const expires_at = expiresAtMs === null ? null : new Date(expiresAtMs).toISOString();
   return {

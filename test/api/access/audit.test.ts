@@ -1,10 +1,12 @@
 import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
 import { type IncomingMessage, request } from 'node:http';
 import { pino } from 'pino';
 import { expect, onTestFinished, test } from 'vitest';
 import type { Identity } from '../../../src/api/access/identity.ts';
 import { newToken } from '../../../src/api/access/secrets.ts';
 import type { OperatorService } from '../../../src/api/api-options.ts';
+import { operations } from '../../../src/api/operations.ts';
 import type { AuditNote, AuditQuery } from '../../../src/model/access/audit.ts';
 import { RegistryError } from '../../../src/model/errors.ts';
 import { endpoints, messageFor, methods, pathOf } from '../all-operations.ts';
@@ -89,6 +91,13 @@ test('every admin operation of REST and gRPC leaves one entry and one log line, 
       id,
     ).toMatchObject(expected);
   }
+});
+
+test('each admin operation has its own name, which the manual lists', () => {
+  const page = readFileSync(new URL('../../../docs/audit.md', import.meta.url), 'utf8');
+  const names = Object.values(operations).flatMap(({ audit }) => audit?.name ?? []);
+  expect(new Set(names).size).toBe(names.length);
+  expect(names.filter((name) => !page.includes(`\`${name}\``))).toEqual([]);
 });
 
 test('an entry names the target, and the client behind a trusted proxy', async () => {

@@ -84,9 +84,9 @@ test('has every route of the server, and the server every operation of it', asyn
   const logger = pino({ level: 'silent' });
   const app = createRestServer({ registry: fake, cluster: fake, authToken: null, passTokenOn: false, logger });
   await app.ready();
-  const isOfWebUi = (route: string) => / \/(ui.*)?$/.test(route);
+  const isOfWebUi = (route: string) => / \/(ui.*|sign-in.*)?$/.test(route);
   const isOfConsul = (route: string) => /(\*|\/v1\/query|\/v1\/txn)$/.test(route);
-  const isOfMcp = (route: string) => / \/(mcp$|v0\.1\/)/.test(route);
+  const isOfMcp = (route: string) => / \/(mcp$|v0\.1\/|\.well-known\/)/.test(route);
   const all = routesIn(app.printRoutes({ commonPrefix: false }));
   const routes = all.filter((route) => !isOfWebUi(route) && !isOfConsul(route) && !isOfMcp(route));
   await app.close();
