@@ -1,8 +1,13 @@
 import { z } from 'zod';
 import { type AuditEntry, type AuditPage, auditResults } from '../../../model/access/audit.ts';
-import { type CreatedToken, identityKinds, type TokenChangeRecord, type TokenRecord } from '../../../model/tokens.ts';
+import {
+  type CreatedToken,
+  type IdentityRecord,
+  identityKinds,
+  type TokenChangeRecord,
+  type TokenRecord,
+} from '../../../model/tokens.ts';
 import { tokenRequest } from '../../../model/validation/token-request.ts';
-import type { CallerRecord } from '../../access/identity.ts';
 import { fieldsOf, timestamp } from './fields.ts';
 
 const withRights = {
@@ -27,7 +32,7 @@ const token = {
 
 /** The schemas of the token endpoints, by their names in the OpenAPI document. */
 export const tokenSchemas = {
-  Identity: fieldsOf<CallerRecord>()({
+  Identity: fieldsOf<IdentityRecord>()({
     kind: z.enum(identityKinds),
     ...withRights,
     grants: z
