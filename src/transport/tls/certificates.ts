@@ -10,7 +10,12 @@ import {
 } from 'node:crypto';
 import { isIP } from 'node:net';
 import * as der from './der.ts';
-import { curveOrder, signDeterministically } from './deterministic-signature.ts';
+
+/** The order n of the curve P-256 (NIST SP 800-186, section 3.2.1.3). */
+const curveOrder = 0xffffffff00000000ffffffffffffffffbce6faada7179e84f3b9cac2fc632551n;
+
+/** Returns a DER signature, given the 32 bytes of a private key. */
+export type Signer = (message: Buffer, privateKey: Buffer) => Buffer;
 
 /**
  * Derives a P-256 key with HKDF-SHA-256 (RFC 5869). 384 derived bits reduced modulo n - 1 give a key without measurable
@@ -47,8 +52,8 @@ interface CertificateRequest {
    * The host names and IP addresses of a server. If they are set, the certificate is for servers only, and it expires.
    */
   readonly hosts?: readonly string[];
-  /** If true, the same request always gives the same bytes. This is only for the one certificate of a CA's key. */
-  readonly isReproducible?: boolean;
+  /** With this signer, the same request always gives the same bytes. This is only for the one certificate of a CA's key. */
+  readonly signReproducibly?: Signer | undefined;
 }
 
 /** Object identifiers of RFC 5280, section 4.2.1, and of RFC 5758, section 3.2. */
@@ -99,7 +104,7 @@ function generalName(host: string): Buffer {
 
 /** An X.509 certificate of version 3 (RFC 5280, section 4.1), in PEM. */
 export function issue(request: CertificateRequest): string {
-  const { subject, authorityName, publicKey, authorityKey, isAuthority, hosts, isReproducible } = request;
+  const { subject, authorityName, publicKey, authorityKey, isAuthority, hosts, signReproducibly } = request;
   const algorithm = der.sequence(der.objectIdentifier(oid.ecdsaWithSha256));
   const extensions = [
     criticalExtension(oid.basicConstraints, isAuthority ? der.sequence(der.boolean(true)) : der.sequence()),
@@ -118,7 +123,7 @@ export function issue(request: CertificateRequest): string {
   if (hosts) extensions.push(extension(oid.subjectAltName, der.sequence(...hosts.map(generalName))));
   const toBeSigned = der.sequence(
     der.contextConstructed(0, der.integer([2])),
-    der.integer(serialNumber(isReproducible ? keyIdentifier(publicKey) : randomBytes(16))),
+    der.integer(serialNumber(signReproducibly ? keyIdentifier(publicKey) : randomBytes(16))),
     algorithm,
     name(authorityName),
     hosts ? aroundToday() : always,
@@ -126,8 +131,8 @@ export function issue(request: CertificateRequest): string {
     publicKey.export({ type: 'spki', format: 'der' }),
     der.contextConstructed(3, der.sequence(...extensions)),
   );
-  const signature = isReproducible
-    ? signDeterministically(toBeSigned, Buffer.from(authorityKey.export({ format: 'jwk' }).d ?? '', 'base64url'))
+  const signature = signReproducibly
+    ? signReproducibly(toBeSigned, Buffer.from(authorityKey.export({ format: 'jwk' }).d ?? '', 'base64url'))
     : sign('sha256', toBeSigned, authorityKey);
   return pem(der.sequence(toBeSigned, algorithm, der.bitString(signature, 0)));
 }

@@ -1,6 +1,6 @@
 import { createPublicKey, generateKeyPairSync } from 'node:crypto';
 import { isIP } from 'node:net';
-import { deriveKey, issue, keyIdentifier } from './certificates.ts';
+import { deriveKey, issue, keyIdentifier, type Signer } from './certificates.ts';
 
 /**
  * Derives the CA of the client ports. Its key differs from the peer CA's, so neither kind of certificate is valid on
@@ -14,13 +14,13 @@ function authorityOf(secret: string) {
 }
 
 /**
- * Returns the CA certificates that clients must trust, in PEM: one for each secret. The same secrets always give the
- * same text, so that configuration tools see no change.
+ * Returns the CA certificates that clients must trust, in PEM: one for each secret.
+ * @param signReproducibly makes the same secrets always give the same text, so that configuration tools see no change
  */
-export function clientAuthorities(secrets: readonly string[]): string {
+export function clientAuthorities(secrets: readonly string[], signReproducibly?: Signer): string {
   const authorities = secrets.map(authorityOf);
   return authorities
-    .map((each) => issue({ ...each, subject: each.authorityName, isAuthority: true, isReproducible: true }))
+    .map((each) => issue({ ...each, subject: each.authorityName, isAuthority: true, signReproducibly }))
     .join('');
 }
 

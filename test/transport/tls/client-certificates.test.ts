@@ -23,8 +23,8 @@ XtUmRQ==
 test('the CA of a secret always has the same bytes, and a valid signature', () => {
   // About one signature in a hundred has a number with a leading zero byte.
   for (let i = 0; i < 200; i++) {
-    const pem = clientAuthorities([`secret ${i}`]);
-    expect(clientAuthorities([`secret ${i}`])).toBe(pem);
+    const pem = clientAuthorities([`secret ${i}`], signDeterministically);
+    expect(clientAuthorities([`secret ${i}`], signDeterministically)).toBe(pem);
     const authority = new X509Certificate(pem);
     expect(authority.verify(authority.publicKey)).toBe(true);
   }

@@ -20,9 +20,10 @@ Examples:
   $ chora-manifest list --url https://10.0.0.1:8500 --ca ca.pem
 ${exitCodesHelp}`,
     )
-    .action((flags: MemberFlags) => {
+    .action(async (flags: MemberFlags) => {
       const secrets = optionsOfMembers(flags).find(({ clusterSecrets }) => clusterSecrets)?.clusterSecrets;
       if (!secrets) throw new CommandError('no cluster secret was found', exitCodes.usage, 'add --cluster-secret-file');
-      io.write(clientAuthorities(secrets));
+      const { signDeterministically } = await import('../../../transport/tls/deterministic-signature.ts');
+      io.write(clientAuthorities(secrets, signDeterministically));
     });
 }
