@@ -1,5 +1,6 @@
 import type { Eventually } from '../base/eventually.ts';
 import type { AuditService } from '../model/access/audit.ts';
+import { invitationTarget } from '../model/access/invitations.ts';
 import type { WhyQuery } from '../model/causes/explanation.ts';
 import type { CheckResult } from '../model/checks/checks.ts';
 import type { CompatService, ListingScope, ListingView } from '../model/compat.ts';
@@ -193,7 +194,10 @@ export const operations = {
   /** The audit gets its entry before the first byte is sent, so a download that breaks off is recorded too. */
   backUp: backup(reads('backup'), (services) => operatorOf(services).backUp()),
   invite: admin<unknown, Invitation>(
-    changes('invite-member', (_request, invitation) => invitation?.node),
+    changes(
+      'invite-member',
+      (request, made) => made && invitationTarget(made.node, made.id, parseInvitationRequest(request).replaces),
+    ),
     (services, request, _options, { identity }) =>
       operatorOf(services).invite(parseInvitationRequest(request), identity),
   ),

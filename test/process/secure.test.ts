@@ -95,6 +95,7 @@ test.runIf(process.platform === 'linux')(
 
     const [caFile, tokenFile] = [join(directory.path, 'ca.pem'), join(directory.path, 'token')];
     const ca = await run('ca');
+    expect(await run('ca')).toEqual(ca);
     writeFileSync(caFile, ca);
     const old = await operate('token', 'create', 'old', '--write', 'billing-*');
     writeFileSync(tokenFile, old);

@@ -87,12 +87,12 @@ function* problemsOfClaims({ claims, write, admin, backup }: JwtIssuer): Generat
     yield [['write'], 'each {placeholder} must be in one of the claims'];
   }
 
-  const hasWildcard = conditions.some(({ alternatives }) =>
-    alternatives.some((pattern) => !/[\p{L}\p{N}]/u.test(literalOf(pattern))),
+  const selects = conditions.some(
+    ({ path, alternatives }) =>
+      !commonClaims.includes(path.join('.')) && alternatives.every((pattern) => literalOf(pattern) === String(pattern)),
   );
-  const selectsNobody = conditions.every(({ path }) => commonClaims.includes(path.join('.')));
-  if ((admin || backup) && (hasWildcard || selectsNobody)) {
-    const fix = 'name a group or a subject, such as {"groups": "registry-admins"}, and use no bare * or {placeholder}';
+  if ((admin || backup) && !selects) {
+    const fix = 'name a group or a subject without * or {placeholder}, such as {"groups": "registry-admins"}';
     yield [[admin ? 'admin' : 'backup'], `these claims could give the right to every caller of the issuer; ${fix}`];
   }
 }

@@ -18,3 +18,8 @@ export interface InvitationList {
   /** The oldest invitation comes first. */
   readonly invitations: readonly InvitationRecord[];
 }
+
+/** Names an invitation in the audit, in the same way when it is created and when it is used. */
+export function invitationTarget(node: string, id: string | undefined, replaces: string | undefined): string {
+  return `${node}${replaces ? ` in place of ${replaces}` : ''}${id ? ` (invitation ${id})` : ''}`;
+}

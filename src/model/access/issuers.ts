@@ -10,4 +10,6 @@ export interface IssuerState {
    * first attempt has ended.
    */
   readonly problem: string | null;
+  /** True if the member cannot read a `client-secret-file` of this issuer, so that sign-ins fail. */
+  readonly lacksSecret?: true;
 }

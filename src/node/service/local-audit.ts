@@ -9,6 +9,7 @@ import {
   auditKeyOf,
   isCombinable,
 } from '../../model/access/audit.ts';
+import { RegistryError } from '../../model/errors.ts';
 import type { RecordAuditCommand } from '../../model/machine.ts';
 import { formatTimestamp } from '../../registry/catalog/views.ts';
 import { maxAuditCharacters, type StoredAuditEntry } from '../../registry/journal/audit-journal.ts';
@@ -69,6 +70,13 @@ export class LocalAudit implements AuditService {
 
   async read({ since, before = Number.POSITIVE_INFINITY, limit = defaultPageSize }: AuditQuery): Promise<AuditPage> {
     await this.#readiness.catchUp({});
+    // An empty list would suggest that nothing has happened.
+    if (this.#context.state.position.featureLevel < auditLevel) {
+      throw new RegistryError(
+        'service_unavailable',
+        "The audit can be read when all members run a release that has it. Until then, each member's log has the operations that the member served.",
+      );
+    }
     const sinceMs = since === undefined ? 0 : Date.parse(since);
     const selected = this.#context.state.audit.filter(({ number, lastMs }) => number < before && lastMs >= sinceMs);
     const entries = selected.slice(-limit).reverse().map(toEntry);

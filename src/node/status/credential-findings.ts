@@ -10,7 +10,11 @@ import type { HeardReport } from './member-reports.ts';
  */
 
 export const certificateCodes: readonly FindingCode[] = ['certificate-expired', 'certificate-expiring'];
-export const issuerCodes: readonly FindingCode[] = ['issuer-without-keys'];
+export const issuerCodes: readonly FindingCode[] = [
+  'issuer-without-keys',
+  'issuer-keys-outdated',
+  'issuer-without-secret',
+];
 export const credentialCodes: readonly string[] = [...certificateCodes, ...issuerCodes];
 
 /** Returns the findings with these codes that the running members have reported. */

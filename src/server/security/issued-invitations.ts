@@ -3,7 +3,7 @@ import type { Logger } from 'pino';
 import type { Identity } from '../../api/access/identity.ts';
 import type { MemberOptions } from '../../config/options.ts';
 import type { AuditService } from '../../model/access/audit.ts';
-import type { InvitationList, InvitationRecord } from '../../model/access/invitations.ts';
+import { type InvitationList, type InvitationRecord, invitationTarget } from '../../model/access/invitations.ts';
 import { RegistryError } from '../../model/errors.ts';
 import type { TokenService } from '../../model/tokens.ts';
 import { formatTimestamp } from '../../registry/catalog/views.ts';
@@ -93,13 +93,13 @@ export class IssuedInvitations {
   }
 
   /** The use of an invitation does not pass the pipeline of the APIs, which audits all other admin operations. */
-  #audit({ id, node, created_by }: InvitationRecord, address: string, outcome: Outcome): Promise<void> {
+  #audit({ id, node, replaces, created_by }: InvitationRecord, address: string, outcome: Outcome): Promise<void> {
     const error = 'error' in outcome ? codeOf(outcome.error) : undefined;
     // The new member can choose another name than the reserved one.
     const name = 'granted' in outcome && 'nodeId' in outcome.granted ? outcome.granted.nodeId : node;
     const note = {
       operation: 'use-invitation',
-      target: `${name} (invitation ${id})`,
+      target: invitationTarget(String(name), id, replaces),
       identity: created_by,
       address,
       result: error === undefined ? 'done' : error === 'unauthorized' ? 'refused' : 'failed',

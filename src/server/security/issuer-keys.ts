@@ -26,6 +26,8 @@ export class IssuerKeys {
   readonly #issuer: JwtIssuer;
   readonly #copyFile: string | null;
   readonly #logger: Logger;
+  readonly #secretFiles: readonly string[];
+  #lacksSecret = false;
   readonly #timer = setInterval(() => void this.refresh(), refreshEveryMs).unref();
   #text = '';
   #problem: string | null = null;
@@ -33,7 +35,9 @@ export class IssuerKeys {
   #refreshing: Promise<void> | null = null;
   #pause = Promise.resolve();
 
-  constructor(issuer: JwtIssuer, copyFile: string | null, logger: Logger) {
+  /** @param secretFiles the client secrets for this issuer, which are checked with each renewal of the keys */
+  constructor(issuer: JwtIssuer, copyFile: string | null, logger: Logger, secretFiles: readonly string[] = []) {
+    this.#secretFiles = secretFiles;
     this.#issuer = issuer;
     this.#copyFile = copyFile;
     this.#logger = logger;
@@ -70,14 +74,33 @@ export class IssuerKeys {
     const hasKeys = this.#published.size > 0;
     const isEmpty = this.keys !== null && !hasKeys;
     const problem = this.#problem ?? (isEmpty ? 'The issuer publishes no key that signs JWTs.' : null);
-    return { issuer: this.#issuer.issuer, hasKeys, isDown: this.isDown, problem };
+    return {
+      issuer: this.#issuer.issuer,
+      hasKeys,
+      isDown: this.isDown,
+      problem,
+      ...(this.#lacksSecret && { lacksSecret: true }),
+    };
   }
 
   close(): void {
     clearInterval(this.#timer);
   }
 
+  /** A missing secret would otherwise show only when somebody signs in through this member. */
+  #checkSecretFiles(): void {
+    try {
+      for (const file of this.#secretFiles) if (readSavedFile(file).trim() === '') throw new Error(`${file} is empty`);
+      this.#lacksSecret = false;
+    } catch (error) {
+      const facts = { issuer: this.#issuer.issuer, reason: errorText(error) };
+      if (!this.#lacksSecret) this.#logger.warn(facts, 'cannot read the client-secret-file of jwt-issuers');
+      this.#lacksSecret = true;
+    }
+  }
+
   async #read(): Promise<void> {
+    this.#checkSecretFiles();
     const { issuer, keys } = this.#issuer;
     try {
       const text = keys && !isUrl(keys) ? readSavedFile(keys) : await (keys ? this.#get(keys) : this.#discover());

@@ -19,13 +19,16 @@ export const clockDifferenceMs = 60_000;
 /** Placeholders over several lists multiply. Matches beyond this number give no rights. */
 const mostMatches = 1_000;
 
+/** The history and the audit use these names for callers without a JWT. */
+const reservedNames = new RegExp(`^\\s*(${identityKinds.join('|')}|member|unknown token)(\\s|$)`);
+
 /** The text that each placeholder has captured in one match. */
 type Captures = Readonly<Record<string, string>>;
 
 /** The ID token of the web UI has the client as its audience, and `azp` names the client that asked for it. */
 export function isForAudience(rule: JwtIssuer, { aud, azp }: JWTPayload): boolean {
   const [audiences, client] = [[aud].flat(), rule['client-id']];
-  if (audiences.includes(rule.audience)) return true;
+  if (rule.audience !== client && audiences.includes(rule.audience)) return true;
   return client !== undefined && audiences.includes(client) && (azp ?? client) === client;
 }
 
@@ -81,13 +84,21 @@ export function rightsOf(
 /** The first rule that says how to name its callers decides. Without such a rule, the name is the subject. */
 export function nameOf(rules: readonly JwtIssuer[], claims: JWTPayload): string {
   const rule = rules.find((each) => each['name-claim'] ?? each['client-id']);
-  const preferred = rule?.['name-claim'] ? [rule['name-claim']] : rule ? ['email', 'preferred_username'] : [];
-  // People can often choose their user name, and must not appear in the audit as the admin token.
-  const reserved: readonly unknown[] = [...identityKinds, 'member', ''];
-  const name = preferred
-    .map((claim) => claimAt(claims, claim))
-    .find((value) => typeof value === 'string' && !reserved.includes(value));
-  return printable(String(name ?? claims.sub)).slice(0, mostClaimCharacters);
+  const textAt = (path: string) => {
+    const value = claimAt(claims, path);
+    return typeof value === 'string' ? value.trim() || undefined : undefined;
+  };
+  const chosen = rule?.['name-claim'];
+  const email = textAt('email');
+  // People can often choose their user name, so a prefix keeps it apart from addresses and from the names of tokens.
+  const ofPerson = email?.includes('@') ? email : `user:${textAt('preferred_username') ?? claims.sub}`;
+  const name = rule && !chosen ? ofPerson : ((chosen && textAt(chosen)) ?? String(claims.sub));
+  return printable(reservedNames.test(name) ? `jwt:${name}` : name).slice(0, mostClaimCharacters);
+}
+
+/** Returns whether the token has any value for a claim of a rule. */
+export function hasClaim(claims: JWTPayload, path: string): boolean {
+  return claimAt(claims, path) !== undefined;
 }
 
 /** A dot separates the steps of a path, but a key can contain dots too. The longest key that exists is taken first. */

@@ -23,9 +23,16 @@ export function watchCredentials(
     (issuers?.states() ?? []).flatMap(({ issuer, hasKeys, problem }) => (hasKeys || problem === null ? [] : issuer));
   cluster.credentialFindings = () => {
     const failing = issuersWithoutKeys();
+    const issuersWhere = (isAffected: (state: IssuerState) => boolean | undefined) =>
+      (issuers?.states() ?? []).filter(isAffected).map(({ issuer }) => issuer);
+    // An issuer that is down needs no change of the settings, and its known keys keep working.
+    const outdated = issuersWhere(({ hasKeys, isDown, problem }) => hasKeys && !isDown && problem !== null);
+    const withoutSecret = issuersWhere(({ lacksSecret }) => lacksSecret);
     return [
       ...certificateFindings(nodeId, expiringCertificate(tls?.chain() ?? [], Date.now())),
       ...(failing.length > 0 ? [finding('issuer-without-keys', [nodeId], failing)] : []),
+      ...(outdated.length > 0 ? [finding('issuer-keys-outdated', [nodeId], outdated)] : []),
+      ...(withoutSecret.length > 0 ? [finding('issuer-without-secret', [nodeId], withoutSecret)] : []),
     ];
   };
   metrics.watchMember(() => ({

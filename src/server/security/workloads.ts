@@ -16,6 +16,7 @@ import {
   clockDifferenceMs,
   differingClaims,
   exceedsLifetime,
+  hasClaim,
   isForAudience,
   nameOf,
   rightsOf,
@@ -39,7 +40,9 @@ export class Workloads implements WorkloadIssuers {
     this.#rules = rules;
     for (const rule of rules) {
       const copy = dataDir && join(dataDir, `issuer-${hashOf(rule.issuer).slice(0, 16)}.json`);
-      if (!this.#keys.has(rule.issuer)) this.#keys.set(rule.issuer, new IssuerKeys(rule, copy, logger));
+      if (this.#keys.has(rule.issuer)) continue;
+      const secretFiles = rules.flatMap((each) => (each.issuer === rule.issuer && each['client-secret-file']) || []);
+      this.#keys.set(rule.issuer, new IssuerKeys(rule, copy, logger, secretFiles));
     }
   }
 
@@ -104,9 +107,14 @@ export class Workloads implements WorkloadIssuers {
     const [nearest] = candidates
       .map((rule) => ({ number: this.#rules.indexOf(rule) + 1, names: differingClaims(rule, claims) }))
       .sort((a, b) => a.names.length - b.names.length);
+    const absent = nearest?.names.filter((name) => !hasClaim(claims, name)) ?? [];
+    const fix =
+      absent.length > 0
+        ? `The token has no claim ${absent.join(', ')}: check "scopes" in the rule and the settings at the issuer, or add a rule for this caller.`
+        : 'Add a rule for this caller.';
     return new RegistryError(
       'forbidden',
-      `The claims of "${nameOf(candidates, claims)}" match no rule in jwt-issuers. Rule ${nearest?.number} comes nearest, and differs in: ${nearest?.names.join(', ')}. Add a rule for this caller.`,
+      `The claims of "${nameOf(candidates, claims)}" match no rule in jwt-issuers. Rule ${nearest?.number} comes nearest, and differs in: ${nearest?.names.join(', ')}. ${fix}`,
     );
   }
 }

@@ -123,6 +123,8 @@ export class OpenIdClient {
     try {
       const url = new URL(issuer);
       const server = await oauth.processDiscoveryResponse(url, await oauth.discoveryRequest(url, this.#requestOptions));
+      // The library ignores a slash at the end, but the issuer of a token must match exactly.
+      if (server.issuer !== issuer) throw new Error(`it names the issuer "${server.issuer}"`);
       // The browser opens the authorization endpoint, so an address such as `javascript:…` must never pass.
       for (const field of ['authorization_endpoint', 'token_endpoint'] as const) {
         if (!isSafeUrl(String(server[field]))) throw new Error(`${field} is not an https:// URL`);

@@ -102,12 +102,18 @@ test('each admin operation has its own name, which the manual lists', () => {
 
 test('an entry names the target, and the client behind a trusted proxy', async () => {
   const { notes, url, client, ask } = await start();
-  await ask('operator', 'POST', '/v1/cluster/invitations', {});
+  await ask('operator', 'POST', '/v1/cluster/invitations', { replaces: 'node-1' });
   await client.call('manifest.v1.Admin/DrainMember', { member: 'node-2', undo: true }, bearer('operator'));
   const headers = { ...bearer('operator'), 'x-forwarded-for': '10.0.0.7' };
   await send(url, { method: 'DELETE', path: '/v1/cluster/members/node-3', headers });
   expect(notes).toEqual([
-    { operation: 'invite-member', target: 'node-4', identity: 'operator', address, result: 'done' },
+    {
+      operation: 'invite-member',
+      target: expect.stringMatching(/^node-4 in place of node-1/),
+      identity: 'operator',
+      address,
+      result: 'done',
+    },
     { operation: 'undrain-member', target: 'node-2', identity: 'operator', address, result: 'done' },
     { operation: 'remove-member', target: 'node-3', identity: 'operator', address: '10.0.0.7', result: 'done' },
   ]);

@@ -21,7 +21,7 @@ async function started(settingsOfC: Partial<MemberSettings> = {}) {
   const read = (id = leader, query: AuditQuery = {}) => clock.during(cluster.member(id).audit.read(query), 'a read');
   const record = (id: string, note: AuditNote, isRead = false) =>
     clock.during(cluster.member(id).audit.record(note, isRead), 'an entry');
-  await read(follower);
+  await clock.during(cluster.member(follower).registry.catchUp(), 'the follower');
   return { clock, cluster, leader, follower, read, record };
 }
 
@@ -89,7 +89,7 @@ test('below feature level 9, entries wait, and refusals do not take the room of 
   for (let each = 0; each < 2_000; each++)
     void cluster.member(follower).audit.record({ ...refusal, target: `t${each}` }, false);
   await record(follower, change);
-  expect((await read(follower)).entries).toEqual([]);
+  await expect(read(follower)).rejects.toThrow('when all members run a release that has it');
   await clock.during(cluster.stop('c'), 'the stop');
   cluster.settingsOf.clear();
   await clock.during(cluster.start('c'), 'the upgrade');

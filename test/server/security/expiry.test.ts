@@ -7,6 +7,7 @@ import { certificateGauges } from '../../../src/server/security/certificate-expi
 import { tlsFromFiles } from '../../../src/server/security/client-tls.ts';
 import { issueClientPortCertificate } from '../../../src/transport/tls/client-certificates.ts';
 import { clusterSecret } from '../../process/cluster.ts';
+import { newKey, saved } from './jwt/issuer.ts';
 import { adminToken, type Secured, startSecured, temporaryDirectory } from './secured.ts';
 
 const dayMs = 86_400_000;
@@ -98,4 +99,18 @@ test('a member reports an issuer whose keys it cannot load', async () => {
     .poll(() => findingsAt(member), patiently)
     .toMatchObject([{ code: 'issuer-without-keys', message: expect.stringContaining(rule.issuer) }]);
   expect(await metricsAt(member)).toContain('\nmanifest_jwt_issuers_without_keys 1');
+});
+
+test('a member reports keys that it can no longer renew, and a client secret that it lacks', async () => {
+  const [key, next] = [await newKey('old'), await newKey('new')];
+  const keys = saved({ keys: [key.jwk] });
+  const rule = { issuer: 'https://issuer.test', 'client-id': 'ui', keys, claims: { sub: 'a' } };
+  const member = await started({
+    'jwt-issuers': JSON.stringify([{ ...rule, 'client-secret-file': `${keys}.absent` }]),
+  });
+  await expect.poll(() => findingsAt(member), patiently).toMatchObject([{ code: 'issuer-without-secret' }]);
+  writeFileSync(keys, 'no keys');
+  // A token with an unknown key makes the member read the keys again.
+  await member.ask(await next.sign({ iss: rule.issuer }), 'GET', '/v1/whoami');
+  expect(await findingsAt(member)).toMatchObject([{ code: 'issuer-keys-outdated' }, { code: 'issuer-without-secret' }]);
 });

@@ -35,7 +35,7 @@ export function addApplyCommand(program: Command, io: CommandIo): void {
         'deregister them, even if you remove them from the file. You can repeat the command: an unchanged entry changes nothing. ' +
         'The command also reads the JSON service files of Consul.',
     )
-    .option('--dry-run', 'show what would change, and change nothing');
+    .option('--dry-run', 'show what would change, and change nothing; does not check your rights');
   addConnectionOptions(command)
     .addHelpText(
       'after',

@@ -102,9 +102,11 @@ const names = { email: 'a@acme.example', preferred_username: 'a', profile: { log
 test.each<[object, object, string]>([
   [{}, names, 'someone'],
   [{ 'client-id': 'ui' }, names, 'a@acme.example'],
-  [{ 'client-id': 'ui' }, { ...names, email_verified: false }, 'a'],
-  [{ 'client-id': 'ui' }, { preferred_username: 'admin-token' }, 'someone'],
-  [{ 'client-id': 'ui' }, { preferred_username: 'a\u001bb' }, 'a\uFFFDb'],
+  [{ 'client-id': 'ui' }, { ...names, email_verified: false }, 'user:a'],
+  [{ 'client-id': 'ui' }, { preferred_username: 'admin-token' }, 'user:admin-token'],
+  [{ 'client-id': 'ui' }, { email_verified: false, preferred_username: 'a@acme.example' }, 'user:a@acme.example'],
+  [{ 'name-claim': 'login' }, { login: 'admin-token ' }, 'jwt:admin-token'],
+  [{ 'client-id': 'ui' }, { preferred_username: 'a\u001bb' }, 'user:a\uFFFDb'],
   [{ 'name-claim': 'profile.login' }, names, 'b'],
   [{ 'name-claim': 'email' }, { ...names, email_verified: false }, 'someone'],
 ])('the rule %j names the claims %j %j', async (rule, claims, name) => {
@@ -176,6 +178,7 @@ test.each([
   [{ claims: { a: ['{x}', 'y'] } }, 'the same {placeholders}'],
   [{ claims: { a: '{x}', b: { c: '{x}' } } }, 'only once'],
   [{ admin: true, claims: { sub: '*' } }, '"admin": these claims could give the right to every caller'],
+  [{ admin: true, claims: { sub: 'repo:*' } }, 'name a group or a subject'],
   [{ admin: true, claims: { email: '*@*' } }, 'name a group or a subject'],
   [{ admin: true, claims: { groups: ['ops', '*'] } }, 'name a group or a subject'],
   [{ admin: true, claims: { email_verified: true } }, 'name a group or a subject'],
@@ -189,4 +192,15 @@ test.each([
   [{ 'client-id': 'ui', issuer: 'provider', keys: 'file' }, 'needs the https:// URL'],
 ])('the rule %j is refused with its fix', (change, problem) => {
   expect(() => normalFormOf({ ...base, ...change })).toThrow(problem);
+});
+
+test('a rule for people without an audience refuses a token that another client has asked for', async () => {
+  const rule = { 'client-id': 'manifest', audience: undefined };
+  const aud = ['other', 'manifest'];
+  await expect(identify([rule], { aud, azp: 'manifest' })).resolves.toMatchObject({ kind: 'workload' });
+  await expect(identify([rule], { aud, azp: 'other' })).resolves.toMatchObject({ refused: 'unauthorized' });
+});
+
+test('the refusal says when the token lacks a claim altogether', async () => {
+  expect((await identify([{ claims: { groups: 'ops' } }])).message).toContain('The token has no claim groups');
 });
