@@ -62,6 +62,7 @@ const runs: Readonly<Record<string, readonly [args: string, exitCode?: number]>>
   import: [`consul ${otherUrl}`],
   'member invite': ['--valid-minutes 1'],
   'member replace': ['nobody', 3],
+  'member revoke': ['0123456789ab', 3],
   'member remove': ['nobody', 3],
   'member drain': ['node-1 --undo'],
   'member transfer-leader': ['node-1'],

@@ -72,8 +72,21 @@ export type JwtIssuer = z.output<typeof fields>;
 
 type Problem = readonly [path: readonly string[], message: string];
 
-/** All callers of an issuer can have the same value in these claims. */
-const commonClaims = ['iss', 'aud', 'azp', 'client_id', 'typ', 'email_verified'];
+/** Any caller of an issuer can have a given value in these claims. On GitHub, anybody can create a branch `main`. */
+const commonClaims = [
+  'iss',
+  'aud',
+  'azp',
+  'client_id',
+  'typ',
+  'email_verified',
+  'ref',
+  'ref_type',
+  'ref_protected',
+  'environment',
+  'event_name',
+  'workflow',
+];
 
 function* problemsOfClaims({ claims, write, admin, backup }: JwtIssuer): Generator<Problem> {
   const conditions = conditionsOf(claims);

@@ -26,10 +26,12 @@ const reservedNames = new RegExp(`^\\s*(${identityKinds.join('|')}|member|unknow
 type Captures = Readonly<Record<string, string>>;
 
 /** The ID token of the web UI has the client as its audience, and `azp` names the client that asked for it. */
-export function isForAudience(rule: JwtIssuer, { aud, azp }: JWTPayload): boolean {
+export function isForAudience(rule: JwtIssuer, { aud, azp, client_id, appid }: JWTPayload): boolean {
   const [audiences, client] = [[aud].flat(), rule['client-id']];
   if (rule.audience !== client && audiences.includes(rule.audience)) return true;
-  return client !== undefined && audiences.includes(client) && (azp ?? client) === client;
+  // Access tokens name their client in other claims. A token for several audiences must name its client.
+  const requester = azp ?? client_id ?? appid ?? (audiences.length === 1 ? client : undefined);
+  return client !== undefined && audiences.includes(client) && requester === client;
 }
 
 /** Anybody can enter the address of another person at some providers, so an unverified address counts as absent. */

@@ -178,6 +178,8 @@ test.each([
   [{ claims: { a: ['{x}', 'y'] } }, 'the same {placeholders}'],
   [{ claims: { a: '{x}', b: { c: '{x}' } } }, 'only once'],
   [{ admin: true, claims: { sub: '*' } }, '"admin": these claims could give the right to every caller'],
+  [{ admin: true, claims: { sub: '*', ref: 'refs/heads/main' } }, 'name a group or a subject'],
+  [{ admin: true, claims: { repository: '{r}', environment: 'production' } }, 'name a group or a subject'],
   [{ admin: true, claims: { sub: 'repo:*' } }, 'name a group or a subject'],
   [{ admin: true, claims: { email: '*@*' } }, 'name a group or a subject'],
   [{ admin: true, claims: { groups: ['ops', '*'] } }, 'name a group or a subject'],
@@ -198,7 +200,9 @@ test('a rule for people without an audience refuses a token that another client 
   const rule = { 'client-id': 'manifest', audience: undefined };
   const aud = ['other', 'manifest'];
   await expect(identify([rule], { aud, azp: 'manifest' })).resolves.toMatchObject({ kind: 'workload' });
-  await expect(identify([rule], { aud, azp: 'other' })).resolves.toMatchObject({ refused: 'unauthorized' });
+  for (const claims of [{ aud, azp: 'other' }, { aud }, { aud: 'manifest', client_id: 'other' }]) {
+    await expect(identify([rule], claims)).resolves.toMatchObject({ refused: 'unauthorized' });
+  }
 });
 
 test('the refusal says when the token lacks a claim altogether', async () => {
