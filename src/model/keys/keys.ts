@@ -1,0 +1,62 @@
+/** This file has the types of Consul's keys, which hold configuration and coordinate programs (docs/keys.md). */
+
+import type { ServedOptions } from '../service.ts';
+
+/** These limits are Consul's. */
+export const maxValueBytes = 512 * 1024;
+export const maxOperationsPerTransaction = 64;
+
+/** A key with its value. The indexes are those that Consul's API shows. */
+export interface KeyEntry {
+  readonly key: string;
+  readonly value: Uint8Array;
+  /** An unsigned 64-bit number in decimal digits, because a JavaScript number would round it. */
+  readonly flags: string;
+  readonly createIndex: number;
+  readonly modifyIndex: number;
+}
+
+/** One step of a transaction. A single write is a transaction with one step. The verbs have Consul's names. */
+export type KeyOperation =
+  | { readonly verb: 'set'; readonly key: string; readonly value: Uint8Array; readonly flags: string }
+  | {
+      readonly verb: 'cas';
+      readonly key: string;
+      readonly value: Uint8Array;
+      readonly flags: string;
+      readonly index: number;
+    }
+  | { readonly verb: 'delete-cas' | 'check-index'; readonly key: string; readonly index: number }
+  | { readonly verb: 'get' | 'get-tree' | 'delete' | 'delete-tree' | 'check-not-exists'; readonly key: string };
+
+/** All steps of a transaction take effect, or none does. */
+export type TransactionResult =
+  | {
+      readonly isApplied: true;
+      /** The entries that the steps produced, in their order. Only `get` and `get-tree` return values. */
+      readonly entries: readonly KeyEntry[];
+    }
+  | { readonly isApplied: false; readonly failures: readonly { readonly position: number; readonly what: string }[] };
+
+export interface KeysQuery {
+  readonly key: string;
+  /** If true, the query selects all keys that begin with `key`. */
+  readonly isPrefix: boolean;
+}
+
+export interface FoundKeys {
+  /** The entries are sorted by the UTF-8 bytes of their keys. */
+  readonly entries: readonly KeyEntry[];
+  /** The index of the last write or deletion that can have changed this result. It is never 0. */
+  readonly index: number;
+  /** How far the result may lag behind the leader. It is `null` for a linearizable read. */
+  readonly stalenessMs: number | null;
+}
+
+/** The keys of a cluster, as a member serves them. The caller has already checked the rights of the client. */
+export interface KeyService {
+  /** With `options.longPoll`, it first waits until the index of the result is above `after`. */
+  read(query: KeysQuery, options: ServedOptions): Promise<FoundKeys>;
+  /** @throws RegistryError if a limit or the quota is exceeded; nothing has changed then */
+  transact(operations: readonly KeyOperation[], options: ServedOptions): Promise<TransactionResult>;
+}
