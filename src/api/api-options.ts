@@ -2,6 +2,7 @@ import type { Logger } from 'pino';
 import type { AuditService } from '../model/access/audit.ts';
 import type { InvitationList } from '../model/access/invitations.ts';
 import type { CompatService } from '../model/compat.ts';
+import type { KeyService } from '../model/keys/keys.ts';
 import type { MemberRole } from '../model/member-role.ts';
 import type { ClusterService, ServedRegistry } from '../model/service.ts';
 import type { AnonymousRight, TokenService } from '../model/tokens.ts';
@@ -58,6 +59,7 @@ export interface ApiOptions {
 /** The settings of the DNS server and of the Consul-compatible API. */
 export interface CompatOptions {
   readonly service: CompatService;
+  readonly keys?: KeyService | undefined;
   readonly nodeId: string;
   readonly datacenter: string;
   /** Whether a service id from a Consul client is unique only for its agent, or in the whole cluster. */
