@@ -14,6 +14,10 @@ export interface Rights {
   readonly environments?: readonly string[] | undefined;
   /** If true, the token may download backups. */
   readonly backup?: boolean | undefined;
+  /** The token may read the keys that start with one of these prefixes. The empty prefix covers all keys. */
+  readonly read_keys?: readonly string[] | undefined;
+  /** The token may read, write and delete the keys that start with one of these prefixes. */
+  readonly write_keys?: readonly string[] | undefined;
 }
 
 export interface TokenRequest extends Rights {
@@ -96,13 +100,28 @@ export function matchesPattern(pattern: string, name: string): boolean {
 }
 
 /** Copies only the rights. It omits the optional rights that are not set, so that older tokens keep their stored bytes. */
-export function rightsOf({ write, admin, environments, backup }: Rights): Rights {
-  return { write, admin, ...(environments && { environments }), ...(backup && { backup }) };
+export function rightsOf({ write, admin, environments, backup, read_keys, write_keys }: Rights): Rights {
+  return {
+    write,
+    admin,
+    ...(environments && { environments }),
+    ...(backup && { backup }),
+    ...(read_keys?.length ? { read_keys } : {}),
+    ...(write_keys?.length ? { write_keys } : {}),
+  };
 }
 
-/** Formats rights for display, for example as `write billing-*, orders in staging; backup`. */
-export function rightsText({ write, admin, environments, backup }: Rights): string {
+/** Formats rights for display, for example as `write billing-*, orders in staging; backup; read keys "app/"`. */
+export function rightsText({ write, admin, environments, backup, read_keys, write_keys }: Rights): string {
   if (admin) return 'admin';
   const writes = write.length > 0 && `write ${write.join(', ')}${environments ? ` in ${environments.join(', ')}` : ''}`;
-  return [writes, backup && 'backup'].filter(Boolean).join('; ') || 'read';
+  const keys = [keysText('read', read_keys), keysText('write', write_keys)];
+  return [writes, backup && 'backup', ...keys].filter(Boolean).join('; ') || 'read';
+}
+
+/** The prefixes are quoted, because they can contain spaces and commas. */
+function keysText(verb: string, prefixes: readonly string[] = []): string {
+  if (prefixes.length === 0) return '';
+  if (prefixes.includes('')) return `${verb} all keys`;
+  return `${verb} keys ${prefixes.map((prefix) => JSON.stringify(prefix)).join(', ')}`;
 }

@@ -16,6 +16,8 @@ const withRights = {
   admin: z.boolean().describe('Whether the token has all rights.'),
   environments: z.array(z.string()).optional().describe('If present, the token may change only these environments.'),
   backup: z.boolean().optional().describe('Whether the token may download backups.'),
+  read_keys: z.array(z.string()).optional().describe('Prefixes of the keys that the token may read. "" covers all.'),
+  write_keys: z.array(z.string()).optional().describe('Prefixes of the keys that the token may read and write.'),
 };
 
 const expires_at = timestamp.nullable().describe('When the token expires. null if it never expires.');
