@@ -18,6 +18,8 @@ export interface Permissions {
    * @param target the instance as the request names it, not validated yet
    */
   refusalToChange(target: unknown): RegistryError | null;
+  /** Returns the error to send if the caller lacks a right on keys. @param action such as `read the key "a"` */
+  refusalTo(action: string): RegistryError;
   /**
    * Returns the options for a write to one service, with the environments that the caller has for that service. An
    * operation needs this if its input does not name the service.

@@ -32,6 +32,7 @@ import type { Invitation, OperatorService } from './api-options.ts';
 import { lookUpEach } from './batch-lookup.ts';
 import { ConsulAgent } from './consul-agent.ts';
 import { extendAll, memoryOfBatch, renewAll, renewOne } from './heartbeats.ts';
+import { memoryOfSteps, readKeys, transact } from './key-calls.ts';
 import type { Permissions, Services } from './operation-context.ts';
 import { parseAuditQuery, parseInvitationRequest } from './operator-requests.ts';
 import { warningsFor, warningsForUpdate } from './registration-warnings.ts';
@@ -147,6 +148,11 @@ export const operations = {
     ...ofAgent<CheckUpdate>((agent, { id, result }) => agent.updateCheck(id, result), inHeartbeatLane),
     onlyRenews: ({ result }: CheckUpdate) => result.status === 'passing',
   } as Operation<CheckUpdate & { readonly agent: string }, void>,
+
+  readKeys: read(readKeys),
+  /** A transaction without a write needs only the right to read its keys. */
+  readKeysAtomically: read(transact),
+  writeKeys: { ...inLane('write-keys', 'request')(transact), workBytes: memoryOfSteps },
 
   listing: read((services, { scope, view }: { scope: ListingScope; view: ListingView<unknown> }, options) =>
     compatOf(services).listing(scope, view, options),

@@ -3,7 +3,7 @@ import { andThen, type Eventually } from '../base/eventually.ts';
 import { processScheduler } from '../base/runtime/scheduler.ts';
 import { RegistryError } from '../model/errors.ts';
 import type { Consistency, LongPoll, ServedOptions, Source } from '../model/service.ts';
-import { Access } from './access/access.ts';
+import { Access, isWriteRight } from './access/access.ts';
 import { AuditTrail, PendingEntry } from './access/audit-trail.ts';
 import type { Caller } from './access/credentials.ts';
 import { idempotencyKeyOf, tokenToPassOn } from './access/forwarded-headers.ts';
@@ -215,7 +215,7 @@ export class Call implements Permissions {
     const resume = () => {
       this.setWaitingBytes(0);
       // A short write runs even if its client has disconnected, because a process can send its deregistration and exit.
-      const isWanted = !this.#isClosed || (this.#operation?.right === 'write' && bodyBytes <= shortBytes);
+      const isWanted = !this.#isClosed || (isWriteRight(this.#operation?.right) && bodyBytes <= shortBytes);
       if (!isWanted && lane === 'heartbeat') processScheduler.backlog.dropped();
       this.#work(isWanted ? work : () => {}, fail);
     };
@@ -274,7 +274,8 @@ export class Call implements Permissions {
     const end = this.#endOfToken(operation.onlyRenews?.(input) ?? false);
     if (end) throw end;
     if (operation.right !== 'write') {
-      if (this.#bodyBytes > 0) this.#ticket?.keep(this.#bodyBytes);
+      const keptBytes = this.#bodyBytes + (operation.workBytes?.(input) ?? 0);
+      if (keptBytes > 0) this.#ticket?.keep(keptBytes);
       const options = this.#options(operation, freshness);
       if (this.#entry) return this.#entry.run(input, () => operation.run(services, input, options, this));
       const result = operation.run(services, input, options, this);
@@ -318,6 +319,10 @@ export class Call implements Permissions {
     return refusal && this.#rejected(refusal);
   }
 
+  refusalTo(action: string): RegistryError {
+    return this.#rejected(this.#pipeline.services.access.refusalTo(action, this.#identity, this.arrival));
+  }
+
   get #canEnd(): boolean {
     return this.#identity.hash !== undefined || this.#identity.expiresAtMs !== null;
   }
@@ -356,8 +361,8 @@ export class Call implements Permissions {
       arrivedMs,
       // An expired deadline is passed on as 1 ms, because only the registry knows whether the request had an effect.
       timeoutMs: deadlineMs === undefined ? undefined : Math.max(1, deadlineMs - Date.now()),
-      idempotencyKey: right === 'write' ? idempotencyKeyOf(this.arrival) : undefined,
-      actor: right === 'write' ? actorOf(this.#identity, this.client) : undefined,
+      idempotencyKey: isWriteRight(right) ? idempotencyKeyOf(this.arrival) : undefined,
+      actor: isWriteRight(right) ? actorOf(this.#identity, this.client) : undefined,
       source: right === 'write' && lane !== 'heartbeat' ? this.source : undefined,
       environments: right === 'write' ? environmentsOf(this.#identity, service) : undefined,
       authToken: this.#pipeline.services.passTokenOn ? tokenToPassOn(this.arrival) : undefined,
@@ -367,7 +372,7 @@ export class Call implements Permissions {
       signal: lane === 'watch' ? this.signal : undefined,
       isGone: isRead ? () => this.#isClosed : undefined,
       keep: isRead ? (bytes) => (this.#ticket as Ticket).keep(bytes) : undefined,
-      reserve: isRead ? (bytes) => this.#reserve(bytes) : undefined,
+      reserve: isRead || right === 'write-keys' ? (bytes) => this.#reserve(bytes) : undefined,
     };
   }
 

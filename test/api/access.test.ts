@@ -33,6 +33,7 @@ const holders: Readonly<Record<Right, readonly string[]>> = {
   none: ['none', 'wrong', 'write', 'admin'],
   read: ['none', 'wrong', 'write', 'admin'],
   write: ['write', 'admin'],
+  'write-keys': ['admin'],
   backup: ['admin'],
   admin: ['admin'],
 };
@@ -64,6 +65,7 @@ test.each<{ right: Right; names: string; rest: string; grpc: string }>([
     rest: 'createToken deleteToken drainMember getAudit getTokenHistory inviteMember listInvitations listTokens moveLeadership removeMember revokeInvitation undrainMember',
     grpc: 'CreateToken DeleteToken DrainMember GetAudit GetTokenHistory InviteMember ListInvitations ListTokens RemoveMember RevokeInvitation TransferLeader',
   },
+  { right: 'write-keys', names: 'writeKeys', rest: '', grpc: '' },
   { right: 'backup', names: 'backUp', rest: 'getSnapshot', grpc: '' },
   {
     right: 'write',
@@ -75,7 +77,7 @@ test.each<{ right: Right; names: string; rest: string; grpc: string }>([
   {
     right: 'read',
     names:
-      'capabilities catalog dependencies figures health history instances instancesOfEach list listing mcpMessage metrics overview search stateHash status watch watchers whoAmI why',
+      'capabilities catalog dependencies figures health history instances instancesOfEach list listing mcpMessage metrics overview readKeys readKeysAtomically search stateHash status watch watchers whoAmI why',
     rest:
       'findCapabilities getCatalog getCluster getDependencies getDependencyGraph getDependents getFigures getHealth getHistory getInstance ' +
       'getMetrics getOverview getPrometheusTargets getService getServiceInstances getWatchers listInstances search watch whoAmI why',

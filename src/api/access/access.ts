@@ -14,11 +14,15 @@ import { HostCheck } from './host-check.ts';
 import type { Identity } from './identity.ts';
 
 /** What a caller needs for an operation. `none` stays open whatever the configuration. */
-export type Right = 'none' | 'read' | 'write' | 'backup' | 'admin';
+export type Right = 'none' | 'read' | 'write' | 'write-keys' | 'backup' | 'admin';
 
 /** Whether a right is one of those for operators. The audit records every operation that needs such a right. */
 export function isOperatorRight(right: Right): right is 'backup' | 'admin' {
   return right === 'backup' || right === 'admin';
+}
+
+export function isWriteRight(right: Right | undefined): boolean {
+  return right === 'write' || right === 'write-keys';
 }
 
 type AccessOptions = CredentialOptions &
@@ -41,8 +45,8 @@ export class Access {
     this.#options = options;
     this.#isProxy = inNetworks(options.trustedProxies ?? []);
     this.#anonymousRight = options.anonymous ?? (options.authToken === null ? 'write' : 'read');
-    const write = this.#anonymousRight === 'write' ? ['*'] : [];
-    this.anonymous = { kind: 'anonymous', name: 'anonymous', write, admin: false, expiresAtMs: null };
+    const rights = this.#anonymousRight === 'write' ? { write: ['*'], write_keys: [''] } : { write: [] };
+    this.anonymous = { kind: 'anonymous', name: 'anonymous', ...rights, admin: false, expiresAtMs: null };
     this.#credentials = new Credentials(options, this.anonymous);
   }
 
@@ -129,10 +133,22 @@ export class Access {
     }
     if (right === 'read') {
       if (identity === this.anonymous && this.#anonymousRight === 'none') throw this.#needsToken('Requests', caller);
+    } else if (right === 'write-keys') {
+      if (!identity.write_keys?.length) throw this.refusalTo('write keys', identity, caller);
     } else if (identity.write.length === 0) {
       throw isShared ? this.#needsToken('Writes', caller) : lacksRight(identity, 'change services');
     }
     return identity;
+  }
+
+  /** Returns the error for a caller that lacks a right on keys. @param action such as `write keys` */
+  refusalTo(action: string, identity: Identity, caller: Caller): RegistryError {
+    if (identity.kind !== 'anonymous') return lacksRight(identity, action);
+    if (tokenOf(caller) !== null) return this.#needsToken('Writes', caller);
+    return new RegistryError(
+      'unauthorized',
+      `A caller without a token may not ${action}. Send a token with that right in the header "X-Consul-Token".`,
+    );
   }
 
   /** The error names this member, so that a client can check an address before it sends a token there. */

@@ -2,7 +2,7 @@ import type { Socket } from 'node:net';
 import { andThen, type Eventually } from '../../base/eventually.ts';
 import { memoize } from '../../base/memoize.ts';
 import { RegistryError } from '../../model/errors.ts';
-import type { StoredToken, TokenService } from '../../model/tokens.ts';
+import { rightsOf, type StoredToken, type TokenService } from '../../model/tokens.ts';
 import type { ApiOptions } from '../api-options.ts';
 import type { Identity } from './identity.ts';
 import { adminTokenOf, hasChecksum, hashOf, tokenPrefix } from './secrets.ts';
@@ -85,6 +85,6 @@ function storedOwnerOf(token: string, hash: string, tokens: TokenService): Event
 
 function identityOf(stored: StoredToken | undefined): Identity {
   if (!stored) throw deletedToken();
-  const { name, write, admin, environments, backup, expiresAtMs, hash } = stored;
-  return { kind: 'token', name, write, admin, environments, backup, expiresAtMs, hash };
+  const { name, expiresAtMs, hash } = stored;
+  return { kind: 'token', name, ...rightsOf(stored), expiresAtMs, hash };
 }

@@ -55,7 +55,9 @@ export function byEnvironments<T>(
 export function grantsText(identity: Identity): string {
   const writing = identity.grants?.filter(({ write }) => write.length > 0) ?? [];
   if (writing.length < 2) return rightsText(identity);
-  return writing.map((grant) => rightsText({ ...grant, admin: false })).join('; ');
+  const ofGrants = writing.map(({ write, environments }) => rightsText({ write, environments, admin: false }));
+  const others = rightsText({ ...identity, write: [] });
+  return [...ofGrants, ...(others === 'read' ? [] : [others])].join('; ');
 }
 
 function matches(patterns: Rights['write'], service: string): boolean {

@@ -1,4 +1,4 @@
-import type { IncomingMessage, Server } from 'node:http';
+import type { IncomingHttpHeaders, IncomingMessage, Server } from 'node:http';
 import { isIP } from 'node:net';
 import { isLoopback } from '../../base/loopback.ts';
 import { RegistryError } from '../../model/errors.ts';
@@ -36,6 +36,22 @@ export class HostCheck {
     // `Origin: null` is a page too, for instance one in a sandbox.
     const isWriteOfPage = headers.origin !== undefined && !safeMethods.has(method);
     if (isWriteOfPage || this.#isOnLoopback) this.refuseForeign(headers.host);
+  }
+
+  /**
+   * The stricter check for secrets. It refuses pages of all other origins, and checks the host name of every request
+   * from a browser. Other programs can still use any host name.
+   * @throws RegistryError `forbidden`
+   */
+  refuseWebPages(headers: IncomingHttpHeaders): void {
+    const site = headers['sec-fetch-site'];
+    if (headers.origin !== undefined || site === 'cross-site' || site === 'same-site') {
+      throw new RegistryError('forbidden', 'Web pages cannot use keys. Send the request from a program, such as curl.');
+    }
+    // Over plain HTTP, a browser sends no `Sec-Fetch-*` header, but a page cannot remove `Accept-Language`. The `fetch` of
+    // Node.js sends that header too, but together with `Sec-Fetch-Mode`, which a page cannot add.
+    const isPlainBrowser = headers['accept-language'] !== undefined && headers['sec-fetch-mode'] === undefined;
+    if (site !== undefined || isPlainBrowser) this.refuseForeign(headers.host);
   }
 
   /** @throws RegistryError `forbidden` */

@@ -1,5 +1,5 @@
 import type { Eventually } from '../../base/eventually.ts';
-import type { IdentityRecord, Rights } from '../../model/tokens.ts';
+import { type IdentityRecord, type Rights, rightsOf } from '../../model/tokens.ts';
 
 /** Who calls, and with which rights. */
 export interface Identity extends Rights {
@@ -39,15 +39,12 @@ export function actorOf({ kind, name }: Identity, client: string): string {
 
 /** The record has `grants` only if the environments can differ between the caller's services. */
 export function toIdentityRecord(identity: Identity): IdentityRecord {
-  const { kind, name, write, admin, environments, backup, grants, expiresAtMs } = identity;
+  const { kind, name, grants, expiresAtMs } = identity;
   const expires_at = expiresAtMs === null ? null : new Date(expiresAtMs).toISOString();
   return {
     kind,
     name,
-    write,
-    admin,
-    ...(environments && { environments }),
-    ...(backup && { backup }),
+    ...rightsOf(identity),
     ...(grants?.some((grant) => grant.environments) && {
       grants: grants.map((grant) => ({ write: grant.write, environments: grant.environments })),
     }),

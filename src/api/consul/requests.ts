@@ -33,15 +33,21 @@ export function restOfPath({ params }: RestRequest, what: string): string {
   throw new RegistryError('invalid_parameter', `Missing ${what}. Add it to the path.`);
 }
 
-/** Reads the parameters `dc`, `stale`, `index` and `wait`. @throws RegistryError */
-export function freshnessOf(request: RestRequest, datacenter: string): Freshness {
-  const [[dc], [index], [wait]] = [valuesOf(request, 'dc'), valuesOf(request, 'index'), valuesOf(request, 'wait')];
+/** @throws RegistryError if the parameter `dc` names another datacenter */
+export function refuseOtherDatacenter(request: RestRequest, datacenter: string): void {
+  const [dc] = valuesOf(request, 'dc');
   if (dc && dc !== datacenter) {
     throw new RegistryError(
       'service_unavailable',
       `No path to datacenter. This cluster is the datacenter "${datacenter}". Omit ?dc, or start the members with another --datacenter.`,
     );
   }
+}
+
+/** Reads the parameters `dc`, `stale`, `index` and `wait`. @throws RegistryError */
+export function freshnessOf(request: RestRequest, datacenter: string): Freshness {
+  const [[index], [wait]] = [valuesOf(request, 'index'), valuesOf(request, 'wait')];
+  refuseOtherDatacenter(request, datacenter);
   const seconds = wait ? secondsOf(wait) : 0;
   if (seconds === null) throw new RegistryError('invalid_parameter', 'Invalid wait time. Use a duration such as 30s.');
   const after = indexIn(index || '0');
@@ -61,6 +67,17 @@ function indexIn(text: string): number {
   throw new RegistryError('invalid_parameter', 'Invalid index. Use the header X-Consul-Index of the last response.');
 }
 
+/** Sets the headers that tell a client how current a result is, and which index its next blocking query must send. */
+export function setIndexHeaders(
+  reply: RestReply,
+  { index, stalenessMs }: { readonly index: number; readonly stalenessMs: number | null },
+): void {
+  // A member confirms once a second that it is up to date, so an age below 2 s does not mean that it has lost the leader.
+  const lastContactMs = (stalenessMs ?? 0) > 2_000 ? (stalenessMs ?? 0) : 0;
+  reply.header('x-consul-index', index).header('x-consul-lastcontact', lastContactMs);
+  reply.header('x-consul-knownleader', String(lastContactMs === 0));
+}
+
 /** Returns the agent within which the ids of a request are unique: its source address, or this member's name for loopback. */
 export function agentOf(request: RestRequest, { consulIds, nodeId }: CompatOptions): string {
   if (consulIds === 'cluster') return '';
@@ -72,7 +89,7 @@ export function agentOf(request: RestRequest, { consulIds, nodeId }: CompatOptio
   return isLoopback(address) ? nodeId : address;
 }
 
-/** Rewrites the headers, because Consul accepts JSON with any content type, and accepts a token in the URL. */
+/** Rewrites the headers, because Consul accepts a body with any content type, and accepts a token in the URL. */
 export function prepare(request: RestRequest): void {
   const { headers } = request;
   if (headers['transfer-encoding'] !== undefined || Number(headers['content-length']) > 0) {

@@ -30,6 +30,10 @@ export interface RestReply {
 export interface ServedRoute {
   readonly endpoint: EndpointSpec;
   readonly bodyBytes?: number;
+  /** If true, `handle` gets the body as a buffer, and not as parsed JSON. The fast path does not support this. */
+  readonly hasRawBody?: boolean;
+  /** If true, no page of another website may call the route, not even to read. The fast path does not support this. */
+  readonly refusesWebPages?: boolean;
   /** This hook runs before the request is admitted. The fast path does not call it. */
   readonly prepare?: (request: RestRequest, reply: RestReply) => void;
   /** Replaces Manifest's error format, for a route of another API such as Consul's. */

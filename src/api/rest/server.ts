@@ -9,6 +9,7 @@ import fastify, {
 } from 'fastify';
 import { asSparse } from '../../base/sparse-objects.ts';
 import { RegistryError } from '../../model/errors.ts';
+import type { HostCheck } from '../access/host-check.ts';
 import { clientOf } from '../admission/client-address.ts';
 import { stuckMs } from '../admission/held-memory.ts';
 import { receiveInTurn } from '../admission/socket-turns.ts';
@@ -129,7 +130,7 @@ export function createRestServer(options: RestOptions): FastifyInstance {
   resource.addChallenge(app);
   refuseUnmatched(app, table);
   app.setErrorHandler(sendFastifyError);
-  for (const route of served) serve(app, route);
+  for (const route of served) serve(app, route, hosts);
   serveWebUi(app);
   return app;
 }
@@ -296,7 +297,7 @@ declare module 'fastify' {
   }
 }
 
-function serve(app: FastifyInstance, route: ServedRoute): void {
+function serve(app: FastifyInstance, route: ServedRoute, hosts: HostCheck): void {
   const { endpoint, bodyBytes } = route;
   for (const url of pathsOf(route)) {
     app.route({
@@ -306,6 +307,7 @@ function serve(app: FastifyInstance, route: ServedRoute): void {
       config: { sendError: route.sendError },
       onRequest: (request, reply, done) => {
         route.prepare?.(request, reply);
+        if (route.refusesWebPages) hosts.refuseWebPages(request.headers);
         // Long polls use the lane `watch`. Thousands of them return together, and must not crowd out registrations.
         const isLongPoll = endpoint.query?.includes('index') && queryOf(request).index !== undefined;
         request.call.admit(endpoint.operation, isLongPoll ? 'watch' : undefined);
@@ -327,7 +329,7 @@ function begin(route: ServedRoute, request: FastifyRequest, reply: FastifyReply)
   const work = () => {
     request.call.setWaitingBytes(0);
     try {
-      request.body = bodyBytes > 0 ? parseJsonBody(request.body as Buffer) : undefined;
+      if (!route.hasRawBody) request.body = bodyBytes > 0 ? parseJsonBody(request.body as Buffer) : undefined;
       return route.handle(request, reply);
     } finally {
       // The body is dropped, because the budget counts it only during the work. With pipelining, a rejected request can

@@ -44,6 +44,7 @@ const expected: Record<Right, Record<Holder, Outcome>> = {
   none: { ...ofReads, none: 'allowed', expired: 'allowed', revoked: 'allowed' },
   read: ofReads,
   write: { ...ofReads, ...forbidden(readers) },
+  'write-keys': ofAdmins,
   backup: { ...ofAdmins, 'for backups': 'allowed' },
   admin: ofAdmins,
 };

@@ -1,0 +1,164 @@
+import { posix } from 'node:path';
+import { RegistryError } from '../../../model/errors.ts';
+import { type KeyEntry, type KeyOperation, maxValueBytes } from '../../../model/keys/keys.ts';
+import type { CompatOptions } from '../../api-options.ts';
+import type { EndpointSpec, RestReply, RestRequest, ServedRoute } from '../../http/route.ts';
+import { isKeyWrite } from '../../key-calls.ts';
+import { type Operation, operations } from '../../operations.ts';
+import { freshnessOf, prepare, refuseOtherDatacenter, sendError, setIndexHeaders, valuesOf } from '../requests.ts';
+import { bufferOf, entryJson, namesIn, sendList } from './responses.ts';
+import { indexOf, maxTransactionBytes, noSessions, parseTransaction, unsigned64 } from './transaction-body.ts';
+
+const keysPath = '/v1/kv/';
+
+/** Values are chosen by users, so a browser must never store them, run them or embed them in a page. */
+const protectingHeaders = Object.entries({
+  'cache-control': 'no-store',
+  'content-security-policy': "sandbox; default-src 'none'",
+  'cross-origin-resource-policy': 'same-origin',
+  'x-content-type-options': 'nosniff',
+});
+
+/** Consul's API for keys and transactions (docs/keys.md). */
+export function keyRoutes({ datacenter }: CompatOptions): ServedRoute[] {
+  const ofKey = (
+    method: EndpointSpec['method'],
+    operation: Operation,
+    handle: (request: RestRequest, reply: RestReply, key: string) => Promise<void>,
+  ) =>
+    ['/kv', '/kv/*'].map((path) =>
+      route(method, path, operation, maxValueBytes, (request, reply) => {
+        const key = keyOrRedirect(request, reply);
+        return key === null ? undefined : handle(request, reply, key);
+      }),
+    );
+  const write = (stepOf: (request: RestRequest, key: string) => KeyOperation) => {
+    return async (request: RestRequest, reply: RestReply, key: string) => {
+      refuseOtherDatacenter(request, datacenter);
+      const { isApplied } = await request.call.run(operations.writeKeys, [stepOf(request, key)]);
+      reply.type('application/json').send(Buffer.from(String(isApplied)));
+    };
+  };
+  return [
+    ...ofKey('GET', operations.readKeys, (request, reply, key) => read(request, reply, key, datacenter)),
+    ...ofKey('PUT', operations.writeKeys, write(putStepOf)),
+    ...ofKey('DELETE', operations.writeKeys, write(deleteStepOf)),
+    route('PUT', '/txn', operations.readKeysAtomically, maxTransactionBytes, (request, reply) => {
+      refuseOtherDatacenter(request, datacenter);
+      return runTransaction(request, reply);
+    }),
+  ];
+}
+
+function route(
+  method: EndpointSpec['method'],
+  path: string,
+  operation: Operation,
+  bodyBytes: number,
+  handle: ServedRoute['handle'],
+): ServedRoute {
+  return {
+    endpoint: { method, path, prefixes: ['/v1'], operation, query: method === 'GET' ? ['index'] : [] },
+    bodyBytes,
+    hasRawBody: true,
+    refusesWebPages: true,
+    prepare: (request, reply) => {
+      prepare(request);
+      for (const [name, value] of protectingHeaders) reply.header(name, value);
+    },
+    sendError,
+    handle,
+  };
+}
+
+/**
+ * Takes the key from the URL, because the router drops a slash at the end. Like Consul, it redirects a path with `//`,
+ * `.` or `..` to the normalized path, and then returns `null`. The router has already refused invalid percent-encoding.
+ */
+function keyOrRedirect({ url }: RestRequest, reply: RestReply): string | null {
+  const [, encoded = '', query = ''] = /^(?:https?:\/\/[^/]*)?([^?#]*)(\?.*)?/i.exec(url) ?? [];
+  const path = decodeURIComponent(encoded);
+  const normalized = posix.normalize(path);
+  if (normalized === path) return path.slice(keysPath.length);
+  const location = normalized.split('/').map(encodeURIComponent).join('/') + query;
+  reply.status(301).header('location', location).send();
+  return null;
+}
+
+/** Consul counts these parameters by their presence, so `recurse=false` means the same as `recurse`. */
+function has(request: RestRequest, name: string): boolean {
+  return valuesOf(request, name).length > 0;
+}
+
+function requireKey(key: string): void {
+  if (key === '') throw new RegistryError('invalid_parameter', `Missing key name. Add it to the path: ${keysPath}KEY.`);
+}
+
+function refuseTogether(request: RestRequest, names: readonly string[]): void {
+  const sent = names.filter((name) => has(request, name));
+  if (sent.length < 2) return;
+  throw new RegistryError('invalid_parameter', `Conflicting flags: ${sent.join(' and ')}. Send only one of them.`);
+}
+
+function digitsOf(request: RestRequest, name: 'cas' | 'flags'): string {
+  const digits = unsigned64(valuesOf(request, name)[0] ?? '0');
+  if (digits !== null) return digits;
+  throw new RegistryError('invalid_parameter', `Invalid value for ?${name}. Use a whole number from 0 to 2^64 - 1.`);
+}
+
+function bodyOf({ body }: RestRequest): Buffer {
+  return (body as Buffer | undefined) ?? Buffer.alloc(0);
+}
+
+async function read(request: RestRequest, reply: RestReply, key: string, datacenter: string): Promise<void> {
+  const isPrefix = has(request, 'keys') || has(request, 'recurse');
+  if (!isPrefix) requireKey(key);
+  const found = await request.call.run(operations.readKeys, { key, isPrefix }, freshnessOf(request, datacenter));
+  const { entries, isFiltered } = found;
+  setIndexHeaders(reply, found);
+  if (isFiltered) reply.header('x-consul-results-filtered-by-acls', 'true');
+  const [first] = entries;
+  if (!first) {
+    reply.status(404).send();
+  } else if (has(request, 'keys')) {
+    // Consul also accepts the misspelling, which its first releases had.
+    const [separator = ''] = [...valuesOf(request, 'separator'), ...valuesOf(request, 'seperator')];
+    sendList(reply, namesIn(entries, key, separator), (name) => JSON.stringify(name));
+  } else if (has(request, 'raw') && !isPrefix) {
+    reply.type('text/plain; charset=utf-8').send(bufferOf(first.value));
+  } else {
+    sendList(reply, entries, entryJson);
+  }
+}
+
+function putStepOf(request: RestRequest, key: string): KeyOperation {
+  requireKey(key);
+  refuseTogether(request, ['cas', 'acquire', 'release']);
+  for (const name of ['acquire', 'release']) if (has(request, name)) throw noSessions(`?${name}`);
+  const written = { key, value: bodyOf(request), flags: digitsOf(request, 'flags') };
+  if (!has(request, 'cas')) return { verb: 'set', ...written };
+  return { verb: 'cas', ...written, index: indexOf(digitsOf(request, 'cas')) };
+}
+
+function deleteStepOf(request: RestRequest, key: string): KeyOperation {
+  refuseTogether(request, ['cas', 'recurse']);
+  if (has(request, 'recurse')) return { verb: 'delete-tree', key };
+  requireKey(key);
+  if (!has(request, 'cas')) return { verb: 'delete', key };
+  return { verb: 'delete-cas', key, index: indexOf(digitsOf(request, 'cas')) };
+}
+
+async function runTransaction(request: RestRequest, reply: RestReply): Promise<void> {
+  const steps = parseTransaction(bodyOf(request));
+  const isWrite = steps.some(isKeyWrite);
+  const result = await request.call.run(isWrite ? operations.writeKeys : operations.readKeysAtomically, steps);
+  // Consul adds these fields to the response of a transaction that only reads. Its index is always 0.
+  const ofRead = isWrite ? '' : ',"Index":0,"LastContact":0,"KnownLeader":true,"ConsistencyLevel":""';
+  if (result.isApplied) {
+    const resultJson = (entry: KeyEntry) => `{"KV":${entryJson(entry)}}`;
+    sendList(reply, result.entries, resultJson, ['{"Results":', `,"Errors":null${ofRead}}`]);
+    return;
+  }
+  const errors = result.failures.map(({ position, what }) => ({ OpIndex: position, What: what }));
+  sendList(reply.status(409), errors, (error) => JSON.stringify(error), ['{"Results":null,"Errors":', `${ofRead}}`]);
+}
