@@ -84,8 +84,10 @@ describeInBrowser('the sign-in through an OpenID provider', () => {
     await page.getByRole('textbox', { name: 'Services', exact: true }).fill('billing');
     await page.getByLabel('Environments').fill('staging, development');
     await page.getByLabel('May download backups').check();
+    await page.getByRole('combobox', { name: /^Keys/ }).selectOption('some');
+    await page.getByLabel('Prefixes to write').fill('a, b/\n\n c/ ');
     await button(page, 'Create token').click();
-    await page.getByRole('cell', { name: /billing.*staging.*backup/ }).waitFor();
+    await page.getByRole('cell', { name: /billing.*staging.*backup; write keys "a, b\/", "c\/"$/ }).waitFor();
 
     await page.getByRole('link', { name: 'Audit' }).click();
     await page.getByRole('row', { name: /operator@example.com create-token staging-deploy done/ }).waitFor();

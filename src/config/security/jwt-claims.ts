@@ -9,7 +9,7 @@ export interface ClaimPatterns {
   readonly [claim: string]: ClaimPattern;
 }
 
-/** A placeholder such as `{name}` captures a part of a claim, and inserts that part into the patterns of `write`. */
+/** A placeholder such as `{name}` captures a part of a claim, and inserts that part into the rights of the rule. */
 export const placeholder = /\{([a-z]+)\}/g;
 
 /** Longer claims match no rule, because matching them could take too long. */

@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { isLoopback } from '../../base/loopback.ts';
 import { environments } from '../../model/validation/registration-schemas.ts';
-import { namePattern } from '../../model/validation/token-request.ts';
+import { keyPrefix, maxPatterns, namePattern } from '../../model/validation/token-request.ts';
 import {
   type ClaimPattern,
   conditionsOf,
@@ -20,6 +20,17 @@ export function isSafeUrl(text: string): boolean {
 }
 
 export const isUrl = (text: string): boolean => /^https?:\/\//i.test(text);
+
+/** Without a separator after the placeholder, `app/{name}` would give the caller `web` the keys of `web-admin` too. */
+const keyPrefixes = z
+  .array(
+    keyPrefix.refine(
+      (text) => !/\{[a-z]+\}[a-z0-9-]*$/.test(text),
+      'put a separator after the last {placeholder}, as in "app/{name}/", or the prefix also covers longer names',
+    ),
+  )
+  .max(maxPatterns)
+  .optional();
 
 /**
  * A new field must be optional and have no default. Members of different releases compare and inherit the normal form,
@@ -54,6 +65,8 @@ const fields = z.strictObject({
     .array(z.enum(environments, `use one of ${environments.join(', ')}`))
     .min(1, 'name at least one environment, or omit the field to allow all')
     .optional(),
+  'read-keys': keyPrefixes,
+  'write-keys': keyPrefixes,
   backup: z.boolean().optional(),
   admin: z.boolean().optional(),
   /** The rule applies only to tokens whose `exp` is at most this long after their `iat`. */
@@ -88,7 +101,8 @@ const commonClaims = [
   'workflow',
 ];
 
-function* problemsOfClaims({ claims, write, admin, backup }: JwtIssuer): Generator<Problem> {
+function* problemsOfClaims(rule: JwtIssuer): Generator<Problem> {
+  const { claims, admin, backup } = rule;
   const conditions = conditionsOf(claims);
   for (const condition of conditions) {
     const problem = problemOf(condition);
@@ -96,17 +110,21 @@ function* problemsOfClaims({ claims, write, admin, backup }: JwtIssuer): Generat
   }
   const captured = conditions.flatMap(({ alternatives }) => placeholdersIn(String(alternatives[0])));
   if (new Set(captured).size < captured.length) return yield [['claims'], 'use each {placeholder} only once'];
-  if (!write.flatMap(placeholdersIn).every((each) => captured.includes(each))) {
-    yield [['write'], 'each {placeholder} must be in one of the claims'];
+  for (const field of ['write', 'read-keys', 'write-keys'] as const) {
+    if (rule[field]?.flatMap(placeholdersIn).some((each) => !captured.includes(each))) {
+      yield [[field], 'each {placeholder} must be in one of the claims'];
+    }
   }
 
   const selects = conditions.some(
     ({ path, alternatives }) =>
       !commonClaims.includes(path.join('.')) && alternatives.every((pattern) => literalOf(pattern) === String(pattern)),
   );
-  if ((admin || backup) && !selects) {
+  const ofAllKeys = (['read-keys', 'write-keys'] as const).find((field) => rule[field]?.includes(''));
+  const broadRight = (admin && 'admin') || (backup && 'backup') || ofAllKeys;
+  if (broadRight && !selects) {
     const fix = 'name a group or a subject without * or {placeholder}, such as {"groups": "registry-admins"}';
-    yield [[admin ? 'admin' : 'backup'], `these claims could give the right to every caller of the issuer; ${fix}`];
+    yield [[broadRight], `these claims could give the right to every caller of the issuer; ${fix}`];
   }
 }
 

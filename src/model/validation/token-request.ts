@@ -25,6 +25,18 @@ export const environmentList = z
   .min(1, 'Name at least one environment, or omit the list to allow all environments')
   .max(maxPatterns);
 
+export const maxKeyPrefixCharacters = 256;
+
+/** A prefix with a final `*` or a leading `/` is refused, because it would silently cover none of the intended keys. */
+export const keyPrefix = z
+  .string()
+  .max(maxKeyPrefixCharacters, `Use a prefix of at most ${maxKeyPrefixCharacters} characters`)
+  .regex(/^[^\p{Cc}\p{Cs}]*$/u, 'Use a prefix of valid Unicode text without control characters')
+  .refine((text) => !text.endsWith('*'), 'A prefix is plain text, so omit the *: use "app/", or "" for all keys')
+  .refine((text) => !text.startsWith('/'), 'Omit the leading slash: use "app/", or "" for all keys');
+
+const keyPrefixes = z.array(keyPrefix).max(maxPatterns, `Use at most ${maxPatterns} prefixes`).optional();
+
 export const tokenRequest = z.strictObject({
   name: tokenName
     .refine((name) => !reservedNames.includes(name), 'This name is reserved. Choose another one')
@@ -40,6 +52,8 @@ export const tokenRequest = z.strictObject({
     .optional()
     .describe('If present, the token may change only instances whose metadata.environment is in this list.'),
   backup: z.boolean().optional().describe('Whether the token may download backups.'),
+  read_keys: keyPrefixes.describe('Prefixes of the keys that the token may read. "" covers all keys.'),
+  write_keys: keyPrefixes.describe('Prefixes of the keys that the token may read, write and delete.'),
   valid_seconds: z
     .int()
     .min(1)
@@ -58,8 +72,10 @@ export function parseTokenRequest(body: unknown): TokenRequest {
       { field: 'environments' },
     );
   }
-  const environments = rights.environments && [...new Set(rights.environments)];
-  return { name, ...rightsOf({ ...rights, environments }), valid_seconds };
+  const [environments, read_keys, write_keys] = [rights.environments, rights.read_keys, rights.write_keys].map(
+    (list) => list && [...new Set<string>(list)],
+  );
+  return { name, ...rightsOf({ ...rights, environments, read_keys, write_keys }), valid_seconds };
 }
 
 /**

@@ -11,7 +11,7 @@ import {
   placeholder,
 } from '../../config/security/jwt-claims.ts';
 import type { JwtIssuer } from '../../config/security/jwt-issuers.ts';
-import { identityKinds } from '../../model/tokens.ts';
+import { identityKinds, type Rights } from '../../model/tokens.ts';
 
 /** The clock of an issuer may be ahead of this member's clock by this much. */
 export const clockDifferenceMs = 60_000;
@@ -49,10 +49,18 @@ export function exceedsLifetime({ 'max-lifetime-seconds': most }: JwtIssuer, { i
 export function applied(rule: JwtIssuer, claims: JWTPayload): JwtIssuer | null {
   const matches = matchesOf(rule.claims, claims);
   if (matches.length === 0) return null;
-  const write = matches.flatMap((parts) =>
-    rule.write.map((pattern) => pattern.replace(placeholder, (_all, name: string) => parts[name] ?? '')),
-  );
-  return { ...rule, write: [...new Set(write)] };
+  const filled = (patterns: readonly string[] = []) => {
+    const texts = matches.flatMap((parts) =>
+      patterns.map((pattern) => pattern.replace(placeholder, (_all, name: string) => parts[name] ?? '')),
+    );
+    return [...new Set(texts)];
+  };
+  return {
+    ...rule,
+    write: filled(rule.write),
+    ...(rule['read-keys'] && { 'read-keys': filled(rule['read-keys']) }),
+    ...(rule['write-keys'] && { 'write-keys': filled(rule['write-keys']) }),
+  };
 }
 
 /** Returns the names of the claims that keep a rule from matching. */
@@ -63,9 +71,9 @@ export function differingClaims(rule: JwtIssuer, claims: JWTPayload): string[] {
 }
 
 /** @param rules the results of `applied` */
-export function rightsOf(
-  rules: readonly JwtIssuer[],
-): Pick<Identity, 'write' | 'admin' | 'backup' | 'environments' | 'grants'> {
+export function rightsOf(rules: readonly JwtIssuer[]): Pick<Identity, keyof Rights | 'grants'> {
+  const prefixesOf = (field: 'read-keys' | 'write-keys') => [...new Set(rules.flatMap((rule) => rule[field] ?? []))];
+  const [read_keys, write_keys] = [prefixesOf('read-keys'), prefixesOf('write-keys')];
   const grants = rules
     .filter(({ write }) => write.length > 0)
     .map(({ write, environments }) => ({ write, ...(environments && { environments }) }));
@@ -73,6 +81,8 @@ export function rightsOf(
     write: [...new Set(grants.flatMap(({ write }) => write))],
     admin: rules.some(({ admin }) => admin),
     ...(rules.some(({ backup }) => backup) && { backup: true }),
+    ...(read_keys.length > 0 && { read_keys }),
+    ...(write_keys.length > 0 && { write_keys }),
   };
   if (rights.admin || !grants.some(({ environments }) => environments)) return rights;
   const environments = [...new Set(grants.flatMap((grant) => grant.environments ?? []))];

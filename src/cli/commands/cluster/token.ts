@@ -7,6 +7,7 @@ import {
   rightsText,
   type TokenChangeRecord,
   type TokenRecord,
+  type TokenRequest,
 } from '../../../model/tokens.ts';
 import { parseRequest, parseTokenRequest, tokenName } from '../../../model/validation/token-request.ts';
 import { addOperatorOptions, callAsOperator, type OperatorFlags } from '../../cluster/operator-call.ts';
@@ -22,6 +23,8 @@ interface CreateFlags extends OperatorFlags {
   readonly write?: readonly string[];
   readonly environment?: readonly string[];
   readonly backup?: true;
+  readonly readKeys?: readonly string[];
+  readonly writeKeys?: readonly string[];
   readonly admin?: true;
   readonly expires?: string;
 }
@@ -86,7 +89,20 @@ export function addTokenCommand(program: Command, io: CommandIo): void {
       'limit --write to the instances of this environment (can be repeated, or a list with commas)',
       collect,
     )
-    .option('--backup', 'allow saving backups, which contain all registrations but no token and no cluster secret')
+    .option(
+      '--read-keys <PREFIX>',
+      "allow reading the keys that start with this text; '' covers all keys (can be repeated)",
+      collect,
+    )
+    .option(
+      '--write-keys <PREFIX>',
+      'allow reading, writing and deleting the keys that start with this text (can be repeated)',
+      collect,
+    )
+    .option(
+      '--backup',
+      'allow saving backups, which contain all registrations and keys, but no token and no cluster secret',
+    )
     .option('--admin', 'allow everything, including invitations, which reveal the cluster secret')
     .option('--expires <TIME>', 'the token expires after this time, such as 12h or 90d')
     .action((name: string, flags: CreateFlags) => create(name, flags, io));
@@ -112,7 +128,7 @@ export function addTokenCommand(program: Command, io: CommandIo): void {
 
 /** Creates a token. Only its secret goes to standard output, so that the user can redirect it to a file. */
 async function create(name: string, flags: CreateFlags, io: CommandIo): Promise<void> {
-  const { read, write = [], environment, backup, admin = false, expires } = flags;
+  const { read, write = [], environment, backup, readKeys, writeKeys, admin = false, expires } = flags;
   if (environment && admin) {
     const hint = "replace --admin with --write '*'";
     throw new CommandError('an admin token cannot be limited to environments', exitCodes.usage, hint);
@@ -120,30 +136,31 @@ async function create(name: string, flags: CreateFlags, io: CommandIo): Promise<
   if (environment && write.length === 0) {
     const hint = "add --write 'PATTERN', or --write '*' for all services of the environment";
     throw new CommandError(
-      '--environment limits only writes, and every token may read everything',
+      '--environment limits only writes, and every token may read all services',
       exitCodes.usage,
       hint,
     );
   }
-  if (!read && !admin && !backup && write.length === 0) {
+  if (!read && !admin && !backup && !readKeys && !writeKeys && write.length === 0) {
     throw new CommandError(
       'the token has no right',
       exitCodes.usage,
-      "add --read, --write 'PATTERN', --backup or --admin",
+      "add --read, --write 'PATTERN', --read-keys PREFIX, --write-keys PREFIX, --backup or --admin",
     );
   }
   const valid_seconds =
     expires === undefined ? undefined : Math.ceil(durationMsOf(expires, '--expires', tenYearsMs) / 1_000);
   // The unused rights are omitted, because a member of an earlier release rejects fields that it does not know.
   const environments = environment && [...new Set(itemsIn(environment))];
-  const body = { name, write: itemsIn(write), admin, environments, backup, valid_seconds };
+  const keys = { read_keys: readKeys, write_keys: writeKeys };
+  const body = { name, write: itemsIn(write), admin, environments, backup, ...keys, valid_seconds };
   parseTokenRequest(body);
   const response = await callAsOperator(flags, { method: 'POST', path: '/v1/tokens', body }).catch((error: unknown) => {
     const isUnknownField = error instanceof RegistryError && /Unrecognized key/.test(error.message);
-    throw isUnknownField ? tooOld('No token was created.') : error;
+    throw isUnknownField ? tooOld(body, 'No token was created.') : error;
   });
   const created = (await json(response)) as CreatedToken;
-  if (!hasLimitsOf(body, created)) throw await withdraw(name, flags);
+  if (!hasLimitsOf(body, created)) throw await withdraw(body, flags);
   io.write(`${created.token}\n`);
   const until = created.expires_at ? ` until ${created.expires_at}` : '';
   io.writeError(`Created the token ${name} (${rightsText(created)})${until}. Save it now: it is not shown again.\n`);
@@ -151,23 +168,27 @@ async function create(name: string, flags: CreateFlags, io: CommandIo): Promise<
 
 const itemsIn = (lists: readonly string[]) => lists.flatMap((each) => each.split(','));
 
-function hasLimitsOf({ environments, backup }: Rights, created: Rights): boolean {
-  const text = (list?: readonly string[]) => JSON.stringify(list?.toSorted());
-  return text(created.environments) === text(environments) && (!backup || created.backup === true || created.admin);
+function hasLimitsOf(asked: Rights, created: Rights): boolean {
+  const text = (list?: readonly string[]) => JSON.stringify([...new Set(list)].sort());
+  const has = (right: 'environments' | 'read_keys' | 'write_keys') => text(created[right]) === text(asked[right]);
+  const hasBackup = !asked.backup || created.backup === true;
+  return has('environments') && (created.admin || (hasBackup && has('read_keys') && has('write_keys')));
 }
 
 /** Deletes a token that has other rights than were asked for. Its secret is never printed, so nobody can use it. */
-async function withdraw(name: string, flags: OperatorFlags): Promise<CommandError> {
+async function withdraw(asked: TokenRequest, flags: OperatorFlags): Promise<CommandError> {
+  const { name } = asked;
   const outcome = await callAsOperator(flags, { method: 'DELETE', path: `/v1/tokens/${name}` }).then(
     () => 'The token that it created is deleted.',
     () => `Its token is not shown. Run "chora-manifest token delete ${name}".`,
   );
-  return tooOld(outcome);
+  return tooOld(asked, outcome);
 }
 
-function tooOld(outcome: string): CommandError {
+function tooOld({ read_keys, write_keys }: Rights, outcome: string): CommandError {
+  const options = read_keys || write_keys ? '--read-keys and --write-keys' : '--environment and --backup';
   return new CommandError(
-    `The member does not support --environment and --backup. ${outcome}`,
+    `The member does not support ${options}. ${outcome}`,
     exitCodes.failure,
     'upgrade all members first: see docs/upgrade.md',
   );

@@ -23,10 +23,11 @@ const columns: readonly Column<IdentityRecord>[] = [
 
 /** A JWT that matches several rules has the patterns of each rule only in the environments of that rule. */
 function rightsOf(identity: IdentityRecord): string {
-  const { grants, admin, backup } = identity;
+  const { grants, admin } = identity;
   if (!grants || admin) return rightsText(identity);
   const writes = grants.filter(({ write }) => write.length > 0).map((grant) => rightsText({ ...grant, admin }));
-  return [...writes, ...(backup ? ['backup'] : [])].join('; ') || 'read';
+  const others = rightsText({ ...identity, write: [] });
+  return [...writes, ...(others === 'read' ? [] : [others])].join('; ') || 'read';
 }
 
 export function addWhoAmICommand(program: Command, io: CommandIo): void {

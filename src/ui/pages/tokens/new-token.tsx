@@ -50,6 +50,8 @@ interface TokenFormProps {
 
 function TokenForm({ onCreated, onChange }: TokenFormProps) {
   const [right, setRight] = useState('read');
+  const [chosenKeys, setKeys] = useState('none');
+  const keys = right === 'admin' ? 'none' : chosenKeys;
   const [error, setError] = useState<string | null>(null);
   const [isBusy, setBusy] = useState(false);
   const submit = async (event: Event) => {
@@ -58,12 +60,16 @@ function TokenForm({ onCreated, onChange }: TokenFormProps) {
     const fields = new FormData(event.currentTarget as HTMLFormElement);
     const text = (name: string) => String(fields.get(name) ?? '').trim();
     const list = (name: string) => text(name).match(/[^\s,]+/g) ?? [];
+    // A prefix can contain spaces and commas, so each prefix has its own line. An empty line never means all keys.
+    const prefixes = (name: string) => text(name).match(/\S(.*\S)?/g) ?? undefined;
     const body = {
       name: text('name'),
       write: list('write'),
       // Text without a name, such as a comma, is sent as an empty list. The member rejects it, and creates no unlimited token.
       environments: text('environments') === '' ? undefined : list('environments'),
       backup: fields.has('backup') || undefined,
+      read_keys: keys === 'read' ? [''] : prefixes('read_keys'),
+      write_keys: keys === 'write' ? [''] : prefixes('write_keys'),
       admin: right === 'admin',
       valid_seconds: Number(text('days')) * 86_400 || undefined,
     };
@@ -99,6 +105,29 @@ function TokenForm({ onCreated, onChange }: TokenFormProps) {
           <label class="field">
             Environments (empty for all)
             <input name="environments" placeholder="staging, development" autocapitalize="none" />
+          </label>
+        </>
+      )}
+      {right !== 'admin' && (
+        <label class="field">
+          Keys
+          <select value={keys} onChange={({ currentTarget }) => setKeys(currentTarget.value)}>
+            <option value="none">No keys</option>
+            <option value="some">Keys with some prefixes</option>
+            <option value="read">Read all keys</option>
+            <option value="write">Read and write all keys</option>
+          </select>
+        </label>
+      )}
+      {keys === 'some' && (
+        <>
+          <label class="field">
+            Prefixes to read (one per line)
+            <textarea name="read_keys" rows={2} placeholder="config/shared/" autocapitalize="none" />
+          </label>
+          <label class="field">
+            Prefixes to write (one per line)
+            <textarea name="write_keys" rows={2} placeholder="config/billing/" autocapitalize="none" />
           </label>
         </>
       )}

@@ -134,6 +134,13 @@ test('token create deletes a token that has come back without its environments, 
   expect([member.last.method, member.last.url.pathname]).toEqual(['DELETE', '/v1/tokens/a']);
 });
 
+test.each(['--read-keys', '--write-keys'])('token create reports a member that ignores %s', async (flag) => {
+  const member = await scripted(() => ({ status: 201, body: { name: 'a', write: [], admin: false, token: 'mft_x' } }));
+  const { code, out, err } = await run(['token', 'create', 'a', flag, '', '--url', member.url]);
+  expect([code, out, err]).toEqual([1, '', expect.stringContaining('does not support --read-keys and --write-keys')]);
+  expect(member.last.method).toBe('DELETE');
+});
+
 test('token create sends no new field for a token that an earlier release can create', async () => {
   const member = await scripted(({ body }) => ({ status: 201, body }));
   await run(['token', 'create', 'a', '--write', 'a', '--url', member.url]);
@@ -143,8 +150,8 @@ test('token create sends no new field for a token that an earlier release can cr
 test('whoami shows the environments of each rule that a JWT matches', async () => {
   const grants = [{ write: ['*'], environments: ['staging'] }, { write: ['web'] }];
   const body = { kind: 'workload', name: 'ci', write: ['*', 'web'], admin: false, grants, expires_at: null };
-  const member = await scripted(() => ({ body }));
-  expect((await run(['whoami', '--url', member.url])).out).toContain(' write * in staging; write web ');
+  const member = await scripted(() => ({ body: { ...body, read_keys: ['a/'] } }));
+  expect((await run(['whoami', '--url', member.url])).out).toContain(' write * in staging; write web; read keys "a/" ');
 });
 
 test('audit reads pages up to --limit, and escapes the text of clients', async () => {

@@ -62,6 +62,19 @@ test('a placeholder captures from each matching element of a list, and never cap
   expect(write).toEqual(['a-x', 'a-y', 'b-x', 'b-y']);
 });
 
+test('the rights on keys come from all matching rules, with their placeholders filled in', async () => {
+  const rules = [
+    { claims: { groups: 'team-{team}' }, 'read-keys': ['shared/'], 'write-keys': ['teams/{team}/'] },
+    { 'read-keys': ['shared/', 'flags/'] },
+    { claims: { sub: 'other' }, 'write-keys': [''] },
+  ];
+  expect(await identify(rules, { groups: ['team-a', 'team-', 'team-b/c', 'team-d'] })).toMatchObject({
+    read_keys: ['shared/', 'flags/'],
+    write_keys: ['teams/a/', 'teams/d/'],
+  });
+  expect(normalFormOf(base)).not.toContain('-keys');
+});
+
 test('the refusal names the nearest rule and its differing claims, but not their patterns', async () => {
   const { message } = await identify([{ claims: { a: 1, b: 2 } }, { claims: { sub: 'someone', ref: 'hidden' } }]);
   expect(message).toMatch(/"someone" match no rule in jwt-issuers\. Rule 2 comes nearest, and differs in: ref\./);
@@ -185,6 +198,11 @@ test.each([
   [{ admin: true, claims: { groups: ['ops', '*'] } }, 'name a group or a subject'],
   [{ admin: true, claims: { email_verified: true } }, 'name a group or a subject'],
   [{ backup: true, claims: { sub: '{name}' } }, '"backup": these claims'],
+  [{ 'read-keys': [''], claims: { sub: '{name}' } }, '"read-keys": these claims'],
+  [{ 'write-keys': ['app/{name}/'] }, '"write-keys": each {placeholder} must be in one of the claims'],
+  [{ 'write-keys': ['app/{name}'], claims: { sub: '{name}' } }, 'put a separator after'],
+  [{ 'read-keys': ['app/{name}-'], claims: { sub: '{name}' } }, 'put a separator after'],
+  [{ 'read-keys': ['app/*'] }, 'omit the *'],
   [{ admin: true, environments: ['staging'] }, 'an admin cannot be limited'],
   [{ environments: [] }, 'name at least one environment'],
   [{ environments: ['prod'] }, 'use one of development, staging, production'],
