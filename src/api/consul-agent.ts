@@ -3,6 +3,7 @@ import { type CheckResult, maxChecks } from '../model/checks/checks.ts';
 import { type CompatService, consulKey } from '../model/compat.ts';
 import type { CheckDefinition, ServiceDefinition } from '../model/consul/definitions.ts';
 import { toDefinition, toRegistration } from '../model/consul/mapping.ts';
+import { nodeView } from '../model/consul/node-view.ts';
 import { RegistryError } from '../model/errors.ts';
 import type { Instance } from '../model/machine.ts';
 import type { Registration } from '../model/records.ts';
@@ -43,6 +44,27 @@ export class ConsulAgent {
   async deregister(id: string): Promise<void> {
     const instance = await this.#find('service', id);
     if (instance) await this.#remove(instance);
+  }
+
+  /**
+   * Removes a service or else a check from the node that has this agent's name, or all its services if both ids are empty.
+   * As in Consul, it is no error if nothing matches.
+   */
+  async deregisterFromNode(serviceId: string, checkId: string): Promise<void> {
+    const [kind, id] =
+      serviceId === '' && checkId !== '' ? (['check', checkId] as const) : (['service', serviceId] as const);
+    // Reads show a service of an agent at the node of its address, so the request can mean instances of other agents.
+    const { value } = await this.#compat.listing({ of: 'registrations' }, nodeView(this.#agent), this.#options);
+    const meant = value.filter((each) => id === '' || (kind === 'check' ? each.checkIds.includes(id) : each.id === id));
+    const steps: (() => Promise<void>)[] = [];
+    // All rights are checked before the first removal, so that a refused request changes nothing.
+    for (const each of meant) {
+      if (each.agent === null) throw notOfConsul(each.id);
+      const owner = new ConsulAgent(this.#services, this.#compat, each.agent, this.#options, this.#caller);
+      if (!(await owner.#find('service', each.id))) continue;
+      steps.push(() => (kind === 'check' ? owner.removeCheck(id) : owner.deregister(each.id)));
+    }
+    for (const step of steps) await step();
   }
 
   addCheck(serviceId: string, check: CheckDefinition): Promise<void> {
@@ -192,6 +214,11 @@ function heldByOther(
     'forbidden',
     `The ${kind} ID ${quoted(id)} ${place} belongs to the service ${quoted(name)}. ${refusal.message} If that is not your instance, choose another ID, or ask its owner or an admin to deregister it.`,
   );
+}
+
+function notOfConsul(id: string): RegistryError {
+  const message = `The instance ${quoted(id)} was not registered through Consul's API. Remove it with "chora-manifest deregister".`;
+  return new RegistryError('validation_error', message);
 }
 
 /** The registry's own message names the three lease times, which Consul's clients never set. */

@@ -137,6 +137,9 @@ export const operations = {
     (agent, { service, keepsChecks }) => agent.register(service, keepsChecks),
   ),
   deregisterConsulService: ofAgent<{ id: string }>((agent, { id }) => agent.deregister(id)),
+  deregisterConsulNode: ofAgent<{ serviceId: string; checkId: string }>((agent, { serviceId, checkId }) =>
+    agent.deregisterFromNode(serviceId, checkId),
+  ),
   drainConsulService: ofAgent<{ id: string; reason: string | null }>((agent, { id, reason }) =>
     agent.drain(id, reason),
   ),

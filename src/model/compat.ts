@@ -23,7 +23,7 @@ export interface ConsulService {
   readonly tags: readonly string[];
   readonly meta: Readonly<Record<string, string>>;
   readonly weights: { readonly passing: number; readonly warning: number };
-  /** Further fields of the service by their names in Consul's API, such as `TaggedAddresses`. */
+  /** Further fields of the service by their names in Consul's API, such as `TaggedAddresses`, and its `Node` (see `nodeOf`). */
   readonly others: Readonly<Record<string, unknown>>;
   /** Consul's details for each check, in the order of `Registration.checks`, which holds the ids of the checks. */
   readonly checks: readonly ConsulCheck[];

@@ -70,7 +70,7 @@ test.each<{ right: Right; names: string; rest: string; grpc: string }>([
   {
     right: 'write',
     names:
-      'deregister deregisterConsulCheck deregisterConsulService drainConsulService extendLeases heartbeat heartbeats register registerConsulCheck registerConsulService setMaintenance update updateConsulCheck',
+      'deregister deregisterConsulCheck deregisterConsulNode deregisterConsulService drainConsulService extendLeases heartbeat heartbeats register registerConsulCheck registerConsulService setMaintenance update updateConsulCheck',
     rest: 'deregisterInstance heartbeat heartbeatInstance heartbeats registerInstance setMaintenance updateInstance',
     grpc: 'Deregister ExtendLeases Heartbeat HeartbeatStream Heartbeats Register SetMaintenance Update',
   },

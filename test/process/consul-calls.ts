@@ -160,6 +160,7 @@ function randomRead(random: SimulatedRandom, id: string): ConsulCall {
     ['catalog/services', [], common],
     ['agent/services', ofService(''), []],
     ['agent/checks', ofCheck(''), []],
+    [`agent/health/service/${random.pick([`name/${name}`, `id/${id}`])}`, [], ['format=text']],
     [random.pick([`agent/service/${id}`, 'catalog/datacenters', 'kv/a/b', 'session/list', 'event/list']), [], []],
   ]);
   const filter = (depth: number): string => {

@@ -30,7 +30,14 @@ function normalised(value: unknown): unknown {
   if ('Weights' in fields) fields.Address ||= '127.0.0.1';
   // Consul keeps the tags that the service had when the check was registered.
   if ('CheckID' in fields) delete fields.ServiceTags;
+  // Consul shows the definition of a check from `catalog/register`.
+  if ('CheckID' in fields) delete fields.Definition;
   if ('CheckID' in fields && (fields.Type !== 'ttl' || fields.Status === 'passing')) delete fields.Output;
+  // In `agent/health/service`, Consul leaves the type of a check empty, so its output cannot be compared either.
+  if ('AggregatedStatus' in fields) {
+    fields.Checks =
+      (fields.Checks as Record<string, unknown>[] | null)?.map(({ Type, Output, ...rest }) => rest) ?? null;
+  }
   for (const added of ['consul', 'lan_ipv4', 'wan_ipv4']) delete fields[added];
   const entries = Object.entries(fields).flatMap(([key, each]) => {
     // The order of tags is the client's.
@@ -79,14 +86,41 @@ describe.skipIf(!consulProgram)('Manifest responds as the real Consul does', () 
     const [real, own] = await Promise.all([send(consul.url), send(cluster.url(0))]);
     const seen = (status: number, { body, headers }: RestAnswer) => ({
       status,
-      body: status === 200 ? normalised(body) : null,
+      body: [200, 429, 503].includes(status) ? normalised(body) : null,
       hasIndex:
-        status === 200 && /^\/v1\/(health|catalog\/service)/.test(sent.path) && Number(headers['x-consul-index']) > 0,
+        status === 200 &&
+        /^\/v1\/(health|catalog\/(service|node))/.test(sent.path) &&
+        Number(headers['x-consul-index']) > 0,
     });
     const story = [...earlier.slice(-3), sent, real.body, own.body].map((each) => JSON.stringify(each)).join('\n');
     expect(seen(own.status, own), story).toEqual(seen(statusOfManual(sent, real, knownChecks), real));
     return own;
   }
+
+  test('to the writes and reads of external services', async () => {
+    const node = { Node: 'Ext', Address: '127.0.0.1' };
+    const service = (ID: string, Port: number) => ({ ID, Service: 'db', Address: 'db.test', Port, Tags: ['a'] });
+    const Definition = { TCP: targets.tcp, Interval: '10m' };
+    const check = (ServiceID: string) => ({ Name: `of ${ServiceID}`, ServiceID, Status: 'passing', Definition });
+    const steps: readonly [string, object][] = [
+      ['register', { ...node, Service: service('db1', 1), Check: check('db1') }],
+      ['register', { ...node, Service: service('db2', 2), NodeMeta: { 'external-node': 'true' } }],
+      ['register', { ...node, Service: service('db1', 3) }],
+      ['register', { ...node, Checks: [check('db2')] }],
+      ['register', { ...node, Unknown: 1 }],
+      ['deregister', { Node: 'Ext', CheckID: 'of db1' }],
+      ['deregister', { Node: 'Ext', ServiceID: 'absent' }],
+      ['deregister', { Node: 'absent' }],
+      ['deregister', { Node: 'Ext', ServiceID: 'db2' }],
+      ['deregister', { Node: 'Ext' }],
+    ];
+    const reads = ['catalog/node/ext', 'catalog/node/Ext?filter=Port==2', 'health/node/Ext', 'health/service/db'];
+    for (const [path, body] of steps) {
+      const sent: ConsulCall = { method: 'PUT', path: `/v1/catalog/${path}`, body };
+      await compare(sent, []);
+      for (const read of [...reads, 'agent/services']) await compare({ method: 'GET', path: `/v1/${read}` }, [sent]);
+    }
+  });
 
   test.each(seeds)('to the calls of seed %i', async (seed) => {
     for (const id of serviceIds) {

@@ -2,12 +2,12 @@ import { createHash } from 'node:crypto';
 import type { CheckState } from '../../model/checks/checks.ts';
 import type { ConsulCheck } from '../../model/compat.ts';
 import { indexOfRevision } from '../../model/consul/indexes.ts';
-import { type ShownService, shownService } from '../../model/consul/shown-service.ts';
+import { nodeOf, type ShownService, shownService } from '../../model/consul/shown-service.ts';
 import type { Instance } from '../../model/machine.ts';
 import { membersService } from '../../model/members-service.ts';
 import { conditionOf, isUnchecked, traffic } from '../../model/traffic.ts';
 
-/** Builds the objects of Consul's responses. Manifest has no nodes, so the address of an instance also names its node. */
+/** Builds the objects of Consul's responses. Manifest stores no nodes, so each instance brings its own (`nodeOf`). */
 
 /** An instance, together with the values that Consul's API shows for it. */
 export interface Entry {
@@ -31,16 +31,18 @@ function indexesOf({ index }: Entry) {
   return { CreateIndex: index, ModifyIndex: index };
 }
 
-export function toNode({ service: { address }, datacenter }: Entry) {
+export function toNode({ service, datacenter }: Entry) {
+  const { name, address } = nodeOf(service);
   const TaggedAddresses = { lan: address, wan: address };
   // Traefik tells instances with the same id apart by the id of their node.
-  const hash = createHash('sha256').update(address).digest('hex');
+  const hash = createHash('sha256').update(name.toLowerCase()).digest('hex');
   const ID = hash.replace(/^(.{8})(.{4})(.{4})(.{4})(.{12}).*/, '$1-$2-$3-$4-$5');
-  return { ID, Node: address, Address: address, Datacenter: datacenter, TaggedAddresses, Meta: {}, ...unchanged };
+  return { ID, Node: name, Address: address, Datacenter: datacenter, TaggedAddresses, Meta: {}, ...unchanged };
 }
 
 export function toService(entry: Entry) {
-  const { id, name, tags, address, port, meta, weights, others } = entry.service;
+  const { id, name, tags, address, port, meta, weights } = entry.service;
+  const { Node: _node, ...others } = entry.service.others;
   const Weights = { Passing: weights.passing, Warning: weights.warning };
   const own = { ID: id, Service: name, Tags: tags, Address: address, Port: port, Meta: meta, Weights };
   return { ...own, EnableTagOverride: false, ...others, Proxy: {}, Connect: {}, ...indexesOf(entry) };
@@ -56,7 +58,7 @@ export function toCatalogEntry(entry: Entry) {
 export function toNodeCheck({ service }: Entry): HealthCheck {
   const own = { CheckID: 'serfHealth', Name: 'Serf Health Status', Status: 'passing', Notes: '' };
   const ofService = { ServiceID: '', ServiceName: '', ServiceTags: [], Type: '', Definition: {} };
-  return { Node: service.address, ...own, Output: 'Agent alive and reachable', ...ofService, ...unchanged };
+  return { Node: nodeOf(service).name, ...own, Output: 'Agent alive and reachable', ...ofService, ...unchanged };
 }
 
 export interface HealthCheck {
@@ -77,7 +79,7 @@ export function toServiceChecks(entry: Entry): HealthCheck[] {
   const { registration, checks: states = [], maintenance } = instance;
   const { checks = [], compat } = registration;
   const shown = (CheckID: string, Type: string, Status: string, Output: string, own?: Omit<ConsulCheck, 'status'>) => ({
-    Node: service.address,
+    Node: nodeOf(service).name,
     CheckID,
     Name: own?.name ?? `Service '${service.name}' check`,
     Status,

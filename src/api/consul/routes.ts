@@ -10,6 +10,8 @@ import type { CompatOptions } from '../api-options.ts';
 import { unknown } from '../consul-agent.ts';
 import type { EndpointSpec, RestReply, RestRequest, ServedRoute } from '../http/route.ts';
 import { type Operation, operations } from '../operations.ts';
+import { sendAgentHealth } from './agent-health.ts';
+import { deregisterFromCatalog, registerInCatalog } from './catalog-writes.ts';
 import { agentOf, flagOf, freshnessOf, prepare, restOfPath, sendError, valuesOf } from './requests.ts';
 import { type Form, forms, type Selection, viewOf } from './views.ts';
 
@@ -141,6 +143,21 @@ function readRoutes(options: CompatOptions): ServedRoute[] {
     ),
     read('/catalog/services', (request, reply) => list(request, reply, { of: 'registrations' }, forms.names)),
     read('/catalog/nodes', (request, reply) => list(request, reply, { of: 'registrations' }, forms.nodes)),
+    read('/catalog/node/*', (request, reply) =>
+      list(request, reply, { of: 'everything' }, forms.node, { node: restOfPath(request, 'node name') }),
+    ),
+    read('/health/node/*', (request, reply) =>
+      list(request, reply, { of: 'everything' }, forms.state, { node: restOfPath(request, 'node name'), state: 'any' }),
+    ),
+    ...(['name', 'id'] as const).map((by) =>
+      route('GET', `/agent/health/service/${by}/*`, operations.listing, async (request, reply) => {
+        const wanted = restOfPath(request, `service ${by}`);
+        const [id, name] = by === 'id' ? [wanted, undefined] : [undefined, wanted];
+        const own = { name, filter: '', hasNodeMeta: false };
+        const found = await list(request, reply, ofAgent(request, id), forms.agentHealth, own);
+        sendAgentHealth(request, reply, by, wanted, JSON.parse(String(found)));
+      }),
+    ),
     read('/agent/services', (request, reply) => list(request, reply, ofAgent(request), forms.agentServices)),
     read('/agent/checks', (request, reply) => list(request, reply, ofAgent(request), forms.agentChecks)),
     route('GET', '/agent/service/*', operations.listing, async (request, reply) => {
@@ -198,6 +215,14 @@ function agentRoutes(options: CompatOptions): ServedRoute[] {
     ...Object.entries({ pass: 'passing', warn: 'warning', fail: 'critical' } as const).map(([path, status]) =>
       update(path, (request) => ({ status, output: valuesOf(request, 'note')[0] ?? '' })),
     ),
+    route('PUT', '/catalog/register', operations.registerConsulService, async (request, reply) => {
+      await registerInCatalog(request, options);
+      sendJson(reply, true);
+    }),
+    route('PUT', '/catalog/deregister', operations.deregisterConsulNode, async (request, reply) => {
+      await deregisterFromCatalog(request, options);
+      sendJson(reply, true);
+    }),
   ];
 }
 

@@ -1,7 +1,9 @@
 import { longStep, type Sliced, slice } from '../../base/slices.ts';
 import type { ListingView } from '../../model/compat.ts';
+import { nodeOf } from '../../model/consul/shown-service.ts';
 import type { Instance } from '../../model/machine.ts';
 import { concatenating } from '../encoding.ts';
+import { toServiceHealth } from './agent-health.ts';
 import {
   type Entry,
   entryOf,
@@ -18,7 +20,9 @@ import { parseFilter, type Shape } from './filter.ts';
 export interface Selection {
   readonly datacenter: string;
   /** The service's name in Consul's API, not its native name. Letter case is ignored. */
-  readonly name?: string;
+  readonly name?: string | undefined;
+  /** The name of a node. Letter case is ignored. */
+  readonly node?: string;
   /** The status of the checks that `health/state` lists, or `any`. */
   readonly state?: string;
   readonly tags?: readonly string[];
@@ -32,12 +36,12 @@ export interface Selection {
 export interface Form<T = unknown> {
   readonly name: string;
   readonly shape: Shape;
-  /** @param isNewNode is true for the first instance with this address, so that a response lists each node once */
+  /** @param isNewNode is true for the first instance of its node, so that a response lists each node once */
   elementsOf(entry: Entry, selection: Selection, isNewNode: boolean): readonly T[];
   /** If this is present, the response is an object with these keys, and not an array. */
   keyOf?(element: T): string;
-  /** If this is present, the response is the summary's result, and not the elements themselves. */
-  summarize?(): { add(element: T): void; result(): unknown };
+  /** If this is present, the response is the summary's result, and not the elements themselves. `see` gets each selected instance, even if the filter drops its elements. */
+  summarize?(): { see?(entry: Entry): void; add(element: T): void; result(): unknown };
 }
 
 const node = {
@@ -119,6 +123,33 @@ export const forms = {
       };
     },
   }),
+  node: form({
+    name: 'node',
+    shape: service,
+    elementsOf: (entry) => [toService(entry)],
+    summarize() {
+      let Node: ReturnType<typeof toNode> | undefined;
+      const services = new Map<string, unknown>();
+      return {
+        see(entry) {
+          Node ??= toNode(entry);
+        },
+        add(each) {
+          // Instances of different services or agents can share an id and an address, and none of them may be hidden.
+          let key = each.ID;
+          for (let count = 2; services.has(key); count++) key = `${each.ID}:${count}`;
+          services.set(key, each);
+        },
+        result: () => (Node ? { Node, Services: Object.fromEntries(services) } : null),
+      };
+    },
+  }),
+  agentHealth: form({
+    name: 'agent health',
+    shape: {},
+    // Unlike the catalog, an agent compares names with regard to letter case.
+    elementsOf: (entry, { name = entry.service.name }) => (name === entry.service.name ? [toServiceHealth(entry)] : []),
+  }),
   agentServices: form({
     name: 'agent services',
     shape: service,
@@ -156,7 +187,8 @@ function* encoding<T>(
     if (slice.isOver(longStep)) yield;
     const entry = entryOf(instance, selection.datacenter, foundingRevision);
     if (!entry || !isSelected(entry, selection)) continue;
-    const isNewNode = nodes.size < nodes.add(entry.service.address).size;
+    const isNewNode = nodes.size < nodes.add(nodeOf(entry.service).name.toLowerCase()).size;
+    summary?.see?.(entry);
     for (const element of form.elementsOf(entry, selection, isNewNode).filter(filter)) {
       const key = form.keyOf ? `${JSON.stringify(form.keyOf(element))}:` : '';
       if (summary) summary.add(element);
@@ -169,7 +201,8 @@ function* encoding<T>(
 }
 
 /** Consul compares names and tags without regard to letter case. */
-function isSelected({ service }: Entry, { name, tags = [] }: Selection): boolean {
+function isSelected({ service }: Entry, { name, node, tags = [] }: Selection): boolean {
+  if (node !== undefined && nodeOf(service).name.toLowerCase() !== node.toLowerCase()) return false;
   const has = (tag: string) => service.tags.some((own) => own.toLowerCase() === tag.toLowerCase());
   return (name === undefined || service.name.toLowerCase() === name.toLowerCase()) && tags.every(has);
 }

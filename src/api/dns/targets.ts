@@ -2,7 +2,7 @@ import { isIP } from 'node:net';
 import { isLoopback } from '../../base/loopback.ts';
 import { plainAddress } from '../../base/networks.ts';
 import { longStep, type Sliced, slice } from '../../base/slices.ts';
-import { type ShownService, shownService } from '../../model/consul/shown-service.ts';
+import { nodeOf, type ShownService, shownService } from '../../model/consul/shown-service.ts';
 import { type Endpoint, endpointsOf } from '../../model/endpoints.ts';
 import type { Instance } from '../../model/machine.ts';
 import { defaultWeight, maxWeight } from '../../model/maintenance.ts';
@@ -57,8 +57,9 @@ export function hostOf(text: string): string | null {
   return validName.test(host) ? host : null;
 }
 
-/** The address from which the instance was registered, if the registry has stored it. */
+/** The address of an external service's node, or else the address from which the instance was registered, if that is stored. */
 function machineOf({ registration: { compat, origin } }: Instance): string | undefined {
+  if (compat?.consul.others.Node) return hostOf(nodeOf(compat.consul).address) ?? undefined;
   const agent = compat?.consul.agent;
   // For a registration from loopback, the agent is the name of a member.
   if (agent) return isIP(agent) === 0 ? '127.0.0.1' : agent;

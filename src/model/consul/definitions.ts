@@ -42,9 +42,13 @@ const unsupportedChecks = [
  * @throws RegistryError `validation_error`, or `not_found` for a feature of Consul that Manifest does not have
  */
 export function parseService(body: unknown, agent: string, source: string): ServiceDefinition {
-  const fields = fieldsOfBody(body, known.serviceFields);
-  const name = lineIn(fields, 'Name');
-  if (name === '') throw invalid('Missing service name. Set Name.');
+  return serviceIn(fieldsOfBody(body, known.serviceFields), 'Name', agent, source);
+}
+
+/** @param nameField the field that has the service's name, which is `Service` in the catalog */
+export function serviceIn(fields: Fields, nameField: string, agent: string, source: string): ServiceDefinition {
+  const name = lineIn(fields, nameField);
+  if (name === '') throw invalid(`Missing service name. Set ${nameField}.`);
   const id = lineIn(fields, 'ID') || name;
   if (Math.max(id.length, name.length) > maxIdCharacters) {
     throw invalid(`ID and Name must have at most ${maxIdCharacters} characters.`);
@@ -117,7 +121,7 @@ function fieldsOfBody(body: unknown, names: readonly string[]): Fields {
   return new Fields(body, names);
 }
 
-function lineIn(fields: Fields, field: string): string {
+export function lineIn(fields: Fields, field: string): string {
   return asLine(fields.text(field), field);
 }
 
@@ -158,12 +162,13 @@ function weightsIn(fields: Fields): ConsulService['weights'] {
   return { passing: weights.count('Passing'), warning: weights.count('Warning') };
 }
 
-function checkIn(fields: Fields, id: string, name: string): CheckDefinition {
+/** @param outer has `Notes` and `Status`, which the catalog keeps outside the definition of the probe */
+export function checkIn(fields: Fields, id: string, name: string, outer = fields): CheckDefinition {
   const unsupported = unsupportedChecks.find((field) => fields.has(field));
   if (unsupported) throw invalid(`Invalid check: ${unsupported} is not supported. Use HTTP, TCP, GRPC or TTL.`);
   const removal = fields.seconds('DeregisterCriticalServiceAfter');
   const check = { ...probeIn(fields), id, remove_after: removal ? Math.max(removal, leastRemovalSeconds) : undefined };
-  return { check, name, notes: fields.text('Notes'), status: statusIn(fields.text('Status') || 'critical') };
+  return { check, name, notes: outer.text('Notes'), status: statusIn(outer.text('Status') || 'critical') };
 }
 
 function probeIn(fields: Fields): CheckBody {

@@ -36,3 +36,23 @@ export const portFields = names('Name Port Default');
 export const taggedAddressFields = names('Address Port');
 export const connectFields = names('Native SidecarService Proxy');
 export const localityFields = names('Region Zone');
+
+export const catalogRegistrationFields = names(
+  'ID Node Address Datacenter TaggedAddresses NodeMeta SkipNodeUpdate Service Check Checks Locality PeerName',
+  'WriteRequest',
+  scope,
+);
+
+export const catalogRemovalFields = names('Node Address Datacenter ServiceID CheckID PeerName WriteRequest', scope);
+
+export const catalogCheckFields = names(
+  'Node CheckID Name Status Notes ServiceID Definition',
+  // Consul's Go client sends a check with all the fields that a read returns.
+  'Output ServiceName ServiceTags Type Interval Timeout ExposedPort PeerName CreateIndex ModifyIndex',
+  scope,
+);
+
+/** The fields of a check's `Definition` in the catalog. */
+export const catalogProbeFields = embeddedCheckFields.filter(
+  (field) => !names('CheckID Name Notes Status ServiceID').includes(field),
+);

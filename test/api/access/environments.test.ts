@@ -120,11 +120,21 @@ describe("Consul's API", () => {
       ['e', 'several-rules', 'staging', 200],
     ].map(([id, ...rest]) => [`${name}-${id}`, ...rest] as [string, string, string, number])) {
       const service = { ID, Name: name, Port: 1, Meta: { environment }, Check: { TTL: '1h', Status: 'passing' } };
-      expect((await put('all-services', '/agent/service/register', service)).status).toBe(200);
+      const external = { Node: 'n', Address: 'n', Service: { ID, Service: name, Meta: { environment } } };
+      const registered = path.startsWith('/catalog')
+        ? await put('all-services', '/catalog/register', external)
+        : await put('all-services', '/agent/service/register', service);
+      expect(registered.status).toBe(200);
       const bodies: Record<string, object> = {
         '/agent/service/register': { ...service, Name: `${name}-renamed`, Meta: { environment: 'staging' } },
         '/agent/check/register': { ServiceID: ID, ID: `service:${ID}`, Name: 'ttl', TTL: '2h' },
         '/agent/check/update/*': { Status: 'critical' },
+        '/catalog/register': {
+          Node: 'n',
+          Address: 'n',
+          Service: { ID, Service: name, Meta: { environment: 'staging' } },
+        },
+        '/catalog/deregister': { Node: 'n', ServiceID: ID },
       };
       const all = async () => [await listed(name), await listed(`${name}-renamed`)];
       const before = await all();

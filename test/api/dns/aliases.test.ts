@@ -56,6 +56,12 @@ test('an instance whose address is its own name gets the address of its agent, a
   expect(await dns.find('self.service.manifest', 'SRV')).toEqual(['25600 80 0a000007.addr.dc1.manifest']);
 });
 
+test('an external service whose address is its own name gets the address of its node', async () => {
+  const Service = { Service: 'hosted', Address: nameOf('hosted'), Port: 80 };
+  await registry.putToConsul('../catalog/register', { Node: 'rds', Address: '10.0.0.8', Service });
+  expect(await dns.find(nameOf('hosted'))).toEqual(['10.0.0.8']);
+});
+
 test('aliases that lead in a circle, or too far, give no records', async () => {
   await alias('own', nameOf('own'));
   await alias('ping', nameOf('pong'));

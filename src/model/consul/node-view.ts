@@ -1,0 +1,31 @@
+import { longStep, slice } from '../../base/slices.ts';
+import type { ListingView } from '../compat.ts';
+import { membersService } from '../members-service.ts';
+import { nodeOf, shownService } from './shown-service.ts';
+
+/** The ids by which Consul's clients know an instance and its checks. */
+export interface ServiceOfNode {
+  /** The agent is `null` for an instance that was registered through Manifest's own API. */
+  readonly agent: string | null;
+  readonly id: string;
+  readonly checkIds: readonly string[];
+}
+
+/** Finds the instances that reads show at a node. @param node the node's name in lower case */
+export function nodeView(node: string): ListingView<readonly ServiceOfNode[]> {
+  return {
+    key: `services of node ${node}`,
+    *make(instances) {
+      const found: ServiceOfNode[] = [];
+      for (const instance of instances) {
+        if (slice.isOver(longStep)) yield;
+        const { name, compat, checks = [] } = instance.registration;
+        const service = name === membersService ? null : shownService(instance);
+        if (!service || nodeOf(service).name.toLowerCase() !== node) continue;
+        found.push({ agent: compat?.consul.agent ?? null, id: service.id, checkIds: checks.map(({ id }) => id) });
+      }
+      return found;
+    },
+    bytesOf: (found) => JSON.stringify(found).length,
+  };
+}
