@@ -7,6 +7,7 @@ import type { AuditReport } from './access/audit.ts';
 import type { Crossing } from './access/environments.ts';
 import type { CheckResult, CheckState } from './checks/checks.ts';
 import type { CheckUpdate } from './compat.ts';
+import type { KeysResult, TransactKeysCommand } from './keys/transactions.ts';
 import type { Maintenance, StoredMaintenance } from './maintenance.ts';
 import type { ChangeType, MaintenanceUpdate, Registration, RegistrationResult, Status, Ttl } from './records.ts';
 import type { Rights, StoredToken } from './tokens.ts';
@@ -204,6 +205,7 @@ export type InstanceCommand = RegisterCommand | DeregisterCommand | SetMaintenan
 export type Command =
   | TokenCommand
   | RecordAuditCommand
+  | TransactKeysCommand
   | InstanceCommand
   | HeartbeatsCommand
   | ReportChecksCommand
@@ -225,6 +227,7 @@ export type CommandResult =
   | ({ readonly type: 'maintenance'; readonly revision: number } & Maintenance)
   | { readonly type: 'token'; readonly outcome: 'done'; readonly token: StoredToken }
   | { readonly type: 'token'; readonly outcome: 'missing' | 'exists' | 'full' }
+  | KeysResult
   | { readonly type: 'check-set' }
   | { readonly type: 'done' }
   | Refusal;

@@ -19,6 +19,7 @@ import { raftConfig } from './log/raft-config.ts';
 import { isUpToDate } from './log/replicated-log.ts';
 import { Parts } from './parts.ts';
 import { receive, receiveOwn } from './peer-inbox.ts';
+import type { LocalKeys } from './service/local-keys.ts';
 import type { LocalRegistry } from './service/local-registry.ts';
 import { loadData } from './start-up.ts';
 import type { LocalCluster } from './status/local-cluster.ts';
@@ -41,6 +42,7 @@ const handOverMs = 1_500;
 export class Member {
   readonly registry: LocalRegistry;
   readonly audit: AuditService;
+  readonly keys: LocalKeys;
   readonly cluster: LocalCluster;
   readonly quotas: Quotas;
   readonly rejectedHeartbeats: RecentClients;
@@ -131,6 +133,7 @@ export class Member {
     this.#parts = new Parts(this.#context, opened);
     this.registry = this.#parts.local;
     this.audit = this.#parts.local.audit;
+    this.keys = this.#parts.keys;
     this.cluster = this.#parts.localCluster;
     this.quotas = this.#parts.quotas;
     this.rejectedHeartbeats = this.#parts.rejectedHeartbeats;
@@ -148,7 +151,7 @@ export class Member {
 
   /** The number of watches and long polls that this member serves. */
   get watchers(): number {
-    return this.#parts.watches.watchers;
+    return this.#parts.watches.watchers + this.keys.waiters.size;
   }
 
   /** Whether a member of this cluster has or had this name. */
@@ -216,7 +219,7 @@ export class Member {
     const leaving = new RegistryError('service_unavailable', 'This member is stopping. Ask another member.', {
       retryAfterSeconds: 1,
     });
-    this.#parts.watches.close(leaving);
+    this.#parts.closeReaders(leaving);
     this.#environment.probes?.close();
     await this.#parts.replica.close(leaving);
     await this.#parts.snapshots.close();
@@ -281,7 +284,7 @@ export class Member {
     if (nowMs - this.#lastReportMs >= reportEveryMs) {
       this.#lastReportMs = nowMs;
       this.#report();
-      if (!this.#parts.founding.isServing) this.#parts.watches.cutOff(true);
+      if (!this.#parts.founding.isServing) this.#parts.cutOffReaders(true);
       this.#parts.membership.tick();
       this.#parts.levels.tick();
       this.#parts.notes.tick();
@@ -305,9 +308,9 @@ export class Member {
     this.#sendReport();
     // This read confirms that the member is up to date. Its health, its watches and the age of stale reads depend on
     // that.
-    const { replica, watches } = this.#parts;
+    const { replica } = this.#parts;
     replica.calls.confirm().catch(() => {
-      if (!isUpToDate(replica.caughtUpAtMs, this.#environment.clock.monotonicMs())) watches.cutOff();
+      if (!isUpToDate(replica.caughtUpAtMs, this.#environment.clock.monotonicMs())) this.#parts.cutOffReaders();
     });
   }
 
@@ -424,7 +427,7 @@ export class Member {
     const gone = new RegistryError('service_unavailable', `This member failed: ${failure.message}`, {
       retryAfterSeconds: 1,
     });
-    this.#parts.watches.close(gone);
+    this.#parts.closeReaders(gone);
     void this.#parts.replica.close(gone);
     const announce = (reason: Error) => {
       this.#environment.logger.fatal({ err: reason }, 'this member has stopped because of a fatal error');

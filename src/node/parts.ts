@@ -4,6 +4,7 @@ import { eventsPerPage } from '../history/archive/archive-pages.ts';
 import { HistoryCopier } from '../history/archive/history-copier.ts';
 import { History } from '../history/history.ts';
 import { adviceOf } from '../model/advice/findings.ts';
+import type { RegistryError } from '../model/errors.ts';
 import type { RegistryEvent } from '../model/machine.ts';
 import type { Entry } from '../raft/types.ts';
 import { compactHistoryLevel } from '../registry/levels.ts';
@@ -23,6 +24,7 @@ import { FoundingDriver } from './membership/founding-driver.ts';
 import { LevelKeeper } from './membership/level-keeper.ts';
 import { MembershipKeeper } from './membership/membership-keeper.ts';
 import { OperatorRequests } from './membership/operator-requests.ts';
+import { LocalKeys } from './service/local-keys.ts';
 import { LocalRegistry } from './service/local-registry.ts';
 import { WatchHub } from './service/watch-hub.ts';
 import { AdviceLog } from './status/advice-log.ts';
@@ -51,6 +53,7 @@ export class Parts implements StateMachine {
   readonly watches: WatchHub;
   readonly historyCopier: HistoryCopier | undefined;
   readonly local: LocalRegistry;
+  readonly keys: LocalKeys;
   readonly localCluster: LocalCluster;
   readonly adviceLog: AdviceLog;
   readonly load: LoadMeter;
@@ -99,6 +102,7 @@ export class Parts implements StateMachine {
     const { replica: log, watches, checks } = this;
     const { slowGateways } = this;
     this.local = new LocalRegistry(context, { slowGateways, log, founding, pauses, levels, watches, quotas, checks });
+    this.keys = new LocalKeys(context, { log, founding, pauses, levels, quotas });
     this.operators = new OperatorRequests(context, { founding, registry: this.local, cluster: this.localCluster });
     this.adviceLog = new AdviceLog(() => adviceOf(this.localCluster.alerts), logger);
   }
@@ -131,6 +135,7 @@ export class Parts implements StateMachine {
     // The first entry sets the revision at which the cluster was founded.
     if (entry.index === 1) this.#resetHistory();
     if (entry.kind === 'term-opening' || decoded.command.type === 'note-cluster') this.watches.clusterChanged();
+    if (decoded.command.type === 'transact-keys') this.keys.applied(decoded.command);
     return requestId === null ? null : { requestId, command: decoded.command, result };
   }
 
@@ -158,11 +163,24 @@ export class Parts implements StateMachine {
     this.watches.skipToLatest();
   }
 
+  /** Ends the watches and blocking reads that may miss changes. See `WatchHub.cutOff`. */
+  cutOffReaders(isForGood = false): void {
+    this.watches.cutOff(isForGood);
+    this.keys.waiters.cutOff(isForGood);
+  }
+
+  /** Ends all watches and blocking reads with `error`, and rejects new ones with it. */
+  closeReaders(error: RegistryError): void {
+    this.watches.close(error);
+    this.keys.waiters.close(error);
+  }
+
   async restore(): Promise<void> {
     this.#context.state = await this.snapshots.restored();
     this.#resetHistory();
     this.watches.clusterChanged();
     this.local.restored();
+    this.keys.restored();
     this.checks.restored();
     this.#context.environment.logger.info({ index: this.appliedIndex }, 'restored a snapshot received from the leader');
   }

@@ -38,8 +38,17 @@ import { leaseMismatch, missingDependencies, notListed, registered } from './com
 import { refusalAtBoundary } from './environment-boundary.ts';
 import { AuditJournal } from './journal/audit-journal.ts';
 import { type BeforeTerm, ClusterJournal } from './journal/cluster-journal.ts';
+import { KeyStore } from './keys/key-store.ts';
 import { LastChanges } from './last-changes.ts';
-import { auditLevel, causesLevel, checkLevel, checksLevel, extendedChecksLevel, firstLevel } from './levels.ts';
+import {
+  auditLevel,
+  causesLevel,
+  checkLevel,
+  checksLevel,
+  extendedChecksLevel,
+  firstLevel,
+  keysLevel,
+} from './levels.ts';
 import type { Tombstones } from './memories.ts';
 import { TokenTable } from './token-table.ts';
 
@@ -92,6 +101,7 @@ export class CommandExecutor {
   /** The events of the registry itself. The journal stays empty below `causesLevel`. */
   readonly cluster = new ClusterJournal();
   readonly audit = new AuditJournal();
+  readonly keys = new KeyStore(() => this.foundingRevision);
   /** The revisions of the last changes. They are tracked only from `checksLevel` on, and `null` below that level. */
   changes: LastChanges | null = null;
   /** Who requested the command that is being applied. The events of the command record this. */
@@ -152,6 +162,8 @@ export class CommandExecutor {
       case 'record-audit':
         if (this.featureLevel >= auditLevel) this.audit.record(command, this.leaseMs);
         return { type: 'done' };
+      case 'transact-keys':
+        return this.featureLevel >= keysLevel ? this.keys.execute(command) : { type: 'done' };
       case 'advance-clock':
         return { type: 'done' };
       case 'raise-level':

@@ -4,6 +4,7 @@ import type { AuditReport } from '../model/access/audit.ts';
 import { maxReasonCharacters } from '../model/causes/reasons.ts';
 import { type CheckResult, checkStatuses, maxOutputBytes } from '../model/checks/checks.ts';
 import type { CheckUpdate } from '../model/compat.ts';
+import { checkOperations } from '../model/keys/transactions.ts';
 import type {
   CheckReport,
   Command,
@@ -21,6 +22,7 @@ import { rightsOf } from '../model/tokens.ts';
 import { parseTokenRequest, tokenName } from '../model/validation/token-request.ts';
 import { checkRegistration, parseHeartbeatTarget, parseMaintenance } from '../model/validation/validation.ts';
 import { isAuditReport, maxAuditCharacters, maxReportsPerAuditCommand } from './journal/audit-journal.ts';
+import { operationFromWire, type WireOperation } from './keys/key-encoding.ts';
 
 /** One heartbeat command renews at most this many leases. */
 export const maxLeasesPerCommand = 8_192;
@@ -72,8 +74,15 @@ export interface WireBodies {
   readonly createToken?: Pick<CreateTokenCommand, 'name' | 'hash' | 'write' | 'admin' | 'backup'> & {
     readonly validMs: number;
     readonly environments: readonly string[];
+    readonly readKeys: readonly string[];
+    readonly writeKeys: readonly string[];
   };
   readonly recordAudit?: Omit<RecordAuditCommand, 'type'>;
+  readonly transactKeys?: {
+    readonly operations: readonly WireOperation[];
+    readonly maxKeys: number;
+    readonly maxBytes: number;
+  };
   readonly deleteToken?: { readonly name: string };
   readonly noteTokenUse?: { readonly hashes: readonly string[] };
 }
@@ -241,17 +250,24 @@ const table: Table = {
   'create-token': {
     field: 'createToken',
     level: 7,
-    levelOfContent: ({ environments, backup }) => (environments || backup ? 9 : 7),
+    levelOfContent: ({ environments, backup, read_keys, write_keys }) =>
+      environments || backup || read_keys?.length || write_keys?.length ? 9 : 7,
     toWire({ name, hash, validMs, ...rights }) {
       // The log cannot tell an empty list from an absent list, which would allow all environments.
       if (rights.environments?.length === 0) throw new Error('The list of environments of a token must not be empty.');
-      return { name, hash, ...rightsOf(rights), environments: rights.environments ?? [], validMs: validMs ?? 0 };
+      const { environments = [], read_keys: readKeys = [], write_keys: writeKeys = [], ...others } = rightsOf(rights);
+      return { name, hash, ...others, environments, readKeys, writeKeys, validMs: validMs ?? 0 };
     },
-    fromWire: ({ name, hash, validMs, environments, ...rights }, requested) => ({
+    fromWire: ({ name, hash, validMs, environments, readKeys, writeKeys, ...rights }, requested) => ({
       type: 'create-token',
       name,
       hash,
-      ...rightsOf({ ...rights, environments: environments.length > 0 ? environments : undefined }),
+      ...rightsOf({
+        ...rights,
+        environments: environments.length > 0 ? environments : undefined,
+        read_keys: readKeys,
+        write_keys: writeKeys,
+      }),
       validMs: validMs || null,
       ...requested,
     }),
@@ -275,6 +291,17 @@ const table: Table = {
     check({ hashes }) {
       if (hashes.length > maxHashesPerCommand) throw new Error(`It names more than ${maxHashesPerCommand} tokens.`);
     },
+  },
+  'transact-keys': {
+    field: 'transactKeys',
+    level: 9,
+    toWire: ({ operations, quota }) => ({ operations, maxKeys: quota.keys, maxBytes: quota.bytes }),
+    fromWire: ({ operations, maxKeys, maxBytes }) => ({
+      type: 'transact-keys',
+      operations: operations.map(operationFromWire),
+      quota: { keys: maxKeys, bytes: maxBytes },
+    }),
+    check: ({ operations }) => checkOperations(operations),
   },
   'record-audit': {
     field: 'recordAudit',

@@ -8,6 +8,9 @@ export { type ClientCommand, maxHashesPerCommand, maxLeasesPerCommand, maxReport
 /** The size limit of a client's command without its stamp. The largest heartbeat command takes about 64 KiB. */
 export const maxCommandBytes = 128 * 1024;
 
+/** A transaction of keys may be larger: its values take up to 512 KiB, and its keys up to 128 KiB. */
+const maxKeysCommandBytes = 656 * 1024;
+
 const maxRequestIdCharacters = 64;
 
 /** The name of who requested a command is limited in length, because the history stores it with each change. */
@@ -75,7 +78,9 @@ export function requestIdOf(bytes: Uint8Array): string {
  * @throws Error or RegistryError if the command must not enter the log
  */
 export function decodeClientCommand(requestId: string, bytes: Uint8Array): ClientCommand {
-  if (bytes.length > maxCommandBytes) throw new Error(`It has ${bytes.length} bytes, more than ${maxCommandBytes}.`);
+  const isKeys = bytes.length > maxCommandBytes && bytes.length <= maxKeysCommandBytes && isTransactionOfKeys(bytes);
+  if (bytes.length > maxCommandBytes && !isKeys)
+    throw new Error(`It has ${bytes.length} bytes, more than ${maxCommandBytes}.`);
   const wire = codec.decode(bytes);
   if (requestId === '' || requestId.length > maxRequestIdCharacters || wire.requestId !== requestId) {
     throw new Error('Its request id is missing, too long or not the one that it was sent with.');
@@ -90,6 +95,14 @@ export function decodeClientCommand(requestId: string, bytes: Uint8Array): Clien
 }
 
 const rows = commandTypes.map(rowOf);
+
+function isTransactionOfKeys(bytes: Uint8Array): boolean {
+  try {
+    return commandOf(codec.decode(bytes)).type === 'transact-keys';
+  } catch {
+    return false;
+  }
+}
 
 function requesterOf({ actor, within }: WireCommand): Requester {
   const named = actor ? { actor } : noActor;

@@ -14,6 +14,7 @@ export const withoutBoundary: Readonly<Record<Exclude<ClientCommand, InstanceCom
   'delete-token': 'It changes no instance.',
   'note-token-use': 'It changes no instance.',
   'record-audit': 'It changes no instance.',
+  'transact-keys': 'It changes no instance.',
 };
 
 /** Returns the environments to which the caller of a command is limited, if it is limited. */

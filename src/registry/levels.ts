@@ -17,7 +17,7 @@ export const featureLevels: readonly string[] = [
   'standby members, read replicas, and members that rejoin with a new data directory',
   'tokens with rights',
   "health checks, permanent instances, and registrations of Consul's API",
-  'thresholds of checks, timeouts longer than the interval, failed checks that get no traffic after a restart, reasons of deregistrations and drains, the events of the registry itself, limits to environments, the right to download backups, and the audit',
+  "thresholds of checks, timeouts longer than the interval, failed checks that get no traffic after a restart, reasons of deregistrations and drains, the events of the registry itself, limits to environments, the right to download backups, the audit, and the keys of Consul's API",
 ];
 
 /** The oldest supported feature level. Snapshots of lower levels can no longer be read. */
@@ -43,6 +43,8 @@ export const causesLevel = 9;
 const boundaryLevel = 9;
 
 export const auditLevel = 9;
+
+export const keysLevel = 9;
 
 /** Returns the lowest feature level at which every member can apply the command. */
 export function levelOf(command: Command): number {

@@ -1,4 +1,5 @@
 import type { CommandResult, Tombstone } from '../model/machine.ts';
+import { stepsOf } from './keys/key-encoding.ts';
 
 /**
  * How long the state machine remembers tombstones and the results of requests, and how many of them. The limits must be
@@ -114,6 +115,7 @@ const bytesPerTombstone = 250;
 const bytesPerRequest = 320;
 const bytesPerRegistration = 470;
 const bytesPerName = 32;
+const bytesPerKeyStep = 140;
 
 /** The name and the id count twice, because the key of the map also contains them. */
 const memoryOfTombstone = ({ name, id }: Tombstone) => bytesPerTombstone + 2 * (name.length + id.length);
@@ -125,6 +127,7 @@ function memoryOfRequest({ result }: RememberedRequest): number {
       bytesPerRegistration,
     );
   }
+  if (result.type === 'keys') return bytesPerRequest + bytesPerKeyStep * stepsOf(result).length;
   if (result.type !== 'registered') return bytesPerRequest;
   const { name, id, version } = result.result;
   return bytesPerRegistration + name.length + id.length + version.length;

@@ -6,6 +6,8 @@ import { CommandExecutor, type Position } from './command-executor.ts';
 import { type DecodedCommand, decodeCommand } from './commands.ts';
 import type { StoredAuditEntry } from './journal/audit-journal.ts';
 import { toClusterEvents } from './journal/cluster-event-texts.ts';
+import { withoutFound } from './keys/key-encoding.ts';
+import type { ReadonlyKeyStore } from './keys/key-store.ts';
 import { LastChanges } from './last-changes.ts';
 import { latestLevel } from './levels.ts';
 import { LogFingerprint } from './log-fingerprint.ts';
@@ -50,7 +52,8 @@ export class RegistryState {
   ): Sliced<RegistryState> {
     const state = new RegistryState(limits, supportedLevel);
     const { header, instances, ...sections } = capture;
-    const { tombstones, requests, tokens, tokenChanges, clusterEvents, audit, ...unrestored } = sections;
+    const { tombstones, requests, tokens, tokenChanges, clusterEvents, audit, keys, keyDeletions, ...unrestored } =
+      sections;
     // A new section of the snapshot fails to compile here until this function restores it.
     unrestored satisfies Record<string, never>;
     state.#appliedIndex = header.appliedIndex;
@@ -70,6 +73,7 @@ export class RegistryState {
     state.#executor.tokens.restore(tokens, tokenChanges);
     state.#executor.cluster.events.restore(clusterEvents);
     state.#executor.audit.restore(audit);
+    yield* state.#executor.keys.restoring(keys, keyDeletions);
     state.#executor.cluster.members = header.members;
     yield* state.#catalog.tidying();
     return state;
@@ -126,6 +130,10 @@ export class RegistryState {
     return toClusterEvents(this.#executor.cluster.events.entries);
   }
 
+  get keys(): ReadonlyKeyStore {
+    return this.#executor.keys;
+  }
+
   /** The admin operations, oldest first. */
   get audit(): readonly StoredAuditEntry[] {
     return this.#executor.audit.entries;
@@ -173,6 +181,8 @@ export class RegistryState {
       tokenChanges: this.tokens.changes,
       clusterEvents: this.#executor.cluster.events.entries,
       audit: this.audit,
+      keys: this.keys.select({ key: '', isPrefix: true }),
+      keyDeletions: this.keys.deletions(),
     };
     return { header, ...sections, instances: yield* this.#catalog.reading() };
   }
@@ -231,7 +241,8 @@ export class RegistryState {
     // The results of heartbeats are not remembered, because renewing a lease twice does no harm. Neither is the result
     // `done`, because an update that lost a race with another change is retried under the same request id.
     if (requestId !== null && command.type !== 'heartbeats' && result.type !== 'done') {
-      this.#requests.remember({ requestId, atLeaseMs: this.#executor.leaseMs, result });
+      const kept = result.type === 'keys' ? withoutFound(result) : result;
+      this.#requests.remember({ requestId, atLeaseMs: this.#executor.leaseMs, result: kept });
     }
     return { requestId, result, events: this.#executor.events };
   }

@@ -10,6 +10,7 @@ import { registrationFromJson, registrationToJson } from '../model/stored/logged
 import type { StoredToken } from '../model/tokens.ts';
 import { isAuditReport, type StoredAuditEntry } from './journal/audit-journal.ts';
 import type { StoredClusterEvent } from './journal/cluster-journal.ts';
+import { keyDeletionIn, keyEntryIn, stepsOf, storedEntryOf } from './keys/key-encoding.ts';
 import type { StoredChanges } from './last-changes.ts';
 import { checkLevel, checksLevel, firstLevel, latestLevel } from './levels.ts';
 import type { RememberedRequest } from './memories.ts';
@@ -45,7 +46,8 @@ export interface CaptureHeader {
 
 /**
  * The lists that follow the instances, in their order in a snapshot. Each has one line for each item, with the oldest
- * first. `read` decodes and validates a line. The header omits the count of an optional section that is empty. A new
+ * first, except that keys are sorted by name. `read` decodes and validates a line.
+ * The header omits the count of an optional section that is empty. A new
  * section must be optional and come last, so that snapshots of lower feature levels keep their bytes.
  */
 const sections = {
@@ -55,6 +57,8 @@ const sections = {
   tokenChanges: { read: withRightsIn<TokenChange>, isOptional: true },
   clusterEvents: { read: clusterEventIn, isOptional: true },
   audit: { read: auditEntryIn, isOptional: true },
+  keys: { read: keyEntryIn, isOptional: true },
+  keyDeletions: { read: keyDeletionIn, isOptional: true },
 } satisfies Record<string, { readonly read: (line: string) => unknown; readonly isOptional: boolean }>;
 
 export type SectionName = keyof typeof sections;
@@ -141,7 +145,10 @@ function* linesOf(capture: RegistryCapture): Generator<string, void, undefined> 
   const counts = Object.fromEntries(counted.map((name) => [name, capture[name].length]));
   yield `${JSON.stringify({ ...header, instances: instances.length, ...counts })}\n`;
   for (const instance of instances) yield lineOf(instance);
-  for (const name of counted) for (const item of capture[name]) yield `${JSON.stringify(item)}\n`;
+  for (const name of counted) {
+    if (name === 'keys') for (const entry of capture.keys) yield `${JSON.stringify(storedEntryOf(entry))}\n`;
+    else for (const item of capture[name]) yield `${JSON.stringify(item)}\n`;
+  }
 }
 
 /** Encodes an instance as one line of a snapshot, including the newline. */
@@ -337,8 +344,8 @@ function auditEntryIn(line: string): StoredAuditEntry {
 
 function withRightsIn<T extends StoredToken | TokenChange>(line: string): T {
   const value = parsed<T>(line);
-  const { name, write, admin, environments = [], backup = false } = value;
-  const hasLists = Array.isArray(write) && Array.isArray(environments);
+  const { name, write, admin, environments = [], backup = false, read_keys = [], write_keys = [] } = value;
+  const hasLists = [write, environments, read_keys, write_keys].every(Array.isArray);
   if (typeof name === 'string' && hasLists && typeof admin === 'boolean' && typeof backup === 'boolean') return value;
   throw new Error('The snapshot is damaged: a token has no name or no rights.');
 }
@@ -355,6 +362,7 @@ function requestIn(line: string): RememberedRequest {
 
 function isComplete(result: CommandResult): boolean {
   const areTexts = (values: unknown) => Array.isArray(values) && values.every((each) => typeof each === 'string');
+  if (result.type === 'keys') return Array.isArray(stepsOf(result));
   if (result.type === 'registered') return areTexts([result.result?.name, result.result?.id, result.result?.version]);
   if (result.type !== 'refused' || result.code === 'service_not_found') return true;
   if (result.code === 'forbidden') return areTexts([result.details?.side]);

@@ -1,7 +1,7 @@
 import type { CommandResult, TokenCommand } from '../model/machine.ts';
 import { type Rights, rightsOf, type StoredToken } from '../model/tokens.ts';
 
-/** The limit on the number of tokens. If each token has 32 long patterns, they take 30 MB together. */
+/** The limit on the number of tokens. If each token has 32 long patterns of services, those take 30 MB together. */
 export const maxTokens = 10_000;
 
 const keptChanges = 1_000;

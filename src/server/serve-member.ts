@@ -211,7 +211,7 @@ export async function serveMember(
 }
 
 export function compatOf(member: Member, { nodeId, datacenter, consulIds, dnsPort }: MemberOptions): CompatOptions {
-  return { service: member.registry.compat, nodeId, datacenter, consulIds, dnsPort };
+  return { service: member.registry.compat, keys: member.keys, nodeId, datacenter, consulIds, dnsPort };
 }
 
 /**
@@ -271,5 +271,9 @@ function gaugesOf(member: Member): Record<string, number> {
     registered_bytes: member.quotas.used.bytes,
     max_instances: member.quotas.limit.instances,
     max_state_bytes: member.quotas.limit.bytes,
+    stored_keys: member.keys.used.keys,
+    stored_key_bytes: member.keys.used.bytes,
+    max_keys: member.keys.quota.keys,
+    max_key_bytes: member.keys.quota.bytes,
   };
 }

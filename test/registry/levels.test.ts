@@ -18,7 +18,7 @@ const contents: Readonly<Record<number, string>> = {
   7: 'create-token delete-token note-token-use',
   8: `set-check report-checks .permanent .checks .origin .compat check.id check.type check.target check.interval check.timeout
       check.method check.headers check.body check.tls check.tls_skip_verify check.tls_server_name check.remove_after`,
-  9: 'note-cluster record-audit check.disable_redirects check.failures_before_critical check.failures_before_warning check.success_before_passing',
+  9: 'note-cluster record-audit transact-keys check.disable_redirects check.failures_before_critical check.failures_before_warning check.success_before_passing',
 };
 
 test('every command and field has the feature level that introduced it (src/registry/levels.ts)', () => {
@@ -47,4 +47,10 @@ test('a registration needs the level of its newest field, and none for a field w
   for (const [field, body] of optionalSamples) {
     expect(levelFor(body), field).toBeGreaterThanOrEqual(fields[field as keyof typeof fields].level);
   }
+});
+
+test.each(['read_keys', 'write_keys'])('a token needs level 9 only if its list %s has a prefix', (right) => {
+  const token = { type: 'create-token', name: 'a', hash: 'b', write: [], admin: false, validMs: null } as const;
+  expect(levelOf({ ...token, [right]: [''] })).toBe(9);
+  expect(levelOf({ ...token, [right]: [] })).toBe(7);
 });

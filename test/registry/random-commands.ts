@@ -1,6 +1,7 @@
 import { auditResults } from '../../src/model/access/audit.ts';
 import { completeChecks } from '../../src/model/checks/check-schemas.ts';
 import { type CheckBody, checkStatuses, isProbed } from '../../src/model/checks/checks.ts';
+import type { KeyOperation } from '../../src/model/keys/keys.ts';
 import type { CheckReport, Command, ExpiryItem, Stamp } from '../../src/model/machine.ts';
 import type { Metadata, Registration } from '../../src/model/records.ts';
 import { commandTypes, rowOf } from '../../src/registry/command-table.ts';
@@ -145,7 +146,12 @@ export class RandomLog {
         const rights = { write: names.filter(() => this.random.boolean()), admin: this.random.boolean() };
         const more = rights.admin
           ? {}
-          : this.random.oneOf<object>([{}, { environments: ['staging'] }, { backup: true }]);
+          : this.random.oneOf<object>([
+              {},
+              { environments: ['staging'] },
+              { backup: true },
+              { read_keys: [''], write_keys: ['a/'] },
+            ]);
         return {
           name,
           hash: hashOfToken(name),
@@ -176,6 +182,13 @@ export class RandomLog {
         ],
       }),
     ],
+    'transact-keys': [
+      6,
+      (state) => ({
+        operations: Array.from({ length: 1 + this.random.integer(3) }, () => this.#keyOperation(state)),
+        quota: { keys: this.random.oneOf([2, 100, 100]), bytes: 100_000 },
+      }),
+    ],
     'delete-token': [2, () => ({ name: this.random.oneOf(tokenNames) })],
     'note-token-use': [2, () => ({ hashes: tokenNames.filter(() => this.random.boolean()).map(hashOfToken) })],
   };
@@ -187,6 +200,19 @@ export class RandomLog {
     const type = this.#lots[this.random.integer(this.#lots.length)] ?? 'advance-clock';
     const isBounded = rowOf(type).check !== null && !(type in withoutBoundary) && this.random.integer(10) === 0;
     return { type, ...this.#generators[type][1](state), ...(isBounded && { within: ['staging'] }) } as Command;
+  }
+
+  #keyOperation(state: RegistryState): KeyOperation {
+    const key = this.random.oneOf(['a', 'a/1', 'a/2', 'b', 'b/\u{1f511}', 'b/\uffff']);
+    const index = this.random.oneOf([0, state.keys.lastChangeOf({ key, isPrefix: false })]);
+    const content = { key, value: Buffer.from([this.random.integer(256)]), flags: this.random.oneOf(['0', '7']) };
+    if (this.random.boolean()) return { verb: 'set', ...content };
+    return this.random.oneOf<KeyOperation>([
+      { verb: 'cas', ...content, index },
+      { verb: this.random.oneOf(['delete-cas', 'check-index'] as const), key, index },
+      { verb: this.random.oneOf(['get', 'get-tree', 'check-not-exists'] as const), key },
+      { verb: this.random.oneOf(['delete', 'delete-tree'] as const), key },
+    ]);
   }
 
   #members() {

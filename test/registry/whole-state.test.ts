@@ -101,7 +101,7 @@ test('the lines of a snapshot keep the order of their keys, on which the state h
     lines.filter((line) => line.startsWith('{')).map((line) => Object.keys(JSON.parse(line)).join(' ')),
   );
   // Tokens with the rights of feature level 9 have further keys.
-  expect([...orders].filter((keys) => !/admin (environments|backup)/.test(keys)).slice(0, 5)).toEqual([
+  expect([...orders].filter((keys) => !/admin (environments|backup|read_keys)/.test(keys)).slice(0, 5)).toEqual([
     expect.stringMatching(
       /^format appliedIndex term revision foundingRevision nextLeaseId wallMs leaseMs fingerprint changes (\w+ )*instances tombstones requests tokens tokenChanges/,
     ),

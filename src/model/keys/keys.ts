@@ -6,6 +6,12 @@ import type { ServedOptions } from '../service.ts';
 export const maxValueBytes = 512 * 1024;
 export const maxOperationsPerTransaction = 64;
 
+/** The limit for the name of a key, in UTF-8. */
+export const maxKeyBytes = 2_048;
+
+/** The quota for the number of keys. It also bounds the time of one pass over all keys. */
+export const maxKeys = 100_000;
+
 /** A key with its value. The indexes are those that Consul's API shows. */
 export interface KeyEntry {
   readonly key: string;
@@ -42,6 +48,8 @@ export interface KeysQuery {
   readonly key: string;
   /** If true, the query selects all keys that begin with `key`. */
   readonly isPrefix: boolean;
+  /** If true, the response will have no values, so no memory is reserved for them. */
+  readonly namesOnly?: boolean | undefined;
 }
 
 export interface FoundKeys {

@@ -44,8 +44,8 @@ const failedAfterMs = 15_000;
 export interface CallLimits {
   readonly maxPendingWrites: number;
   /**
-   * The limit for the estimated memory of the writes. Above it, registrations are rejected. Other writes are small, and
-   * still pass.
+   * The limit for the estimated memory of the writes. Above it, registrations are rejected, and writes of keys are
+   * rejected above half of it. Other writes are small, and still pass.
    */
   readonly maxPendingBytes: number;
   readonly requestTimeoutMs: number;
@@ -256,6 +256,8 @@ export class PendingCalls {
   #hasRoom({ type }: ClientCommand, memoryBytes: number): boolean {
     const { rows, bytes } = this.#used;
     if (rows >= this.#limits.maxPendingWrites * shareOf[type]) return false;
+    // Large values of keys must leave room for registrations.
+    if (type === 'transact-keys') return rows === 0 || bytes + memoryBytes <= this.#limits.maxPendingBytes / 2;
     return type !== 'register' || rows === 0 || bytes + memoryBytes <= this.#limits.maxPendingBytes;
   }
 

@@ -53,6 +53,7 @@ export const shareOf: Readonly<Record<ClientCommand['type'], number>> = {
   'record-audit': 0.9,
   'note-token-use': 0.8,
   register: 0.8,
+  'transact-keys': 0.7,
 };
 
 interface ProposalsParts {

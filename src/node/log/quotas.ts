@@ -2,6 +2,7 @@ import { memoryBudget } from '../../base/runtime/memory-budget.ts';
 import type { Finding } from '../../model/advice/findings.ts';
 import { finding } from '../../model/advice/sentences.ts';
 import { type ErrorCode, RegistryError } from '../../model/errors.ts';
+import { valueBytesOf } from '../../model/keys/transactions.ts';
 import type { Command } from '../../model/machine.ts';
 import { membersService } from '../../model/members-service.ts';
 import type { Registration } from '../../model/records.ts';
@@ -100,6 +101,8 @@ export class Quotas {
       const listed = state.catalog.leaseIdOf(command.name, command.id);
       if (listed !== null && (command.leaseId ?? listed) === listed) return;
     }
+    // A deletion of keys frees more memory than its result takes.
+    if (command.type === 'transact-keys' && state.keys.wouldShrink(command.operations)) return;
     const { requests, tombstones } = state.rememberedBytes;
     const limit = this.#rememberedLimit;
     if (requests <= limit && this.#registeredAgain.size > 0) this.#registeredAgain.clear();
@@ -195,6 +198,11 @@ export function sizeOfRegistration(registration: Registration): Amount {
 export function memoryOfCommand(command: Command): number {
   if (command.type === 'report-checks' || command.type === 'record-audit')
     return bytesPerCommand * command.reports.length;
+  if (command.type === 'transact-keys') {
+    // Keys and values are in memory twice: in the command, and in its encoding.
+    const { operations } = command;
+    return operations.reduce((sum, { key }) => sum + bytesPerCommand + 2 * key.length, 2 * valueBytesOf(operations));
+  }
   const leaseBytes = command.type === 'heartbeats' ? 8 * command.leaseIds.length : 0;
   return bytesPerCommand + leaseBytes + (command.type === 'register' ? memoryOf(command.registration) : 0);
 }

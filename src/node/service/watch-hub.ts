@@ -236,11 +236,7 @@ export class WatchHub {
    * @param isForGood if true, all watches end, because this member will receive no further changes
    */
   cutOff(isForGood = false): void {
-    const error = new RegistryError(
-      'service_unavailable',
-      'This member has lost contact with the leader and may miss changes. Resume at another member.',
-      { retryAfterSeconds: 1, details: { reason: 'cut_off' } },
-    );
+    const error = cutOffError();
     for (const watch of this.#watches) if (isForGood || !watch.watcher.acceptsStale) watch.end(error);
   }
 
@@ -259,4 +255,12 @@ function includes({ filter: { services, name }, watcher }: Watch, service: strin
   if (services) return services.includes(service);
   // Long polls without a filter do not count: each page of the web UI has one, and does not depend on the service.
   return name ? service.startsWith(name) : !watcher.isLongPoll;
+}
+
+export function cutOffError(): RegistryError {
+  return new RegistryError(
+    'service_unavailable',
+    'This member has lost contact with the leader and may miss changes. Resume at another member.',
+    { retryAfterSeconds: 1, details: { reason: 'cut_off' } },
+  );
 }

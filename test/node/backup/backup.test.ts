@@ -428,3 +428,26 @@ describe('a backup file', () => {
     await expect(backUpDirectory(data)).rejects.toThrow(BackupError);
   });
 });
+
+test('a restore keeps the keys, and no index goes back, although writes after the backup are lost', async () => {
+  await cluster.start();
+  const { keys } = cluster.member(await cluster.leader());
+  const value = Buffer.alloc(512 * 1024, 0xfe);
+  const flags = '16210313421097356768';
+  await keys.transact([{ verb: 'set', key: 'a', value, flags }]);
+  await save(await cluster.member(await cluster.leader()).backUp());
+  await keys.transact([{ verb: 'set', key: 'a', value: Buffer.from('lost'), flags }]);
+  const lost = await keys.read({ key: 'a', isPrefix: false });
+  await cluster.stop();
+
+  cluster = await restoredCluster('a');
+  await cluster.start();
+  await cluster.leader();
+  for (const id of ids) {
+    const longPoll = { after: lost.index, waitMs: 600_000 };
+    const { entries, index } = await cluster.member(id).keys.read({ key: 'a', isPrefix: false }, { longPoll });
+    expect(index).toBeGreaterThan(lost.index);
+    expect(entries).toMatchObject([{ flags, modifyIndex: index, createIndex: lost.entries[0]?.createIndex }]);
+    expect(value.equals(entries[0]?.value ?? Buffer.alloc(0))).toBe(true);
+  }
+});

@@ -1,0 +1,62 @@
+/** Turns the compact result of a transaction in the replicated state into what a client gets. */
+
+import { RegistryError } from '../../model/errors.ts';
+import { type KeyEntry, type KeyOperation, maxKeys, type TransactionResult } from '../../model/keys/keys.ts';
+import { isRead, type KeyAmount, type KeysResult, type StepFailure } from '../../model/keys/transactions.ts';
+
+const noValue = new Uint8Array();
+
+/** @throws RegistryError if the quota is exceeded, or the values that the transaction has read are no longer known */
+export function transactionResultOf(
+  operations: readonly KeyOperation[],
+  result: KeysResult,
+  quota: KeyAmount,
+): TransactionResult {
+  if (result.outcome === 'full') throw full(result.unit, quota);
+  if (result.outcome === 'failed') {
+    const failures = result.failures.map(({ position, cause }) => ({
+      position,
+      what: textOf(operations[position] as KeyOperation, cause),
+    }));
+    return { isApplied: false, failures };
+  }
+  if (!result.found && operations.some(isRead)) {
+    throw new RegistryError(
+      'outcome_unknown',
+      'The transaction was applied, but the values that it read are no longer known. Read the keys again.',
+    );
+  }
+  const entriesByStep = operations.map(({ key }, position): readonly KeyEntry[] => {
+    const report = result.reports.find((each) => each.position === position);
+    if (!report) return result.found?.[position] ?? [];
+    const { flags, createIndex, modifyIndex } = report;
+    return [{ key, value: noValue, flags, createIndex, modifyIndex }];
+  });
+  return { isApplied: true, entries: ([] as KeyEntry[]).concat(...entriesByStep) };
+}
+
+/** The texts contain the phrases of Consul, such as "index is stale", because clients search for them. */
+function textOf({ verb, key }: KeyOperation, cause: StepFailure['cause']): string {
+  const name = JSON.stringify(key);
+  switch (cause) {
+    case 'missing':
+      return `key ${name} doesn't exist`;
+    case 'exists':
+      return `key ${name} exists`;
+    case 'stale':
+      if (verb === 'check-index') return `failed index check for key ${name}, index is stale`;
+      return `failed to ${verb === 'cas' ? 'set' : 'delete'} key ${name}, index is stale`;
+    case 'too-many':
+      return `the transaction reads more than ${maxKeys} entries, so read ${name} in another request`;
+  }
+}
+
+function full(unit: keyof KeyAmount, quota: KeyAmount): RegistryError {
+  const problem =
+    unit === 'keys'
+      ? `it may have ${quota.keys} keys. Delete keys that are not needed.`
+      : `its keys may take ${quota.bytes} bytes, a quarter of max-state-bytes. Delete keys that are not needed, or give all members more memory (--max-old-space-size) and raise max-state-bytes if it is set.`;
+  return new RegistryError('rate_limit_exceeded', `Nothing was written, because the key store is full: ${problem}`, {
+    retryAfterSeconds: 10,
+  });
+}

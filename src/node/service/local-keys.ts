@@ -1,0 +1,186 @@
+import { createHash } from 'node:crypto';
+import { RegistryError } from '../../model/errors.ts';
+import {
+  type FoundKeys,
+  type KeyOperation,
+  type KeyService,
+  type KeysQuery,
+  maxKeys,
+  type TransactionResult,
+} from '../../model/keys/keys.ts';
+import {
+  checkOperations,
+  isOnTree,
+  isRead,
+  isWrite,
+  type KeyAmount,
+  type KeysResult,
+  type TransactKeysCommand,
+} from '../../model/keys/transactions.ts';
+import type { LongPoll, ServedOptions } from '../../model/service.ts';
+import { encodeCommand } from '../../registry/commands.ts';
+import { keysLevel } from '../../registry/levels.ts';
+import type { MemberContext } from '../context/member-context.ts';
+import type { PauseDetector } from '../leases/pause-detector.ts';
+import type { Quotas } from '../log/quotas.ts';
+import type { ReplicatedLog } from '../log/replicated-log.ts';
+import type { LevelKeeper } from '../membership/level-keeper.ts';
+import { transactionResultOf } from './key-results.ts';
+import { KeyWaiters } from './key-waiters.ts';
+import { type FoundingState, Readiness } from './readiness.ts';
+
+/** The keys may take this share of `max-state-bytes` in addition to the instances, so neither can crowd out the other. */
+const shareOfState = 1 / 4;
+
+/** A blocking read waits longer by up to this share, so that clients that began together do not return together. */
+const jitterShare = 1 / 16;
+
+/** The estimated memory of an entry in a response, without its key and its value. */
+const bytesPerListedKey = 200;
+
+interface KeysParts {
+  readonly log: ReplicatedLog;
+  readonly founding: FoundingState;
+  readonly pauses: Pick<PauseDetector, 'rejectOldWrite'>;
+  readonly levels: Pick<LevelKeeper, 'check'>;
+  readonly quotas: Pick<Quotas, 'limit'>;
+}
+
+/** Consul's keys as this member serves them. Writes go through the Raft log, and reads use the member's own state. */
+export class LocalKeys implements KeyService {
+  readonly waiters = new KeyWaiters();
+  readonly #context: MemberContext;
+  readonly #parts: KeysParts;
+  readonly #readiness: Readiness;
+  /** The index of the store when the blocking reads were last told of a change. */
+  #announcedIndex = 0;
+
+  constructor(context: MemberContext, parts: KeysParts) {
+    this.#context = context;
+    this.#parts = parts;
+    this.#readiness = new Readiness(context, parts.founding, parts.log);
+  }
+
+  get used(): KeyAmount {
+    return this.#context.state.keys.used;
+  }
+
+  get quota(): KeyAmount {
+    return { keys: maxKeys, bytes: Math.floor(this.#parts.quotas.limit.bytes * shareOfState) };
+  }
+
+  async read(query: KeysQuery, options: ServedOptions = {}): Promise<FoundKeys> {
+    if (options.longPoll) await this.#untilChanged(query, options.longPoll, options);
+    await this.#readiness.ready(options);
+    await this.#reserve([query], options);
+    await this.#turn(query, options);
+    const { keys } = this.#context.state;
+    const entries = keys.select(query);
+    const isMissing = entries.length === 0 && !query.isPrefix;
+    const index = isMissing ? keys.index : keys.lastChangeOf(query, entries);
+    return { entries, index, stalenessMs: this.#readiness.stalenessMs(options) };
+  }
+
+  async transact(steps: readonly KeyOperation[], options: ServedOptions = {}): Promise<TransactionResult> {
+    const operations = steps.map(withSafeIndex);
+    checkOperations(operations);
+    const writes = operations.some(isWrite);
+    if (writes) this.#parts.pauses.rejectOldWrite(options.arrivedMs);
+    else await this.#readiness.ready(options);
+    // The memory is reserved first, because a refusal after the write would wrongly say that nothing has changed.
+    await this.#reserve(operations.filter(isRead).map(queryOf), options);
+    if (!writes) await this.#turn({ key: '', isPrefix: operations.some(isOnTree) }, options);
+    const { quota } = this;
+    const result = writes
+      ? await this.#write({ type: 'transact-keys', operations, quota }, options)
+      : this.#context.state.keys.inspect(operations);
+    return transactionResultOf(operations, result, quota);
+  }
+
+  /** Wakes the blocking reads that a transaction concerns. Call it after the transaction was applied to the state. */
+  applied({ operations }: TransactKeysCommand): void {
+    const { index } = this.#context.state.keys;
+    if (index === this.#announcedIndex) return;
+    this.#announcedIndex = index;
+    for (const step of operations) if (isWrite(step)) this.waiters.changed(queryOf(step));
+  }
+
+  /** Lets all blocking reads look at their keys again, after a snapshot has replaced the state. */
+  restored(): void {
+    this.waiters.changed({ key: '', isPrefix: true });
+  }
+
+  async #write(command: TransactKeysCommand, options: ServedOptions): Promise<KeysResult> {
+    if (!this.#readiness.isServing || this.#context.state.position.featureLevel < keysLevel) {
+      // This member checks the level itself, because a leader of an older release could not say which members to upgrade.
+      await this.#readiness.catchUp(options);
+      this.#parts.levels.check(command);
+    }
+    const { idempotencyKey } = options;
+    const requestId = idempotencyKey === undefined ? undefined : requestIdOf(command, idempotencyKey);
+    const result = await this.#parts.log.write(command, this.#readiness.timeoutMs(options), requestId);
+    if (result.type !== 'keys') throw new Error(`A transaction of keys got the unexpected result '${result.type}'.`);
+    return result;
+  }
+
+  async #untilChanged(query: KeysQuery, { after, waitMs, signal }: LongPoll, options: ServedOptions): Promise<void> {
+    await this.#readiness.ready(options);
+    const { clock, random } = this.#context.environment;
+    const untilMs = clock.monotonicMs() + waitMs + random.integer(Math.ceil(waitMs * jitterShare) + 1);
+    const waiter = this.waiters.add(query, options.consistency === 'stale');
+    try {
+      for (;;) {
+        await this.#turn(query, options);
+        const { keys } = this.#context.state;
+        // An index that the store has not reached comes from another cluster, so the client's data is outdated already.
+        if (after > keys.index || keys.lastChangeOf(query) > after) return;
+        await waiter.wait(clock, Math.max(0, untilMs - clock.monotonicMs()), signal);
+        if (signal?.aborted || clock.monotonicMs() >= untilMs) return;
+      }
+    } finally {
+      this.waiters.remove(waiter);
+    }
+  }
+
+  /** The entries are selected again afterwards, because a list that waited for memory would keep replaced values alive. */
+  async #reserve(queries: readonly KeysQuery[], options: ServedOptions): Promise<void> {
+    if (!options.reserve || queries.length === 0) return;
+    let bytes = 0;
+    for (const query of queries) {
+      if (query.isPrefix) await this.#turn(query, options);
+      bytes += this.#memoryOfResponse(query);
+    }
+    await options.reserve(bytes);
+  }
+
+  /** Keys and values count twice, which allows for their JSON and base64. */
+  #memoryOfResponse(query: KeysQuery): number {
+    return this.#context.state.keys
+      .select(query)
+      .reduce(
+        (sum, { key, value }) => sum + bytesPerListedKey + 2 * (key.length + (query.namesOnly ? 0 : value.length)),
+        0,
+      );
+  }
+
+  /** One pass over the keys is short, but many passes in one turn of the event loop would delay heartbeats. */
+  async #turn({ isPrefix }: KeysQuery, { client, isGone }: ServedOptions): Promise<void> {
+    await this.#context.scheduler.turn(isPrefix ? 'long' : 'request', client);
+    if (isGone?.()) throw new RegistryError('service_unavailable', 'The client has disconnected.');
+  }
+}
+
+function queryOf(step: KeyOperation): KeysQuery {
+  return { key: step.key, isPrefix: isOnTree(step) };
+}
+
+/** Consul accepts indexes of 64 bits. No key has such a large index, so a smaller one that no key has fails alike. */
+function withSafeIndex(step: KeyOperation): KeyOperation {
+  return 'index' in step && step.index > Number.MAX_SAFE_INTEGER ? { ...step, index: Number.MAX_SAFE_INTEGER } : step;
+}
+
+/** The id does not cover the quota, because that depends on the member that received the request. */
+function requestIdOf(command: TransactKeysCommand, idempotencyKey: string): string {
+  const bytes = encodeCommand(idempotencyKey, { ...command, quota: { keys: 0, bytes: 0 } });
+  return createHash('sha256').update(bytes).digest('base64url').slice(0, 22);
+}

@@ -1,0 +1,66 @@
+/** Converts keys to and from the forms in which the log and the snapshots store them. */
+
+import { inOwnMemory } from '../../codec/own-memory.ts';
+import type { KeyEntry, KeyOperation } from '../../model/keys/keys.ts';
+import { areFlags, isVerb, type KeysResult } from '../../model/keys/transactions.ts';
+import type { KeyDeletion } from './deletions.ts';
+
+/** A `KeyOperation` of `proto/internal/command.proto`. Decoding gives absent fields their default values. */
+export interface WireOperation {
+  readonly verb: string;
+  readonly key: string;
+  readonly value?: Uint8Array;
+  readonly flags?: string;
+  readonly index?: number;
+}
+
+export function operationFromWire(wire: WireOperation): KeyOperation {
+  const { verb, key, value = new Uint8Array(), flags = '', index = 0 } = wire;
+  if (!isVerb(verb)) throw new Error('One of its operations on keys is unknown to this version.');
+  if (verb === 'set') return { verb, key, value, flags };
+  if (verb === 'cas') return { verb, key, value, flags, index };
+  return verb === 'delete-cas' || verb === 'check-index' ? { verb, key, index } : { verb, key };
+}
+
+/** Returns the JSON value of an entry's line in a snapshot, which has the value in base64. */
+export function storedEntryOf({ key, value, flags, createIndex, modifyIndex }: KeyEntry): object {
+  const text = Buffer.from(value.buffer, value.byteOffset, value.length).toString('base64');
+  return { key, value: text, flags, createIndex, modifyIndex };
+}
+
+export function keyEntryIn(line: string): KeyEntry {
+  const { key, value, flags, createIndex, modifyIndex } = fieldsIn(line);
+  const hasTexts = typeof key === 'string' && typeof value === 'string' && typeof flags === 'string';
+  if (!hasTexts || !areFlags(flags) || !isIndex(createIndex) || !isIndex(modifyIndex)) throw damaged();
+  return { key, value: inOwnMemory(Buffer.from(value, 'base64')), flags, createIndex, modifyIndex };
+}
+
+export function keyDeletionIn(line: string): KeyDeletion {
+  const { key, isPrefix, index } = fieldsIn(line);
+  if (typeof key !== 'string' || typeof isPrefix !== 'boolean' || !isIndex(index)) throw damaged();
+  return { key, isPrefix, index };
+}
+
+/** Returns the result as the state remembers it for a repeated command: without the entries that it has read. */
+export function withoutFound(result: KeysResult): KeysResult {
+  return result.outcome === 'applied' ? { type: 'keys', outcome: 'applied', reports: result.reports } : result;
+}
+
+/** Returns the steps for which a result stores something. The list is absent only in a damaged snapshot. */
+export function stepsOf(result: KeysResult): readonly object[] {
+  if (result.outcome === 'full') return [];
+  return result.outcome === 'applied' ? result.reports : result.failures;
+}
+
+function fieldsIn(line: string): Record<string, unknown> {
+  try {
+    return { ...JSON.parse(line) };
+  } catch {
+    // The parser's own message is dropped, because it quotes the line, and values can be secrets.
+    throw damaged();
+  }
+}
+
+const isIndex = (value: unknown): value is number => Number.isSafeInteger(value) && Number(value) > 0;
+
+const damaged = (): Error => new Error('The snapshot is damaged: the line of a key is not valid.');

@@ -1,0 +1,96 @@
+import { copyOf } from '../../codec/own-memory.ts';
+import { type KeyEntry, type KeyOperation, type KeysQuery, maxKeys } from '../../model/keys/keys.ts';
+import { isOnTree, type StepFailure, type StepReport } from '../../model/keys/transactions.ts';
+import type { SortedEntries } from './sorted-entries.ts';
+
+/** Runs the steps of one transaction on the entries, and can undo them. Each step sees the effects of earlier steps. */
+export class KeyTransaction {
+  readonly reports: StepReport[] = [];
+  readonly failures: StepFailure[] = [];
+  readonly found: (readonly KeyEntry[])[] = [];
+  /** The keys and prefixes whose deletion removed something. */
+  readonly deleted: KeysQuery[] = [];
+  readonly #undo: [KeysQuery, readonly KeyEntry[]][] = [];
+  readonly #entries: SortedEntries;
+  readonly #index: number;
+  #foundEntries = 0;
+
+  /** @param index the index that all changes of this transaction get */
+  constructor(entries: SortedEntries, index: number) {
+    this.#entries = entries;
+    this.#index = index;
+  }
+
+  get hasChanges(): boolean {
+    return this.#undo.length > 0;
+  }
+
+  /** The steps after a failure run as well, because Consul reports all failures of a transaction. */
+  run(operations: readonly KeyOperation[]): void {
+    for (const [position, step] of operations.entries()) {
+      this.found.push([]);
+      const cause = this.#step(step, position);
+      if (cause) this.failures.push({ position, cause });
+    }
+  }
+
+  undo(): void {
+    for (const [query, entries] of this.#undo.splice(0).reverse()) this.#entries.replace(query, entries);
+  }
+
+  #step(step: KeyOperation, position: number): StepFailure['cause'] | null {
+    const query = { key: step.key, isPrefix: isOnTree(step) };
+    const current = this.#entries.find(step.key);
+    switch (step.verb) {
+      case 'get':
+        return current ? this.#read(query, position) : 'missing';
+      case 'get-tree':
+        return this.#read(query, position);
+      case 'check-not-exists':
+        return current ? 'exists' : null;
+      case 'check-index':
+        if (!current) return 'missing';
+        return current.modifyIndex === step.index ? this.#report(current, position) : 'stale';
+      case 'set':
+        return this.#report(this.#store(step, current), position);
+      case 'cas':
+        return (current?.modifyIndex ?? 0) === step.index
+          ? this.#report(this.#store(step, current), position)
+          : 'stale';
+      case 'delete-cas':
+        return current && current.modifyIndex !== step.index ? 'stale' : this.#delete(query);
+      case 'delete':
+      case 'delete-tree':
+        return this.#delete(query);
+    }
+  }
+
+  #read(query: KeysQuery, position: number): 'too-many' | null {
+    this.#foundEntries += this.#entries.count(query);
+    if (this.#foundEntries > maxKeys) return 'too-many';
+    this.found[position] = this.#entries.select(query);
+    return null;
+  }
+
+  #report({ flags, createIndex, modifyIndex }: KeyEntry, position: number): null {
+    this.reports.push({ position, flags, createIndex, modifyIndex });
+    return null;
+  }
+
+  #store({ key, value, flags }: Pick<KeyEntry, 'key' | 'value' | 'flags'>, current: KeyEntry | undefined): KeyEntry {
+    if (current?.flags === flags && Buffer.compare(current.value, value) === 0) return current;
+    const createIndex = current?.createIndex ?? this.#index;
+    // The value is a view of a block of the log, and would keep that whole block in memory.
+    const entry = { key, value: copyOf(value), flags, createIndex, modifyIndex: this.#index };
+    const query = { key, isPrefix: false };
+    this.#undo.push([query, this.#entries.replace(query, [entry])]);
+    return entry;
+  }
+
+  #delete(query: KeysQuery): null {
+    if (this.#entries.count(query) === 0) return null;
+    this.#undo.push([query, this.#entries.replace(query, [])]);
+    this.deleted.push(query);
+    return null;
+  }
+}
