@@ -1,6 +1,7 @@
 import { completeLimits } from '../../src/api/api-options.ts';
 import { maxReasonCharacters } from '../../src/model/causes/reasons.ts';
 import { maxMissing } from '../../src/model/dependencies.ts';
+import { maxKeyBytes, maxKeys, maxOperationsPerTransaction, maxValueBytes } from '../../src/model/keys/keys.ts';
 import { maxWeight } from '../../src/model/maintenance.ts';
 import { maxLimit } from '../../src/model/queries/query-parameters.ts';
 import { maxMetadataConditions, maxServices, maxTags, maxWaitMs } from '../../src/model/queries/query-schemas.ts';
@@ -31,6 +32,9 @@ export function limitsTable(): string {
     ['interfaces, tags and dependencies of an instance', `${maxIndexedValues} each`],
     ['weight', `1 to ${count(maxWeight)}`],
     ['reason of a deregistration or a drain', `${maxReasonCharacters} characters`],
+    ["a key of Consul's API", `${size(maxKeyBytes)} for its name, ${size(maxValueBytes)} for its value`],
+    ['a transaction of keys', `${maxOperationsPerTransaction} operations, ${size(maxValueBytes)} for all values`],
+    ['keys in the cluster', count(maxKeys)],
     ['request body', size(api.bodyBytes)],
     ['a batch of heartbeats', `${count(api.heartbeatsPerRequest)} entries, ${size(api.heartbeatsBodyBytes)}`],
     ['time to send a request', time(api.receiveTimeoutMs)],

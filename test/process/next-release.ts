@@ -50,7 +50,7 @@ const changes: Readonly<Record<string, readonly Change[]>> = {
   'src/registry/registry-state.ts': [
     ['export class RegistryState {', '$& get notes() { return this.#executor.notes; }'],
     ['return { header,', '$& notes: this.notes,'],
-    ['...unrestored } = sections;', '$& state.#executor.notes = capture.notes;'],
+    ['unrestored satisfies Record<string, never>;', '$& state.#executor.notes = capture.notes;'],
   ],
   'src/registry/snapshot.ts': [
     ['} satisfies Record<string, { readonly read', 'notes: { read: JSON.parse, isOptional: true } $&'],

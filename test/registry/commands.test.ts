@@ -209,8 +209,6 @@ const completeCommands: { readonly [C in Command as C['type']]: Complete<Omit<C,
     admin: true,
     environments: ['staging'],
     backup: true,
-    read_keys: [''],
-    write_keys: ['app/'],
     read_keys: ['app/'],
     write_keys: ['app/web/'],
     validMs: 1,
@@ -286,8 +284,8 @@ describe('bytes are refused', () => {
 
   test('with a field that this version does not know, wherever it stands', () => {
     const bytes = encodeCommand('r', { type: 'deregister', name: 'a', id: 'b', leaseId: 1 }, stamp);
-    // Field 20 of the command, a varint; then field 9 of the deregistration, whose length grows by the two bytes.
-    expect(() => decodeCommand(Uint8Array.of(...bytes, 0xa0, 0x01, 1))).toThrow(
+    // Field 99 of the command, a varint; then field 9 of the deregistration, whose length grows by the two bytes.
+    expect(() => decodeCommand(Uint8Array.of(...bytes, 0x98, 0x06, 1))).toThrow(
       'a field that this version does not know',
     );
     const at = bytes.indexOf((4 << 3) | 2);

@@ -257,7 +257,7 @@ export class PendingCalls {
     const { rows, bytes } = this.#used;
     if (rows >= this.#limits.maxPendingWrites * shareOf[type]) return false;
     // Large values of keys must leave room for registrations.
-    if (type === 'transact-keys') return rows === 0 || bytes + memoryBytes <= this.#limits.maxPendingBytes / 2;
+    if (type === 'transact-keys') return rows === 0 || 2 * (bytes + memoryBytes) <= this.#limits.maxPendingBytes;
     return type !== 'register' || rows === 0 || bytes + memoryBytes <= this.#limits.maxPendingBytes;
   }
 
