@@ -12,7 +12,8 @@ import type { EndpointSpec, RestReply, RestRequest, ServedRoute } from '../http/
 import { type Operation, operations } from '../operations.ts';
 import { sendAgentHealth } from './agent-health.ts';
 import { deregisterFromCatalog, registerInCatalog } from './catalog-writes.ts';
-import { agentOf, flagOf, freshnessOf, prepare, restOfPath, sendError, valuesOf } from './requests.ts';
+import { keyRoutes } from './keys/routes.ts';
+import { agentOf, flagOf, freshnessOf, prepare, restOfPath, sendError, setIndexHeaders, valuesOf } from './requests.ts';
 import { type Form, forms, type Selection, viewOf } from './views.ts';
 
 /** The first segments of Consul's paths. Manifest's own `/v1/health` and `/v1/catalog` do not collide, because they end there. */
@@ -60,9 +61,11 @@ function route(
 
 /** Consul's API for discovery (docs/consul.md). @param options is absent in a gateway, which refuses all these paths */
 export function consulRoutes(options: CompatOptions | undefined): ServedRoute[] {
-  const served = options ? [...readRoutes(options), ...agentRoutes(options), ...clusterRoutes(options)] : [];
+  const served = options
+    ? [...readRoutes(options), ...agentRoutes(options), ...clusterRoutes(options), ...keyRoutes(options)]
+    : [];
   const message = options
-    ? "Manifest does not support this endpoint. It serves only Consul's API for services, their checks, the catalog and health. See docs/consul.md."
+    ? "Manifest does not support this endpoint. It serves only Consul's API for services, their checks, the catalog, health and keys. See docs/consul.md."
     : "A gateway does not have Consul's API. Send the request to a member.";
   const others = [
     ...new Set([
@@ -74,14 +77,14 @@ export function consulRoutes(options: CompatOptions | undefined): ServedRoute[] 
   ];
   const refusals = others.flatMap((path) => {
     const allowed = served.filter(({ endpoint }) => endpoint.path === path).map(({ endpoint }) => endpoint.method);
-    const isWrongMethod = allowed.length > 0 && !path.startsWith('/kv') && path !== '/query';
+    const isWrongMethod = allowed.length > 0 && path !== '/query';
     const refuse = ({ method }: RestRequest, reply: RestReply) => {
       if (!isWrongMethod) throw new RegistryError('not_found', message);
       reply.header('allow', allowed.join(', '));
       throw new RegistryError('method_not_allowed', `method ${method} not allowed. Use ${allowed.join(' or ')}.`);
     };
     const unserved = path.endsWith('{name}') ? [] : methods.filter((method) => !allowed.includes(method));
-    // `prepare` refuses the request before its body is parsed, because the value of a key need not be JSON.
+    // `prepare` refuses the request before its body is parsed, because the body need not be JSON.
     return unserved.map((method) => ({ ...route(method, path, operations.describe, refuse), prepare: refuse }));
   });
   return [...served, ...refusals];
@@ -107,10 +110,7 @@ function readRoutes(options: CompatOptions): ServedRoute[] {
     return andThen(
       request.call.run(operations.listing, { scope, view }, freshness),
       ({ value, index, stalenessMs }) => {
-        // A member confirms once a second that it is up to date, so an age below 2 s does not mean that it has lost the leader.
-        const lastContactMs = (stalenessMs ?? 0) > 2_000 ? (stalenessMs ?? 0) : 0;
-        reply.header('x-consul-index', index).header('x-consul-lastcontact', lastContactMs);
-        reply.header('x-consul-knownleader', String(lastContactMs === 0));
+        setIndexHeaders(reply, { index, stalenessMs });
         return value as Buffer;
       },
     );
@@ -131,7 +131,7 @@ function readRoutes(options: CompatOptions): ServedRoute[] {
     of: 'agent',
     key: consulKey(agentOf(request, options), id === undefined ? undefined : 'service', id),
   });
-  // Reads of keys, events and sessions are always empty. They block nevertheless, or Fabio would repeat them without a pause.
+  // Reads of events and sessions are always empty. They block nevertheless, or a client would repeat them without a pause.
   const nothing = (request: RestRequest, reply: RestReply) =>
     list(request, reply, { of: 'service', name: '' }, forms.checks);
   return [
@@ -169,11 +169,6 @@ function readRoutes(options: CompatOptions): ServedRoute[] {
       sendJson(reply, service);
     }),
     ...['/event/list', '/session/list', '/query'].map((path) => read(path, nothing)),
-    ...['/kv', '/kv/*'].map((path) =>
-      route('GET', path, operations.listing, (request, reply) =>
-        andThen(nothing(request, reply), () => void reply.status(404).send()),
-      ),
-    ),
   ];
 }
 

@@ -159,11 +159,11 @@ describe('refusals are plain text, and change nothing', () => {
     ['GET', 'health/service/kept?dc=other', null, 500, 'No path to datacenter'],
     ['GET', 'health/service/kept?wait=10', null, 400, 'Invalid wait time'],
     ['GET', 'catalog/services?filter=a+matches+b', null, 400, 'The filter is not valid'],
-    ['PUT', 'kv/a', 'no JSON', 501, 'docs/consul.md'],
+    ['PUT', 'kv/a?acquire=id', 'no JSON', 501, 'docs/keys.md'],
     ['PUT', 'catalog/register', '{}', 400, 'Must provide node'],
     ['PUT', 'session/create', null, 501, 'docs/consul.md'],
     ['PUT', 'agent/maintenance?enable=true', null, 501, 'docs/consul.md'],
-    ['PUT', 'txn', '[]', 501, 'docs/consul.md'],
+    ['GET', 'txn', null, 405, 'Use PUT'],
     ['GET', 'health/connect/kept', null, 501, 'docs/consul.md'],
   ])('of %s %s', expectRefusal);
 });
