@@ -59,7 +59,7 @@ export interface ApiOptions {
 /** The settings of the DNS server and of the Consul-compatible API. */
 export interface CompatOptions {
   readonly service: CompatService;
-  readonly keys?: KeyService | undefined;
+  readonly keys: KeyService;
   readonly nodeId: string;
   readonly datacenter: string;
   /** Whether a service id from a Consul client is unique only for its agent, or in the whole cluster. */

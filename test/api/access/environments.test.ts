@@ -103,7 +103,13 @@ test('a gateway can extend only the leases that the token of their heartbeats ma
 });
 
 describe("Consul's API", () => {
-  const writes = consulRoutes({ nodeId: '', datacenter: 'dc1', consulIds: 'agent', service: null as never })
+  const writes = consulRoutes({
+    nodeId: '',
+    datacenter: 'dc1',
+    consulIds: 'agent',
+    service: null as never,
+    keys: null as never,
+  })
     .map(({ endpoint }) => endpoint)
     .filter(({ operation }) => operation.right === 'write');
 

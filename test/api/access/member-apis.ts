@@ -23,7 +23,13 @@ export async function startMemberApis(workloads: Readonly<Record<string, Partial
   const options: ApiOptions = {
     registry,
     cluster,
-    compat: { service: registry.compat, nodeId: 'node-1', datacenter: 'dc1', consulIds: 'cluster' },
+    compat: {
+      service: registry.compat,
+      keys: secured.member.keys,
+      nodeId: 'node-1',
+      datacenter: 'dc1',
+      consulIds: 'cluster',
+    },
     tokens: registry.tokens,
     issuers: { identify },
     authToken: 'all-services',

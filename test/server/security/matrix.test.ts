@@ -108,7 +108,13 @@ async function outcomesOf(
   return Object.fromEntries([...refused, ...(await callWith(true))]);
 }
 
-const ofConsul = consulRoutes({ nodeId: '', datacenter: 'dc1', consulIds: 'agent', service: null as never })
+const ofConsul = consulRoutes({
+  nodeId: '',
+  datacenter: 'dc1',
+  consulIds: 'agent',
+  service: null as never,
+  keys: null as never,
+})
   .map(({ endpoint }) => endpoint)
   .filter(({ operation }) => operation.right !== 'none');
 

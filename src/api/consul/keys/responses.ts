@@ -4,7 +4,9 @@ import { Readable } from 'node:stream';
 import { setImmediate } from 'node:timers/promises';
 import type { KeyEntry } from '../../../model/keys/keys.ts';
 import type { RestReply } from '../../http/route.ts';
-import { bytesPerPart } from '../../key-calls.ts';
+
+/** A longer response is sent in parts of about this size, so that it neither blocks the event loop nor fills the heap. */
+const bytesPerPart = 256 * 1024;
 
 export function bufferOf({ buffer, byteOffset, byteLength }: Uint8Array): Buffer {
   return Buffer.from(buffer, byteOffset, byteLength);

@@ -1,9 +1,9 @@
 import { posix } from 'node:path';
 import { RegistryError } from '../../../model/errors.ts';
 import { type KeyEntry, type KeyOperation, maxValueBytes } from '../../../model/keys/keys.ts';
+import { isWrite } from '../../../model/keys/transactions.ts';
 import type { CompatOptions } from '../../api-options.ts';
 import type { EndpointSpec, RestReply, RestRequest, ServedRoute } from '../../http/route.ts';
-import { isKeyWrite } from '../../key-calls.ts';
 import { type Operation, operations } from '../../operations.ts';
 import { freshnessOf, prepare, refuseOtherDatacenter, sendError, setIndexHeaders, valuesOf } from '../requests.ts';
 import { bufferOf, entryJson, namesIn, sendList } from './responses.ts';
@@ -111,16 +111,21 @@ function bodyOf({ body }: RestRequest): Buffer {
 }
 
 async function read(request: RestRequest, reply: RestReply, key: string, datacenter: string): Promise<void> {
-  const isPrefix = has(request, 'keys') || has(request, 'recurse');
+  const namesOnly = has(request, 'keys');
+  const isPrefix = namesOnly || has(request, 'recurse');
   if (!isPrefix) requireKey(key);
-  const found = await request.call.run(operations.readKeys, { key, isPrefix }, freshnessOf(request, datacenter));
+  const found = await request.call.run(
+    operations.readKeys,
+    { key, isPrefix, namesOnly },
+    freshnessOf(request, datacenter),
+  );
   const { entries, isFiltered } = found;
   setIndexHeaders(reply, found);
   if (isFiltered) reply.header('x-consul-results-filtered-by-acls', 'true');
   const [first] = entries;
   if (!first) {
     reply.status(404).send();
-  } else if (has(request, 'keys')) {
+  } else if (namesOnly) {
     // Consul also accepts the misspelling, which its first releases had.
     const [separator = ''] = [...valuesOf(request, 'separator'), ...valuesOf(request, 'seperator')];
     sendList(reply, namesIn(entries, key, separator), (name) => JSON.stringify(name));
@@ -150,10 +155,10 @@ function deleteStepOf(request: RestRequest, key: string): KeyOperation {
 
 async function runTransaction(request: RestRequest, reply: RestReply): Promise<void> {
   const steps = parseTransaction(bodyOf(request));
-  const isWrite = steps.some(isKeyWrite);
-  const result = await request.call.run(isWrite ? operations.writeKeys : operations.readKeysAtomically, steps);
+  const writes = steps.some(isWrite);
+  const result = await request.call.run(writes ? operations.writeKeys : operations.readKeysAtomically, steps);
   // Consul adds these fields to the response of a transaction that only reads. Its index is always 0.
-  const ofRead = isWrite ? '' : ',"Index":0,"LastContact":0,"KnownLeader":true,"ConsistencyLevel":""';
+  const ofRead = writes ? '' : ',"Index":0,"LastContact":0,"KnownLeader":true,"ConsistencyLevel":""';
   if (result.isApplied) {
     const resultJson = (entry: KeyEntry) => `{"KV":${entryJson(entry)}}`;
     sendList(reply, result.entries, resultJson, ['{"Results":', `,"Errors":null${ofRead}}`]);

@@ -3,11 +3,23 @@
 import { RegistryError } from '../../../model/errors.ts';
 import { type KeyOperation, maxOperationsPerTransaction, maxValueBytes } from '../../../model/keys/keys.ts';
 import { parseJsonBody } from '../../http/json-body.ts';
-import { keyVerbs } from '../../key-calls.ts';
 
 /** The longest value fits into a body of this size, although base64 makes it a third longer. */
 export const maxTransactionBytes = 2 * maxValueBytes;
 
+/** This is a record, so that the compiler notices a missing verb. */
+const isVerb: Readonly<Record<KeyOperation['verb'], true>> = {
+  set: true,
+  cas: true,
+  get: true,
+  'get-tree': true,
+  'check-index': true,
+  'check-not-exists': true,
+  delete: true,
+  'delete-cas': true,
+  'delete-tree': true,
+};
+const keyVerbs = Object.keys(isVerb) as readonly KeyOperation['verb'][];
 const sessionVerbs: readonly unknown[] = ['lock', 'unlock', 'check-session'];
 const stepKinds = ['KV', 'Node', 'Service', 'Check'] as const;
 const stepFields = ['Verb', 'Key', 'Value', 'Flags', 'Index', 'Session', 'Namespace', 'Partition'] as const;

@@ -1,0 +1,96 @@
+import { execFile } from 'node:child_process';
+import { promisify } from 'node:util';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { sendRaw, transactionOf } from '../api/consul/key-requests.ts';
+import { SimulatedRandom } from '../simulation/random.ts';
+import { Cluster, patientRequests } from './cluster.ts';
+import { consulProgram, type RealConsul, startConsul } from './real-consul.ts';
+
+/** Each store counts its own indexes, so a request has this number in place of the current index of its key. */
+const current = '987654321';
+
+interface KeyRequest {
+  readonly method: string;
+  readonly path: string;
+  readonly body?: string;
+  readonly key: string;
+}
+
+function randomRequest(random: SimulatedRandom): KeyRequest {
+  const key = random.pick(['r', 'r/', 'r/a', 'r/a/1', 'r/a/2', 'rx', 'r/ü', 'r/%', 'r/😀', 'r/\uffee']);
+  const path = `kv/${encodeURI(key)}`;
+  const body = random.pick(['', 'x', '{']);
+  const index = random.pick(['0', '1', current, current]);
+  const step = () => ({
+    Verb: random.pick('set set cas get get-tree delete delete-cas delete-tree check-index check-not-exists'.split(' ')),
+    Key: random.pick([key, key, 'r/a']),
+    Value: btoa(body),
+    Flags: random.pick([0, 3]),
+  });
+  const query = (...queries: string[]) => path + random.pick(queries);
+  return random.pick<KeyRequest>([
+    { key, method: 'PUT', path: query('', '?flags=16210313421097356768', `?cas=${index}`), body },
+    { key, method: 'PUT', path: query('', '//b', '/../b', '?cas=0&acquire=a'), body },
+    { key, method: 'GET', path: query('', '?raw', '?recurse', '?recurse&raw', '?keys', '?keys&separator=/') },
+    { key, method: 'DELETE', path: query('', '?recurse', `?cas=${index}`, '?cas=1&recurse') },
+    { key, method: 'PUT', path: 'txn', body: transactionOf({ ...step(), Key: key, Index: Number(index) }, step()) },
+  ]);
+}
+
+/** Replaces each index by the order of its first appearance, and omits the wording of errors. */
+function comparableStore(url: string) {
+  const seen = new Map<string, number>();
+  const rankOf = (index: string) => String(seen.get(index) ?? seen.set(index, seen.size).get(index));
+  return async ({ method, path, body = '', key }: KeyRequest) => {
+    const { text: entry } = await sendRaw(url, 'GET', `kv/${encodeURI(key)}`);
+    const index = /"ModifyIndex": ?(\d+)/.exec(entry)?.[1] ?? '2';
+    const response = await sendRaw(url, method, path.replace(current, index), body.replace(current, index));
+    const { status, headers } = response;
+    // For a step that changes nothing, Consul 1.7.3 reports a ModifyIndex that it does not store. Later reads compare the stored one.
+    const reported =
+      path === 'txn' ? response.text.replace(/"ModifyIndex": ?\d+/g, '"ModifyIndex":null') : response.text;
+    const text = reported
+      .replace(/(?<="(?:Create|Modify)Index": ?)\d+/g, rankOf)
+      .replace(/(?<="Flags": ?)\d+/g, '"$&"');
+    if (!headers['content-type']?.includes('json'))
+      return { status, to: headers.location, raw: status === 200 && text };
+    return { status, json: JSON.parse(text, (name, value) => (name === 'What' ? undefined : value)) };
+  };
+}
+
+describe.skipIf(!consulProgram)("Consul's keys in a cluster of three members", () => {
+  let consul: RealConsul;
+  let cluster: Cluster;
+
+  beforeAll(async () => {
+    consul = await startConsul();
+    cluster = await Cluster.start({ env: patientRequests });
+  });
+
+  afterAll(() => Promise.all([consul?.stop(), cluster?.stop()]));
+
+  test('consul kv puts, gets, exports, deletes and imports', async () => {
+    const kv = async (member: number, ...args: string[]) =>
+      (await promisify(execFile)(consulProgram, ['kv', ...args], { env: { CONSUL_HTTP_ADDR: cluster.url(member) } }))
+        .stdout;
+    await kv(0, 'put', '-flags=16210313421097356768', 'config/web/colour', 'blue');
+    await kv(1, 'put', 'config/web/');
+    expect(await kv(2, 'get', 'config/web/colour')).toBe('blue\n');
+    const exported = await kv(1, 'export', 'config/');
+    expect(exported).toContain('16210313421097356768');
+    await kv(2, 'delete', '-recurse', 'config/');
+    await expect(kv(0, 'get', 'config/web/colour')).rejects.toThrow('No key exists');
+    await kv(0, 'import', exported);
+    expect(await kv(2, 'export', 'config/')).toBe(exported);
+  });
+
+  test('random requests get the same responses as from the real Consul', async () => {
+    const random = new SimulatedRandom('keys');
+    const [real, own] = [comparableStore(consul.url), comparableStore(cluster.url(1))];
+    for (let count = 0; count < 250; count++) {
+      const request = randomRequest(random);
+      const [expected, actual] = await Promise.all([real(request), own(request)]);
+      expect(actual, `request ${count}: ${JSON.stringify(request)}`).toEqual(expected);
+    }
+  });
+});
