@@ -146,7 +146,7 @@ describe.skipIf(!consulProgram)('import consul', () => {
   });
 
   test('counts and names what it leaves in Consul, without the values of keys', async () => {
-    expect((await importing(['--dry-run'])).err).not.toMatch(/key-value store|sessions|prepared queries|node meta/);
+    expect((await importing(['--dry-run'])).err).not.toMatch(/copy keys|sessions|prepared queries|node meta/);
     for (const key of 'abcdef') await write(`kv/config/${key}`, { password: 'a-secret' });
     await write('session/create', { Name: 'leader-lock' });
     const query = { Name: 'nearest', Service: { Service: 'db' } };
@@ -156,7 +156,6 @@ describe.skipIf(!consulProgram)('import consul', () => {
     const { code, err } = await importing(['--dry-run']);
     expect([code, ...err.split('\n').filter((line) => /Not copied|ACLs/.test(line))]).toEqual([
       0,
-      expect.stringMatching(/key-value store \(6\): "config\/a", .*"config\/e", …. Manifest returns 404/),
       expect.stringContaining('sessions (1): "leader-lock"'),
       expect.stringContaining('prepared queries (1): "nearest"'),
       expect.stringContaining('node meta (1): "rack"'),
@@ -165,8 +164,38 @@ describe.skipIf(!consulProgram)('import consul', () => {
       expect.stringContaining('ACL tokens (2)'),
       expect.stringContaining('Consul has ACLs'),
     ]);
+    expect(err).toMatch(/Would copy keys \(6\): "config\/a", .*"config\/e", …/);
+    expect((await call(cluster.url(0), 'GET', '/v1/kv/?keys')).status).toBe(404);
     expect(err).not.toMatch(new RegExp(`a-secret|${token}`));
     expect((await importing(['--dry-run'], consul.url, '')).err).toContain('did not list its ACL tokens (status 403)');
+  });
+
+  test('copies keys with their bytes and flags, without their sessions, and only once', async () => {
+    const headers = { 'x-consul-token': token };
+    const put = async (path: string, body: Buffer) =>
+      expect(await (await fetch(`${consul.url}/v1/kv/${path}`, { method: 'PUT', headers, body })).json()).toBe(true);
+    const { ID } = (await ofConsul('PUT', 'session/create', {})).body;
+    await put(`lock?acquire=${ID}&flags=16210313421097356768`, Buffer.from([0, 255, 128]));
+    for (const key of ['large/1', 'large/2']) await put(key, Buffer.alloc(512 * 1024, key));
+    const names = ['a/../b', 'folder/', 'ü ?#%"Flags":1', ...Array.from({ length: 61 }, (_, each) => `many/${each}`)];
+    await write(
+      'txn',
+      names.map((Key) => ({ KV: { Verb: 'set', Key } })),
+    );
+    const all = async (url: string, sent = {}) => (await fetch(`${url}/v1/kv/?recurse`, { headers: sent })).text();
+    const contentOf = (text: string) =>
+      JSON.parse(text).map(({ Key, Value }: Record<string, string>) => `${Key}=${Value}`);
+
+    expect((await importing(['--no-keys'])).code).toBe(0);
+    expect(await all(cluster.url(0))).toBe('');
+    const { code, out, err } = await importing();
+    expect([code, err]).toEqual([0, expect.stringContaining('Copied keys (73)')]);
+    expect(out + err).not.toContain('a-secret');
+    const copied = await all(cluster.url(0));
+    expect(contentOf(copied)).toEqual(contentOf(await all(consul.url, headers)));
+    expect([copied.includes('16210313421097356768'), copied.includes(ID)]).toEqual([true, false]);
+    await importing();
+    expect((await all(cluster.url(0))) === copied).toBe(true);
   });
 
   test('repeating it changes nothing', async () => {

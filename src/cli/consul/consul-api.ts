@@ -1,5 +1,7 @@
 import type { z } from 'zod';
 import { Ending } from '../../client/calls/ending.ts';
+import { caIn } from '../../client/calls/member.ts';
+import { fetchTrusting } from '../../client/rest/fetch-trusting.ts';
 import { failureOf, type RequestOptions, type RestRequest, send, textOf } from '../../client/rest/requests.ts';
 import type { RegistryError } from '../../model/errors.ts';
 import { type ConnectionFlags, caOf, tokenOf } from '../options/connection-options.ts';
@@ -9,6 +11,15 @@ import { CommandError, exitCodes } from '../terminal/exit-codes.ts';
 export interface ConsulResponse {
   readonly status: number;
   readonly text: string;
+}
+
+/** A request body that is already JSON, because `JSON.stringify` cannot write a number above 2^53 exactly. */
+export class JsonText {
+  readonly text: string;
+
+  constructor(text: string) {
+    this.text = text;
+  }
 }
 
 /** Calls Consul's API, at Consul itself or at a member. Manifest's own client cannot, because these errors are plain text. */
@@ -41,7 +52,7 @@ export class ConsulApi {
     const [url = '', ...others] = this.#urls;
     const ending = new Ending([], this.#options.timeoutMs);
     const exchange = async () => {
-      const response = await send(url, request, this.#options, ending.signal);
+      const response = await sendExactly(url, request, this.#options, ending.signal);
       return { status: response.status, text: await textOf(response, ending.signal) };
     };
     const outcome: ConsulResponse | RegistryError = await exchange()
@@ -51,6 +62,14 @@ export class ConsulApi {
     if (others.length === 0) throw new CommandError(outcome.message, exitCodes.unavailable);
     this.#urls = others;
     return this.send(request);
+  }
+
+  /** Like `send`, but a request without a response gets the status 0. A list of millions of names can be too slow. */
+  attempt(request: RestRequest): Promise<ConsulResponse> {
+    return this.send(request).catch((error: unknown) => {
+      if (error instanceof CommandError) return { status: 0, text: error.message };
+      throw error;
+    });
   }
 
   /** @throws CommandError if the status means that further requests would fail in the same way */
@@ -71,6 +90,21 @@ export class ConsulApi {
   async read<T>(path: string, schema: z.ZodType<T>): Promise<T | null> {
     return bodyOf(await this.call({ method: 'GET', path }), schema);
   }
+}
+
+function sendExactly(
+  url: string,
+  request: RestRequest,
+  options: RequestOptions,
+  signal: AbortSignal,
+): Promise<Response> {
+  const { method, path, body } = request;
+  if (!(body instanceof JsonText)) return send(url, request, options, signal);
+  const { authToken, ca } = options;
+  const headers = { 'content-type': 'application/json', ...(authToken && { authorization: `Bearer ${authToken}` }) };
+  const sent = { method, signal, headers, body: body.text };
+  const trusted = /^https:/i.test(url) && caIn(ca);
+  return trusted ? fetchTrusting(trusted, url + path, sent) : fetch(url + path, { ...sent, redirect: 'manual' });
 }
 
 /** @returns `null` unless the response is a success with JSON that fits the schema */

@@ -1,9 +1,8 @@
 import { z } from 'zod';
 import type { HealthEntry } from '../../model/consul/imported.ts';
-import { CommandError } from '../terminal/exit-codes.ts';
 import { bodyOf, type ConsulApi, type ConsulResponse } from './consul-api.ts';
 
-/** Finds what a Consul has besides its services. It reads only names, and never the value of a key or a token. */
+/** Finds what a Consul has besides its services and keys. It reads only names, and never the secret of a token. */
 
 interface Kind {
   readonly title: string;
@@ -38,12 +37,6 @@ const tokens: Kind = {
 };
 
 const kinds: readonly Kind[] = [
-  {
-    title: 'keys in the key-value store',
-    paths: ['/v1/kv/?keys'],
-    names: z.array(z.string()),
-    effect: 'Manifest returns 404 for every key, so a program that reads its configuration there can start without it.',
-  },
   {
     title: 'sessions',
     paths: ['/v1/session/list'],
@@ -100,19 +93,12 @@ export async function leftoversIn(consul: ConsulApi, entries: readonly HealthEnt
 
 async function responsesOf(consul: ConsulApi, { paths }: Kind): Promise<readonly ConsulResponse[]> {
   const responses: ConsulResponse[] = [];
-  for (const path of paths) {
-    const response = await consul.send({ method: 'GET', path }).catch((error: unknown) => {
-      // A list of millions of keys can be too long or too slow, and must not end the import.
-      if (error instanceof CommandError) return { status: 0, text: error.message };
-      throw error;
-    });
-    responses.push(response);
-  }
+  for (const path of paths) responses.push(await consul.attempt({ method: 'GET', path }));
   return responses;
 }
 
 function warningsAbout({ title, names, effect }: Kind, responses: readonly ConsulResponse[]): readonly string[] {
-  // Consul responds with 404 if there is no key, and with these texts if a feature is turned off.
+  // Consul responds with 404 if it does not know the path, and with these texts if a feature is turned off.
   const hasNone = ({ status, text }: ConsulResponse) =>
     status === 404 || /^(null\s*$|ACL support disabled|Connect must be enabled)/.test(text);
   const found: string[][] = [];
@@ -126,8 +112,12 @@ function warningsAbout({ title, names, effect }: Kind, responses: readonly Consu
 }
 
 function notCopied(title: string, names: readonly string[], effect: string): readonly string[] {
-  if (names.length === 0) return [];
+  return names.length === 0 ? [] : [`Not copied: ${title} ${namesText(names)}. ${effect}`];
+}
+
+/** Formats the number of the names and the first few of them, such as `(2): "a", "b"`. */
+export function namesText(names: readonly string[]): string {
   const shown = names.slice(0, maxShownNames).map((name) => JSON.stringify(name.slice(0, 100)));
   const more = names.length > shown.length ? ', …' : '';
-  return [`Not copied: ${title} (${names.length}): ${shown.join(', ')}${more}. ${effect}`];
+  return `(${names.length}): ${shown.join(', ')}${more}`;
 }

@@ -3,7 +3,8 @@ import { z } from 'zod';
 import { type HealthEntry, healthEntries } from '../../../model/consul/imported.ts';
 import { bodyOf, ConsulApi } from '../../consul/consul-api.ts';
 import { type Copy, copyInstance } from '../../consul/copy-instance.ts';
-import { leftoversIn } from '../../consul/leftovers.ts';
+import { copyKeys } from '../../consul/copy-keys.ts';
+import { leftoversIn, namesText } from '../../consul/leftovers.ts';
 import { addConnectionOptions, type ConnectionFlags, membersIn } from '../../options/connection-options.ts';
 import { durationMsOf } from '../../options/flag-values.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';
@@ -12,6 +13,7 @@ import { type Column, printable, renderData, renderTable } from '../../terminal/
 
 interface ImportFlags extends ConnectionFlags {
   readonly dryRun?: boolean;
+  readonly keys: boolean;
   readonly validFor: string;
 }
 
@@ -21,13 +23,15 @@ export function addImportCommand(program: Command, io: CommandIo): void {
   addConnectionOptions(program.command('import'))
     .addArgument(new Argument('<SOURCE>', 'kind of the other registry').choices(['consul']))
     .argument('<URL>', "address of Consul's HTTP API; set CONSUL_HTTP_TOKEN if Consul needs a token")
-    .summary('copy the services and checks of a running Consul')
+    .summary('copy the services, checks and keys of a running Consul')
     .description(
-      'Copies the services of a running Consul, without changing anything in Consul. Members probe the HTTP, TCP and gRPC checks ' +
+      'Copies the services and keys of a running Consul, without changing anything in Consul. Members probe the HTTP, TCP and gRPC checks ' +
         'whose targets Consul shows. For other checks, only the status is copied: repeat the command to keep it current. ' +
-        'Manifest has no keys, sessions or prepared queries, so the command only counts and names those.',
+        'Keys are copied if your token may write them, and replace the keys of the same name. ' +
+        'Manifest has no sessions or prepared queries, so the command only counts and names those.',
     )
     .option('--dry-run', 'show what would be copied, and change nothing')
+    .option('--no-keys', 'copy only the services, and leave the keys out')
     .option('--valid-for <TIME>', 'time after which a copied status becomes critical', '1h')
     .addHelpText(
       'after',
@@ -62,10 +66,21 @@ async function importConsul(url: string, flags: ImportFlags, io: CommandIo): Pro
     copies.push(await copyInstance(entry, flags.dryRun ? null : manifest, validSeconds, onForbidden));
   }
   io.write((await renderData(copies, flags.output)) ?? `${renderTable(columns(flags), copies, io.colour)}\n`);
-  const warnings = [...warningsAbout(copies, flags), ...(await leftoversIn(consul, entries))];
+  const keys = flags.keys ? await copyKeys(consul, flags.dryRun ? null : manifest) : null;
+  // Standard output has only the instances, because programs parse that list.
+  if (keys && keys.copied.length > 0) {
+    io.writeError(`${flags.dryRun ? 'Would copy' : 'Copied'} keys ${printable(namesText(keys.copied))}.\n`);
+  }
+  const warnings = [
+    ...warningsAbout(copies, flags),
+    ...(keys?.warnings ?? []),
+    ...(await leftoversIn(consul, entries)),
+  ];
   for (const warning of warnings) io.writeError(`warning: ${printable(warning)}\n`);
   const failed = copies.filter(({ result }) => result === 'failed').length;
+  if (failed > 0 && keys?.failure) io.writeError(`warning: ${printable(keys.failure.message)}\n`);
   if (failed > 0) throw new CommandError(`${failed} of ${copies.length} instances could not be copied`, exitCode);
+  if (keys?.failure) throw keys.failure;
 }
 
 async function mayWrite(manifest: ConsulApi): Promise<boolean> {
@@ -85,7 +100,7 @@ function consulAt(url: string, timeoutMs: number): ConsulApi {
   return new ConsulApi(
     [url],
     { timeoutMs, authToken },
-    'set CONSUL_HTTP_TOKEN to a token that reads services and nodes',
+    'set CONSUL_HTTP_TOKEN to a token that reads services, nodes and keys',
   );
 }
 

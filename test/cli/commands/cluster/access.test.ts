@@ -12,6 +12,18 @@ async function scripted(answer: (request: SeenRequest) => PreparedAnswer): Promi
   return member;
 }
 
+/** Starts a Consul that has only keys. A key that ends with `gone` is listed, but is deleted before it is read. */
+function consulWith(keys: readonly string[]): Promise<ScriptedMember> {
+  return scripted(({ url, body }) => {
+    if (url.pathname === '/v1/catalog/services') return { body: {} };
+    if (url.pathname !== '/v1/txn') return { body: url.pathname === '/v1/kv/' ? keys : [] };
+    const names = (body as { KV: { Key: string } }[]).map(({ KV }) => KV.Key);
+    const OpIndex = names.findIndex((name) => name.endsWith('gone'));
+    if (OpIndex >= 0) return { status: 409, body: { Errors: [{ OpIndex }] } };
+    return { body: { Results: names.map((Key) => ({ KV: { Key, Value: 'c2VjcmV0', Flags: 0 } })) } };
+  });
+}
+
 describe('at a secured member', () => {
   let member: Secured;
   let folder: string;
@@ -71,6 +83,27 @@ describe('at a secured member', () => {
     const { code, out, err } = await as(staging, `import consul ${consul.url}`);
     expect(out).toMatch(/production .* failed\n.*staging .* copied\n/);
     expect([code, err]).toEqual([5, expect.stringMatching(/production on 127.0.0.1: .*environment/)]);
+  });
+
+  test('a token has its rights on keys, and import copies only the keys that it may write', async () => {
+    const token = await create('keys --read-keys a,b --write-keys app/');
+    for (const { out } of [await as(token, 'whoami'), await as(adminToken, 'token list')]) {
+      expect(out).toContain('read keys "a,b"; write keys "app/"');
+    }
+    const consul = await consulWith(['app/a', 'app/gone', 'other']);
+    const without = await as(staging, `import consul ${consul.url}`);
+    expect([without.code, without.err]).toEqual([0, expect.stringMatching(/keys \(3\).* may not write them/)]);
+    expect(consul.requests.filter(({ method }) => method !== 'GET')).toEqual([]);
+    const { code, err } = await as(token, `import consul ${consul.url}`);
+    expect([code, err]).toEqual([0, expect.stringContaining('Copied keys (1): "app/a"')]);
+    expect(err).toMatch(/"other". Your token of Manifest may not.*\n.*"app\/gone". CONSUL_HTTP_TOKEN may not/);
+  });
+
+  test('import fails for a key that the member refuses, and copies the other keys', async () => {
+    const consul = await consulWith(['a', 'b'.repeat(5_000), 'c']);
+    const { code, err } = await as(adminToken, `import consul ${consul.url}`);
+    expect([code, err]).toEqual([1, expect.stringMatching(/Copied keys \(2\).*error: 1 of 3 keys were refused/s)]);
+    expect(err).not.toContain('c2VjcmV0');
   });
 
   test('a token for backups saves a backup and nothing more, and the audit names it', async () => {
@@ -139,6 +172,12 @@ test.each(['--read-keys', '--write-keys'])('token create reports a member that i
   const { code, out, err } = await run(['token', 'create', 'a', flag, '', '--url', member.url]);
   expect([code, out, err]).toEqual([1, '', expect.stringContaining('does not support --read-keys and --write-keys')]);
   expect(member.last.method).toBe('DELETE');
+});
+
+test('import succeeds at a member that is too old for keys, and names the keys', async () => {
+  const [consul, member] = [await consulWith(['a']), await scripted(() => ({ body: statusOf() }))];
+  const { code, err } = await run(['import', 'consul', consul.url, '--url', member.url]);
+  expect([code, err]).toEqual([0, expect.stringContaining('keys (1): "a". This cluster cannot store keys')]);
 });
 
 test('token create sends no new field for a token that an earlier release can create', async () => {
