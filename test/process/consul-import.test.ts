@@ -198,6 +198,14 @@ describe.skipIf(!consulProgram)('import consul', () => {
     expect((await all(cluster.url(0))) === copied).toBe(true);
   });
 
+  test('a token of Consul for some keys copies those keys, and warns that Consul hides others', async () => {
+    const Rules = 'key_prefix "large/" { policy = "read" }';
+    await write('acl/policy', { Name: 'large', Rules });
+    const { SecretID } = (await ofConsul('PUT', 'acl/token', { Policies: [{ Name: 'large' }] })).body;
+    const { code, err } = await importing([], consul.url, SecretID);
+    expect([code, err]).toEqual([0, expect.stringMatching(/Copied keys \(2\).*hides what CONSUL_HTTP_TOKEN/s)]);
+  });
+
   test('repeating it changes nothing', async () => {
     const probed = 'health/state/any?filter=Type!=ttl and Type!=maintenance and Output==""';
     await expect.poll(() => read(probed.replaceAll(' ', '+'))).toEqual([]);
