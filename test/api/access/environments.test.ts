@@ -155,7 +155,8 @@ describe('gRPC', () => {
   const create = (request: object) => apis.client.call('manifest.v1.Admin/CreateToken', request, bearer('operator'));
 
   test('creates a limited token, and reports its rights', async () => {
-    const rights = { write: ['web'], environments: ['staging'], backup: true };
+    const keys = { read_keys: [''], write_keys: ['app/'] };
+    const rights = { write: ['web'], environments: ['staging'], backup: true, ...keys };
     const created = await create({ ...rights, name: 'over-grpc', write: [], write_in_environments: ['web'] });
     expect(created).toMatchObject({ response: rights });
     const token = String('response' in created && created.response.token);
