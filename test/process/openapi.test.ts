@@ -45,10 +45,15 @@ test('real members answer as their description says: well, badly, and without a 
 
   const admin = { authorization: `Bearer ${adminTokenOf(clusterSecret)}` };
   const again: HttpRequest[] = [];
+  let invitation = '';
   for (const request of documented.examples()) {
     if (request.method === 'DELETE') await ask({ method: 'POST', path: '/v1/services', json: billing });
     const writeTo = request.path.endsWith('/drained/node-3') ? cluster.url(2) : url;
-    const { status } = await ask({ ...request, headers: admin }, request.method === 'GET' ? other : writeTo);
+    // Only the id of a real invitation can be revoked.
+    const path = request.path.replace(/(?<=\/invitations\/).+/, () => invitation);
+    const answer = await ask({ ...request, path, headers: admin }, request.method === 'GET' ? other : writeTo);
+    const { status } = answer;
+    if (request.method === 'POST' && path.endsWith('/invitations')) invitation = JSON.parse(answer.text).id;
     expect([request.method, request.path, status < 300]).toEqual([request.method, request.path, true]);
     if (request.method === 'GET') again.push(request);
   }
@@ -96,8 +101,10 @@ test('real members answer as their description says: well, badly, and without a 
     const request = { ...example, path: example.path.replace('node-3', 'node-2') };
     const { status } = await ask({ ...request, headers: admin });
     const isOwn = /\/(livez|whoami|cluster|figures|watchers|metrics|docs|openapi\.json)$/.test(request.path);
-    const expected = isOwn ? 200 : expect.toSatisfy((code) => code >= 503);
-    const isForOther = request.path.includes('/drained/');
+    // Each member keeps its own invitations, so it lists and revokes them without a majority.
+    const isListing = request.method === 'GET' && request.path.endsWith('/invitations');
+    const expected = isOwn || isListing ? 200 : expect.toSatisfy((code) => code >= 503);
+    const isForOther = /\/(drained|invitations)\//.test(request.path);
     expect([request.path, status]).toEqual([request.path, isForOther ? 404 : expected]);
   }
 });

@@ -217,7 +217,10 @@ describeInBrowser('a page that stays open', () => {
       const shown = await heartbeat.textContent();
       await expect.poll(() => heartbeat.textContent(), { timeout: 120_000 }).not.toBe(shown);
       await using late = await openUi(cluster.url(0));
-      await headline(late, /no leader\. \d+ s ago: 4 instances of 2 services/).waitFor();
+      await headline(late, /no leader\./).waitFor();
+      await expect
+        .poll(() => headline(late).textContent(), { timeout: 20_000 })
+        .toMatch(/\d+ s ago: 4 instances of 2 services/);
     } finally {
       await cluster.stop();
     }

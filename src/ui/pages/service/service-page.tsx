@@ -17,6 +17,7 @@ import { PageTitle } from '../../parts/frame/page-title.tsx';
 import { Icon } from '../../parts/icon.tsx';
 import { ChangeList } from '../../parts/lists/change-list.tsx';
 import { addressOf } from '../../parts/lists/change-row.tsx';
+import { usePointer } from '../../parts/lists/pointer.ts';
 import { useWholeList } from '../../parts/lists/whole-list.ts';
 import { iconOfService } from '../../parts/service-icon.ts';
 import { count, counted, Since } from '../../parts/time.tsx';
@@ -65,6 +66,7 @@ function Service({ name, query }: ServiceProps) {
   const [last] = history.value?.changes ?? [];
   const graph = useShownGraph(catalog?.services.length === 0 ? last?.record : undefined);
   const consul = useConsulEntries(name, instances);
+  const { isPointed, onPointerMove, onPointerLeave } = usePointer();
   const [action, setAction] = useState<Action | null>(null);
   if (error) return <h1>{`Cannot show ${name}: ${error.message}`}</h1>;
   if (!instances || !catalog || !overview) return <Loading />;
@@ -81,7 +83,7 @@ function Service({ name, query }: ServiceProps) {
     </ChangeList>
   );
   const problem = overview.problems.find(({ service }) => service === name);
-  const why = <Why name={name} problem={problem} history={history.value} />;
+  const why = <Why name={name} problem={problem} history={history.value} isHeld={isPointed} />;
   // The dialog has a key, so that it stays open when the removal of the last instance replaces the rest of the page.
   const dialog = action?.instance.name === name && (
     <ActionDialog key="action" action={action} instances={instances} graph={graph} onClose={() => setAction(null)} />
@@ -108,7 +110,7 @@ function Service({ name, query }: ServiceProps) {
       {why}
       {dialog}
       <div class="columns">
-        <div>
+        <div onPointerMove={onPointerMove} onPointerLeave={onPointerLeave}>
           <Instances
             service={name}
             instances={instances}

@@ -1,3 +1,4 @@
+import { useRef } from 'preact/hooks';
 import type { HistoryPage } from '../../../model/history.ts';
 import type { Problem } from '../../../model/overview.ts';
 import { useView } from '../../live/use-view.ts';
@@ -15,13 +16,18 @@ interface WhyProps {
   readonly problem: Problem | undefined;
   /** The latest changes of the service. */
   readonly history: HistoryPage | null;
+  /** If true, the explanation does not change, because that would move the rows below it away from the pointer. */
+  readonly isHeld: boolean;
 }
 
 /** Shows the registry's explanation of a current or recent outage, which is the same as that of `chora-manifest why`. */
-export function Why({ name, problem, history }: WhyProps) {
+export function Why({ name, problem, history, isHeld }: WhyProps) {
   // The feed repeats the query after each change in the registry, so skip it for a service that has only registered.
   const mayHaveFailed = problem || history?.changes.some(({ type }) => type !== 'registered');
-  const { value } = useView('why', mayHaveFailed ? [{ service: name }] : null);
+  const { value: latest } = useView('why', mayHaveFailed ? [{ service: name }] : null);
+  const shown = useRef(latest);
+  if (!isHeld) shown.current = latest;
+  const value = shown.current;
   if (value?.service !== name) return null;
   const { summary, began_at, ended_at, facts, affected } = value;
   // An outage has no start if it began before the history.
