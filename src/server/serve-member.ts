@@ -7,7 +7,7 @@ import { PrometheusMetrics } from '../api/metrics/metrics.ts';
 import { createRestServer } from '../api/rest/server.ts';
 import { isLoopback } from '../base/loopback.ts';
 import { processBudget } from '../base/runtime/memory-budget.ts';
-import { heapLimitBytes, limitHeapGrowth } from '../base/runtime/process-heap.ts';
+import { heapLimitBytes, tuneHeapForServing } from '../base/runtime/process-heap.ts';
 import { processScheduler } from '../base/runtime/scheduler.ts';
 import { processMemoryBytes, systemClock, systemRandom } from '../base/runtime/system-environment.ts';
 import { version } from '../base/runtime/version.ts';
@@ -105,7 +105,7 @@ export async function serveMember(
     missingFiles: () => missingFiles?.value ?? [],
     areBackupsFailing: () => backups?.cannotSave ?? false,
     // Nearly all that a start allocates stays alive, so earlier collections would only delay the start.
-    caughtUp: limitHeapGrowth,
+    caughtUp: tuneHeapForServing,
   });
   const storeForRecovery = (): void => {
     try {

@@ -28,11 +28,16 @@ const ineffective = 0.8;
 const rowMs = 1_000;
 
 /**
- * Makes V8 collect the old generation when it has grown by half since the last collection. By default, V8 lets it grow
- * to four times its live size. Unlike the sizes of V8's spaces, this setting takes effect in a running process.
+ * Tunes the garbage collector for a process that has loaded its state and now serves requests. Unlike the sizes of V8's
+ * spaces, these settings take effect in a running process.
  */
-export function limitHeapGrowth(): void {
+export function tuneHeapForServing(): void {
+  // By default, V8 lets the old generation grow to four times its live size before it collects it.
   setFlagsFromString('--heap-growing-percent=50');
+  // If most objects from one place in the code survive a collection, V8 creates all later ones in the old generation.
+  // That can happen by chance to the objects of waiting requests. Each finished request then keeps its young objects
+  // alive until a full collection, and the process serves a third fewer lookups from then on.
+  setFlagsFromString('--no-allocation-site-pretenuring');
 }
 
 /**

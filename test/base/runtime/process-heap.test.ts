@@ -37,3 +37,20 @@ test('prefers the flag to NODE_OPTIONS, as Node.js does', () => {
   });
   expect(Number(output)).toBe((128 + 48) * mebibyte);
 });
+
+test.each([
+  { tuning: '', isYoung: false },
+  { tuning: 'tuneHeapForServing()', isYoung: true },
+])('after many requests had to wait, a new request is young: $isYoung with $tuning', ({ tuning, isYoung }) => {
+  const program = `import { tuneHeapForServing } from './src/base/runtime/process-heap.ts';
+    ${tuning};
+    const request = (n) => ({ n });
+    const waiting = [];
+    for (let n = 0; n < 3e6; n++) waiting.push(request(n));
+    console.log(String(%InYoungGeneration(waiting.at(-1))));`;
+  const flags = ['--allow-natives-syntax', '--max-semi-space-size=1', '--no-concurrent-recompilation'];
+  const loader = ['--input-type=module', '--import', './scripts/run-typescript.mjs'];
+  expect(execFileSync(process.execPath, [...flags, ...loader, '-e', program], { encoding: 'utf8' })).toBe(
+    `${isYoung}\n`,
+  );
+});
