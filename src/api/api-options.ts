@@ -3,6 +3,8 @@ import type { AuditService } from '../model/access/audit.ts';
 import type { InvitationList } from '../model/access/invitations.ts';
 import type { CompatService } from '../model/compat.ts';
 import type { KeyService } from '../model/keys/keys.ts';
+import type { SessionService } from '../model/keys/sessions.ts';
+import type { LockService } from '../model/locks/locks.ts';
 import type { MemberRole } from '../model/member-role.ts';
 import type { ClusterService, ServedRegistry } from '../model/service.ts';
 import type { AnonymousRight, TokenService } from '../model/tokens.ts';
@@ -15,6 +17,8 @@ import type { ApiMetrics } from './metrics/api-metrics.ts';
 export interface ApiOptions {
   readonly registry: ServedRegistry;
   readonly cluster: ClusterService;
+  /** Serves the locks. Without this service, requests about locks get `not_found`. */
+  readonly locks?: LockService | undefined;
   /** The bearer token that writes require, or `null` for none. A list allows several tokens during a rotation. */
   readonly authToken: string | readonly string[] | null;
   /** The right of callers without a token. The default is `write`, or `read` if there is an `authToken`. */
@@ -60,6 +64,7 @@ export interface ApiOptions {
 export interface CompatOptions {
   readonly service: CompatService;
   readonly keys: KeyService;
+  readonly sessions?: SessionService | undefined;
   readonly nodeId: string;
   readonly datacenter: string;
   /** Whether a service id from a Consul client is unique only for its agent, or in the whole cluster. */

@@ -1,0 +1,116 @@
+/** This file validates the requests about locks. Members and clients use it, and the API reference shows its schemas. */
+
+import { z } from 'zod';
+import { maxLimit } from '../queries/query-parameters.ts';
+import { maxWaitMs, querySchemas } from '../queries/query-schemas.ts';
+import { serviceName } from '../validation/registration-schemas.ts';
+import { parseWith } from '../validation/validation.ts';
+import {
+  type ClaimKey,
+  type ClaimRequest,
+  type ClaimWait,
+  claimTtl,
+  type LockKey,
+  type LocksQuery,
+  maxOwnerCharacters,
+} from './locks.ts';
+
+export const defaultLocksPerPage = 100;
+
+const claimIdProblem = 'must be a random text of 16 to 64 letters, digits, hyphens or underscores, such as a UUID';
+export const claimId = z.string(claimIdProblem).regex(/^[A-Za-z0-9_-]{16,64}$/, claimIdProblem);
+
+const environment = querySchemas.environment
+  .optional()
+  .describe('Locks with the same name in different environments are different locks.');
+
+const owner = z
+  .string('must be a text such as "billing on host-1"')
+  .min(1, 'must not be empty: omit it to get the default')
+  .max(maxOwnerCharacters, `must have at most ${maxOwnerCharacters} characters`)
+  .refine((text) => !/[\p{Cc}\p{Cs}]/u.test(text), 'must be valid Unicode text without control characters');
+
+function secondsFrom(min: number, max: number): z.ZodNumber {
+  const problem = `must be a number of seconds from ${min} to ${max}`;
+  return z.number(problem).min(min, problem).max(max, problem);
+}
+
+const notAnObject = { error: 'must be a JSON object' };
+
+/** The fields of a claim that a REST request has in its body. */
+export const claimBody = z.strictObject(
+  {
+    environment,
+    owner: owner
+      .optional()
+      .describe("Tells people who claims the lock. The default is the name of the caller's token and its address."),
+    ttl: secondsFrom(claimTtl.min, claimTtl.max)
+      .optional()
+      .describe(`How many seconds the claim lasts without a renewal. The default is ${claimTtl.default}.`),
+    queue: z
+      .boolean('must be true or false')
+      .optional()
+      .describe('If false, the claim is refused unless the lock is free. The default is true.'),
+  },
+  notAnObject,
+);
+
+/** The fields of a revocation that a REST request has in its body. */
+export const revocationBody = z.strictObject({ environment }, notAnObject);
+
+export const knownClaimState = z.enum(['waiting', 'held'], 'must be "waiting" or "held"');
+
+const limitProblem = `must be a whole number from 1 to ${maxLimit}`;
+
+const claimKey = z.strictObject({ name: serviceName, claim_id: claimId }, notAnObject);
+const claimRequest = claimKey.extend(claimBody.shape);
+const lockKey = z.strictObject({ name: serviceName, environment }, notAnObject);
+const claimWait = claimKey.extend({
+  state: knownClaimState.optional(),
+  wait_seconds: secondsFrom(0, maxWaitMs / 1_000).optional(),
+});
+const locksQuery = z.strictObject({
+  name: serviceName.optional(),
+  environment,
+  limit: z.int(limitProblem).min(1, limitProblem).max(maxLimit, limitProblem).optional(),
+  cursor: z
+    .string()
+    .regex(/^([a-z0-9-]{1,64}\.[a-z]{0,16})?$/, 'must be the cursor of a response, unchanged')
+    .optional(),
+});
+
+/** @throws RegistryError `validation_error` with the field */
+export function parseClaimRequest(input: unknown): ClaimRequest {
+  return parseWith(claimRequest, input, 'validation_error');
+}
+
+/** @throws RegistryError `validation_error` with the field */
+export function parseClaimKey(input: unknown): ClaimKey {
+  return parseWith(claimKey, input, 'validation_error');
+}
+
+/** @throws RegistryError `validation_error` with the field */
+export function parseClaimWait(input: unknown): ClaimWait {
+  return parseWith(claimWait, input, 'validation_error');
+}
+
+/** @throws RegistryError `validation_error` with the field */
+export function parseLockKey(input: unknown): LockKey {
+  return parseWith(lockKey, input, 'validation_error');
+}
+
+/** @throws RegistryError `invalid_parameter` with the field */
+export function parseLocksQuery(input: unknown): LocksQuery {
+  return parseWith(locksQuery, input, 'invalid_parameter');
+}
+
+/** The cursor names the last lock of a page, so locks that come and go between two pages cause no gap or duplicate. */
+export function cursorAfterLock({ name, environment }: LockKey): string {
+  return `${name}.${environment ?? ''}`;
+}
+
+/** Returns the lock that a validated cursor names. An empty cursor gives a key that sorts before all locks. */
+export function lockOfCursor(cursor: string): { readonly name: string; readonly environment: string } {
+  const [name = '', environment = ''] = cursor.split('.');
+  return { name, environment };
+}

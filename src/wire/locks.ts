@@ -1,0 +1,60 @@
+/**
+ * This file converts between the messages in `proto/manifest/v1/locks.proto` and the types of locks. The requests of
+ * `Claim`, `RenewClaim`, `ReleaseClaim` and `RevokeLock` need no conversion: they are a `ClaimRequest`, a `ClaimKey`
+ * and a `LockKey`.
+ */
+
+import type { ClaimRecord, ClaimWait, LockRecord, LocksPage, LocksQuery } from '../model/locks/locks.ts';
+import type { ReadOptions, ReadResponse } from '../model/service.ts';
+import { fromQueryResponse, type QueryResponse, toQueryResponse } from './query-messages.ts';
+
+export const locksServiceName = 'manifest.v1.Locks';
+
+/** The response of `Claim`, `RenewClaim` and `AwaitClaim`. */
+export interface ClaimResponse {
+  readonly claim: ClaimRecord;
+}
+
+export interface AwaitClaimRequest extends Omit<ClaimWait, 'wait_seconds'> {
+  /** The longest time to wait, in seconds. */
+  readonly wait?: number | undefined;
+}
+
+export interface ReleaseClaimResponse {
+  readonly released: boolean;
+}
+
+export interface RevokeLockResponse {
+  readonly lock: LockRecord;
+}
+
+export interface ListLocksRequest extends LocksQuery {
+  readonly consistency?: string | undefined;
+}
+
+export interface ListLocksResponse extends QueryResponse, Omit<LocksPage, 'next'> {
+  /** The cursor for the next page. It is empty on the last page. */
+  readonly next_cursor: string | null;
+}
+
+export function toAwaitClaimRequest({ wait_seconds: wait, ...claim }: ClaimWait): AwaitClaimRequest {
+  return { ...claim, wait };
+}
+
+export function fromAwaitClaimRequest({ wait: wait_seconds, ...claim }: AwaitClaimRequest): ClaimWait {
+  return { ...claim, wait_seconds };
+}
+
+export function toListLocksRequest(query: LocksQuery, { consistency }: ReadOptions): ListLocksRequest {
+  return { ...query, consistency };
+}
+
+export function toListLocksResponse(result: ReadResponse<LocksPage>): ListLocksResponse {
+  const { locks, total, next: next_cursor } = result.value;
+  return { locks, total, next_cursor, ...toQueryResponse(result) };
+}
+
+export function fromListLocksResponse(response: ListLocksResponse): ReadResponse<LocksPage> {
+  const { locks, total, next_cursor } = response;
+  return fromQueryResponse(response, { locks, total, next: next_cursor || null });
+}
