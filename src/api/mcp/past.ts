@@ -55,5 +55,6 @@ export function explanationOf(explanation: Explanation): Result {
       actor: cut(fact.actor),
       text: cut(fact.text, maxSentenceCharacters),
     })),
+    leaders: explanation.leaders?.map((each) => ({ ...each, text: cut(each.text, maxSentenceCharacters) })),
   };
 }

@@ -45,6 +45,20 @@ export interface Fact {
   readonly text: string;
 }
 
+/** Says which instance leads a service in one environment, or why none does. */
+export interface Leadership {
+  /** The environment is absent for the candidates that have none. */
+  readonly environment?: string | undefined;
+  /** The id of the instance that leads. It is absent if no instance leads. */
+  readonly instance?: string | undefined;
+  /** The fencing token of that instance. */
+  readonly leader_token?: number | undefined;
+  /** When the instance was elected, or when the last leader lost its place. It is absent if the history lacks that change. */
+  readonly since?: string | undefined;
+  /** The same facts in sentences, with the reason of the last change. */
+  readonly text: string;
+}
+
 /** Explains an outage of a service from the history. Every interface shows this same result. */
 export interface Explanation {
   readonly service: string;
@@ -60,4 +74,6 @@ export interface Explanation {
   readonly facts: readonly Fact[];
   /** The services that depend on this service, directly or not, and that failed during its outage. */
   readonly affected: readonly string[];
+  /** The service's leader in each environment that has candidates. The field is absent, and never empty, without candidates. */
+  readonly leaders?: readonly Leadership[] | undefined;
 }

@@ -3,6 +3,7 @@ import { type ClusterEvent, clusterEventTypes } from '../../../model/causes/clus
 import { causes, type Explanation, type Fact } from '../../../model/causes/explanation.ts';
 import { serviceName } from '../../../model/validation/registration-schemas.ts';
 import { count, fieldsOf, timestamp } from './fields.ts';
+import { leaders } from './leadership-schema.ts';
 
 const fact = fieldsOf<Fact>()({
   kind: z
@@ -36,5 +37,6 @@ export const causeSchemas = {
       .describe('Absent without an outage, or if the history has no cause. A later release can add causes.'),
     facts: z.array(fact).describe('The recorded facts, oldest first.'),
     affected: z.array(serviceName).describe('Services that depend on this service and failed during its outage.'),
+    leaders,
   }).describe('Why a service is down, or was down.'),
 } as const;
