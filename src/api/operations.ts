@@ -128,6 +128,7 @@ export const operations = {
     return { instance, warnings: warningsForUpdate(input as InstanceUpdate, options.client ?? '') };
   }),
   setMaintenance: write(({ registry }, input: unknown, options) => registry.setMaintenance(input, options)),
+  resign: write(({ registry }, input: unknown, options) => registry.resign(input, options)),
   deregister: write(({ registry }, input: unknown, options) => registry.deregister(input, options)),
   heartbeat: renewal(renewOne),
   heartbeats: { ...renewal(renewAll), workBytes: memoryOfBatch },

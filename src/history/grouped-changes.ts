@@ -111,7 +111,10 @@ const kindOf = memoize(new WeakMap<RegistryEvent, string>(), (event: RegistryEve
   const kind: unknown[] = [type, after.name, reasonOf(event, false)];
   // The version separates the deregistrations of a deployment from those of its rollback.
   if (type === 'deregistered') kind.push(after.version);
-  if (previous === instance || previous.status !== status) kind.push(previous.status, status);
+  const isRemoval = type === 'deregistered' || type === 'expired';
+  if (isRemoval || previous.status !== status) kind.push(previous.status, status);
+  // Each change of the leader stays a group of its own, so that the history shows who led when.
+  if (previous.leaderToken !== instance.leaderToken) kind.push(event.revision);
   kind.push(...differences({ ...previous.maintenance }, { ...instance.maintenance }));
   // Only the statuses of the checks are compared, because their outputs can contain the instance's address.
   if (previous.checks !== instance.checks) kind.push(instance.checks?.map((check) => check.status));

@@ -2,7 +2,7 @@ import { memoize } from '../base/memoize.ts';
 import { RecentWeakMap } from '../base/recent-weak-map.ts';
 import type { Instance, RegistryEvent } from '../model/machine.ts';
 import { inService, type Maintenance } from '../model/maintenance.ts';
-import { matchesAs } from '../model/queries/filters.ts';
+import { matches, matchesRegistration } from '../model/queries/filters.ts';
 import type { ChangeEvent, WatchedRecord } from '../model/records.ts';
 import type { InstanceFilter } from '../model/service.ts';
 import { comparedFields, fields, type ShownField, type StoredField } from '../model/stored/fields.ts';
@@ -15,8 +15,14 @@ import { newRecord, toRecord } from '../registry/catalog/views.ts';
  */
 export function concerns({ type, instance, previous }: RegistryEvent, filter: InstanceFilter): boolean {
   const gone = type === 'deregistered' || type === 'expired';
-  if (matchesAs(instance.registration, gone ? 'down' : instance.status, filter)) return true;
-  return previous !== null && matchesAs(previous.registration, previous.status, filter);
+  if (gone ? matchesRemoved(previous ?? instance, filter) : matches(instance, filter)) return true;
+  return previous !== null && matches(previous, filter);
+}
+
+/** A removed instance has the status `down`, and counts as a leader if it led until its removal. */
+function matchesRemoved({ registration, leaderToken }: Instance, filter: InstanceFilter): boolean {
+  if (filter.leader !== undefined && filter.leader !== (leaderToken !== undefined)) return false;
+  return matchesRegistration(registration, 'down', filter);
 }
 
 /** Watchers subscribe to topics, so that an event wakes only the watchers of its own topics (watch fan-out). */
@@ -51,8 +57,7 @@ const knownTopics = new RecentWeakMap<object, { readonly name: string; readonly 
 /** Converts an event for a watcher with `filter`. Watchers share the object, so that it is encoded only once. */
 export function toChangeEvent(event: RegistryEvent, filter: InstanceFilter): ChangeEvent {
   const change = changeOf(event);
-  const { registration, status } = event.instance;
-  return change.record.status === 'down' || matchesAs(registration, status, filter) ? change : leftOf(change);
+  return change.record.status === 'down' || matches(event.instance, filter) ? change : leftOf(change);
 }
 
 const leftOf = memoize(new WeakMap<ChangeEvent, ChangeEvent>(), (change: ChangeEvent): ChangeEvent => {
@@ -89,6 +94,7 @@ function changedFields(instance: Instance, previous: Instance, gone: boolean): r
     instance.registration === previous.registration &&
     instance.leaseId === previous.leaseId &&
     instance.maintenance === previous.maintenance &&
+    instance.leaderToken === previous.leaderToken &&
     instance.checks === previous.checks;
   if (isStatusOnly) return onlyStatus;
   return comparedFields.filter((field) => (gone && field === 'status') || differs(field, instance, previous));
@@ -97,6 +103,7 @@ function changedFields(instance: Instance, previous: Instance, gone: boolean): r
 function differs(field: ShownField, instance: Instance, previous: Instance): boolean {
   if (field === 'status') return instance.status !== previous.status;
   if (field === 'lease_id') return instance.leaseId !== previous.leaseId;
+  if (field === 'leader') return instance.leaderToken !== previous.leaderToken;
   if (field === 'checks') {
     return instance.checks !== previous.checks && !isEqual(toRecord(instance).checks, toRecord(previous).checks);
   }

@@ -15,7 +15,13 @@ export interface Difference {
 }
 
 /** Records omit these fields while they have the default value, so a comparison must fill the defaults in. */
-const defaults: Readonly<Record<string, unknown>> = { ...inService, permanent: false };
+const defaults: Readonly<Record<string, unknown>> = {
+  ...inService,
+  permanent: false,
+  candidate: false,
+  confirms_handover: false,
+  leader: false,
+};
 
 const groups: ReadonlySet<string> = new Set(['interfaces', 'metadata', 'ttl']);
 

@@ -252,6 +252,8 @@ export interface RenewedLease {
   readonly status: Status;
   readonly lastHeartbeatMs: number;
   readonly ttl: Ttl;
+  /** The fencing token, if the instance was the leader of its service when the lease was renewed. */
+  readonly leaderToken?: number | undefined;
 }
 
 /** A change that a reader can see. Each has a revision of its own. */
@@ -301,6 +303,8 @@ export interface Instance {
   readonly maintenance?: StoredMaintenance | undefined;
   /** The state of each check of the registration, in the same order. These states determine `status`. */
   readonly checks?: readonly CheckState[] | undefined;
+  /** The fencing token of an elected leader. Other instances lack the property, so that it takes no memory in them. */
+  readonly leaderToken?: number | undefined;
 }
 
 /** Remembers a removed instance, so that a late heartbeat gets 410 and does not revive it (late heartbeat). */

@@ -42,6 +42,13 @@ export interface RegistrationBody {
   readonly checks?: readonly CheckBody[] | undefined;
   /** If true, the instance needs no heartbeats, and stays listed until it is deregistered. */
   readonly permanent?: boolean | undefined;
+  /** If true, the instance takes part in the election of the leader of its service and environment. */
+  readonly candidate?: boolean | undefined;
+  /**
+   * If true, and this candidate loses its place as the leader, the next leader is elected only after this one has
+   * confirmed with `resign` that it has stopped, or after `unhealthy_after`. The candidate must send heartbeats.
+   */
+  readonly confirms_handover?: boolean | undefined;
   /**
    * The client's last lease id, when it registers again. The request fails with `lease_mismatch` if the instance has a
    * newer lease.
@@ -61,6 +68,10 @@ export interface Registration {
   readonly checks?: readonly Check[] | undefined;
   /** This field is absent, and never `false`, if the instance is not permanent. */
   readonly permanent?: boolean | undefined;
+  /** This field is absent, and never `false`, if the instance takes no part in the election of a leader. */
+  readonly candidate?: boolean | undefined;
+  /** This field is absent, and never `false`, if the next leader need not wait for this candidate. */
+  readonly confirms_handover?: boolean | undefined;
   /**
    * Where the registration came from, which limits the hosts that its checks may probe. Only registrations with probed
    * checks have it.
@@ -84,6 +95,10 @@ export interface InstanceRecord extends Omit<Registration, 'origin' | 'compat'> 
   readonly draining?: boolean | undefined;
   /** The instance's share of requests, relative to the other instances of the service. It is absent if it is 100. */
   readonly weight?: number | undefined;
+  /** True if the instance is the leader of its service and environment, and absent otherwise. */
+  readonly leader?: boolean | undefined;
+  /** Only a leader has this fencing token. Each election gives a greater one. */
+  readonly leader_token?: number | undefined;
 }
 
 /** A record as a watch delivers it. Its status is `down` if the instance is no longer listed. */
@@ -91,7 +106,8 @@ export interface WatchedRecord extends Omit<InstanceRecord, 'status'> {
   readonly status: QueryableStatus;
   /**
    * The fields that this change affected, out of `status`, `lease_id`, `version`, `interfaces`, `metadata`, `ttl`,
-   * `draining`, `weight`, `permanent` and `checks`. It is absent for a new instance.
+   * `draining`, `weight`, `permanent`, `checks`, `candidate`, `confirms_handover` and `leader`. It is absent for a new
+   * instance.
    */
   readonly changed?: readonly string[] | undefined;
   /** `false` if the instance no longer meets the watch's filter. */
@@ -204,6 +220,21 @@ export interface HeartbeatResult {
   readonly lease_renewed: true;
   /** Seconds until the instance turns unhealthy without another heartbeat. */
   readonly ttl_remaining: number;
+  /** The fencing token, if the instance was the leader when this heartbeat renewed its lease. */
+  readonly leader_token?: number | undefined;
+}
+
+/** A leader steps down, or a former leader confirms that it has stopped its work. */
+export interface Resignation {
+  readonly name: string;
+  readonly id: string;
+  /** The fencing token of the leadership that ends. */
+  readonly leader_token: number;
+}
+
+export interface ResignationResult {
+  /** False if that leadership and its handover had ended already, so that nothing has changed. */
+  readonly resigned: boolean;
 }
 
 export interface HeartbeatFailure {

@@ -15,6 +15,7 @@ import type {
   MaintenanceResult,
   QueryableStatus,
   RegistrationResult,
+  ResignationResult,
   Status,
   WatchEvent,
 } from './records.ts';
@@ -121,6 +122,8 @@ export interface InstanceFilter {
    */
   readonly metadata?: Readonly<Record<string, MetadataValue>> | undefined;
   readonly instance_id?: string | undefined;
+  /** If true, only leaders match. If false, only the other instances match. */
+  readonly leader?: boolean | undefined;
   /** Prefix of the service name. */
   readonly name?: string | undefined;
   /** Names of services: instances of any of them match. */
@@ -278,6 +281,11 @@ export interface RegistryService {
    * @param update a `MaintenanceUpdate`
    */
   setMaintenance(update: unknown, options?: ServedOptions): Promise<MaintenanceResult>;
+  /**
+   * Ends a leadership in favour of another candidate, or confirms its handover.
+   * @param resignation a `Resignation`
+   */
+  resign(resignation: unknown, options?: ServedOptions): Promise<ResignationResult>;
   /**
    * Returns the instances of one service: healthy instances first, draining instances last, then by id. The list can be
    * empty; each API decides whether that means 404.

@@ -18,5 +18,7 @@ export function toWhyRequest({ service: name, at, environment }: WhyQuery, { con
 }
 
 export function fromWhyResponse(response: WhyResponse): ReadResponse<Explanation> {
-  return fromQueryResponse(response, response.explanation);
+  // Protobuf cannot tell an absent list from an empty list, and REST omits `leaders` for a service without candidates.
+  const { leaders, ...explanation } = response.explanation;
+  return fromQueryResponse(response, leaders?.length ? { ...explanation, leaders } : explanation);
 }

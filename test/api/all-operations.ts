@@ -57,6 +57,7 @@ export function messageFor(method: string, target: Target): object {
   const messages: Readonly<Record<string, object>> = {
     Register: { ...validRegistration, ...target },
     SetMaintenance: { ...target, draining: true },
+    Resign: { ...target, leader_token: 8 },
     Update: { ...target, version: '2.0.0' },
     FindCapabilities: { task: 'b' },
     Search: { text: 'b' },

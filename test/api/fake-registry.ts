@@ -25,6 +25,7 @@ import type {
   Registration,
   RegistrationBody,
   RegistrationResult,
+  ResignationResult,
   Status,
   WatchEvent,
 } from '../../src/model/records.ts';
@@ -52,6 +53,7 @@ import {
   parseHeartbeatTargets,
   parseMaintenance,
   parseRegistration,
+  parseResignation,
   parseUpdate,
   updated,
 } from '../../src/model/validation/validation.ts';
@@ -258,6 +260,13 @@ export class FakeRegistry implements RegistryService, ClusterService {
     this.#instances.set(key, after);
     this.#happened('updated', after, before);
     return after;
+  }
+
+  /** This registry elects no leaders, so every token is outdated. */
+  async resign(input: unknown, options: CallOptions = {}): Promise<ResignationResult> {
+    await this.#enter(options);
+    parseResignation(input);
+    return { resigned: false };
   }
 
   async setMaintenance(input: unknown, options: CallOptions = {}): Promise<MaintenanceResult> {

@@ -30,8 +30,11 @@ export const checkSample: Complete<CheckBody> = {
 const { tls, ...httpCheck } = checkSample;
 const grpcCheck: CheckBody = { id: 'rpc', type: 'grpc', target: '127.0.0.1:9444', interval: 8, timeout: 3, tls };
 
-/** `lease_id` is left out, because it is a condition of the request and is not stored. */
-export const sample: Complete<Omit<RegistrationBody, 'lease_id'>> = {
+/**
+ * `lease_id` is left out, because it is a condition of the request and is not stored. `confirms_handover` has a sample of
+ * its own, because a permanent instance cannot have it.
+ */
+export const sample: Complete<Omit<RegistrationBody, 'lease_id' | 'confirms_handover'>> = {
   name: 'billing',
   id: 'billing-1',
   version: '1.2.3',
@@ -40,6 +43,7 @@ export const sample: Complete<Omit<RegistrationBody, 'lease_id'>> = {
   ttl: { heartbeat_interval: 600, unhealthy_after: 1_800, remove_after: 3_600 },
   permanent: true,
   checks: [httpCheck, grpcCheck],
+  candidate: true,
 };
 
 /** Each value differs from that of `sample`, and replaces it completely when it is applied as a merge patch. */
@@ -54,9 +58,10 @@ const { name, id, version, interfaces, metadata, ttl, ...optional } = sample;
 /** A registration without any of the fields that most records lack. */
 export const plainSample = { name, id, version, interfaces, metadata, ttl };
 
-export const optionalSamples: readonly (readonly [field: string, body: RegistrationBody])[] = Object.entries(
-  optional,
-).map(([field, value]) => [field, { ...plainSample, [field]: value }]);
+export const optionalSamples: readonly (readonly [field: string, body: RegistrationBody])[] = [
+  ...Object.entries(optional).map(([field, value]) => [field, { ...plainSample, [field]: value }] as const),
+  ['confirms_handover', { ...plainSample, candidate: true, confirms_handover: true }],
+];
 
 /** Each optional field also comes alone, because the fast paths for plain records ask for each field by name. */
 export const samples: readonly (readonly [title: string, body: RegistrationBody])[] = [
@@ -76,8 +81,19 @@ export function shownOf({ checks, ...others }: RegistrationBody, update: object 
 
 /** Returns a record without the values that the registry adds, so that it can be compared with `shownOf` a registration. */
 export function sentPartOf(record: unknown): object {
-  const { status, last_heartbeat, registered_at, revision, lease_id, changed, warnings, checks, ...sent } =
-    Object(record);
+  const {
+    status,
+    last_heartbeat,
+    registered_at,
+    revision,
+    lease_id,
+    changed,
+    warnings,
+    checks,
+    leader,
+    leader_token,
+    ...sent
+  } = Object(record);
   const sentChecks = checks?.map(({ status, output, since, ...check }: Record<string, unknown>) => check);
   return { ...sent, ...(checks && { checks: sentChecks }) };
 }

@@ -30,6 +30,7 @@ export class SimulatedTransport implements Transport {
         call(options, async ({ registry }) => registry.getInstances(name, filter)),
       update: (update, options) => call(options, ({ registry }) => registry.update(update)),
       setMaintenance: (update, options) => call(options, ({ registry }) => registry.setMaintenance(update)),
+      resign: (resignation, options) => call(options, ({ registry }) => registry.resign(resignation)),
       list: (query, options) => call(options, ({ registry }) => registry.list(query)),
       catalog: (query, options) => call(options, ({ registry }) => registry.catalog(query)),
       history: (query, options) => call(options, ({ registry }) => registry.history(query)),

@@ -12,6 +12,7 @@ const fieldOfParameter: Readonly<
   dependency: 'filter.dependency',
   interface: 'filter.interface_type',
   instance_id: 'filter.instance_id',
+  leader: 'filter.leader',
   version: 'filter.version',
   region: 'filter.metadata.region',
   owner: 'filter.metadata.owner',

@@ -29,10 +29,15 @@ const elements = new WeakMap<InstanceRecord, Uint8Array>();
  */
 export function recordBytes(record: InstanceRecord): Uint8Array {
   const { status, last_heartbeat, revision, draining, weight, permanent, checks } = record;
-  return Buffer.concat([
+  const parts = [
     registrations.of(record),
     instance.serialize({ status, last_heartbeat, revision, draining, weight, permanent, checks }),
-  ]);
+  ];
+  if (record.candidate) {
+    const { candidate, confirms_handover, leader, leader_token } = record;
+    parts.push(instance.serialize({ candidate, confirms_handover, leader, leader_token }));
+  }
+  return Buffer.concat(parts);
 }
 
 type PageFacts = Partial<Omit<ListServicesResponse, 'instances'>>;

@@ -102,6 +102,7 @@ export function registryMethods(pipeline: Pipeline): Translations {
       call.run(operations.update, fromUpdateRequest(request)),
     ),
     SetMaintenance: plain(operations.setMaintenance),
+    Resign: plain(operations.resign),
     GetCatalog: unary<ListServicesRequest>(operations.catalog, async (request, call) => {
       const { filter, limit, cursor } = request;
       const query = { ...fromFilter(filter), limit: limit || undefined, cursor: cursor || undefined };

@@ -11,6 +11,7 @@ import {
   heartbeatInstance,
   heartbeats,
   registerInstance,
+  resign,
   setMaintenance,
   updateInstance,
 } from './contract/write-operations.ts';
@@ -27,8 +28,12 @@ export function writeRoutes({ registry, limits }: Services): Route[] {
       return handle(request, reply);
     },
   });
-  const renew = async (request: RestRequest, reply: RestReply, target: unknown) =>
-    acknowledge(request, reply, await request.call.run(operations.heartbeat, target));
+  const renew = async (request: RestRequest, reply: RestReply, target: unknown) => {
+    const result = await request.call.run(operations.heartbeat, target);
+    // A leader gets the body without asking for it, because only this response tells it that it may act.
+    if (result.leader_token !== undefined && !wantsRepresentation(request)) reply.send(result);
+    else acknowledge(request, reply, result);
+  };
 
   return [
     row(registerInstance, async ({ call, body }, reply) => {
@@ -47,6 +52,9 @@ export function writeRoutes({ registry, limits }: Services): Route[] {
     row(setMaintenance, async (request, reply) => {
       const result = await request.call.run(operations.setMaintenance, targetOf(request));
       reply.header('x-manifest-index', result.revision).send(result);
+    }),
+    row(resign, async (request, reply) => {
+      reply.send(await request.call.run(operations.resign, targetOf(request)));
     }),
     row(heartbeatInstance, (request, reply) => renew(request, reply, targetOf(request))),
     row(heartbeat, (request, reply) => renew(request, reply, request.body)),

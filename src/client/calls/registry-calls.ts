@@ -14,6 +14,7 @@ import type {
   InstanceRecord,
   MaintenanceResult,
   RegistrationResult,
+  ResignationResult,
   WatchEvent,
 } from '../../model/records.ts';
 import type {
@@ -194,6 +195,11 @@ export class RegistryCalls implements RegistryService, ClusterService {
     checkInstance(changes);
     checkReason(changes);
     return this.#write(options, write, (member, attempt) => member.setMaintenance(changes, attempt));
+  }
+
+  async resign(resignation: unknown, options: CallOptions = {}): Promise<ResignationResult> {
+    checkInstance(resignation);
+    return this.#write(options, write, (member, attempt) => member.resign(resignation, attempt));
   }
 
   async getInstances(

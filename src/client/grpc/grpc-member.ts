@@ -51,6 +51,7 @@ export function grpcMember(channel: Channel): Member {
       return { ...instance, ...(warnings.length > 0 && { warnings }) };
     },
     setMaintenance: async (update, options) => call('SetMaintenance', checkMaintenance(update), options),
+    resign: async (resignation, options) => call('Resign', resignation, options),
 
     async getInstances(name, filter = {}, options = {}) {
       checkFilters(filter);

@@ -9,6 +9,7 @@ import type {
   InstanceUpdate,
   MaintenanceUpdate,
   RegistrationResult,
+  Resignation,
 } from '../../model/records.ts';
 import type {
   CallOptions,
@@ -114,6 +115,10 @@ function restMember(given: string, ca: CaSource): Member {
         const path = `${pathOf(name, id)}/maintenance`;
         return call(options, { method: 'PATCH', path, body, returns: ['draining', 'weight'] });
       }),
+    resign: async (resignation, options) => {
+      const { name, id, ...body } = resignation as Resignation;
+      return call(options, { method: 'POST', path: `${pathOf(name, id)}/resign`, body, returns: ['resigned'] });
+    },
 
     getInstances: async (name, filter = {}, options) =>
       get(options, { query: queryOf(filter), path: `${pathOf(name)}/instances` }),

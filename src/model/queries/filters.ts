@@ -2,18 +2,34 @@ import semver from 'semver';
 import { memoize } from '../../base/memoize.ts';
 import { RecentMap } from '../../base/recent-map.ts';
 import type { Instance } from '../machine.ts';
-import type { Metadata, QueryableStatus, Registration } from '../records.ts';
+import type { InstanceRecord, Metadata, QueryableStatus, Registration } from '../records.ts';
 import type { InstanceFilter, MetadataValue } from '../service.ts';
 
 /** Tests whether an instance meets every condition of the filter. */
-export function matches({ registration, status }: Instance, filter: InstanceFilter): boolean {
-  return matchesAs(registration, status, filter);
+export function matches(instance: Instance, filter: InstanceFilter): boolean {
+  if (filter.leader !== undefined && filter.leader !== (instance.leaderToken !== undefined)) return false;
+  return matchesRegistration(instance.registration, instance.status, filter);
 }
 
 /**
- * Works like `matches`, but the caller supplies the status. An instance that has been removed has the status `down`.
+ * Works like `matches` for a record. The caller supplies the status, which is `down` for an instance that has been
+ * removed.
  */
-export function matchesAs(registration: Registration, status: QueryableStatus, filter: InstanceFilter): boolean {
+export function matchesAs(
+  record: Registration & Pick<InstanceRecord, 'leader'>,
+  status: QueryableStatus,
+  filter: InstanceFilter,
+): boolean {
+  if (filter.leader !== undefined && filter.leader !== (record.leader === true)) return false;
+  return matchesRegistration(record, status, filter);
+}
+
+/** Tests all conditions except `leader`, which a registration does not show. */
+export function matchesRegistration(
+  registration: Registration,
+  status: QueryableStatus,
+  filter: InstanceFilter,
+): boolean {
   const { name, id, interfaces, metadata } = registration;
   if (filter.services !== undefined && !filter.services.includes(name)) return false;
   if (filter.status !== undefined && filter.status !== status) return false;

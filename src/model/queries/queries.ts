@@ -59,6 +59,7 @@ export function parseInstanceFilter(raw: Raw, alsoAllowed: readonly string[] = [
     dependency: single(raw, 'dependency'),
     interface: single(raw, 'interface'),
     instance_id: single(raw, 'instance_id'),
+    leader: single(raw, 'leader'),
     version: single(raw, 'version'),
     metadata: metadataOf(raw),
     services: repeated(raw, 'service', maxServices),

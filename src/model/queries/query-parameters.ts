@@ -71,6 +71,11 @@ export const filterParameters = {
     description:
       'only instances with this value under KEY in the metadata; a list must contain it; can be repeated for up to 16 keys',
   },
+  leader: {
+    field: 'leader',
+    option: { flag: 'leader', value: 'true|false' },
+    description: 'with true, only the elected leaders of services; with false, only the other instances',
+  },
   service: {
     field: 'services',
     option: { flag: 'service', value: 'NAME' },
@@ -206,6 +211,7 @@ function expectedInstead(field: keyof Query, value: unknown): string | null {
     case 'since':
     case 'until':
       return typeof value === 'string' && isTime(value) ? null : 'a time such as "2026-01-01T12:00:00Z"';
+    case 'leader':
     case 'initial':
     case 'grouped':
     case 'cluster_events':

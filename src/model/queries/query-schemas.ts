@@ -59,6 +59,7 @@ export const querySchemas = {
   dependency: serviceName,
   interface: text.min(1, 'must name an interface type such as REST'),
   instance_id: instanceId,
+  leader: truth,
   version: z
     .string()
     .min(1, 'must be a version or a range such as "^1.2"')

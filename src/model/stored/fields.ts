@@ -90,6 +90,10 @@ export const fields: Readonly<Record<FieldName, Field>> = {
   weight: { type: 'number', level: 5, setBy: 'operator', isOptional: true },
   permanent: { type: 'boolean', level: 8, setBy: 'client', isOptional: true },
   checks: { type: 'array', level: 8, setBy: 'client', isOptional: true },
+  candidate: { type: 'boolean', level: 9, setBy: 'client', isOptional: true },
+  confirms_handover: { type: 'boolean', level: 9, setBy: 'client', isOptional: true },
+  leader: { type: 'boolean', level: 9, setBy: 'registry', isOptional: true },
+  leader_token: { type: 'number', level: 9, setBy: 'registry', isOptional: true },
   origin: { type: 'object', level: 8, setBy: 'member', isOptional: true, isHidden: true },
   compat: { type: 'object', level: 8, setBy: 'member', isOptional: true, isHidden: true },
 } satisfies { readonly [Name in FieldName]: RowOf<Name> };
@@ -143,11 +147,15 @@ export const operatorFields = namesWhere<keyof Maintenance>(({ setBy }) => setBy
 /** The fields of a record that a registration cannot set. `lease_id` is not among them, because it fences a registration. */
 export const readOnlyRecordFields = namesWhere<ShownField>((field, name) => !isStored(field) && name !== 'lease_id');
 
-/** The fields that `changed` in an event can list, in its order. Times and the revision change with every event. */
+/**
+ * The fields that `changed` in an event can list, in its order. Times and the revision change with every event, and
+ * `leader_token` changes with `leader`.
+ */
 export const comparedFields: readonly ShownField[] = [
   'status',
   'lease_id',
   ...shownFields.filter((name) => fields[name].setBy !== 'registry' && name !== 'name' && name !== 'id'),
+  'leader',
 ];
 
 /** Whether a registration has none of the optional fields, as most do. */

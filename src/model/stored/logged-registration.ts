@@ -20,6 +20,8 @@ class LoggedRegistration implements Registration {
   // These fields use `declare`, so that they take no memory in the many instances that do not have them.
   declare readonly checks?: Registration['checks'];
   declare readonly permanent?: Registration['permanent'];
+  declare readonly candidate?: Registration['candidate'];
+  declare readonly confirms_handover?: Registration['confirms_handover'];
   declare readonly origin?: Registration['origin'];
   declare readonly compat?: Registration['compat'];
   /**
@@ -39,6 +41,9 @@ class LoggedRegistration implements Registration {
     this.metadata = metadata;
     this.ttl = ttl;
     if (checks || permanent) Object.assign(this, { checks, permanent, origin, compat });
+    if (registration.candidate || registration.confirms_handover) {
+      Object.assign(this, { candidate: registration.candidate, confirms_handover: registration.confirms_handover });
+    }
     this.#json = end && startOf(registration) === json.slice(0, -end.text.length) ? end : json;
     // The estimate needs the whole text, which is at hand now.
     if (this.#json === end) this.#memoryBytes = estimateMemory(this, json, end.metadataBytes);
@@ -101,5 +106,19 @@ export function registrationFromJson(json: string): Registration {
  */
 export function written(registration: Registration): string {
   const { name, id, version, interfaces, metadata, ttl, checks, permanent, origin, compat } = registration;
-  return JSON.stringify({ name, id, version, interfaces, checks, permanent, origin, compat, metadata, ttl });
+  const { candidate, confirms_handover } = registration;
+  return JSON.stringify({
+    name,
+    id,
+    version,
+    interfaces,
+    checks,
+    permanent,
+    candidate,
+    confirms_handover,
+    origin,
+    compat,
+    metadata,
+    ttl,
+  });
 }

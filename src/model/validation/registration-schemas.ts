@@ -150,6 +150,16 @@ export const registrationBody = z.strictObject(
       .boolean({ error: 'must be true or false' })
       .optional()
       .describe('true: the instance needs no heartbeats, and stays until it is deregistered.'),
+    candidate: z
+      .boolean({ error: 'must be true or false' })
+      .optional()
+      .describe('true: the instance takes part in the election of the leader of its service and environment.'),
+    confirms_handover: z
+      .boolean({ error: 'must be true or false' })
+      .optional()
+      .describe(
+        'true: if this candidate loses its place as the leader, the next one is elected only after it has resigned, or after unhealthy_after. It must send heartbeats.',
+      ),
     lease_id: leaseId
       .optional()
       .describe(
@@ -177,6 +187,20 @@ export const reason = z
 export const deregistrationBody = z.strictObject(
   { ...targetBody.shape, reason: reason.optional() },
   { error: objectError('must be a JSON object') },
+);
+
+const leaderTokenProblem = 'must be the leader_token from the response to a heartbeat';
+
+export const resignationBody = z.strictObject(
+  {
+    name: serviceName,
+    id: instanceId,
+    leader_token: z
+      .int({ error: leaderTokenProblem })
+      .positive(leaderTokenProblem)
+      .describe('Fencing token of the leadership that ends.'),
+  },
+  { error: objectError('must be a JSON object such as {"leader_token": 7}') },
 );
 
 export const updateBody = z.strictObject(

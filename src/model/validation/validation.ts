@@ -15,6 +15,7 @@ import type {
   Metadata,
   Registration,
   RegistrationBody,
+  Resignation,
 } from '../records.ts';
 import {
   clientFields,
@@ -37,6 +38,7 @@ import {
   maintenanceBody,
   maxDescriptionCharacters,
   registrationBody,
+  resignationBody,
   serviceName,
   targetBody,
   updateBody,
@@ -74,6 +76,12 @@ export function parseDeregistration(input: unknown): Deregistration {
   if (isPlainTarget(input)) return input;
   checkJson(input);
   return withoutEmptyReason(parseWith(deregistrationBody, input, 'validation_error'));
+}
+
+/** @throws RegistryError `validation_error` with the field */
+export function parseResignation(input: unknown): Resignation {
+  checkJson(input);
+  return parseWith(resignationBody, input, 'validation_error');
 }
 
 /** An empty reason counts as no reason, because gRPC cannot tell the two apart. */
@@ -164,7 +172,20 @@ function completed(
     const value = settled[field] ?? (body as Partial<Registration>)[field];
     if (!isDefault(value)) Object.assign(registration, { [field]: value });
   }
+  checkCandidacy(registration);
   return sealed(registration);
+}
+
+/** A handover waits for a time that counts from the last heartbeat, so it protects only a candidate that sends them. */
+function checkCandidacy({ candidate, confirms_handover, permanent, checks }: Registration): void {
+  if (!confirms_handover) return;
+  const invalid = (problem: string): RegistryError =>
+    new RegistryError('validation_error', `confirms_handover ${problem}, or omit confirms_handover.`, {
+      field: 'confirms_handover',
+    });
+  if (!candidate) throw invalid('applies only to a candidate. Set candidate to true');
+  if (permanent) throw invalid('needs heartbeats, which a permanent instance does not send. Omit permanent');
+  if (checks?.every(isProbed)) throw invalid('needs heartbeats. Add a check of the type ttl to the other checks');
 }
 
 /** An optional field with its default value is not stored, so it needs no feature level. */
@@ -188,6 +209,7 @@ export function checkRegistration(registration: Registration, json: string): voi
   else {
     readRegistrationBody(picked(registration, clientFields));
     checkStoredParts(registration);
+    checkCandidacy(registration);
   }
   const { heartbeat_interval, unhealthy_after, remove_after } = registration.ttl;
   if (

@@ -47,12 +47,14 @@ export class Heartbeats {
       ? await this.#renewOverLimit([target], overLimit, options)
       : [await this.#renewOne(target, options)];
     if (!renewed) throw overLimit;
-    return {
+    const result: HeartbeatResult = {
       status: renewed.status,
       last_heartbeat: formatTimestamp(renewed.lastHeartbeatMs),
       lease_renewed: true,
       ttl_remaining: renewed.ttl.unhealthy_after,
     };
+    // The token comes from the log entry that renewed the lease. The member's current state could show a later election.
+    return renewed.leaderToken === undefined ? result : { ...result, leader_token: renewed.leaderToken };
   }
 
   async renewAll(inputs: readonly unknown[], options: ServedOptions = {}): Promise<HeartbeatsResult> {

@@ -22,6 +22,7 @@ import type {
   Registration,
   RegistrationBody,
   RegistrationResult,
+  ResignationResult,
 } from '../../model/records.ts';
 import type { InstanceKey, ServedOptions, ServedRegistry } from '../../model/service.ts';
 import { isPlain } from '../../model/stored/fields.ts';
@@ -30,6 +31,7 @@ import {
   parseDeregistration,
   parseMaintenance,
   parseRegistration,
+  parseResignation,
   parseUpdate,
   sealed,
 } from '../../model/validation/validation.ts';
@@ -259,6 +261,11 @@ export class LocalRegistry extends LocalReads implements ServedRegistry {
     const { reason, ...update } = parseMaintenance(input);
     const note = reason && (await this.#recordsReasons(options)) ? { note: reason } : {};
     return this.#setMaintenance({ type: 'set-maintenance', ...update, ...note }, options);
+  }
+
+  async resign(input: unknown, _options: WriteOptions = {}): Promise<ResignationResult> {
+    parseResignation(input);
+    return { resigned: false };
   }
 
   /** Returns whether the log can carry a reason. Until all members are upgraded, a write succeeds without its reason. */

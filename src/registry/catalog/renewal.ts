@@ -14,7 +14,7 @@ export function renewed(
   revision = before.revision,
 ): Instance {
   // The fields are written out, because a spread takes several times as long.
-  return {
+  const after: Instance = {
     registration: before.registration,
     leaseId: before.leaseId,
     status,
@@ -26,4 +26,5 @@ export function renewed(
     maintenance: before.maintenance,
     checks: before.checks,
   };
+  return before.leaderToken === undefined ? after : { ...after, leaderToken: before.leaderToken };
 }

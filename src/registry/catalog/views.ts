@@ -53,13 +53,17 @@ export function newRecord(instance: Instance): InstanceRecord {
     revision,
     lease_id: leaseId,
   };
-  const { permanent, checks } = registration;
-  if (!maintenance && !permanent && !checks) return record;
+  const { permanent, checks, candidate, confirms_handover } = registration;
+  if (!maintenance && !permanent && !checks && !candidate) return record;
+  const { leaderToken } = instance;
   return {
     ...record,
     ...(maintenance && shownOf(maintenance)),
     ...(permanent && { permanent }),
     ...(checks && { checks: checkRecordsOf(instance) }),
+    ...(candidate && { candidate }),
+    ...(confirms_handover && { confirms_handover }),
+    ...(leaderToken !== undefined && { leader: true, leader_token: leaderToken }),
   };
 }
 

@@ -14,6 +14,7 @@ import type {
   InstanceRecord,
   MaintenanceResult,
   RegistrationResult,
+  ResignationResult,
   WatchEvent,
 } from '../../model/records.ts';
 import type {
@@ -29,6 +30,7 @@ import {
   parseHeartbeatTargets,
   parseMaintenance,
   parseRegistrationBody,
+  parseResignation,
   parseUpdate,
 } from '../../model/validation/validation.ts';
 import { PauseDetector } from '../../node/leases/pause-detector.ts';
@@ -88,6 +90,10 @@ export class GatewayCalls extends RegistryCalls {
   override async setMaintenance(input: unknown, options: ServedOptions = {}): Promise<MaintenanceResult> {
     this.#pauses.rejectOldWrite(options.arrivedMs);
     return super.setMaintenance(parseMaintenance(input), options);
+  }
+
+  override async resign(input: unknown, options: ServedOptions = {}): Promise<ResignationResult> {
+    return super.resign(parseResignation(input), options);
   }
 
   override async deregister(input: unknown, options: ServedOptions = {}): Promise<DeregistrationResult> {

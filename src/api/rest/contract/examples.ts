@@ -316,6 +316,7 @@ export const examples = {
   HeartbeatResult: heartbeat,
   HeartbeatsResult: heartbeats,
   MaintenanceResult: maintenance,
+  ResignationResult: { resigned: true },
   DeregistrationResult: deregistration,
   ShownInstance: instance,
   UpdatedInstance: instance,

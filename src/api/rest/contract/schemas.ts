@@ -15,6 +15,7 @@ import type {
   MaintenanceResult,
   Metadata,
   RegistrationResult,
+  ResignationResult,
   Ttl,
   WatchedRecord,
 } from '../../../model/records.ts';
@@ -26,6 +27,7 @@ import {
   maintenanceBody,
   metadata,
   registrationBody,
+  resignationBody,
   serviceName,
   targetBody,
   updateBody,
@@ -93,6 +95,21 @@ const record = {
     .describe('Share of the requests, relative to the other instances of the service. Absent if it is 100.'),
   permanent: z.boolean().optional().describe('true: the instance stays until it is deregistered. Otherwise absent.'),
   checks: z.array(check).optional().describe('The health checks of the instance. Absent if it has none.'),
+  candidate: z
+    .boolean()
+    .optional()
+    .describe('true: the instance takes part in the election of a leader. Otherwise absent.'),
+  confirms_handover: z
+    .boolean()
+    .optional()
+    .describe('true: the next leader waits until this one has confirmed that it has stopped. Otherwise absent.'),
+  leader: z
+    .boolean()
+    .optional()
+    .describe('true: the instance is the leader of its service and environment. Otherwise absent.'),
+  leader_token: count
+    .optional()
+    .describe('Fencing token of the leader. Each election gives a higher one. Absent for other instances.'),
 };
 const instance = fieldsOf<InstanceRecord>()(record).describe('One instance.');
 const warnings = z
@@ -225,6 +242,12 @@ export const schemas = {
     weight,
     revision,
   }),
+  Resignation: resignationBody
+    .partial({ name: true, id: true })
+    .describe('If you send name and id, they must match the path.'),
+  ResignationResult: fieldsOf<ResignationResult>()({
+    resigned: z.boolean().describe('false: that leadership and its handover had ended already.'),
+  }),
   Metadata: metadata,
   Ttl: ttl,
   Check: check,
@@ -236,6 +259,7 @@ export const schemas = {
     last_heartbeat: timestamp,
     lease_renewed: z.literal(true),
     ttl_remaining: z.number().describe('Seconds until the instance is unhealthy without another heartbeat.'),
+    leader_token: count.optional().describe('Fencing token, if the instance is the leader. Otherwise absent.'),
   }),
   HeartbeatsResult: fieldsOf<HeartbeatsResult>()({
     renewed: count.describe('Number of renewed leases.'),

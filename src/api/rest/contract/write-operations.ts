@@ -101,6 +101,26 @@ export const setMaintenance = {
   errors: ['service_not_found'],
 } as const satisfies Endpoint;
 
+export const resign = {
+  id: 'resign',
+  operation: operations.resign,
+  group: 'Instances',
+  method: 'POST',
+  path: '/services/{name}/{id}/resign',
+  prefixes: ['/v1', ''],
+  summary: 'Step down as the leader',
+  description:
+    'Ends a leadership in favour of another candidate. If no other candidate can lead, the same instance is elected again, with a new token. A former leader with confirms_handover sends this request to confirm that it has stopped its work, even if it is no longer registered. An outdated token changes nothing.',
+  headers: ['Idempotency-Key'],
+  body: { schema: 'Resignation', required: true, example: { leader_token: 8 } },
+  responses: {
+    200: {
+      description: 'Whether the request has ended a leadership or a handover.',
+      content: json('ResignationResult'),
+    },
+  },
+} as const satisfies Endpoint;
+
 export const heartbeatInstance = {
   id: 'heartbeatInstance',
   operation: operations.heartbeat,
@@ -111,7 +131,7 @@ export const heartbeatInstance = {
   prefixes: ['/v1', ''],
   summary: 'Send a heartbeat',
   description:
-    'Renews the lease of an instance. Without heartbeats the instance becomes unhealthy, and is later removed.',
+    'Renews the lease of an instance. Without heartbeats the instance becomes unhealthy, and is later removed. The leader of a service always gets the status 200, and its leader_token in the body.',
   query: ['lease_id'],
   headers: ['Prefer'],
   body: { schema: 'Lease', required: false, example: { lease_id: 7 } },
