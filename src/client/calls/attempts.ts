@@ -1,7 +1,15 @@
 import { RegistryError } from '../../model/errors.ts';
 import type { CallOptions, ServedOptions } from '../../model/service.ts';
 import { atLeast, checkOptionNames } from './arguments.ts';
-import { asRegistryError, busyError, closedError, isForeign, isWorthAnother, verdict } from './call-errors.ts';
+import {
+  asRegistryError,
+  busyError,
+  closedError,
+  isForeign,
+  isMembersNotFound,
+  isWorthAnother,
+  verdict,
+} from './call-errors.ts';
 import { allowManyListeners, Ending, onAbort } from './ending.ts';
 import { type Environment, sleep, systemEnvironment } from './environment.ts';
 import type { CaSource, Member, Transport } from './member.ts';
@@ -58,6 +66,13 @@ export interface Rules<Result> {
   readonly isUnlimited?: boolean;
   /** Milliseconds for which the member may delay its response, in addition to all time limits. */
   readonly waitMs?: number;
+  /**
+   * Whether a member's `not_found` is the result of the call. For other calls it means that the member does not know the
+   * endpoint, so the next member is asked.
+   */
+  readonly expectsNotFound?: boolean;
+  /** Whether the call continues after `close`, because it gives back a lock or a leadership that others wait for. */
+  readonly outlivesClose?: boolean;
   /** Can turn an error into a result. It is called only if an earlier attempt may have succeeded without a response. */
   doneAlready?(error: RegistryError): Result | null;
 }
@@ -80,6 +95,7 @@ export class Attempts {
   readonly #underWay = new Set<AbortController>();
   readonly #closing = new AbortController();
   #hasWorked = false;
+  #isDisconnected = false;
 
   /** Connections are opened by the first call. @throws RegistryError `invalid_parameter` */
   constructor(transport: Transport, addresses: readonly string[], settings: CallSettings = {}) {
@@ -102,11 +118,19 @@ export class Attempts {
     return this.#closing.signal;
   }
 
-  /** Ends the connections. Calls in progress fail. */
-  close(): void {
+  /**
+   * Ends the connections. Calls in progress fail.
+   * @param lastCalls the connections stay open until this promise settles, for the calls with `outlivesClose`
+   */
+  close(lastCalls?: Promise<unknown>): void {
     this.#closing.abort();
     for (const stop of this.#underWay) stop.abort();
-    this.members.close();
+    const disconnect = () => {
+      this.#isDisconnected = true;
+      this.members.close();
+    };
+    if (lastCalls) void lastCalls.then(disconnect, disconnect);
+    else disconnect();
   }
 
   /**
@@ -122,6 +146,7 @@ export class Attempts {
     const { signal } = options;
     signal?.throwIfAborted();
     const { stop, end } = this.begin(signal);
+    if (rules.outlivesClose) this.#underWay.delete(stop);
     try {
       return await this.#attempts(options, rules, attempt, stop.signal);
     } catch (error) {
@@ -169,7 +194,7 @@ export class Attempts {
     const reasons = new Map<string, string>();
     for (let failures = 0; failures < (this.#retries + 1) * this.members.count; failures++) {
       if (failures > 0 && !(await this.#mayRetry(last, deadlineMs, stop))) break;
-      if (this.#closing.signal.aborted) throw closedError();
+      if (rules.outlivesClose ? this.#isDisconnected : this.#closing.signal.aborted) throw closedError();
       // A write that is sent in the last moment would only have an unknown outcome.
       const mayWaitMs = Math.max(0, deadlineMs - this.nowMs() - leastAttemptMs);
       if (!isUnlimited && !(await this.#limit.enter(mayWaitMs, stop))) {
@@ -205,7 +230,8 @@ export class Attempts {
       }
       // Another member may still accept the request: only this address may have a wrong proxy, or only this member an
       // old token.
-      const isMembersFault = isForeign(last) || last.code === 'unauthorized';
+      const isResult = rules.expectsNotFound === true && isMembersNotFound(last);
+      const isMembersFault = (isForeign(last) && !isResult) || last.code === 'unauthorized';
       if (!isWorthAnother(last) && !(isMembersFault && failures + 1 < this.members.count)) {
         this.members.worked(known);
         // These rejections say nothing about an earlier attempt.

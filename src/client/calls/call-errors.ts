@@ -11,6 +11,11 @@ export function isForeign({ code, details, retryable }: RegistryError): boolean 
   return code === 'not_found' || (!retryable && details?.url !== undefined);
 }
 
+/** Whether a member itself has responded with `not_found`. Only the errors of other servers have a URL. */
+export function isMembersNotFound(error: unknown): boolean {
+  return error instanceof RegistryError && error.code === 'not_found' && error.details?.url === undefined;
+}
+
 /** Whether a member serves no more watches. Each member has its own limit. */
 export function isFull({ code }: RegistryError): boolean {
   return code === 'rate_limit_exceeded';

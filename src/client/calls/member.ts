@@ -1,3 +1,4 @@
+import type { LockService } from '../../model/locks/locks.ts';
 import type { AnyWatchEvent } from '../../model/records.ts';
 import type {
   ClusterService,
@@ -17,6 +18,7 @@ import type {
  */
 export interface Member extends Omit<RegistryService, 'watch'>, ClusterService {
   watch(query: ClusterWatchQuery, options?: ServedOptions): AsyncIterable<AnyWatchEvent>;
+  readonly locks: LockService;
   /** Ends its connections. */
   close(): void;
 }

@@ -3,6 +3,7 @@ import type { DependencyGraph } from '../../model/dependencies.ts';
 import { RegistryError } from '../../model/errors.ts';
 import type { FigureHistory } from '../../model/figures.ts';
 import type { HistoryPage, HistoryQuery } from '../../model/history.ts';
+import type { LockService } from '../../model/locks/locks.ts';
 import type { Overview, SearchHit, SearchQuery, WatcherRecord } from '../../model/overview.ts';
 import { checkFilters } from '../../model/queries/query-parameters.ts';
 import type {
@@ -46,9 +47,10 @@ import {
   withId,
 } from './arguments.ts';
 import { Attempts, type CallSettings, leastAttemptMs, type Rules, read } from './attempts.ts';
-import { isWorthAnother } from './call-errors.ts';
+import { isMembersNotFound, isWorthAnother } from './call-errors.ts';
 import type { Environment } from './environment.ts';
 import { jsonCopy } from './json-copy.ts';
+import { LockCalls } from './lock-calls.ts';
 import type { Member, Transport } from './member.ts';
 import type { KnownMember } from './members.ts';
 import { warnOnce } from './warnings.ts';
@@ -72,6 +74,8 @@ const heartbeats: Rules<never> = { isWrite: true, isUnlimited: true };
 
 /** Offers the registry's calls for a whole cluster: each call and each watch goes to a member that works. */
 export class RegistryCalls implements RegistryService, ClusterService {
+  /** The single requests for locks. `ManifestClient.withLock` also renews a lock and notices its loss. */
+  readonly locks: LockService;
   readonly #attempts: Attempts;
   readonly #watches: Watches;
 
@@ -79,6 +83,7 @@ export class RegistryCalls implements RegistryService, ClusterService {
   constructor(transport: Transport, addresses: readonly string[], settings: CallSettings = {}) {
     this.#attempts = new Attempts(transport, addresses, settings);
     this.#watches = new Watches(this.#attempts);
+    this.locks = new LockCalls(this.#attempts);
   }
 
   /** The gateway sends calls of its own with the same retries. @internal */
@@ -115,6 +120,11 @@ export class RegistryCalls implements RegistryService, ClusterService {
   /** Ends the connections. Calls in progress fail. */
   close(): void {
     this.#attempts.close();
+  }
+
+  /** Works like `close`, but releases and resignations are still sent until `lastCalls` settles. @internal */
+  closeAfter(lastCalls: Promise<unknown>): void {
+    this.#attempts.close(lastCalls);
   }
 
   /** Finds the other members in the background. A program that keeps running needs them when its member fails. */
@@ -329,9 +339,9 @@ const emptyHistory: HistoryPage = {
   interval_seconds: 1,
 };
 
-/** An older member knows neither the path nor the method of `why`. Only the errors of other servers have a URL. */
+/** An older member knows neither the path nor the method of `why`. */
 function throwWithUpgradeAdvice(error: unknown): never {
-  if (!(error instanceof RegistryError) || error.code !== 'not_found' || error.details?.url !== undefined) throw error;
+  if (!isMembersNotFound(error)) throw error;
   const message =
     'The registry runs an older release, which cannot explain outages. Upgrade the members and gateways, or read the history of the service.';
   throw new RegistryError('not_found', message);

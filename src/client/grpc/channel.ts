@@ -5,6 +5,7 @@ import type protobuf from 'protobufjs';
 import { RegistryError } from '../../model/errors.ts';
 import type { AnyWatchEvent } from '../../model/records.ts';
 import type { CallOptions, ServedOptions } from '../../model/service.ts';
+import { locksServiceName } from '../../wire/lock-messages.ts';
 import { clusterServiceName, gatewayServiceName, registryServiceName, serviceOf } from '../../wire/protocol.ts';
 import { schema } from '../../wire/schema.ts';
 import { fromWatchResponse, type WatchRequest, type WatchResponse } from '../../wire/watch-messages.ts';
@@ -43,7 +44,7 @@ const channelOptions: ClientOptions = {
   'grpc.use_local_subchannel_pool': 1,
 };
 
-const serviceNames = [registryServiceName, clusterServiceName, gatewayServiceName];
+const serviceNames = [registryServiceName, clusterServiceName, gatewayServiceName, locksServiceName];
 
 const methods = Object.fromEntries(serviceNames.flatMap((name) => Object.entries(serviceOf(name))));
 

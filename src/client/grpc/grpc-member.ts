@@ -1,5 +1,6 @@
 import { isLoopback } from '../../base/loopback.ts';
 import { RegistryError } from '../../model/errors.ts';
+import type { ClaimWait } from '../../model/locks/locks.ts';
 import { HealthyFirst } from '../../model/maintenance.ts';
 import { checkFilters, checkOnlyFilters, maxLimit } from '../../model/queries/query-parameters.ts';
 import type { InstanceRecord, RegistrationResult } from '../../model/records.ts';
@@ -11,6 +12,13 @@ import {
   type WatchersResponse,
 } from '../../wire/cluster-messages.ts';
 import { fromGetHistoryResponse, type SearchResponse, toGetHistoryRequest } from '../../wire/history-messages.ts';
+import {
+  type ClaimResponse,
+  fromListLocksResponse,
+  type RevokeLockResponse,
+  toAwaitClaimRequest,
+  toListLocksRequest,
+} from '../../wire/lock-messages.ts';
 import {
   fromGetCatalogResponse,
   fromGetDependenciesResponse,
@@ -96,6 +104,17 @@ export function grpcMember(channel: Channel): Member {
       checkFilters(query);
       checkOnlyFilters(query, 'from', 'initial', 'cluster_events');
       return channel.watch(toWatchRequest(query, options), options);
+    },
+
+    locks: {
+      claim: async (request, options) => (await call<ClaimResponse>('Claim', request, options)).claim,
+      renew: async (claim, options) => (await call<ClaimResponse>('RenewClaim', claim, options)).claim,
+      awaitClaim: async (request, options) =>
+        (await call<ClaimResponse>('AwaitClaim', toAwaitClaimRequest(request as ClaimWait), options)).claim,
+      release: async (claim, options) => call('ReleaseClaim', claim, options),
+      revoke: async (lock, options) => (await call<RevokeLockResponse>('RevokeLock', lock, options)).lock,
+      list: async (query, options = {}) =>
+        fromListLocksResponse(await call('ListLocks', toListLocksRequest(query, options), options)),
     },
 
     status: async (options) => fromStatusResponse(await call('Status', { state_hash: options?.stateHash }, options)),

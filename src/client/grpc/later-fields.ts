@@ -11,6 +11,8 @@ import { RegistryError } from '../../model/errors.ts';
  * knows the fields with these numbers. Never raise a number.
  */
 const fieldsInEveryRelease: Readonly<Record<string, number>> = {
+  AwaitClaimRequest: 4,
+  ClaimRequest: 6,
   DelayedLease: 5,
   DeregisterRequest: 3,
   ExtendLeasesRequest: 1,
@@ -24,8 +26,12 @@ const fieldsInEveryRelease: Readonly<Record<string, number>> = {
   GetServicesRequest: 2,
   HeartbeatRequest: 3,
   HeartbeatsRequest: 1,
+  ListLocksRequest: 5,
   ListServicesRequest: 7,
   RegisterRequest: 7,
+  ReleaseClaimRequest: 2,
+  RenewClaimRequest: 2,
+  RevokeLockRequest: 2,
   SearchRequest: 3,
   ServiceLookup: 2,
   SetMaintenanceRequest: 4,

@@ -1,6 +1,7 @@
 import { isLoopback } from '../../base/loopback.ts';
 import { RegistryError } from '../../model/errors.ts';
 import type { HistoryQuery } from '../../model/history.ts';
+import type { ClaimKey, ClaimRequest, ClaimWait, LockKey } from '../../model/locks/locks.ts';
 import { parametersOf } from '../../model/queries/query-parameters.ts';
 import type {
   AnyWatchEvent,
@@ -26,6 +27,8 @@ import { isRejected, withOptional } from './optional-fields.ts';
 import { failureOf, type RestRequest, type RestResponse, read, request, send, textOf } from './requests.ts';
 
 const represented = { prefer: 'return=representation' } as const;
+
+const claimFields = ['state', 'ttl'] as const;
 
 /** One member over REST, with `fetch`: works in Node.js, browsers and other runtimes. */
 function restMember(given: string, ca: CaSource): Member {
@@ -160,6 +163,32 @@ function restMember(given: string, ca: CaSource): Member {
       }
     },
 
+    locks: {
+      async claim(request, options) {
+        const { name, claim_id, ...body } = request as ClaimRequest;
+        return call(options, { method: 'PUT', path: claimPathOf({ name, claim_id }), body, returns: claimFields });
+      },
+      renew: async (claim, options) =>
+        call(options, { method: 'PUT', path: `${claimPathOf(claim as ClaimKey)}/heartbeat`, returns: claimFields }),
+      async awaitClaim(request, options) {
+        const { state, wait_seconds: wait, ...claim } = request as ClaimWait;
+        const query = definedIn({ state, wait: wait || undefined });
+        return call(options, { method: 'GET', path: claimPathOf(claim), query, returns: claimFields });
+      },
+      release: async (claim, options) =>
+        call(options, { method: 'DELETE', path: claimPathOf(claim as ClaimKey), returns: ['released'] }),
+      async revoke(lock, options) {
+        const { name, ...body } = lock as LockKey;
+        return call(options, {
+          method: 'POST',
+          path: `/v1/locks/${segmentsOf(name)}/revoke`,
+          body,
+          returns: ['waiting'],
+        });
+      },
+      list: (query, options) => get(options, { path: '/v1/locks', query: definedIn(query), returns: ['locks'] }),
+    },
+
     status(options) {
       const query = new URLSearchParams(options?.stateHash ? { hash: 'true' } : {});
       return call(options, { method: 'GET', path: '/v1/cluster', query, returns: ['members'] });
@@ -207,6 +236,15 @@ function isHttps(url: string): boolean {
 
 function pathOf(...parts: readonly string[]): string {
   return `/v1/services/${segmentsOf(...parts)}`;
+}
+
+function claimPathOf({ name, claim_id }: ClaimKey): string {
+  return `/v1/locks/${segmentsOf(name, 'claims', claim_id)}`;
+}
+
+function definedIn(parameters: object): URLSearchParams {
+  const defined = Object.entries(parameters).filter(([, value]) => value !== undefined);
+  return new URLSearchParams(Object.fromEntries(defined.map(([name, value]) => [name, String(value)])));
 }
 
 /** @throws RegistryError `validation_error` for a name or id that would lead to another path, or cannot be encoded */

@@ -1,0 +1,70 @@
+/**
+ * Protobuf converts a value of a wrong type and skips an unknown field, so a request could reach another lock than the
+ * caller meant. These functions reject such input before it is sent. The registry validates the rest.
+ */
+
+import { RegistryError } from '../../model/errors.ts';
+import type { ClaimKey, ClaimRequest, ClaimWait, LockKey, LocksQuery } from '../../model/locks/locks.ts';
+import { checkText } from '../calls/arguments.ts';
+
+type Field = keyof (ClaimRequest & ClaimWait & LocksQuery);
+
+interface Kind {
+  readonly description: string;
+  accepts(value: unknown): boolean;
+}
+
+const text: Kind = { description: 'a string', accepts: (value) => typeof value === 'string' };
+const filledText: Kind = {
+  description: 'a string that is not empty',
+  accepts: (value) => text.accepts(value) && value !== '',
+};
+const isCount = (value: unknown) => Number.isInteger(value) && Number(value) > 0 && Number(value) < 2 ** 31;
+
+const kinds: Readonly<Record<Field, Kind>> = {
+  name: filledText,
+  claim_id: filledText,
+  environment: filledText,
+  state: filledText,
+  owner: text,
+  cursor: text,
+  queue: { description: 'true or false', accepts: (value) => typeof value === 'boolean' },
+  ttl: { description: 'a whole number of seconds, such as 15', accepts: isCount },
+  limit: { description: 'a whole number, 1 or more', accepts: isCount },
+  wait_seconds: {
+    description: 'a number of seconds, 0 or more',
+    accepts: (value) => Number.isFinite(value) && Number(value) >= 0,
+  },
+};
+
+/** @param fields the fields that the request may have besides the name and the id of the claim */
+export function checkClaim(input: unknown, ...fields: readonly Field[]): ClaimKey {
+  checkText('name', Object(input).name);
+  checkText('claim_id', Object(input).claim_id);
+  return copyOf(input, ['name', 'claim_id', ...fields]) as ClaimKey;
+}
+
+export function checkLock(input: unknown): LockKey {
+  checkText('name', Object(input).name);
+  return copyOf(input, ['name', 'environment']) as LockKey;
+}
+
+export function checkLocksQuery(input: unknown): LocksQuery {
+  return copyOf(input, ['name', 'environment', 'limit', 'cursor']);
+}
+
+/** @throws RegistryError `validation_error` that names the field */
+function copyOf(input: unknown, fields: readonly Field[]): object {
+  const given = Object.entries(Object(input)).filter(([, value]) => value !== undefined);
+  for (const [field, value] of given) {
+    const known = fields.find((each) => each === field);
+    if (known === undefined) {
+      throw new RegistryError('validation_error', `${field} is not a known field. Use ${fields.join(', ')}.`, {
+        field,
+      });
+    }
+    if (kinds[known].accepts(value)) continue;
+    throw new RegistryError('validation_error', `${field} must be ${kinds[known].description}.`, { field, value });
+  }
+  return Object.fromEntries(given);
+}
