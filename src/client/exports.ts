@@ -9,7 +9,7 @@ export type ErrorCode = RegistryError['code'];
 
 export type { Finding } from '../model/advice/findings.ts';
 export type { ClusterEvent, ClusterEventType } from '../model/causes/cluster-events.ts';
-export type { Cause, Explanation, Fact, WhyQuery } from '../model/causes/explanation.ts';
+export type { Cause, Explanation, Fact, Leadership, WhyQuery } from '../model/causes/explanation.ts';
 export type { Check, CheckBody, CheckRecord, CheckStatus, CheckType } from '../model/checks/checks.ts';
 export type {
   DependencyEdge,

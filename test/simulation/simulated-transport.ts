@@ -43,6 +43,7 @@ export class SimulatedTransport implements Transport {
       health: (options) => call(options, ({ cluster }) => cluster.health()),
       watchers: (service, options) => call(options, ({ cluster }) => cluster.watchers(service)),
       figures: (options) => call(options, ({ cluster }) => cluster.figures()),
+      locks: {} as Member['locks'],
       watch: (query, options) => this.#watch(address, query, options),
       close: () => {},
     };

@@ -209,7 +209,8 @@ export class RegistryCalls implements RegistryService, ClusterService {
 
   async resign(resignation: unknown, options: CallOptions = {}): Promise<ResignationResult> {
     checkInstance(resignation);
-    return this.#write(options, write, (member, attempt) => member.resign(resignation, attempt));
+    const rules = { isWrite: true, isUnlimited: true, outlivesClose: true };
+    return this.#write(options, rules, (member, attempt) => member.resign(resignation, attempt));
   }
 
   async getInstances(

@@ -5,7 +5,7 @@ import type protobuf from 'protobufjs';
 import { RegistryError } from '../../model/errors.ts';
 import type { AnyWatchEvent } from '../../model/records.ts';
 import type { CallOptions, ServedOptions } from '../../model/service.ts';
-import { locksServiceName } from '../../wire/lock-messages.ts';
+import { locksServiceName } from '../../wire/locks.ts';
 import { clusterServiceName, gatewayServiceName, registryServiceName, serviceOf } from '../../wire/protocol.ts';
 import { schema } from '../../wire/schema.ts';
 import { fromWatchResponse, type WatchRequest, type WatchResponse } from '../../wire/watch-messages.ts';

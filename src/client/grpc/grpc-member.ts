@@ -18,7 +18,7 @@ import {
   type RevokeLockResponse,
   toAwaitClaimRequest,
   toListLocksRequest,
-} from '../../wire/lock-messages.ts';
+} from '../../wire/locks.ts';
 import {
   fromGetCatalogResponse,
   fromGetDependenciesResponse,

@@ -19,6 +19,10 @@ const filledText: Kind = {
   description: 'a string that is not empty',
   accepts: (value) => text.accepts(value) && value !== '',
 };
+const seconds: Kind = {
+  description: 'a number of seconds, such as 15',
+  accepts: (value) => Number.isFinite(value) && Number(value) >= 0,
+};
 const isCount = (value: unknown) => Number.isInteger(value) && Number(value) > 0 && Number(value) < 2 ** 31;
 
 const kinds: Readonly<Record<Field, Kind>> = {
@@ -29,12 +33,9 @@ const kinds: Readonly<Record<Field, Kind>> = {
   owner: text,
   cursor: text,
   queue: { description: 'true or false', accepts: (value) => typeof value === 'boolean' },
-  ttl: { description: 'a whole number of seconds, such as 15', accepts: isCount },
+  ttl: seconds,
   limit: { description: 'a whole number, 1 or more', accepts: isCount },
-  wait_seconds: {
-    description: 'a number of seconds, 0 or more',
-    accepts: (value) => Number.isFinite(value) && Number(value) >= 0,
-  },
+  wait_seconds: seconds,
 };
 
 /** @param fields the fields that the request may have besides the name and the id of the claim */

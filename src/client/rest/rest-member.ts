@@ -172,7 +172,7 @@ function restMember(given: string, ca: CaSource): Member {
         call(options, { method: 'PUT', path: `${claimPathOf(claim as ClaimKey)}/heartbeat`, returns: claimFields }),
       async awaitClaim(request, options) {
         const { state, wait_seconds: wait, ...claim } = request as ClaimWait;
-        const query = definedIn({ state, wait: wait || undefined });
+        const query = definedIn({ state, wait: wait ? `${Math.ceil(wait * 1_000)}ms` : undefined });
         return call(options, { method: 'GET', path: claimPathOf(claim), query, returns: claimFields });
       },
       release: async (claim, options) =>

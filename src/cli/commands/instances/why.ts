@@ -37,7 +37,8 @@ export function addWhyCommand(program: Command, io: CommandIo): void {
     .summary('explain why a service is down, or was down')
     .description(
       'Explains the current or latest outage of a service: when it began, the first evidence, what changed shortly before, ' +
-        'and which services were affected. It states only what the history has recorded. Times without a zone are local.',
+        'and which services were affected. For a service with candidates, it also says which instance leads. ' +
+        'It states only what the history has recorded. Times without a zone are local.',
     )
     .option('--at <TIME>', `explain the outage at this time, such as ${timeExamples}`, once)
     .option('--environment <NAME>', 'consider only the instances of this environment', once)
@@ -73,25 +74,27 @@ async function why(name: string, flags: WhyFlags, io: CommandIo): Promise<void> 
   io.write((await renderData(explanation, flags.json ? 'json' : flags.output)) ?? render(explanation, io));
 }
 
-function render({ summary, began_at, ended_at, facts, affected }: Explanation, io: CommandIo): string {
+function render({ summary, began_at, ended_at, facts, affected, leaders = [] }: Explanation, io: CommandIo): string {
   const width = widthOf(io);
   const lasted = began_at && ended_at ? renderDuration((Date.parse(ended_at) - Date.parse(began_at)) / 1_000) : '';
   const details = [
     ['Began:', began_at && localTime(began_at)],
     ['Ended:', ended_at && `${localTime(ended_at)}${lasted && `, after ${lasted}`}`],
     ['Affected:', affected.join(', ')],
+    ...leaders.map(({ text, since }) => ['Leader:', withLocalTime(text, since)]),
   ].flatMap(([label = '', text]) => (text ? [`${label.padEnd(10)}${wrap(printable(text), 10, width)}`] : []));
-  // The summary names the start and the end in UTC, which would seem to contradict the local times below it.
-  const headline = [began_at, ended_at].reduce<string>(
-    (text, time) => (time ? text.replace(time.replace(/\.\d+Z$/, 'Z'), localTime(time)) : text),
-    summary,
-  );
+  const headline = [began_at, ended_at].reduce(withLocalTime, summary);
   const paragraphs = [
     paint(wrap(printable(headline), 0, width), 'bold', io.colour),
     details.join('\n'),
     facts.length === 0 ? '' : renderTable(columns, facts, io.colour, width),
   ];
   return `${paragraphs.filter(Boolean).join('\n\n')}\n`;
+}
+
+/** The registry's sentences have times in UTC, which would seem to contradict the local times beside them. */
+function withLocalTime(text: string, time: string | undefined): string {
+  return time ? text.replace(time.replace(/\.\d+Z$/, 'Z'), localTime(time)) : text;
 }
 
 /** Adds the actor, unless the sentence already names the actor. */

@@ -44,6 +44,12 @@ it('prints only the summary if there was no outage', async () => {
   expect(await why({ body })).toEqual({ code: 0, out: 'billing is up.\n', err: '' });
 });
 
+it("prints the service's leader with the local time of its election", async () => {
+  const leaders = [{ instance: 'b-2', since: began, text: 'b-2 has led since 2026-01-01T04:00:00Z.' }];
+  const body: Explanation = { service: 'billing', summary: 'billing is up.', facts: [], affected: [], leaders };
+  expect((await why({ body })).out).toBe(`billing is up.\n\nLeader:   b-2 has led since ${localTime(began)}.\n`);
+});
+
 it('sends the time and the environment, and prints JSON unchanged', async () => {
   const { out } = await why({ body: crash }, ['--at', '2026-01-01 04:00', '--environment', 'staging', '--json']);
   expect(JSON.parse(out)).toEqual(crash);
