@@ -271,6 +271,12 @@ const describe = {
     `${id} rejected registrations with 429 in the last minute, because of ${quota}. ${remedy}`,
   'writes-rejected': ([id], problem: string) =>
     `${id} rejected writes in the last minute. ${problem} Send fewer writes, or give all members more memory (--max-old-space-size).`,
+  'keys-almost-full': (_, percent: number) =>
+    `The keys of Consul's API use ${percent} % of their quota, and writes that add to them get 429 when it is reached. Delete keys that are no longer needed: see "The quota of keys" in docs/limits.md.`,
+  'sessions-almost-full': (_, percent: number) =>
+    `Consul's sessions use ${percent} % of their quota, and new sessions get 429 when it is reached. Find the client that creates sessions and does not destroy them: GET /v1/session/list shows their names and nodes.`,
+  'claims-almost-full': (_, percent: number) =>
+    `The claims on locks use ${percent} % of their quota, and new claims get 429 when it is reached. Find the client that claims locks and does not release them: GET /v1/locks shows the owners.`,
 } satisfies Record<string, (members: Ids, ...facts: never[]) => string>;
 
 export type FindingCode = keyof typeof describe;
