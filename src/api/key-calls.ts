@@ -55,7 +55,7 @@ export async function transact(
   }
   // Consul reports a missing key as a failed step, and not as a malformed request.
   const failures = steps.flatMap((step, position) =>
-    step.key === '' && !isOnTree(step) ? [{ position, what: 'Must provide key' }] : [],
+    step.key === '' && !isOnTree(step) ? [{ position, cause: 'missing' as const, what: 'Must provide key' }] : [],
   );
   if (failures.length > 0) return { isApplied: false, failures };
   if (steps.length === 0) return { isApplied: true, entries: [] };

@@ -8,6 +8,7 @@ import type { Crossing } from './access/environments.ts';
 import type { CheckResult, CheckState } from './checks/checks.ts';
 import type { CheckUpdate } from './compat.ts';
 import type { KeysResult, TransactKeysCommand } from './keys/transactions.ts';
+import type { LeaseCommand, LeaseResult } from './leases/lease-commands.ts';
 import type { Maintenance, StoredMaintenance } from './maintenance.ts';
 import type { ChangeType, MaintenanceUpdate, Registration, RegistrationResult, Status, Ttl } from './records.ts';
 import type { Rights, StoredToken } from './tokens.ts';
@@ -116,7 +117,7 @@ export interface ExpireCommand {
 
 export interface ExpiryItem {
   readonly leaseId: number;
-  /** The instance's `lastHeartbeatIndex` at the time when the leader decided on the expiry. */
+  /** The log index of the lease's last renewal at the time when the leader decided on the expiry. */
   readonly heartbeatIndex: number;
   readonly to: 'unhealthy' | 'removed';
 }
@@ -206,6 +207,7 @@ export type Command =
   | TokenCommand
   | RecordAuditCommand
   | TransactKeysCommand
+  | LeaseCommand
   | InstanceCommand
   | HeartbeatsCommand
   | ReportChecksCommand
@@ -220,7 +222,7 @@ export type CommandResult =
   | { readonly type: 'registered'; readonly result: RegistrationResult }
   | {
       readonly type: 'heartbeats';
-      /** One result for each lease, in the order of the command. It is `null` if no listed instance has the lease. */
+      /** One result for each lease, in the order of the command. It is `null` if the lease has ended or cannot be renewed. */
       readonly leases: readonly (RenewedLease | null)[];
     }
   | { readonly type: 'deregistered'; readonly deregisteredAtMs: number }
@@ -228,6 +230,7 @@ export type CommandResult =
   | { readonly type: 'token'; readonly outcome: 'done'; readonly token: StoredToken }
   | { readonly type: 'token'; readonly outcome: 'missing' | 'exists' | 'full' }
   | KeysResult
+  | LeaseResult
   | { readonly type: 'check-set' }
   | { readonly type: 'done' }
   | Refusal;

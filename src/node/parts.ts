@@ -128,15 +128,24 @@ export class Parts implements StateMachine {
     let step = applying.next();
     for (; !step.done; step = applying.next()) {
       for (const event of step.value) this.#notice(event);
+      this.#noticeLocks();
       yield;
     }
     const { requestId, result, events } = step.value;
     for (const event of events) this.#notice(event);
+    this.#noticeLocks();
     // The first entry sets the revision at which the cluster was founded.
     if (entry.index === 1) this.#resetHistory();
     if (entry.kind === 'term-opening' || decoded.command.type === 'note-cluster') this.watches.clusterChanged();
     if (decoded.command.type === 'transact-keys') this.keys.applied(decoded.command);
     return requestId === null ? null : { requestId, command: decoded.command, result };
+  }
+
+  #noticeLocks(): void {
+    for (const change of this.#context.state.takeLockChanges()) {
+      if (change.type === 'lease-begun') this.leases.begun(change.lease);
+      else if (change.type === 'key') this.keys.waiters.changed({ key: change.key, isPrefix: false });
+    }
   }
 
   #notice(event: RegistryEvent): void {

@@ -48,7 +48,9 @@ import {
   extendedChecksLevel,
   firstLevel,
   keysLevel,
+  locksLevel,
 } from './levels.ts';
+import { Locks } from './locks/locks.ts';
 import type { Tombstones } from './memories.ts';
 import { TokenTable } from './token-table.ts';
 
@@ -102,6 +104,7 @@ export class CommandExecutor {
   readonly cluster = new ClusterJournal();
   readonly audit = new AuditJournal();
   readonly keys = new KeyStore(() => this.foundingRevision);
+  readonly locks: Locks;
   /** The revisions of the last changes. They are tracked only from `checksLevel` on, and `null` below that level. */
   changes: LastChanges | null = null;
   /** Who requested the command that is being applied. The events of the command record this. */
@@ -114,6 +117,7 @@ export class CommandExecutor {
 
   constructor(catalog: Catalog, tombstones: Tombstones, supportedLevel: number) {
     this.#catalog = catalog;
+    this.locks = new Locks(this, this.keys, catalog);
     this.#tombstones = tombstones;
     this.#supportedLevel = supportedLevel;
   }
@@ -163,7 +167,13 @@ export class CommandExecutor {
         if (this.featureLevel >= auditLevel) this.audit.record(command, this.leaseMs);
         return { type: 'done' };
       case 'transact-keys':
-        return this.featureLevel >= keysLevel ? this.keys.execute(command) : { type: 'done' };
+        return this.featureLevel >= keysLevel ? this.keys.execute(command, this.locks) : { type: 'done' };
+      case 'claim-lock':
+      case 'release-claim':
+      case 'revoke-lock':
+      case 'create-session':
+      case 'destroy-session':
+        return this.featureLevel >= locksLevel ? yield* this.locks.execute(command) : { type: 'done' };
       case 'advance-clock':
         return { type: 'done' };
       case 'raise-level':
@@ -247,7 +257,7 @@ export class CommandExecutor {
     let lease: RenewedLease | null = null;
     const renew = (leaseId: number) => {
       const entry = this.#catalog.entryOfLease(leaseId);
-      if (!entry) return null;
+      if (!entry) return this.locks.renew(leaseId);
       const { registration, checks } = entry.instance;
       if (!checks && entry.instance.status !== 'up') this.#renewAs('up', handOut(entry), renewal);
       else this.#catalog.renew(entry, renewal);
@@ -345,7 +355,8 @@ export class CommandExecutor {
     // expiry after pause).
     if (term !== this.term) return { type: 'done' };
     for (const item of items) {
-      this.#expireOne(item);
+      if (this.locks.leases.get(item.leaseId)) yield* this.locks.expiring(item);
+      else this.#expireOne(item);
       // The loop yields after each item, because removing an instance with a thousand tags takes milliseconds.
       yield;
     }
@@ -380,9 +391,12 @@ export class CommandExecutor {
       this.nextLeaseId = this.revision + 1;
     }
     if (this.featureLevel >= causesLevel) this.#recordTerm(command, lastWriteMs);
+    // A restore sets the term of the backup to 0.
+    if (this.term === 0 && this.entryIndex > 1 && this.featureLevel >= locksLevel) yield* this.locks.pausing();
     if (coldStart) {
       // Another cluster may have run while this one was down. New lease ids must be greater than all of its ids.
       this.nextLeaseId = Math.max(this.nextLeaseId, revisionAtFounding(this.wallMs) + 1);
+      yield* this.locks.restarting();
       let count = 0;
       for (const before of this.#catalog.all()) {
         const renewal = this.#renewal(before.lastHeartbeatMs);
@@ -462,6 +476,7 @@ export class CommandExecutor {
     const event = { type, revision, atMs, instance, previous, serviceSize, actor: this.#actor, reason: this.#reason };
     this.events.push(event);
     this.changes?.note(event);
+    this.locks.sessions.instanceChanged(instance.registration);
     service?.changed(this.wallMs);
   }
 }

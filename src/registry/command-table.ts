@@ -4,7 +4,9 @@ import type { AuditReport } from '../model/access/audit.ts';
 import { maxReasonCharacters } from '../model/causes/reasons.ts';
 import { type CheckResult, checkStatuses, maxOutputBytes } from '../model/checks/checks.ts';
 import type { CheckUpdate } from '../model/compat.ts';
+import { checkSession, maxSessionIdCharacters } from '../model/keys/sessions.ts';
 import { checkOperations } from '../model/keys/transactions.ts';
+import type { ClaimLockCommand, ClaimName } from '../model/leases/lease-commands.ts';
 import type {
   CheckReport,
   Command,
@@ -23,6 +25,16 @@ import { parseTokenRequest, tokenName } from '../model/validation/token-request.
 import { checkRegistration, parseHeartbeatTarget, parseMaintenance } from '../model/validation/validation.ts';
 import { isAuditReport, maxAuditCharacters, maxReportsPerAuditCommand } from './journal/audit-journal.ts';
 import { operationFromWire, type WireOperation } from './keys/key-encoding.ts';
+import {
+  checkClaim,
+  checkClaimName,
+  checkLock,
+  lockFromWire,
+  lockToWire,
+  sessionFromWire,
+  type WireLock,
+  type WireSession,
+} from './locks/lease-encoding.ts';
 
 /** One heartbeat command renews at most this many leases. */
 export const maxLeasesPerCommand = 8_192;
@@ -83,6 +95,11 @@ export interface WireBodies {
     readonly maxKeys: number;
     readonly maxBytes: number;
   };
+  readonly claimLock?: Omit<ClaimLockCommand, 'type' | 'environment'> & WireLock;
+  readonly releaseClaim?: ClaimName;
+  readonly revokeLock?: WireLock;
+  readonly createSession?: WireSession & { readonly maxBytes: number };
+  readonly destroySession?: { readonly id: string };
   readonly deleteToken?: { readonly name: string };
   readonly noteTokenUse?: { readonly hashes: readonly string[] };
 }
@@ -302,6 +319,46 @@ const table: Table = {
       quota: { keys: maxKeys, bytes: maxBytes },
     }),
     check: ({ operations }) => checkOperations(operations),
+  },
+  'claim-lock': {
+    field: 'claimLock',
+    level: 9,
+    toWire: (command) => ({ ...command, ...lockToWire(command) }),
+    fromWire(body) {
+      const { claimId, owner, ttl, queue, maxBytes } = body;
+      return { type: 'claim-lock', ...lockFromWire(body), claimId, owner, ttl, queue, maxBytes };
+    },
+    check: checkClaim,
+  },
+  'release-claim': {
+    field: 'releaseClaim',
+    level: 9,
+    toWire: ({ name, claimId }) => ({ name, claimId }),
+    fromWire: ({ name, claimId }) => ({ type: 'release-claim', name, claimId }),
+    check: checkClaimName,
+  },
+  'revoke-lock': {
+    field: 'revokeLock',
+    level: 9,
+    toWire: lockToWire,
+    fromWire: (body) => ({ type: 'revoke-lock', ...lockFromWire(body) }),
+    check: checkLock,
+  },
+  'create-session': {
+    field: 'createSession',
+    level: 9,
+    toWire: ({ session, maxBytes }) => ({ ...session, lifeMs: session.lifeMs ?? 0, maxBytes }),
+    fromWire: (body) => ({ type: 'create-session', session: sessionFromWire(body), maxBytes: body.maxBytes }),
+    check: ({ session }) => checkSession(session),
+  },
+  'destroy-session': {
+    field: 'destroySession',
+    level: 9,
+    toWire: ({ id }) => ({ id }),
+    fromWire: ({ id }) => ({ type: 'destroy-session', id }),
+    check({ id }) {
+      if (id.length > maxSessionIdCharacters) throw new Error('The id of its session is too long.');
+    },
   },
   'record-audit': {
     field: 'recordAudit',

@@ -15,6 +15,11 @@ export const withoutBoundary: Readonly<Record<Exclude<ClientCommand, InstanceCom
   'note-token-use': 'It changes no instance.',
   'record-audit': 'It changes no instance.',
   'transact-keys': 'It changes no instance.',
+  'create-session': 'It changes no instance.',
+  'destroy-session': 'It changes no instance.',
+  'claim-lock': 'It names its environment, so the member can check it.',
+  'revoke-lock': 'It names its environment, so the member can check it.',
+  'release-claim': 'A claim never changes its environment, so the member can check it.',
 };
 
 /** Returns the environments to which the caller of a command is limited, if it is limited. */

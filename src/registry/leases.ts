@@ -1,5 +1,6 @@
 import type { Instance } from '../model/machine.ts';
 import { positionOfTtl, removalByCheck } from './check-states.ts';
+import type { BareLease } from './locks/bare-leases.ts';
 
 export interface Deadline {
   readonly to: 'unhealthy' | 'removed';
@@ -30,4 +31,13 @@ export function deadline(instance: Instance): Deadline {
   return status === 'up'
     ? { to: 'unhealthy', atLeaseMs: leaseRenewedAtMs + leastMs, heartbeatIndex, leastMs }
     : { to: 'removed', atLeaseMs: leaseRenewedAtMs + remove_after * 1_000, heartbeatIndex, leastMs };
+}
+
+/**
+ * Returns when a lease without an instance ends if it is not renewed.
+ * @param marginMs how far the stamp of a renewal can lag behind the time at which the leader received it
+ */
+export function deadlineOfBare({ lifeMs, renewedAtMs, renewedIndex }: BareLease, marginMs: number): Deadline {
+  const leastMs = lifeMs ?? Number.POSITIVE_INFINITY;
+  return { to: 'removed', atLeaseMs: renewedAtMs + leastMs + marginMs, heartbeatIndex: renewedIndex, leastMs };
 }

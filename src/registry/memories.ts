@@ -1,5 +1,6 @@
 import type { CommandResult, Tombstone } from '../model/machine.ts';
 import { stepsOf } from './keys/key-encoding.ts';
+import { memoryOfLeaseResult } from './locks/lease-encoding.ts';
 
 /**
  * How long the state machine remembers tombstones and the results of requests, and how many of them. The limits must be
@@ -128,6 +129,7 @@ function memoryOfRequest({ result }: RememberedRequest): number {
     );
   }
   if (result.type === 'keys') return bytesPerRequest + bytesPerKeyStep * stepsOf(result).length;
+  if (result.type === 'claim' || result.type === 'revoked') return bytesPerRequest + memoryOfLeaseResult(result);
   if (result.type !== 'registered') return bytesPerRequest;
   const { name, id, version } = result.result;
   return bytesPerRegistration + name.length + id.length + version.length;

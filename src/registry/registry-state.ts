@@ -10,10 +10,15 @@ import { withoutFound } from './keys/key-encoding.ts';
 import type { ReadonlyKeyStore } from './keys/key-store.ts';
 import { LastChanges } from './last-changes.ts';
 import { latestLevel } from './levels.ts';
+import type { BareLeases, LockChange } from './locks/bare-leases.ts';
+import type { ReadonlyClaimTable } from './locks/claim-table.ts';
+import type { ReadonlySessionTable } from './locks/session-table.ts';
 import { LogFingerprint } from './log-fingerprint.ts';
 import { defaultRegistryLimits, type RegistryLimits, RequestMemory, Tombstones } from './memories.ts';
 import type { RegistryCapture, Sections } from './snapshot.ts';
 import type { ReadonlyTokenTable } from './token-table.ts';
+
+const none: readonly never[] = [];
 
 /**
  * The replicated state machine. Applying a command uses no clock and no random numbers, so the same entries give the
@@ -52,8 +57,9 @@ export class RegistryState {
   ): Sliced<RegistryState> {
     const state = new RegistryState(limits, supportedLevel);
     const { header, instances, ...sections } = capture;
-    const { tombstones, requests, tokens, tokenChanges, clusterEvents, audit, keys, keyDeletions, ...unrestored } =
+    const { tombstones, requests, tokens, tokenChanges, clusterEvents, audit, keys, keyDeletions, ...others } =
       sections;
+    const { leases, lockDelays, ...unrestored } = others;
     // A new section of the snapshot fails to compile here until this function restores it.
     unrestored satisfies Record<string, never>;
     state.#appliedIndex = header.appliedIndex;
@@ -73,7 +79,9 @@ export class RegistryState {
     state.#executor.tokens.restore(tokens, tokenChanges);
     state.#executor.cluster.events.restore(clusterEvents);
     state.#executor.audit.restore(audit);
-    yield* state.#executor.keys.restoring(keys, keyDeletions);
+    yield* state.#executor.keys.restoring(keys, keyDeletions, lockDelays, header.sessionIndex);
+    yield* state.#executor.locks.restoring(leases);
+    state.#executor.locks.sessions.lastIndex = header.sessionIndex ?? 0;
     state.#executor.cluster.members = header.members;
     yield* state.#catalog.tidying();
     return state;
@@ -134,6 +142,34 @@ export class RegistryState {
     return this.#executor.keys;
   }
 
+  /** Manifest's own locks and their claims. */
+  get claims(): ReadonlyClaimTable {
+    return this.#executor.locks.claims;
+  }
+
+  get sessions(): ReadonlySessionTable {
+    return this.#executor.locks.sessions;
+  }
+
+  /** The leases without an instance: those of claims, sessions, handovers, and the pause after a restore. */
+  get bareLeases(): Pick<BareLeases, 'size' | 'get' | 'all'> {
+    return this.#executor.locks.leases;
+  }
+
+  /** Whether no lock is granted and no leader is elected, because a backup was restored a moment ago. */
+  get isGrantingPaused(): boolean {
+    return this.#executor.locks.isPaused;
+  }
+
+  /**
+   * Returns what the current entry has done to claims, sessions and their keys since the last call. Call it after each
+   * step of `applying`, because the next entry drops what was not taken.
+   */
+  takeLockChanges(): readonly LockChange[] {
+    const { leases } = this.#executor.locks;
+    return leases.changes.length === 0 ? none : leases.changes.splice(0);
+  }
+
   /** The admin operations, oldest first. */
   get audit(): readonly StoredAuditEntry[] {
     return this.#executor.audit.entries;
@@ -172,6 +208,7 @@ export class RegistryState {
       fingerprint: this.#fingerprint.at(this.#appliedIndex) ?? 0,
       changes: this.#executor.changes?.stored(),
       members: this.notedMembers,
+      sessionIndex: this.#executor.locks.sessions.lastIndex || undefined,
     };
     // The sections must be read before the first pause, because later entries change them.
     const sections: Sections = {
@@ -183,6 +220,8 @@ export class RegistryState {
       audit: this.audit,
       keys: this.keys.select({ key: '', isPrefix: true }),
       keyDeletions: this.keys.deletions(),
+      leases: [...this.bareLeases.all()],
+      lockDelays: this.keys.lockDelays(),
     };
     return { header, ...sections, instances: yield* this.#catalog.reading() };
   }
@@ -222,6 +261,7 @@ export class RegistryState {
     this.#requests.forget(this.#executor.leaseMs);
     this.#executor.cluster.events.forget(this.#executor.leaseMs);
     this.#executor.audit.forget(this.#executor.leaseMs);
+    this.#executor.keys.advanceClock(this.#executor.leaseMs);
 
     const remembered = requestId === null ? undefined : this.#requests.find(requestId);
     if (remembered) {
@@ -235,6 +275,12 @@ export class RegistryState {
     for (; !step.done; step = executing.next()) {
       yield this.#executor.events;
       this.#executor.events = [];
+    }
+    const { sessions } = this.#executor.locks;
+    if (!sessions.isSettled) {
+      // The events go out before the next pause, because readers already see their revisions.
+      yield this.#executor.events.splice(0);
+      for (const _ of sessions.settling()) yield none;
     }
     const result = step.value;
     this.#appliedIndex = index;
@@ -252,6 +298,7 @@ export class RegistryState {
       throw new Error(`Entry ${index} cannot be applied directly after entry ${this.#appliedIndex}.`);
     }
     this.#executor.entryIndex = index;
+    this.takeLockChanges();
     this.#fingerprint.add(index, stamp);
   }
 }

@@ -10,9 +10,10 @@ import { registrationFromJson, registrationToJson } from '../model/stored/logged
 import type { StoredToken } from '../model/tokens.ts';
 import { isAuditReport, type StoredAuditEntry } from './journal/audit-journal.ts';
 import type { StoredClusterEvent } from './journal/cluster-journal.ts';
-import { keyDeletionIn, keyEntryIn, stepsOf, storedEntryOf } from './keys/key-encoding.ts';
+import { keyDeletionIn, keyEntryIn, lockDelayIn, stepsOf, storedEntryOf } from './keys/key-encoding.ts';
 import type { StoredChanges } from './last-changes.ts';
 import { checkLevel, checksLevel, firstLevel, latestLevel } from './levels.ts';
+import { bareLeaseIn } from './locks/lease-encoding.ts';
 import type { RememberedRequest } from './memories.ts';
 import type { TokenChange } from './token-table.ts';
 
@@ -42,6 +43,8 @@ export interface CaptureHeader {
   readonly changes?: StoredChanges | undefined;
   /** The members as a leader last noted them. They are present from feature level 9 on. */
   readonly members?: readonly NotedMember[] | undefined;
+  /** The index of the last creation or end of a session. It is absent until the first session is created. */
+  readonly sessionIndex?: number | undefined;
 }
 
 /**
@@ -59,6 +62,8 @@ const sections = {
   audit: { read: auditEntryIn, isOptional: true },
   keys: { read: keyEntryIn, isOptional: true },
   keyDeletions: { read: keyDeletionIn, isOptional: true },
+  leases: { read: bareLeaseIn, isOptional: true },
+  lockDelays: { read: lockDelayIn, isOptional: true },
 } satisfies Record<string, { readonly read: (line: string) => unknown; readonly isOptional: boolean }>;
 
 export type SectionName = keyof typeof sections;
@@ -263,7 +268,7 @@ function headerIn(line: string, supported: number): SnapshotHeader {
   checkLevel(header.format, supported);
   const { format, appliedIndex, term, revision, foundingRevision, nextLeaseId, wallMs, leaseMs, fingerprint } = header;
   checkCounts(format, appliedIndex, term, revision, foundingRevision, nextLeaseId, wallMs, leaseMs, fingerprint);
-  checkCounts(header.instances);
+  checkCounts(header.instances, header.sessionIndex ?? 0);
   for (const name of sectionNames) checkCounts(sections[name].isOptional ? (header[name] ?? 0) : header[name]);
   if (format >= checksLevel) {
     const { since, registrations, extinction, removals } = header.changes ?? {};

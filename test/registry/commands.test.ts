@@ -13,6 +13,7 @@ import {
 import { CaptureDecoder, encodeCapture } from '../../src/registry/snapshot.ts';
 import type { Complete } from '../fields/samples.ts';
 import { SeededRandom } from '../transport/random-messages.ts';
+import { sessionRequest } from './locks/lock-commands.ts';
 import { captureOf, hashOf, MachineDriver, registration, stateOf } from './machine-driver.ts';
 import { RandomLog } from './random-commands.ts';
 
@@ -132,6 +133,24 @@ const makers: Record<Command['type'], () => Command> = {
     })),
     quota: { keys: random.count(), bytes: random.count() },
   }),
+  'claim-lock': () => ({
+    type: 'claim-lock',
+    name: random.text(),
+    ...(random.boolean() && { environment: 'staging' as const }),
+    claimId: random.text(),
+    owner: random.text(),
+    ttl: random.integer(3_600),
+    queue: random.boolean(),
+    maxBytes: random.count(),
+  }),
+  'release-claim': () => ({ type: 'release-claim', name: random.text(), claimId: random.text() }),
+  'revoke-lock': () => ({ type: 'revoke-lock', name: random.text() }),
+  'create-session': () => ({
+    type: 'create-session',
+    session: sessionRequest(random.text(), { name: random.text(), lifeMs: random.oneOf([null, 20_000]) }),
+    maxBytes: random.count(),
+  }),
+  'destroy-session': () => ({ type: 'destroy-session', id: random.text() }),
   'delete-token': () => ({ type: 'delete-token', name: random.text() }),
   'note-token-use': () => ({ type: 'note-token-use', hashes: random.list(() => random.text()) }),
 };
@@ -178,6 +197,14 @@ const completeCommands: { readonly [C in Command as C['type']]: Complete<Omit<C,
     members: [{ id: 'node-1', role: 'voter', generation: 1 }],
     slowClock: { sinceMs: 1, untilMs: 2, slowest: 'node-2' },
   },
+  'claim-lock': { name: 'a', environment: 'staging', claimId: 'b', owner: 'c', ttl: 2, queue: true, maxBytes: 3 },
+  'release-claim': { name: 'a', claimId: 'b' },
+  'revoke-lock': { name: 'a', environment: 'staging' },
+  'create-session': {
+    session: sessionRequest('a', { checks: [{ name: 'b', id: 'c', check: 'd', shownId: 'e' }] }),
+    maxBytes: 1,
+  },
+  'destroy-session': { id: 'a' },
   'advance-clock': {},
   'raise-level': { featureLevel: 5 },
   'set-maintenance': {

@@ -10,10 +10,13 @@ import { latestLevel } from '../../src/registry/levels.ts';
 import type { RegistryState } from '../../src/registry/registry-state.ts';
 import { sample } from '../fields/samples.ts';
 import { SeededRandom } from '../transport/random-messages.ts';
+import { claimIdOf, sessionRequest } from './locks/lock-commands.ts';
 import { entry } from './machine-driver.ts';
 
 const names = ['billing', 'orders', 'users', 'billing-archive', '0'] as const;
 const ids = ['1', '2', '10', 'a', 'B', 'b-1'] as const;
+
+const sessionIds = ['s1', 's2', 's3'] as const;
 
 const tokenNames = ['ci', 'deploy', 'ops', 'audit', 'backup', 'edge'] as const;
 
@@ -183,12 +186,38 @@ export class RandomLog {
       }),
     ],
     'transact-keys': [
-      6,
+      12,
       (state) => ({
         operations: Array.from({ length: 1 + this.random.integer(3) }, () => this.#keyOperation(state)),
         quota: { keys: this.random.oneOf([2, 100, 100]), bytes: 100_000 },
       }),
     ],
+    'claim-lock': [
+      6,
+      () => ({
+        ...this.#lock(),
+        claimId: claimIdOf(this.random.oneOf(ids)),
+        owner: this.random.oneOf(['', 'a\t"ü"']),
+        ttl: 2 + this.random.integer(3),
+        queue: this.random.integer(4) > 0,
+        maxBytes: this.random.oneOf([2_000, 100_000, 100_000]),
+      }),
+    ],
+    'release-claim': [3, () => ({ name: this.#lock().name, claimId: claimIdOf(this.random.oneOf(ids)) })],
+    'revoke-lock': [1, () => this.#lock()],
+    'create-session': [
+      5,
+      () => ({
+        session: sessionRequest(this.random.oneOf(sessionIds), {
+          lifeMs: this.random.oneOf([null, 20_000]),
+          lockDelayNs: this.random.oneOf([0, 5e9]),
+          behavior: this.random.oneOf(['release', 'delete'] as const),
+          checks: this.random.boolean() ? [] : [{ ...this.#key(), check: 'ttl', shownId: 'service:a' }],
+        }),
+        maxBytes: 100_000,
+      }),
+    ],
+    'destroy-session': [1, () => ({ id: this.random.oneOf(sessionIds) })],
     'delete-token': [2, () => ({ name: this.random.oneOf(tokenNames) })],
     'note-token-use': [2, () => ({ hashes: tokenNames.filter(() => this.random.boolean()).map(hashOfToken) })],
   };
@@ -206,9 +235,13 @@ export class RandomLog {
     const key = this.random.oneOf(['a', 'a/1', 'a/2', 'b', 'b/\u{1f511}', 'b/\uffff']);
     const index = this.random.oneOf([0, state.keys.lastChangeOf({ key, isPrefix: false })]);
     const content = { key, value: Buffer.from([this.random.integer(256)]), flags: this.random.oneOf(['0', '7']) };
+    const session = this.random.oneOf(sessionIds);
+    if (this.random.integer(3) === 0) return { verb: 'lock', ...content, session };
     if (this.random.boolean()) return { verb: 'set', ...content };
     return this.random.oneOf<KeyOperation>([
       { verb: 'cas', ...content, index },
+      { verb: 'unlock', ...content, session },
+      { verb: 'check-session', key, session },
       { verb: this.random.oneOf(['delete-cas', 'check-index'] as const), key, index },
       { verb: this.random.oneOf(['get', 'get-tree', 'check-not-exists'] as const), key },
       { verb: this.random.oneOf(['delete', 'delete-tree'] as const), key },
@@ -220,6 +253,11 @@ export class RandomLog {
     return ['node-1', 'node-2', 'node-3']
       .filter((id) => id === 'node-1' || random.boolean())
       .map((id) => ({ id, role: random.oneOf(['voter', 'standby']), generation: random.integer(2) }));
+  }
+
+  #lock() {
+    const name = this.random.oneOf(['billing', 'orders']);
+    return { name, ...(this.random.boolean() && { environment: 'staging' as const }) };
   }
 
   #key() {
@@ -260,12 +298,16 @@ export class RandomLog {
     // By looking only: what the state has handed out, it treats with more care.
     const listed = this.#leases.filter((id) => state.catalog.entryOfLease(id));
     const gone = Array.from({ length: this.random.integer(3) }, () => this.random.oneOf(this.#leases) + 1);
-    const some = [...listed, ...gone].filter(() => this.random.integer(3) === 0);
+    const bare = Array.from(state.bareLeases.all(), ({ leaseId }) => leaseId).filter(() => this.random.boolean());
+    const some = [...listed, ...bare, ...gone].filter(() => this.random.integer(3) === 0);
     return [...new Set(some)].sort((a, b) => a - b);
   }
 
   #expiry(state: RegistryState, leaseId: number): ExpiryItem {
-    const lastHeartbeatIndex = state.catalog.entryOfLease(leaseId)?.instance.lastHeartbeatIndex ?? 0;
+    const lastHeartbeatIndex =
+      state.catalog.entryOfLease(leaseId)?.instance.lastHeartbeatIndex ??
+      state.bareLeases.get(leaseId)?.renewedIndex ??
+      0;
     const heartbeatIndex = this.random.integer(4) === 0 ? Math.max(0, lastHeartbeatIndex - 1) : lastHeartbeatIndex;
     return { leaseId, heartbeatIndex, to: this.random.boolean() ? 'unhealthy' : 'removed' };
   }

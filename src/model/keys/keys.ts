@@ -20,6 +20,10 @@ export interface KeyEntry {
   readonly flags: string;
   readonly createIndex: number;
   readonly modifyIndex: number;
+  /** How often a session has acquired the key. */
+  readonly lockIndex: number;
+  /** The id of the session that holds the key's lock. */
+  readonly session?: string;
 }
 
 /** One step of a transaction. A single write is a transaction with one step. The verbs have Consul's names. */
@@ -32,8 +36,31 @@ export type KeyOperation =
       readonly flags: string;
       readonly index: number;
     }
+  | {
+      readonly verb: 'lock' | 'unlock';
+      readonly key: string;
+      readonly value: Uint8Array;
+      readonly flags: string;
+      readonly session: string;
+    }
+  | { readonly verb: 'check-session'; readonly key: string; readonly session: string }
   | { readonly verb: 'delete-cas' | 'check-index'; readonly key: string; readonly index: number }
   | { readonly verb: 'get' | 'get-tree' | 'delete' | 'delete-tree' | 'check-not-exists'; readonly key: string };
+
+/**
+ * Why a step of a transaction failed. A `lock` fails with `invalid-session`, with `locked` if another session holds the
+ * key, or with `lock-delay`, which also covers the pause after a restore. An `unlock` or a `check-session` fails with
+ * `not-holder`.
+ */
+export type FailureCause =
+  | 'missing'
+  | 'exists'
+  | 'stale'
+  | 'too-many'
+  | 'invalid-session'
+  | 'locked'
+  | 'lock-delay'
+  | 'not-holder';
 
 /** All steps of a transaction take effect, or none does. */
 export type TransactionResult =
@@ -42,7 +69,10 @@ export type TransactionResult =
       /** The entries that the steps produced, in their order. Only `get` and `get-tree` return values. */
       readonly entries: readonly KeyEntry[];
     }
-  | { readonly isApplied: false; readonly failures: readonly { readonly position: number; readonly what: string }[] };
+  | {
+      readonly isApplied: false;
+      readonly failures: readonly { readonly position: number; readonly cause: FailureCause; readonly what: string }[];
+    };
 
 export interface KeysQuery {
   readonly key: string;

@@ -1,8 +1,17 @@
 /** This file has the types of Consul's sessions, which hold locks on keys (docs/keys.md). */
 
+import { RegistryError } from '../errors.ts';
 import type { ServedOptions } from '../service.ts';
 
 export const maxSessions = 50_000;
+export const maxSessionIdCharacters = 64;
+export const maxChecksPerSession = 64;
+
+/** The limit for each text of a session, such as its name or the id of a check. */
+export const maxSessionTextCharacters = 1_024;
+
+/** A longer lock delay is accepted and shown, but has only this effect, as in Consul. */
+export const maxLockDelayMs = 60_000;
 
 /** A check of an instance. The session ends when the check becomes critical, or when the instance loses the check. */
 export interface SessionCheck {
@@ -58,4 +67,42 @@ export interface SessionService {
   destroy(id: string, guard: SessionGuard, options: ServedOptions): Promise<void>;
   /** With `options.longPoll`, it first waits until the index of the result is above `after`. */
   read(query: { readonly id?: string; readonly node?: string }, options: ServedOptions): Promise<FoundSessions>;
+}
+
+/** The estimated memory of a session and of one of its checks, without their texts. */
+const bytesPerSession = 700;
+const bytesPerCheck = 350;
+
+function textsOf({ id, name, node, ttlText, creator, nodeChecks, checks }: SessionRequest): string[] {
+  const ofChecks = checks.flatMap((each) => [each.name, each.id, each.check, each.shownId]);
+  return [id, name, node, ttlText, creator, ...nodeChecks, ...ofChecks];
+}
+
+export function memoryOfSession(session: SessionRequest): number {
+  const fixed = bytesPerSession + bytesPerCheck * session.checks.length;
+  return textsOf(session).reduce((sum, { length }) => sum + 24 + 2 * length, fixed);
+}
+
+/** All texts of a session together are limited too, so that its command stays below the size limit of the log. */
+const maxSessionCharacters = 16_384;
+
+/** @throws RegistryError if the session must not enter the log */
+export function checkSession(session: SessionRequest): void {
+  const problem = problemOf(session);
+  if (problem) throw new RegistryError('validation_error', problem);
+}
+
+function problemOf(session: SessionRequest): string | null {
+  const { id, lifeMs, lockDelayNs, behavior, nodeChecks, checks } = session;
+  if (id === '' || id.length > maxSessionIdCharacters) return 'The id of the session is empty or too long.';
+  if (nodeChecks.length + checks.length > maxChecksPerSession)
+    return `A session may have at most ${maxChecksPerSession} checks. Name fewer checks.`;
+  const lengths = textsOf(session).map(({ length }) => length);
+  if (!lengths.every((length) => length <= maxSessionTextCharacters))
+    return `The name of a session, its node and the ids of its checks may each have ${maxSessionTextCharacters} characters. Shorten them.`;
+  if (lengths.reduce((sum, length) => sum + length) > maxSessionCharacters)
+    return `The texts of a session may have ${maxSessionCharacters} characters together. Name fewer checks.`;
+  if (lifeMs !== null && !(Number.isSafeInteger(lifeMs) && lifeMs > 0)) return 'The TTL must be a positive duration.';
+  if (!(Number.isSafeInteger(lockDelayNs) && lockDelayNs >= 0)) return 'The LockDelay must be from 0 to 60 s.';
+  return behavior === 'release' || behavior === 'delete' ? null : 'The Behavior must be "release" or "delete".';
 }

@@ -1,7 +1,15 @@
 /** A transaction of keys as the log carries it, its result, and the rules that it must keep. */
 
 import { RegistryError } from '../errors.ts';
-import { type KeyEntry, type KeyOperation, maxKeyBytes, maxOperationsPerTransaction, maxValueBytes } from './keys.ts';
+import {
+  type FailureCause,
+  type KeyEntry,
+  type KeyOperation,
+  maxKeyBytes,
+  maxOperationsPerTransaction,
+  maxValueBytes,
+} from './keys.ts';
+import { maxSessionIdCharacters } from './sessions.ts';
 
 /** A number of keys and their estimated memory. */
 export interface KeyAmount {
@@ -23,7 +31,7 @@ export interface StepReport extends Omit<KeyEntry, 'key' | 'value'> {
 
 export interface StepFailure {
   readonly position: number;
-  readonly cause: 'missing' | 'exists' | 'stale' | 'too-many';
+  readonly cause: FailureCause;
 }
 
 export type KeysResult = { readonly type: 'keys' } & (
@@ -43,6 +51,9 @@ const effects: Readonly<Record<KeyOperation['verb'], 'read' | 'check' | 'store' 
   'get-tree': 'read',
   'check-index': 'check',
   'check-not-exists': 'check',
+  'check-session': 'check',
+  lock: 'store',
+  unlock: 'store',
   set: 'store',
   cas: 'store',
   delete: 'delete',
@@ -91,6 +102,8 @@ function problemOf(step: KeyOperation): string | null {
   // UTF-8 cannot store half of a surrogate pair, so the log would hold another key than the one whose rights were checked.
   if (/\p{Surrogate}/u.test(step.key)) return 'A key is not valid Unicode. Send keys in UTF-8.';
   if ('flags' in step && !areFlags(step.flags)) return 'The flags must be a whole number from 0 to 2^64 - 1.';
+  if ('session' in step && step.session.length > maxSessionIdCharacters)
+    return 'The id of a session is too long. Send the ID that the creation of the session returned.';
   if ('index' in step && !(Number.isSafeInteger(step.index) && step.index >= 0))
     return 'An index must be a whole number of 0 or more. Send the ModifyIndex of the key.';
   return null;

@@ -1,8 +1,9 @@
 import type { Command, ExpiryItem, Instance } from '../../model/machine.ts';
 import type { RaftStatus } from '../../raft/types.ts';
 import { maxCommandBytes } from '../../registry/commands.ts';
-import { type Deadline, deadline } from '../../registry/leases.ts';
+import { type Deadline, deadline, deadlineOfBare } from '../../registry/leases.ts';
 import { causesLevel } from '../../registry/levels.ts';
+import type { BareLease } from '../../registry/locks/bare-leases.ts';
 import type { RegistryState } from '../../registry/registry-state.ts';
 import type { LeaseClockReport } from '../../transport/transport.ts';
 import type { MemberContext } from '../context/member-context.ts';
@@ -41,6 +42,8 @@ interface Leadership {
    * done.
    */
   inherited: Iterator<Instance> | null;
+  /** Does the same for the leases without an instance. */
+  inheritedBare: Iterator<BareLease> | null;
   nowMs: number;
   stampedMs: number;
   ticks: number;
@@ -96,6 +99,11 @@ export class LeaseKeeper {
   /** Schedules a new lease. Every listed lease is in the wheel exactly once; renewals do not move it. */
   registered(instance: Instance): void {
     if (this.#leadership?.inherited === null) schedule(this.#leadership, instance.leaseId, deadline(instance));
+  }
+
+  /** Schedules a new lease without an instance. */
+  begun(lease: BareLease): void {
+    if (this.#leadership?.inheritedBare === null) schedule(this.#leadership, lease.leaseId, bareDeadline(lease));
   }
 
   /** Stops the lease clock for as long as this member remains the leader. */
@@ -164,6 +172,7 @@ export class LeaseKeeper {
       term,
       wheel,
       inherited,
+      inheritedBare: state.bareLeases.all(),
       nowMs,
       stampedMs: nowMs,
       ticks: 0,
@@ -182,9 +191,8 @@ export class LeaseKeeper {
     for (const leaseId of this.#overdue) {
       if (looks === maxLooksPerTick || items.length === maxExpiriesPerTick) break;
       looks++;
-      const entry = state.catalog.entryOfLease(leaseId);
-      if (!entry) continue;
-      const next = deadline(entry.instance);
+      const next = deadlineIn(state, leaseId);
+      if (!next) continue;
       const { to, atLeaseMs, heartbeatIndex } = next;
       if (atLeaseMs <= leadership.nowMs) {
         // A lost heartbeat may have come from this instance. So it expires only after a whole lease period without any
@@ -205,12 +213,33 @@ export class LeaseKeeper {
  */
 function needsClock(state: RegistryState): boolean {
   const { requests, tombstones } = state.rememberedBytes;
-  return state.catalog.size > 0 || requests > 0 || tombstones > 0;
+  const hasLocks = state.bareLeases.size > 0 || state.keys.hasLockDelays;
+  return hasLocks || state.catalog.size > 0 || requests > 0 || tombstones > 0;
+}
+
+/**
+ * The lease clock moves in ticks, so a renewal between two ticks is stamped too early by up to one tick's credit. A lock
+ * must never end early, so its lease gets that time in addition.
+ */
+const bareDeadline = (lease: BareLease): Deadline => deadlineOfBare(lease, maxTickCreditMs);
+
+/** Returns `undefined` if the lease has ended. */
+function deadlineIn(state: RegistryState, leaseId: number): Deadline | undefined {
+  const entry = state.catalog.entryOfLease(leaseId);
+  if (entry) return deadline(entry.instance);
+  const lease = state.bareLeases.get(leaseId);
+  return lease && bareDeadline(lease);
 }
 
 /** Adds the next batch of the leases that existed before this leadership to the wheel. */
 function inherit(leadership: Leadership): void {
-  for (let left = maxInheritedPerTick; leadership.inherited && left > 0; left--) {
+  let left = maxInheritedPerTick;
+  for (; leadership.inheritedBare && left > 0; left--) {
+    const next = leadership.inheritedBare.next();
+    if (next.done) leadership.inheritedBare = null;
+    else schedule(leadership, next.value.leaseId, bareDeadline(next.value));
+  }
+  for (; leadership.inherited && left > 0; left--) {
     const next = leadership.inherited.next();
     if (next.done) leadership.inherited = null;
     else schedule(leadership, next.value.leaseId, deadline(next.value));

@@ -51,9 +51,14 @@ export const shareOf: Readonly<Record<ClientCommand['type'], number>> = {
   'create-token': 0.9,
   'delete-token': 0.9,
   'record-audit': 0.9,
+  'release-claim': 0.9,
+  'revoke-lock': 0.9,
+  'destroy-session': 0.9,
   'note-token-use': 0.8,
   register: 0.8,
   'transact-keys': 0.7,
+  'claim-lock': 0.7,
+  'create-session': 0.7,
 };
 
 interface ProposalsParts {

@@ -2,6 +2,7 @@ import { memoryBudget } from '../../base/runtime/memory-budget.ts';
 import type { Finding } from '../../model/advice/findings.ts';
 import { finding } from '../../model/advice/sentences.ts';
 import { type ErrorCode, RegistryError } from '../../model/errors.ts';
+import { memoryOfSession } from '../../model/keys/sessions.ts';
 import { valueBytesOf } from '../../model/keys/transactions.ts';
 import type { Command } from '../../model/machine.ts';
 import { membersService } from '../../model/members-service.ts';
@@ -12,6 +13,7 @@ import {
   estimateIndexMemory,
   estimateNewIndexMemory,
 } from '../../model/stored/memory-estimate.ts';
+import type { RegistryState } from '../../registry/registry-state.ts';
 import type { MemberContext, Reports } from '../context/member-context.ts';
 
 /** Share of `max-state-bytes` that is reserved for listed instances, so that services can update while the registry is full. */
@@ -21,6 +23,9 @@ const shareForUpdates = 1 / 8;
 export function roomForNewInstances(stateBytes: number): number {
   return stateBytes * (1 - shareForUpdates);
 }
+
+/** The claims may take this share of `max-state-bytes` in addition to the instances, and so may the sessions. */
+const shareForLeases = 1 / 16;
 
 const retryAfterSeconds = 10;
 
@@ -52,6 +57,11 @@ export class Quotas {
   get limit(): Amount {
     const { maxInstances, maxStateBytes } = this.#context.settings;
     return { instances: maxInstances, bytes: maxStateBytes ?? memoryBudget(this.#reports.smallestHeapBytes).state };
+  }
+
+  /** The quota for the memory of all claims, and also that for the memory of all sessions. */
+  get leaseBytes(): number {
+    return Math.floor(this.limit.bytes * shareForLeases);
   }
 
   get used(): Amount {
@@ -103,6 +113,7 @@ export class Quotas {
     }
     // A deletion of keys frees more memory than its result takes.
     if (command.type === 'transact-keys' && state.keys.wouldShrink(command.operations)) return;
+    if (freesLock(command, state)) return;
     const { requests, tombstones } = state.rememberedBytes;
     const limit = this.#rememberedLimit;
     if (requests <= limit && this.#registeredAgain.size > 0) this.#registeredAgain.clear();
@@ -178,6 +189,13 @@ export class Quotas {
   }
 }
 
+/** Others wait for a lock, so its holder can always give it up. Each grant allows one such write, which bounds the memory. */
+function freesLock(command: Command, state: RegistryState): boolean {
+  if (command.type === 'release-claim') return state.claims.find(command) !== undefined;
+  if (command.type === 'destroy-session') return state.sessions.find(command.id) !== undefined;
+  return command.type === 'transact-keys' && state.keys.wouldUnlock(command.operations);
+}
+
 /** Name and id of the listed instance that gets a new lease; `null` for other commands. */
 function registeredAgainBy(command: Command, added: Amount): string | null {
   if (command.type !== 'register' || added.instances > 0 || command.updatesRevision !== undefined) return null;
@@ -203,6 +221,7 @@ export function memoryOfCommand(command: Command): number {
     const { operations } = command;
     return operations.reduce((sum, { key }) => sum + bytesPerCommand + 2 * key.length, 2 * valueBytesOf(operations));
   }
+  if (command.type === 'create-session') return bytesPerCommand + 2 * memoryOfSession(command.session);
   const leaseBytes = command.type === 'heartbeats' ? 8 * command.leaseIds.length : 0;
   return bytesPerCommand + leaseBytes + (command.type === 'register' ? memoryOf(command.registration) : 0);
 }

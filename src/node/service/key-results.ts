@@ -16,6 +16,7 @@ export function transactionResultOf(
   if (result.outcome === 'failed') {
     const failures = result.failures.map(({ position, cause }) => ({
       position,
+      cause,
       what: textOf(operations[position] as KeyOperation, cause),
     }));
     return { isApplied: false, failures };
@@ -29,14 +30,16 @@ export function transactionResultOf(
   const entriesByStep = operations.map(({ key }, position): readonly KeyEntry[] => {
     const report = result.reports.find((each) => each.position === position);
     if (!report) return result.found?.[position] ?? [];
-    const { flags, createIndex, modifyIndex } = report;
-    return [{ key, value: noValue, flags, createIndex, modifyIndex }];
+    const { position: _position, ...shown } = report;
+    return [{ key, value: noValue, ...shown }];
   });
   return { isApplied: true, entries: ([] as KeyEntry[]).concat(...entriesByStep) };
 }
 
 /** The texts contain the phrases of Consul, such as "index is stale", because clients search for them. */
-function textOf({ verb, key }: KeyOperation, cause: StepFailure['cause']): string {
+function textOf(step: KeyOperation, cause: StepFailure['cause']): string {
+  const { verb, key } = step;
+  const session = JSON.stringify('session' in step ? step.session : '');
   const name = JSON.stringify(key);
   switch (cause) {
     case 'missing':
@@ -46,6 +49,15 @@ function textOf({ verb, key }: KeyOperation, cause: StepFailure['cause']): strin
     case 'stale':
       if (verb === 'check-index') return `failed index check for key ${name}, index is stale`;
       return `failed to ${verb === 'cas' ? 'set' : 'delete'} key ${name}, index is stale`;
+    case 'invalid-session':
+      return `invalid session ${session}`;
+    case 'locked':
+      return `failed to lock key ${name}, lock is already held`;
+    case 'lock-delay':
+      return `failed to lock key ${name} due to lock delay`;
+    case 'not-holder':
+      if (verb === 'check-session') return `failed session check for key ${name}, session ${session} does not hold it`;
+      return `failed to unlock key ${name}, lock isn't held, or is held by another session`;
     case 'too-many':
       return `the transaction reads more than ${maxKeys} entries, so read ${name} in another request`;
   }

@@ -4,6 +4,7 @@ import { inOwnMemory } from '../../codec/own-memory.ts';
 import type { KeyEntry, KeyOperation } from '../../model/keys/keys.ts';
 import { areFlags, isVerb, type KeysResult } from '../../model/keys/transactions.ts';
 import type { KeyDeletion } from './deletions.ts';
+import type { LockDelay } from './lock-delays.ts';
 
 /** A `KeyOperation` of `proto/internal/command.proto`. Decoding gives absent fields their default values. */
 export interface WireOperation {
@@ -12,27 +13,39 @@ export interface WireOperation {
   readonly value?: Uint8Array;
   readonly flags?: string;
   readonly index?: number;
+  readonly session?: string;
 }
 
 export function operationFromWire(wire: WireOperation): KeyOperation {
-  const { verb, key, value = new Uint8Array(), flags = '', index = 0 } = wire;
+  const { verb, key, value = new Uint8Array(), flags = '', index = 0, session = '' } = wire;
   if (!isVerb(verb)) throw new Error('One of its operations on keys is unknown to this version.');
   if (verb === 'set') return { verb, key, value, flags };
+  if (verb === 'lock' || verb === 'unlock') return { verb, key, value, flags, session };
+  if (verb === 'check-session') return { verb, key, session };
   if (verb === 'cas') return { verb, key, value, flags, index };
   return verb === 'delete-cas' || verb === 'check-index' ? { verb, key, index } : { verb, key };
 }
 
 /** Returns the JSON value of an entry's line in a snapshot, which has the value in base64. */
-export function storedEntryOf({ key, value, flags, createIndex, modifyIndex }: KeyEntry): object {
+export function storedEntryOf({ key, value, flags, createIndex, modifyIndex, lockIndex, session }: KeyEntry): object {
   const text = Buffer.from(value.buffer, value.byteOffset, value.length).toString('base64');
-  return { key, value: text, flags, createIndex, modifyIndex };
+  return { key, value: text, flags, createIndex, modifyIndex, lockIndex: lockIndex || undefined, session };
 }
 
 export function keyEntryIn(line: string): KeyEntry {
-  const { key, value, flags, createIndex, modifyIndex } = fieldsIn(line);
+  const { key, value, flags, createIndex, modifyIndex, lockIndex = 0, session } = fieldsIn(line);
   const hasTexts = typeof key === 'string' && typeof value === 'string' && typeof flags === 'string';
   if (!hasTexts || !areFlags(flags) || !isIndex(createIndex) || !isIndex(modifyIndex)) throw damaged();
-  return { key, value: inOwnMemory(Buffer.from(value, 'base64')), flags, createIndex, modifyIndex };
+  if ((lockIndex !== 0 && !isIndex(lockIndex)) || (session !== undefined && typeof session !== 'string'))
+    throw damaged();
+  const bytes = inOwnMemory(Buffer.from(value, 'base64'));
+  return { key, value: bytes, flags, createIndex, modifyIndex, lockIndex, ...(session && { session }) };
+}
+
+export function lockDelayIn(line: string): LockDelay {
+  const { key, untilMs } = fieldsIn(line);
+  if (typeof key !== 'string' || !isIndex(untilMs)) throw damaged();
+  return { key, untilMs };
 }
 
 export function keyDeletionIn(line: string): KeyDeletion {

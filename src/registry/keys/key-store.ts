@@ -1,6 +1,7 @@
-import { type Sliced, slice } from '../../base/slices.ts';
+import { type Sliced, slice, sorting } from '../../base/slices.ts';
 import { indexOfRevision } from '../../model/consul/indexes.ts';
 import type { KeyEntry, KeyOperation, KeysQuery } from '../../model/keys/keys.ts';
+import type { Session } from '../../model/keys/sessions.ts';
 import {
   isDeletion,
   isOnTree,
@@ -10,18 +11,27 @@ import {
   type TransactKeysCommand,
 } from '../../model/keys/transactions.ts';
 import { Deletions, type KeyDeletion } from './deletions.ts';
-import { KeyTransaction } from './key-transaction.ts';
-import { SortedEntries } from './sorted-entries.ts';
+import { KeyTransaction, type LockRules } from './key-transaction.ts';
+import { type LockDelay, LockDelays } from './lock-delays.ts';
+import { compareKeys, SortedEntries } from './sorted-entries.ts';
+
+/** The end of a session frees this many keys at one index, and then yields. Changing the number changes the state. */
+const keysPerIndex = 64;
+
+const withoutSessions: LockRules = { isPaused: false, hasSession: () => false };
 
 /**
  * Consul's keys in the replicated state. They have their own index counter, which starts at the founding time like the
- * indexes of instances, and grows by 1 with each transaction that changes something.
+ * indexes of instances, and grows by 1 with each transaction that changes something, and with each creation or end of
+ * a session.
  */
 export class KeyStore {
   readonly #entries = new SortedEntries();
   readonly #deletions = new Deletions();
+  readonly #delays = new LockDelays();
+  #leaseMs = 0;
   readonly #foundingRevision: () => number;
-  /** The index of the last change. A snapshot does not store it, because the newest entry or deletion has it. */
+  /** The index of the last change. A snapshot does not store it, because the newest entry, deletion or change of a session has it. */
   #lastIndex = 0;
 
   constructor(foundingRevision: () => number) {
@@ -30,15 +40,15 @@ export class KeyStore {
 
   /** The index of the whole store. */
   get index(): number {
-    return Math.max(this.#firstIndex, this.#lastIndex);
+    return Math.max(this.firstIndex, this.#lastIndex);
   }
 
-  get #firstIndex(): number {
+  get firstIndex(): number {
     return indexOfRevision(0, this.#foundingRevision());
   }
 
   get used(): KeyAmount {
-    return { keys: this.#entries.size, bytes: this.#entries.bytes };
+    return { keys: this.#entries.size, bytes: this.#entries.bytes + this.#delays.bytes };
   }
 
   /** Returns the matching entries in the order of their keys. Later writes do not change the list. */
@@ -48,12 +58,68 @@ export class KeyStore {
 
   /** Returns the index of the last write or deletion that can have changed the result of the query. */
   lastChangeOf(query: KeysQuery, selected = this.select(query)): number {
-    const written = selected.reduce((last, { modifyIndex }) => Math.max(last, modifyIndex), this.#firstIndex);
+    const written = selected.reduce((last, { modifyIndex }) => Math.max(last, modifyIndex), this.firstIndex);
     return selected.length > 0 && !query.isPrefix ? written : Math.max(written, this.#deletions.lastIndexOf(query));
   }
 
   deletions(): readonly KeyDeletion[] {
     return this.#deletions.all();
+  }
+
+  lockDelays(): readonly LockDelay[] {
+    return this.#delays.all();
+  }
+
+  get hasLockDelays(): boolean {
+    return this.#delays.bytes > 0;
+  }
+
+  /** Returns the keys that a session holds, in no particular order. Finish the iteration before the next change. */
+  heldBy(session: string): Iterable<string> {
+    return this.#entries.heldBy(session);
+  }
+
+  /** Sets the time by which lock delays end. Call it before each command. */
+  advanceClock(leaseMs: number): void {
+    this.#leaseMs = leaseMs;
+    this.#delays.forget(leaseMs);
+  }
+
+  /** Takes an index for a change that is not a transaction. */
+  nextIndex(): number {
+    this.#lastIndex = this.index + 1;
+    return this.#lastIndex;
+  }
+
+  /**
+   * Releases or deletes the keys of a session that has just ended. A few keys get the index of that end. Of many keys, each
+   * slice gets a new index, because a blocking read that returned between two slices would otherwise miss the rest.
+   * @param delayedUntilMs until when the keys cannot be locked again, on the lease clock
+   */
+  *freeing(
+    session: string,
+    behavior: Session['behavior'],
+    delayedUntilMs: number | null,
+    changed: (key: string) => void,
+  ): Sliced<void> {
+    const keys = yield* sorting([...this.heldBy(session)], compareKeys);
+    for (const [position, key] of keys.entries()) {
+      if (position > 0 && position % keysPerIndex === 0) yield;
+      if (keys.length > keysPerIndex && position % keysPerIndex === 0) this.nextIndex();
+      const query = { key, isPrefix: false };
+      const { session: _session, ...entry } = this.#entries.find(key) as KeyEntry;
+      this.#entries.replace(query, behavior === 'delete' ? [] : [{ ...entry, modifyIndex: this.#lastIndex }]);
+      if (behavior === 'delete') this.#deletions.add({ ...query, index: this.#lastIndex });
+      if (delayedUntilMs !== null) this.#delays.add({ key, untilMs: delayedUntilMs });
+      changed(key);
+    }
+  }
+
+  /** Returns whether the transaction is a single `unlock` that would now succeed. */
+  wouldUnlock(operations: readonly KeyOperation[]): boolean {
+    const frees = (step: KeyOperation): boolean =>
+      step.verb === 'unlock' && this.#entries.find(step.key)?.session === step.session;
+    return operations.length === 1 && operations.every(frees);
   }
 
   /** Returns whether the steps only delete, and would now succeed and remove at least one key. */
@@ -70,10 +136,12 @@ export class KeyStore {
     return this.execute({ operations, quota: this.used });
   }
 
-  execute({ operations, quota }: Omit<TransactKeysCommand, 'type'>): KeysResult {
+  execute({ operations, quota }: Omit<TransactKeysCommand, 'type'>, rules = withoutSessions): KeysResult {
     const before = this.used;
     const index = this.index + 1;
-    const transaction = new KeyTransaction(this.#entries, index);
+    const transaction = new KeyTransaction(this.#entries, index, rules, (key) =>
+      this.#delays.covers(key, this.#leaseMs),
+    );
     transaction.run(operations);
     const { failures, reports, found } = transaction;
     // A store that is above its quota still accepts every transaction that does not make it grow.
@@ -90,8 +158,13 @@ export class KeyStore {
    * Fills an empty store from a snapshot. The entries of a restored backup are older than the founding of this cluster.
    * They get its first index, so that no client sees an index go back, and no `cas` of the old cluster succeeds.
    */
-  *restoring(entries: readonly KeyEntry[], deletions: readonly KeyDeletion[]): Sliced<void> {
-    const firstIndex = this.#firstIndex;
+  *restoring(
+    entries: readonly KeyEntry[],
+    deletions: readonly KeyDeletion[],
+    delays: readonly LockDelay[] = [],
+    sessionIndex = 0,
+  ): Sliced<void> {
+    const firstIndex = this.firstIndex;
     for (const entry of entries) {
       const modifyIndex = Math.max(entry.modifyIndex, firstIndex);
       this.#entries.append({ ...entry, modifyIndex });
@@ -99,8 +172,12 @@ export class KeyStore {
       if (slice.isOver()) yield;
     }
     for (const deletion of deletions) this.#deletions.add(deletion);
-    this.#lastIndex = Math.max(this.#lastIndex, deletions.at(-1)?.index ?? 0);
+    this.#lastIndex = Math.max(this.#lastIndex, deletions.at(-1)?.index ?? 0, sessionIndex);
+    for (const delay of delays) {
+      this.#delays.add(delay);
+      if (slice.isOver()) yield;
+    }
   }
 }
 
-export type ReadonlyKeyStore = Omit<KeyStore, 'execute' | 'restoring'>;
+export type ReadonlyKeyStore = Omit<KeyStore, 'execute' | 'restoring' | 'advanceClock' | 'nextIndex' | 'freeing'>;

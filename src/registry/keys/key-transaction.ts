@@ -3,6 +3,17 @@ import { type KeyEntry, type KeyOperation, type KeysQuery, maxKeys } from '../..
 import { isOnTree, type StepFailure, type StepReport } from '../../model/keys/transactions.ts';
 import type { SortedEntries } from './sorted-entries.ts';
 
+/** What the `lock` step must know about the state outside the key store. */
+export interface LockRules {
+  /** Whether the pause after a restore is still running. */
+  readonly isPaused: boolean;
+  hasSession(id: string): boolean;
+}
+
+type Holding = Pick<KeyEntry, 'lockIndex' | 'session'>;
+
+const neverLocked: Holding = { lockIndex: 0 };
+
 /** Runs the steps of one transaction on the entries, and can undo them. Each step sees the effects of earlier steps. */
 export class KeyTransaction {
   readonly reports: StepReport[] = [];
@@ -13,10 +24,14 @@ export class KeyTransaction {
   readonly #undo: [KeysQuery, readonly KeyEntry[]][] = [];
   readonly #entries: SortedEntries;
   readonly #index: number;
+  readonly #rules: LockRules;
+  readonly #isDelayed: (key: string) => boolean;
   #foundEntries = 0;
 
   /** @param index the index that all changes of this transaction get */
-  constructor(entries: SortedEntries, index: number) {
+  constructor(entries: SortedEntries, index: number, rules: LockRules, isDelayed: (key: string) => boolean) {
+    this.#rules = rules;
+    this.#isDelayed = isDelayed;
     this.#entries = entries;
     this.#index = index;
   }
@@ -57,12 +72,36 @@ export class KeyTransaction {
         return (current?.modifyIndex ?? 0) === step.index
           ? this.#report(this.#store(step, current), position)
           : 'stale';
+      case 'lock':
+        return this.#lock(step, current, position);
+      case 'unlock':
+        if (current?.session !== step.session) return 'not-holder';
+        return this.#report(this.#store(step, current, { lockIndex: current.lockIndex }), position);
+      case 'check-session':
+        if (!current) return 'missing';
+        return current.session === step.session ? this.#report(current, position) : 'not-holder';
       case 'delete-cas':
         return current && current.modifyIndex !== step.index ? 'stale' : this.#delete(query);
       case 'delete':
       case 'delete-tree':
         return this.#delete(query);
     }
+  }
+
+  #lock(
+    step: Extract<KeyOperation, { verb: 'lock' | 'unlock' }>,
+    current: KeyEntry | undefined,
+    position: number,
+  ): StepFailure['cause'] | null {
+    const { key, session } = step;
+    const isValid = this.#rules.hasSession(session);
+    // Consul looks at the delay before the session. During the pause, a client must learn that its session has ended.
+    if (this.#rules.isPaused) return isValid ? 'lock-delay' : 'invalid-session';
+    if (this.#isDelayed(key)) return 'lock-delay';
+    if (!isValid) return 'invalid-session';
+    if (current?.session === session) return this.#report(this.#store(step, current), position);
+    if (current?.session !== undefined) return 'locked';
+    return this.#report(this.#store(step, current, { lockIndex: (current?.lockIndex ?? 0) + 1, session }), position);
   }
 
   #read(query: KeysQuery, position: number): 'too-many' | null {
@@ -72,16 +111,30 @@ export class KeyTransaction {
     return null;
   }
 
-  #report({ flags, createIndex, modifyIndex }: KeyEntry, position: number): null {
-    this.reports.push({ position, flags, createIndex, modifyIndex });
+  #report({ flags, createIndex, modifyIndex, lockIndex, session }: KeyEntry, position: number): null {
+    this.reports.push({ position, flags, createIndex, modifyIndex, lockIndex, ...(session && { session }) });
     return null;
   }
 
-  #store({ key, value, flags }: Pick<KeyEntry, 'key' | 'value' | 'flags'>, current: KeyEntry | undefined): KeyEntry {
-    if (current?.flags === flags && Buffer.compare(current.value, value) === 0) return current;
+  /** Locks are advisory, so a plain write succeeds on a locked key, and keeps its holder. */
+  #store(
+    { key, value, flags }: Pick<KeyEntry, 'key' | 'value' | 'flags'>,
+    current: KeyEntry | undefined,
+    { lockIndex, session }: Holding = current ?? neverLocked,
+  ): KeyEntry {
+    if (current?.flags === flags && current.session === session && Buffer.compare(current.value, value) === 0)
+      return current;
     const createIndex = current?.createIndex ?? this.#index;
     // The value is a view of a block of the log, and would keep that whole block in memory.
-    const entry = { key, value: copyOf(value), flags, createIndex, modifyIndex: this.#index };
+    const entry = {
+      key,
+      value: copyOf(value),
+      flags,
+      createIndex,
+      modifyIndex: this.#index,
+      lockIndex,
+      ...(session && { session }),
+    };
     const query = { key, isPrefix: false };
     this.#undo.push([query, this.#entries.replace(query, [entry])]);
     return entry;

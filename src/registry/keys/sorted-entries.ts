@@ -3,8 +3,11 @@ import type { KeyEntry, KeysQuery } from '../../model/keys/keys.ts';
 /** The estimated memory of an entry without its key and its value. Most of it belongs to the buffer of the value. */
 const bytesPerEntry = 400;
 
-export function memoryOfEntry({ key, value }: Pick<KeyEntry, 'key' | 'value'>): number {
-  return bytesPerEntry + 2 * key.length + value.length;
+/** A locked entry also has the id of its session, and a place in the index by session. */
+const bytesPerLock = 120;
+
+export function memoryOfEntry({ key, value, session }: Pick<KeyEntry, 'key' | 'value' | 'session'>): number {
+  return bytesPerEntry + 2 * key.length + value.length + (session === undefined ? 0 : bytesPerLock);
 }
 
 /** Orders keys by their UTF-8 bytes. JavaScript's own order differs: it puts surrogate pairs before U+E000 to U+FFFF. */
@@ -24,6 +27,7 @@ const rankOf = (unit: number): number => (unit >= 0xd800 && unit < 0xe000 ? unit
  */
 export class SortedEntries {
   #entries: KeyEntry[] = [];
+  readonly #keysBySession = new Map<string, Set<string>>();
   #bytes = 0;
 
   get size(): number {
@@ -37,6 +41,11 @@ export class SortedEntries {
   find(key: string): KeyEntry | undefined {
     const entry = this.#entries[this.#startOf(key)];
     return entry?.key === key ? entry : undefined;
+  }
+
+  /** Returns the keys that a session holds. Their order differs between members. */
+  heldBy(session: string): Iterable<string> {
+    return this.#keysBySession.get(session) ?? [];
   }
 
   /** Returns a list that later writes do not change. */
@@ -55,7 +64,7 @@ export class SortedEntries {
     if (last && compareKeys(last.key, entry.key) >= 0)
       throw new Error('The snapshot is damaged: a key is a duplicate or is out of order.');
     this.#entries.push(entry);
-    this.#bytes += memoryOfEntry(entry);
+    this.#enter(entry);
   }
 
   /**
@@ -68,9 +77,24 @@ export class SortedEntries {
     // A long list cannot be spread into arguments.
     if (entries.length <= 1) this.#entries.splice(start, end - start, ...entries);
     else this.#entries = this.#entries.slice(0, start).concat(entries, this.#entries.slice(end));
-    for (const entry of replaced) this.#bytes -= memoryOfEntry(entry);
-    for (const entry of entries) this.#bytes += memoryOfEntry(entry);
+    for (const entry of replaced) this.#leave(entry);
+    for (const entry of entries) this.#enter(entry);
     return replaced;
+  }
+
+  #enter(entry: KeyEntry): void {
+    const { key, session } = entry;
+    this.#bytes += memoryOfEntry(entry);
+    if (session !== undefined)
+      this.#keysBySession.set(session, (this.#keysBySession.get(session) ?? new Set<string>()).add(key));
+  }
+
+  #leave(entry: KeyEntry): void {
+    const { key, session } = entry;
+    this.#bytes -= memoryOfEntry(entry);
+    if (session === undefined) return;
+    const keys = this.#keysBySession.get(session);
+    if (keys?.delete(key) && keys.size === 0) this.#keysBySession.delete(session);
   }
 
   #rangeOf({ key, isPrefix }: KeysQuery): [start: number, end: number] {

@@ -8,7 +8,7 @@ import { parseJsonBody } from '../../http/json-body.ts';
 export const maxTransactionBytes = 2 * maxValueBytes;
 
 /** This is a record, so that the compiler notices a missing verb. */
-const isVerb: Readonly<Record<KeyOperation['verb'], true>> = {
+const isVerb: Readonly<Record<PlainVerb, true>> = {
   set: true,
   cas: true,
   get: true,
@@ -19,7 +19,8 @@ const isVerb: Readonly<Record<KeyOperation['verb'], true>> = {
   'delete-cas': true,
   'delete-tree': true,
 };
-const keyVerbs = Object.keys(isVerb) as readonly KeyOperation['verb'][];
+const keyVerbs = Object.keys(isVerb) as readonly PlainVerb[];
+type PlainVerb = Exclude<KeyOperation, { session: string }>['verb'];
 const sessionVerbs: readonly unknown[] = ['lock', 'unlock', 'check-session'];
 const stepKinds = ['KV', 'Node', 'Service', 'Check'] as const;
 const stepFields = ['Verb', 'Key', 'Value', 'Flags', 'Index', 'Session', 'Namespace', 'Partition'] as const;

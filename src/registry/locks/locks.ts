@@ -1,0 +1,163 @@
+import { type Sliced, slice } from '../../base/slices.ts';
+import type { LeaseCommand, LeaseResult } from '../../model/leases/lease-commands.ts';
+import type { LockKey } from '../../model/locks/locks.ts';
+import type { ExpiryItem, RenewedLease } from '../../model/machine.ts';
+import type { ReadonlyCatalog } from '../catalog/catalog.ts';
+import type { KeyStore } from '../keys/key-store.ts';
+import type { LockRules } from '../keys/key-transaction.ts';
+import {
+  type BareLease,
+  BareLeases,
+  type Counters,
+  type HandoverLease,
+  isRenewable,
+  textOfLock,
+} from './bare-leases.ts';
+import { ClaimTable } from './claim-table.ts';
+import { SessionTable } from './session-table.ts';
+
+/** After a restore, nothing is granted for this long on the lease clock, because a holder from after the backup may still run. */
+export const restorePauseMs = 30_000;
+
+/** The result of a renewal reports this life for a session that has no TTL. */
+const longestLifeMs = 86_400_000;
+
+/**
+ * The leases without an instance, and the locks that belong to them. Like the leases of instances, they are renewed by
+ * `heartbeats` and ended by `expire`. The entry that ends a lease also hands its locks on.
+ */
+export class Locks implements LockRules {
+  readonly leases: BareLeases;
+  readonly claims: ClaimTable;
+  readonly sessions: SessionTable;
+  readonly #counters: Counters;
+  readonly #handovers = new Map<string, number>();
+  #isPaused = false;
+
+  constructor(counters: Counters, keys: KeyStore, catalog: ReadonlyCatalog) {
+    this.#counters = counters;
+    this.leases = new BareLeases(counters);
+    this.claims = new ClaimTable(this.leases, counters, this);
+    this.sessions = new SessionTable(this.leases, counters, keys, catalog);
+  }
+
+  /** Whether the pause after a restore is still running. No lock may be granted, and no leader elected, during it. */
+  get isPaused(): boolean {
+    return this.#isPaused;
+  }
+
+  /** Returns a new fencing token. Tokens share the counter of the lease ids, which also grows across a restore. */
+  nextToken(): number {
+    return this.#counters.nextLeaseId++;
+  }
+
+  hasSession(id: string): boolean {
+    return this.sessions.find(id) !== undefined;
+  }
+
+  *execute(command: LeaseCommand): Sliced<LeaseResult> {
+    switch (command.type) {
+      case 'claim-lock':
+        return this.claims.claim(command);
+      case 'revoke-lock':
+        return { type: 'revoked', lock: this.claims.revoke(command) };
+      case 'create-session':
+        return this.sessions.create(command);
+      case 'release-claim':
+      case 'destroy-session': {
+        const lease = command.type === 'release-claim' ? this.claims.find(command) : this.sessions.find(command.id);
+        if (lease) yield* this.#ending(lease);
+        return { type: 'lease-ended', existed: lease !== undefined };
+      }
+    }
+  }
+
+  /** Returns `null` if the lease has ended or cannot be renewed. */
+  renew(leaseId: number): RenewedLease | null {
+    const lease = this.leases.get(leaseId);
+    if (!lease || !isRenewable(lease)) return null;
+    this.leases.restart(lease);
+    const life = (lease.lifeMs ?? longestLifeMs) / 1_000;
+    // Consul's clients renew at half of the TTL, and a session lives for twice its TTL.
+    const interval = life / (lease.kind === 'session' ? 4 : 3);
+    const ttl = { heartbeat_interval: interval, unhealthy_after: life, remove_after: life };
+    return { status: 'up', lastHeartbeatMs: this.#counters.wallMs, ttl };
+  }
+
+  /** @returns the lease that has ended, or `null` if the item names none, or was overtaken by a renewal */
+  *expiring({ leaseId, heartbeatIndex }: ExpiryItem): Sliced<BareLease | null> {
+    const lease = this.leases.get(leaseId);
+    if (lease?.renewedIndex !== heartbeatIndex) return null;
+    yield* this.#ending(lease);
+    return lease;
+  }
+
+  handoverOf(group: LockKey): HandoverLease | undefined {
+    const lease = this.leases.get(this.#handovers.get(textOfLock(group)) ?? 0);
+    return lease?.kind === 'handover' ? lease : undefined;
+  }
+
+  /** Begins a lease that cannot be renewed, and that ends `lifeMs` after the former leader's last heartbeat. */
+  beginHandover(former: Omit<HandoverLease, 'kind' | 'leaseId' | 'renewedIndex'>): void {
+    const { name, environment, id, token, lifeMs, renewedAtMs } = former;
+    this.endHandover(former);
+    const times = { ...this.leases.newTimes(), renewedAtMs, lifeMs };
+    this.leases.begin({ kind: 'handover', ...times, name, ...(environment && { environment }), id, token });
+    this.#handovers.set(textOfLock(former), times.leaseId);
+  }
+
+  endHandover(group: LockKey): void {
+    this.leases.delete(this.#handovers.get(textOfLock(group)) ?? 0);
+    this.#handovers.delete(textOfLock(group));
+  }
+
+  /** Restarts all leases after a cold start, because their holders could not renew them while the cluster was down. */
+  *restarting(): Sliced<void> {
+    for (const lease of this.leases.all()) {
+      this.leases.restart(lease);
+      if (slice.isOver()) yield;
+    }
+  }
+
+  /** Ends all leases of a restored backup, and begins the pause. */
+  *pausing(): Sliced<void> {
+    // The pause begins first, so that the end of one claim does not grant the lock to the next.
+    this.#isPaused = true;
+    for (const lease of this.leases.all()) {
+      if (lease.kind === 'pause') this.leases.delete(lease.leaseId);
+      else yield* this.#ending(lease);
+      yield;
+    }
+    this.leases.begin({ kind: 'pause', ...this.leases.newTimes(), lifeMs: restorePauseMs });
+  }
+
+  /** Fills empty tables from a snapshot. */
+  *restoring(leases: readonly BareLease[]): Sliced<void> {
+    let lastId = 0;
+    for (const lease of leases) {
+      if (lease.leaseId <= lastId || lease.leaseId >= this.#counters.nextLeaseId)
+        throw new Error(`The snapshot is damaged: lease ${lease.leaseId} is a duplicate or is out of order.`);
+      lastId = lease.leaseId;
+      this.leases.put(lease);
+      if (lease.kind === 'claim') this.claims.index(lease);
+      else if (lease.kind === 'session') this.sessions.add(lease);
+      else if (lease.kind === 'handover') this.#handovers.set(textOfLock(lease), lease.leaseId);
+      else this.#isPaused = true;
+      if (slice.isOver()) yield;
+    }
+  }
+
+  *#ending(lease: BareLease): Sliced<void> {
+    if (lease.kind === 'claim') this.claims.end(lease);
+    else if (lease.kind === 'session') yield* this.sessions.ending(lease);
+    else if (lease.kind === 'handover') this.endHandover(lease);
+    else {
+      this.leases.delete(lease.leaseId);
+      this.#isPaused = false;
+      for (const waiting of this.leases.all()) {
+        if (waiting.kind === 'claim') this.claims.grant(waiting);
+        yield;
+      }
+    }
+  }
+}

@@ -1,0 +1,139 @@
+import type { Sliced } from '../../base/slices.ts';
+import {
+  maxLockDelayMs,
+  maxSessions,
+  memoryOfSession,
+  type Session,
+  type SessionCheck,
+} from '../../model/keys/sessions.ts';
+import type { CreateSessionCommand, SessionResult } from '../../model/leases/lease-commands.ts';
+import type { InstanceKey } from '../../model/service.ts';
+import type { ReadonlyCatalog } from '../catalog/catalog.ts';
+import type { KeyStore } from '../keys/key-store.ts';
+import type { BareLeases, Counters, SessionLease } from './bare-leases.ts';
+
+const textOfInstance = ({ name, id }: InstanceKey): string => `${name}/${id}`;
+
+/** Consul's sessions. They take their indexes from the key store, as they share one counter with the keys in Consul. */
+export class SessionTable {
+  readonly #leases: BareLeases;
+  readonly #counters: Counters;
+  readonly #keys: KeyStore;
+  readonly #catalog: ReadonlyCatalog;
+  readonly #leaseIds = new Map<string, number>();
+  /** The ids of the sessions that depend on a check of each instance, oldest first. */
+  readonly #byInstance = new Map<string, Set<string>>();
+  /** The instances in `#byInstance` that the current entry has changed. */
+  readonly #changed = new Set<string>();
+  #bytes = 0;
+  /** The index of the last creation or end of a session, or 0 if there has been none. */
+  lastIndex = 0;
+
+  constructor(leases: BareLeases, counters: Counters, keys: KeyStore, catalog: ReadonlyCatalog) {
+    this.#leases = leases;
+    this.#counters = counters;
+    this.#keys = keys;
+    this.#catalog = catalog;
+  }
+
+  get used(): { readonly sessions: number; readonly bytes: number } {
+    return { sessions: this.#leaseIds.size, bytes: this.#bytes };
+  }
+
+  /** The index that a read of sessions shows. It is never 0. */
+  get index(): number {
+    return Math.max(this.lastIndex, this.#keys.firstIndex);
+  }
+
+  find(id: string): SessionLease | undefined {
+    const lease = this.#leases.get(this.#leaseIds.get(id) ?? 0);
+    return lease?.kind === 'session' ? lease : undefined;
+  }
+
+  /** Returns the sessions with the oldest first. Later entries do not change the list. */
+  all(): Session[] {
+    const sessions: Session[] = [];
+    for (const lease of this.#leases.all()) if (lease.kind === 'session') sessions.push(lease.session);
+    return sessions;
+  }
+
+  create({ session: request, maxBytes }: CreateSessionCommand): SessionResult {
+    const existing = this.find(request.id);
+    if (existing) return { type: 'session', outcome: 'done', createIndex: existing.session.createIndex };
+    for (const [position, check] of request.checks.entries()) {
+      const outcome = this.#problemOf(check);
+      if (outcome) return { type: 'session', outcome, position };
+    }
+    if (this.#leaseIds.size >= maxSessions) return { type: 'session', outcome: 'full', limit: 'count' };
+    if (this.#bytes + memoryOfSession(request) > maxBytes) return { type: 'session', outcome: 'full', limit: 'bytes' };
+    const createIndex = this.#announce(request.id);
+    const session = { ...request, createIndex };
+    const lease: SessionLease = { kind: 'session', ...this.#leases.newTimes(), lifeMs: request.lifeMs, session };
+    this.#leases.begin(lease);
+    this.add(lease);
+    return { type: 'session', outcome: 'done', createIndex };
+  }
+
+  /** Enters a stored lease into the indexes. */
+  add({ leaseId, session }: SessionLease): void {
+    if (this.#leaseIds.has(session.id)) throw new Error('The snapshot is damaged: a session is a duplicate.');
+    this.#leaseIds.set(session.id, leaseId);
+    this.#bytes += memoryOfSession(session);
+    for (const text of session.checks.map(textOfInstance))
+      this.#byInstance.set(text, (this.#byInstance.get(text) ?? new Set<string>()).add(session.id));
+  }
+
+  /** Ends a session, and releases or deletes its keys. */
+  *ending({ leaseId, session }: SessionLease): Sliced<void> {
+    const { id, behavior, lockDelayNs } = session;
+    this.#leases.delete(leaseId);
+    this.#leaseIds.delete(id);
+    this.#bytes -= memoryOfSession(session);
+    for (const text of session.checks.map(textOfInstance)) {
+      const ids = this.#byInstance.get(text);
+      if (ids?.delete(id) && ids.size === 0) this.#byInstance.delete(text);
+    }
+    this.#announce(id);
+    const delayMs = Math.min(Math.ceil(lockDelayNs / 1e6), maxLockDelayMs);
+    const delayedUntilMs = delayMs > 0 ? this.#counters.leaseMs + delayMs : null;
+    yield* this.#keys.freeing(id, behavior, delayedUntilMs, (key) => this.#leases.changes.push({ type: 'key', key }));
+  }
+
+  /** Notes that an instance has changed or was removed. `settling` must follow in the same entry. */
+  instanceChanged(instance: InstanceKey): void {
+    if (this.#byInstance.size === 0) return;
+    const text = textOfInstance(instance);
+    if (this.#byInstance.has(text)) this.#changed.add(text);
+  }
+
+  get isSettled(): boolean {
+    return this.#changed.size === 0;
+  }
+
+  /** Ends the sessions whose checks the current entry has removed or made critical. */
+  *settling(): Sliced<void> {
+    for (const text of this.#changed) {
+      for (const id of this.#byInstance.get(text) ?? []) {
+        const lease = this.find(id);
+        if (lease?.session.checks.some((check) => this.#problemOf(check))) yield* this.ending(lease);
+        yield;
+      }
+    }
+    this.#changed.clear();
+  }
+
+  #problemOf({ name, id, check }: SessionCheck): 'missing-check' | 'critical-check' | null {
+    const instance = this.#catalog.entry(name, id)?.instance;
+    const state = instance?.checks?.[instance.registration.checks?.findIndex((each) => each.id === check) ?? -1];
+    if (!state) return 'missing-check';
+    return state.status === 'critical' ? 'critical-check' : null;
+  }
+
+  #announce(id: string): number {
+    this.#leases.changes.push({ type: 'session', id });
+    this.lastIndex = this.#keys.nextIndex();
+    return this.lastIndex;
+  }
+}
+
+export type ReadonlySessionTable = Pick<SessionTable, 'used' | 'index' | 'find' | 'all'>;
