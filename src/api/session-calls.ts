@@ -1,0 +1,126 @@
+/** This file has the work of the operations on Consul's sessions: it checks rights, and finds nodes and checks. */
+
+import { randomUUID } from 'node:crypto';
+import { type CompatService, consulKey } from '../model/compat.ts';
+import { nodeView } from '../model/consul/node-view.ts';
+import { nodeCheck, type SessionBody, termsOf } from '../model/consul/session-body.ts';
+import { RegistryError } from '../model/errors.ts';
+import { mayWriteKey } from '../model/keys/key-rights.ts';
+import type { FoundSessions, Session, SessionCheck, SessionGuard, SessionService } from '../model/keys/sessions.ts';
+import type { ServedOptions } from '../model/service.ts';
+import type { Identity } from './access/identity.ts';
+import type { CompatOptions } from './api-options.ts';
+import type { Permissions, Services } from './operation-context.ts';
+
+export interface SessionInput extends SessionBody {
+  /** The agent of the caller, within which the ids of checks are unique. */
+  readonly agent: string;
+}
+
+/** @throws RegistryError `validation_error` if a value is not allowed, or if the node or a check is unknown */
+export async function createSession(
+  services: Services,
+  input: SessionInput,
+  options: ServedOptions,
+  { identity }: Permissions,
+): Promise<Session> {
+  const { service, sessions, nodeId } = compatOf(services);
+  const terms = termsOf(input);
+  const node = input.node || nodeId;
+  const isOwnNode = [nodeId, input.agent].some((name) => name.toLowerCase() === node.toLowerCase());
+  if (!isOwnNode) await requireNode(services, node, options);
+  const agents = isOwnNode ? [input.agent] : [node.toLowerCase(), input.agent];
+  const checks = await Promise.all(
+    input.checkIds.filter((id) => id !== nodeCheck).map((id) => findCheck(service, agents, id, options)),
+  );
+  const nodeChecks = input.checkIds.filter((id) => id === nodeCheck);
+  const request = { id: randomUUID(), ...terms, node, nodeChecks, checks, creator: creatorOf(identity) };
+  return sessions.create(request, options);
+}
+
+/** A client learns the name of its node from `agent/self` of any member, or from the catalog. */
+async function requireNode(services: Services, node: string, options: ServedOptions): Promise<void> {
+  const name = node.toLowerCase();
+  const { value } = await compatOf(services).service.listing({ of: 'registrations' }, nodeView(name), options);
+  if (value.length > 0) return;
+  const { members } = await services.cluster.status(options);
+  if (members.some(({ id }) => id.toLowerCase() === name)) return;
+  throw new RegistryError(
+    'validation_error',
+    `Missing node registration for ${JSON.stringify(node.slice(0, 100))}. Omit Node, or name a member or a node of the catalog.`,
+  );
+}
+
+async function findCheck(
+  service: CompatService,
+  agents: readonly string[],
+  check: string,
+  options: ServedOptions,
+): Promise<SessionCheck> {
+  for (const agent of agents) {
+    const instance = await service.find(consulKey(agent, 'check', check), options);
+    if (instance) return { name: instance.registration.name, id: instance.registration.id, check, shownId: check };
+  }
+  throw new RegistryError(
+    'validation_error',
+    `Missing check ${JSON.stringify(check.slice(0, 600))} registration. Register the check with its service first, from the same machine.`,
+  );
+}
+
+/** @returns `null` if the session has ended */
+export function renewSession(
+  services: Services,
+  id: string,
+  options: ServedOptions,
+  caller: Permissions,
+): Promise<Session | null> {
+  return compatOf(services).sessions.renew(id, guardFor(caller, 'renew'), options);
+}
+
+export function destroySession(
+  services: Services,
+  id: string,
+  options: ServedOptions,
+  caller: Permissions,
+): Promise<void> {
+  return compatOf(services).sessions.destroy(id, guardFor(caller, 'destroy'), options);
+}
+
+export function readSessions(
+  services: Services,
+  query: { readonly id?: string; readonly node?: string },
+  options: ServedOptions,
+  caller: Permissions,
+): Promise<FoundSessions> {
+  const { admin, read_keys, write_keys } = caller.identity;
+  if (!admin && !read_keys?.length && !write_keys?.length) {
+    throw caller.refusalTo('read sessions, which needs a right on keys');
+  }
+  return compatOf(services).sessions.read(query, options);
+}
+
+/**
+ * The id of a session is no secret, because each locked key shows it. So a caller other than the creator needs the right
+ * to write all keys that the session holds. That also keeps a session alive when its program gets a new token.
+ */
+function guardFor(caller: Permissions, action: 'renew' | 'destroy'): SessionGuard {
+  const { identity } = caller;
+  return ({ creator }, heldKeys) => {
+    if (identity.admin || creator === creatorOf(identity)) return;
+    let holdsKeys = false;
+    for (const key of heldKeys) {
+      if (!mayWriteKey(identity, key)) throw caller.refusalTo(`${action} a session that locks keys of other prefixes`);
+      holdsKeys = true;
+    }
+    if (!holdsKeys && action === 'destroy') throw caller.refusalTo('destroy a session that another token has created');
+  };
+}
+
+function creatorOf({ kind, name }: Identity): string {
+  return kind === 'anonymous' ? '' : name;
+}
+
+function compatOf({ compat }: Services): CompatOptions & { readonly sessions: SessionService } {
+  if (compat?.sessions) return { ...compat, sessions: compat.sessions };
+  throw new RegistryError('not_found', 'A gateway has no sessions. Send the request to a member.');
+}
