@@ -2,6 +2,8 @@ import { completeLimits } from '../../src/api/api-options.ts';
 import { maxReasonCharacters } from '../../src/model/causes/reasons.ts';
 import { maxMissing } from '../../src/model/dependencies.ts';
 import { maxKeyBytes, maxKeys, maxOperationsPerTransaction, maxValueBytes } from '../../src/model/keys/keys.ts';
+import { maxSessions } from '../../src/model/keys/sessions.ts';
+import { claimTtl, maxClaims, maxClaimsPerLock, maxOwnerCharacters } from '../../src/model/locks/locks.ts';
 import { maxWeight } from '../../src/model/maintenance.ts';
 import { maxLimit } from '../../src/model/queries/query-parameters.ts';
 import { maxMetadataConditions, maxServices, maxTags, maxWaitMs } from '../../src/model/queries/query-schemas.ts';
@@ -35,11 +37,18 @@ export function limitsTable(): string {
     ["a key of Consul's API", `${size(maxKeyBytes)} for its name, ${size(maxValueBytes)} for its value`],
     ['a transaction of keys', `${maxOperationsPerTransaction} operations, ${size(maxValueBytes)} for all values`],
     ['keys in the cluster', count(maxKeys)],
+    ['sessions in the cluster', count(maxSessions)],
+    ['name of a lock', 'the same as for a service'],
+    [
+      'a claim on a lock',
+      `a ttl of ${claimTtl.min} to ${count(claimTtl.max)} s, an owner of ${maxOwnerCharacters} characters`,
+    ],
+    ['claims', `${count(maxClaimsPerLock)} on one lock, ${count(maxClaims)} in the cluster`],
     ['request body', size(api.bodyBytes)],
     ['a batch of heartbeats', `${count(api.heartbeatsPerRequest)} entries, ${size(api.heartbeatsBodyBytes)}`],
     ['time to send a request', time(api.receiveTimeoutMs)],
     ['a filter', `${maxServices} services, ${maxTags} tags, ${maxMetadataConditions} metadata keys`],
-    ['a page of instances', count(maxLimit)],
+    ['a page of instances or locks', count(maxLimit)],
     ['a long poll', time(maxWaitMs)],
     ['missing services in the dependency graph', count(maxMissing)],
     ['an idempotency key is remembered for', `${time(requestMemoryMs)}, or ${count(requestMemoryMax)} writes`],

@@ -7,6 +7,7 @@ import { errorTable } from '../../src/api/error-table.ts';
 import { memberGauges } from '../../src/api/metrics/member-gauges.ts';
 import { PrometheusMetrics } from '../../src/api/metrics/metrics.ts';
 import { type Endpoint, groups } from '../../src/api/rest/contract/endpoint.ts';
+import * as lockOperations from '../../src/api/rest/contract/lock-operations.ts';
 import * as otherOperations from '../../src/api/rest/contract/other-operations.ts';
 import * as readOperations from '../../src/api/rest/contract/read-operations.ts';
 import * as tokenOperations from '../../src/api/rest/contract/token-operations.ts';
@@ -86,6 +87,7 @@ function routes(): string {
     ...readOperations,
     ...otherOperations,
     ...tokenOperations,
+    ...lockOperations,
   });
   const rows = Object.keys(groups)
     .flatMap((group) => operations.filter((operation) => operation.group === group))

@@ -8,6 +8,7 @@ import type { CheckDefinition, ServiceDefinition } from '../model/consul/definit
 import { RegistryError } from '../model/errors.ts';
 import type { ServiceLookup } from '../model/gateway.ts';
 import type { HistoryQuery } from '../model/history.ts';
+import type { LocksQuery } from '../model/locks/locks.ts';
 import type { SearchQuery } from '../model/overview.ts';
 import type { InstanceUpdate, RegistrationBody, WatchEvent } from '../model/records.ts';
 import type {
@@ -21,7 +22,7 @@ import type {
 } from '../model/service.ts';
 import type { TokenService } from '../model/tokens.ts';
 import { parseRequest, parseTokenRequest, tokenName } from '../model/validation/token-request.ts';
-import type { Right } from './access/access.ts';
+import type { Right, Subject } from './access/access.ts';
 import type { AuditRule } from './access/audit-trail.ts';
 import { nameIn } from './access/grants.ts';
 import { actorOf, toIdentityRecord } from './access/identity.ts';
@@ -33,6 +34,7 @@ import { lookUpEach } from './batch-lookup.ts';
 import { ConsulAgent } from './consul-agent.ts';
 import { extendAll, memoryOfBatch, renewAll, renewOne } from './heartbeats.ts';
 import { memoryOfSteps, readKeys, transact } from './key-calls.ts';
+import { awaitClaim, locksOf } from './lock-calls.ts';
 import type { Permissions, Services } from './operation-context.ts';
 import { parseAuditQuery, parseInvitationRequest } from './operator-requests.ts';
 import { warningsFor, warningsForUpdate } from './registration-warnings.ts';
@@ -43,6 +45,8 @@ const bytesPerMcpServer = 64 * 1024;
 interface Work<In, Out> {
   /** The lane of the budget in which the operation runs. A long poll moves to the lane `watch`. */
   readonly lane: CallLane;
+  /** What the `name` in the input of a write names, for the wording of a refusal. The default is a service. */
+  readonly subject?: Subject;
   /** Estimates the memory that a write needs in addition to its input. */
   workBytes?(input: In): number;
   /**
@@ -95,6 +99,12 @@ const probe = inLane('none', 'monitoring');
 const admin = audited('admin');
 const backup = audited('backup');
 
+/** Defines a write to a lock. The caller's right to write applies to the lock's name as it does to a service's name. */
+const ofLock = <Out>(run: Work<unknown, Out>['run'], inItsLane = write): Operation<unknown, Out> => ({
+  ...inItsLane(run),
+  subject: 'lock',
+});
+
 /**
  * Defines a write of Consul's API. Such a request may name only an id, so `ConsulAgent` first finds the instance, and
  * then checks that the caller may change its service.
@@ -133,6 +143,13 @@ export const operations = {
   heartbeat: renewal(renewOne),
   heartbeats: { ...renewal(renewAll), workBytes: memoryOfBatch },
   extendLeases: renewal(extendAll),
+
+  claimLock: ofLock((services, input, options) => locksOf(services).claim(input, options)),
+  renewClaim: ofLock((services, input, options) => locksOf(services).renew(input, options), renewal),
+  releaseClaim: ofLock((services, input, options) => locksOf(services).release(input, options)),
+  revokeLock: ofLock((services, input, options) => locksOf(services).revoke(input, options)),
+  awaitClaim: watch(awaitClaim),
+  locks: read((services, query: LocksQuery, options) => locksOf(services).list(query, options)),
 
   registerConsulService: ofAgent<{ service: ServiceDefinition; keepsChecks: boolean }>(
     (agent, { service, keepsChecks }) => agent.register(service, keepsChecks),

@@ -315,7 +315,7 @@ export class Call implements Permissions {
   }
 
   refusalToChange(target: unknown): RegistryError | null {
-    const refusal = this.#pipeline.services.access.refusalToChange(this.#identity, target);
+    const refusal = this.#pipeline.services.access.refusalToChange(this.#identity, target, this.#operation?.subject);
     return refusal && this.#rejected(refusal);
   }
 

@@ -21,6 +21,8 @@ import { Parts } from './parts.ts';
 import { receive, receiveOwn } from './peer-inbox.ts';
 import type { LocalKeys } from './service/local-keys.ts';
 import type { LocalRegistry } from './service/local-registry.ts';
+import type { LocalLocks } from './service/locks/local-locks.ts';
+import type { LocalSessions } from './service/locks/local-sessions.ts';
 import { loadData } from './start-up.ts';
 import type { LocalCluster } from './status/local-cluster.ts';
 import type { RecentClients } from './status/recent-clients.ts';
@@ -43,6 +45,8 @@ export class Member {
   readonly registry: LocalRegistry;
   readonly audit: AuditService;
   readonly keys: LocalKeys;
+  readonly locks: LocalLocks;
+  readonly sessions: LocalSessions;
   readonly cluster: LocalCluster;
   readonly quotas: Quotas;
   readonly rejectedHeartbeats: RecentClients;
@@ -134,6 +138,8 @@ export class Member {
     this.registry = this.#parts.local;
     this.audit = this.#parts.local.audit;
     this.keys = this.#parts.keys;
+    this.locks = this.#parts.locks;
+    this.sessions = this.#parts.sessions;
     this.cluster = this.#parts.localCluster;
     this.quotas = this.#parts.quotas;
     this.rejectedHeartbeats = this.#parts.rejectedHeartbeats;
@@ -151,7 +157,7 @@ export class Member {
 
   /** The number of watches and long polls that this member serves. */
   get watchers(): number {
-    return this.#parts.watches.watchers + this.keys.waiters.size;
+    return this.#parts.waiters.reduce((sum, { size }) => sum + size, this.#parts.watches.watchers);
   }
 
   /** Whether a member of this cluster has or had this name. */

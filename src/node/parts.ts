@@ -24,8 +24,11 @@ import { FoundingDriver } from './membership/founding-driver.ts';
 import { LevelKeeper } from './membership/level-keeper.ts';
 import { MembershipKeeper } from './membership/membership-keeper.ts';
 import { OperatorRequests } from './membership/operator-requests.ts';
+import type { KeyWaiters } from './service/key-waiters.ts';
 import { LocalKeys } from './service/local-keys.ts';
 import { LocalRegistry } from './service/local-registry.ts';
+import { LocalLocks } from './service/locks/local-locks.ts';
+import { LocalSessions } from './service/locks/local-sessions.ts';
 import { WatchHub } from './service/watch-hub.ts';
 import { AdviceLog } from './status/advice-log.ts';
 import { LoadMeter } from './status/load-meter.ts';
@@ -54,6 +57,10 @@ export class Parts implements StateMachine {
   readonly historyCopier: HistoryCopier | undefined;
   readonly local: LocalRegistry;
   readonly keys: LocalKeys;
+  readonly locks: LocalLocks;
+  readonly sessions: LocalSessions;
+  /** The calls that wait for keys, claims and sessions. */
+  readonly waiters: readonly KeyWaiters[];
   readonly localCluster: LocalCluster;
   readonly adviceLog: AdviceLog;
   readonly load: LoadMeter;
@@ -103,6 +110,9 @@ export class Parts implements StateMachine {
     const { slowGateways } = this;
     this.local = new LocalRegistry(context, { slowGateways, log, founding, pauses, levels, watches, quotas, checks });
     this.keys = new LocalKeys(context, { log, founding, pauses, levels, quotas });
+    this.locks = new LocalLocks(context, { log, founding, pauses, levels, quotas });
+    this.sessions = new LocalSessions(context, { log, founding, pauses, levels, quotas });
+    this.waiters = [this.keys.waiters, this.locks.waiters, this.sessions.waiters];
     this.operators = new OperatorRequests(context, { founding, registry: this.local, cluster: this.localCluster });
     this.adviceLog = new AdviceLog(() => adviceOf(this.localCluster.alerts), logger);
   }
@@ -144,7 +154,9 @@ export class Parts implements StateMachine {
   #noticeLocks(): void {
     for (const change of this.#context.state.takeLockChanges()) {
       if (change.type === 'lease-begun') this.leases.begun(change.lease);
-      else if (change.type === 'key') this.keys.waiters.changed({ key: change.key, isPrefix: false });
+      else if (change.type === 'claim') this.locks.changed(change);
+      else if (change.type === 'session') this.sessions.changed(change.id);
+      else this.keys.waiters.changed({ key: change.key, isPrefix: false });
     }
   }
 
@@ -175,13 +187,13 @@ export class Parts implements StateMachine {
   /** Ends the watches and blocking reads that may miss changes. See `WatchHub.cutOff`. */
   cutOffReaders(isForGood = false): void {
     this.watches.cutOff(isForGood);
-    this.keys.waiters.cutOff(isForGood);
+    for (const waiters of this.waiters) waiters.cutOff(isForGood);
   }
 
   /** Ends all watches and blocking reads with `error`, and rejects new ones with it. */
   closeReaders(error: RegistryError): void {
     this.watches.close(error);
-    this.keys.waiters.close(error);
+    for (const waiters of this.waiters) waiters.close(error);
   }
 
   async restore(): Promise<void> {
@@ -190,6 +202,8 @@ export class Parts implements StateMachine {
     this.watches.clusterChanged();
     this.local.restored();
     this.keys.restored();
+    this.locks.restored();
+    this.sessions.restored();
     this.checks.restored();
     this.#context.environment.logger.info({ index: this.appliedIndex }, 'restored a snapshot received from the leader');
   }

@@ -46,6 +46,7 @@ export async function serveGateway(
   const rest = createRestServer({
     registry: client,
     cluster: client,
+    locks: client.servedLocks,
     // The gateway checks no tokens. It forwards them, and the members check them.
     authToken: null,
     passTokenOn: true,

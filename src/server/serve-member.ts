@@ -17,6 +17,8 @@ import type { MemberOptions } from '../config/options.ts';
 import { anonymousOf } from '../config/security.ts';
 import { EventArchive } from '../history/archive/event-archive.ts';
 import { migrate } from '../migration/migrate.ts';
+import { maxSessions } from '../model/keys/sessions.ts';
+import { maxClaims } from '../model/locks/locks.ts';
 import { BackupSchedule } from '../node/backup/backup-schedule.ts';
 import { deregisterFormerMembers } from '../node/backup/former-members.ts';
 import { restoreFileIn } from '../node/backup/restore-file.ts';
@@ -150,6 +152,7 @@ export async function serveMember(
   const apis = {
     registry: member.registry,
     cluster: member.cluster,
+    locks: member.locks,
     authToken: options.authTokens,
     anonymous: anonymousOf(options),
     tokens: member.registry.tokens,
@@ -211,7 +214,8 @@ export async function serveMember(
 }
 
 export function compatOf(member: Member, { nodeId, datacenter, consulIds, dnsPort }: MemberOptions): CompatOptions {
-  return { service: member.registry.compat, keys: member.keys, nodeId, datacenter, consulIds, dnsPort };
+  const { keys, sessions } = member;
+  return { service: member.registry.compat, keys, sessions, nodeId, datacenter, consulIds, dnsPort };
 }
 
 /**
@@ -275,5 +279,13 @@ function gaugesOf(member: Member): Record<string, number> {
     stored_key_bytes: member.keys.used.bytes,
     max_keys: member.keys.quota.keys,
     max_key_bytes: member.keys.quota.bytes,
+    consul_sessions: member.sessions.used.sessions,
+    consul_session_bytes: member.sessions.used.bytes,
+    max_consul_sessions: maxSessions,
+    locks: member.locks.used.locks,
+    lock_claims: member.locks.used.claims,
+    max_lock_claims: maxClaims,
+    lock_claim_bytes: member.locks.used.bytes,
+    max_lease_bytes: member.quotas.leaseBytes,
   };
 }

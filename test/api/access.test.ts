@@ -70,18 +70,18 @@ test.each<{ right: Right; names: string; rest: string; grpc: string }>([
   {
     right: 'write',
     names:
-      'deregister deregisterConsulCheck deregisterConsulNode deregisterConsulService drainConsulService extendLeases heartbeat heartbeats register registerConsulCheck registerConsulService setMaintenance update updateConsulCheck',
-    rest: 'deregisterInstance heartbeat heartbeatInstance heartbeats registerInstance setMaintenance updateInstance',
-    grpc: 'Deregister ExtendLeases Heartbeat HeartbeatStream Heartbeats Register SetMaintenance Update',
+      'claimLock deregister deregisterConsulCheck deregisterConsulNode deregisterConsulService drainConsulService extendLeases heartbeat heartbeats register registerConsulCheck registerConsulService releaseClaim renewClaim revokeLock setMaintenance update updateConsulCheck',
+    rest: 'claimLock deregisterInstance heartbeat heartbeatInstance heartbeats registerInstance releaseClaim renewClaim revokeLock setMaintenance updateInstance',
+    grpc: 'Claim Deregister ExtendLeases Heartbeat HeartbeatStream Heartbeats Register ReleaseClaim RenewClaim RevokeLock SetMaintenance Update',
   },
   {
     right: 'read',
     names:
-      'capabilities catalog dependencies figures health history instances instancesOfEach list listing mcpMessage metrics overview readKeys readKeysAtomically search stateHash status watch watchers whoAmI why',
+      'awaitClaim capabilities catalog dependencies figures health history instances instancesOfEach list listing locks mcpMessage metrics overview readKeys readKeysAtomically search stateHash status watch watchers whoAmI why',
     rest:
-      'findCapabilities getCatalog getCluster getDependencies getDependencyGraph getDependents getFigures getHealth getHistory getInstance ' +
-      'getMetrics getOverview getPrometheusTargets getService getServiceInstances getWatchers listInstances search watch whoAmI why',
-    grpc: 'Figures FindCapabilities GetCatalog GetDependencies GetHistory GetOverview GetService GetServices Health ListServices Search Status Watch Watchers WhoAmI Why',
+      'awaitClaim findCapabilities getCatalog getCluster getDependencies getDependencyGraph getDependents getFigures getHealth getHistory getInstance ' +
+      'getMetrics getOverview getPrometheusTargets getService getServiceInstances getWatchers listInstances listLocks search watch whoAmI why',
+    grpc: 'AwaitClaim Figures FindCapabilities GetCatalog GetDependencies GetHistory GetOverview GetService GetServices Health ListLocks ListServices Search Status Watch Watchers WhoAmI Why',
   },
   {
     right: 'none',

@@ -8,6 +8,7 @@ import { ownServices } from '../../src/api/grpc/server.ts';
 import type { Operation } from '../../src/api/operations.ts';
 import { Pipeline } from '../../src/api/pipeline.ts';
 import type { Endpoint } from '../../src/api/rest/contract/endpoint.ts';
+import * as lockEndpoints from '../../src/api/rest/contract/lock-operations.ts';
 import * as otherEndpoints from '../../src/api/rest/contract/other-operations.ts';
 import * as readEndpoints from '../../src/api/rest/contract/read-operations.ts';
 import * as tokenEndpoints from '../../src/api/rest/contract/token-operations.ts';
@@ -21,6 +22,7 @@ export const endpoints: readonly Endpoint[] = Object.values({
   ...readEndpoints,
   ...otherEndpoints,
   ...tokenEndpoints,
+  ...lockEndpoints,
 });
 
 const unused = { registry: new FakeRegistry(), cluster: new FakeRegistry(), logger: pino({ level: 'silent' }) };
@@ -44,11 +46,15 @@ interface Target {
   readonly id: string;
 }
 
+export const claimId = 'the-id-of-a-claim';
+
 /** Without a prefix. */
 export function pathOf({ id, path }: Endpoint, target: Target): string {
   return (
-    path.replace('{name}', target.name).replace(/\{\w+\}/, target.id) +
-    ({ search: '?q=b', findCapabilities: '?task=b' }[id] ?? '')
+    path
+      .replace('{name}', target.name)
+      .replace('claims/{id}', `claims/${claimId}`)
+      .replace(/\{\w+\}/, target.id) + ({ search: '?q=b', findCapabilities: '?task=b' }[id] ?? '')
   );
 }
 
@@ -66,5 +72,5 @@ export function messageFor(method: string, target: Target): object {
     Watchers: { service: target.name },
     ServerReflectionInfo: { listServices: '*' },
   };
-  return messages[method] ?? { ...target, instances: [target] };
+  return messages[method] ?? { ...target, claim_id: claimId, instances: [target] };
 }

@@ -6,6 +6,7 @@ import { createGrpcServer } from '../../src/api/grpc/server.ts';
 import { PrometheusMetrics } from '../../src/api/metrics/metrics.ts';
 import { createRestServer } from '../../src/api/rest/server.ts';
 import { GatewayCalls } from '../../src/server/gateway/gateway-calls.ts';
+import { fakeLocks } from './fake-locks.ts';
 import { FakeRegistry } from './fake-registry.ts';
 
 export type TestServerSettings = Partial<
@@ -66,7 +67,7 @@ export function operatorFor(clusterSecrets: readonly string[] | null, asked: str
 function optionsFor(fake: FakeRegistry, metrics: PrometheusMetrics, settings: TestServerSettings): ApiOptions {
   metrics.watchServices(fake);
   const common = { registry: fake, cluster: fake, authToken: null, passTokenOn: false, logger: silent, metrics };
-  return { ...common, operator: operatorFor(null), ...settings };
+  return { ...common, locks: fakeLocks(fake.seen), operator: operatorFor(null), ...settings };
 }
 
 export async function startGrpc(settings: TestServerSettings = {}, fake = new FakeRegistry()): Promise<GrpcTestServer> {
@@ -100,6 +101,7 @@ export async function startInFront(
   const rest = createRestServer({
     registry: client,
     cluster: client,
+    locks: client.servedLocks,
     logger: silent,
     metrics,
     ...settings,

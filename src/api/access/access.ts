@@ -16,6 +16,9 @@ import type { Identity } from './identity.ts';
 /** What a caller needs for an operation. `none` stays open whatever the configuration. */
 export type Right = 'none' | 'read' | 'write' | 'write-keys' | 'backup' | 'admin';
 
+/** The kinds of things to whose names the `write` patterns of a token apply. */
+export type Subject = 'service' | 'lock';
+
 /** Whether a right is one of those for operators. The audit records every operation that needs such a right. */
 export function isOperatorRight(right: Right): right is 'backup' | 'admin' {
   return right === 'backup' || right === 'admin';
@@ -105,11 +108,11 @@ export class Access {
    * Returns why this identity must not change the target, or `null` if it may.
    * @param target a registration or another request body, not yet validated
    */
-  refusalToChange(identity: Identity, target: unknown): RegistryError | null {
+  refusalToChange(identity: Identity, target: unknown, subject: Subject = 'service'): RegistryError | null {
     const name = nameIn(target);
     // A target without a name needs no refusal here, because the validation rejects it.
     if (name === undefined) return null;
-    if (name === membersService) {
+    if (name === membersService && subject === 'service') {
       return new RegistryError(
         'forbidden',
         `Only members of the cluster can register, renew or deregister instances of the service "${membersService}". Use another service name.`,
@@ -117,7 +120,7 @@ export class Access {
       );
     }
     if (mayChange(identity, name)) return null;
-    return lacksRight(identity, 'change this service', { field: 'name', value: name.slice(0, 100) });
+    return lacksRight(identity, `change this ${subject}`, { field: 'name', value: name.slice(0, 100) });
   }
 
   /** The second step of `check`, which throws unless the identity is valid and has the right. */

@@ -25,6 +25,8 @@ export interface Translation {
   readonly limitBytes?: number;
   /** Inspects a message before it is decoded, and throws a RegistryError to reject it. */
   readonly check?: (message: Buffer) => void;
+  /** True if fields such as `name` are at the top of the request, so that errors must not call them `filter.…`. */
+  readonly hasNoFilter?: boolean;
   /** Serves the call. The call ends with the status OK when this method finishes, or with the error that it throws. */
   serve(exchange: Exchange): Eventually<unknown>;
 }
@@ -170,7 +172,8 @@ export class Exchange implements CallHandler {
   }
 
   #statusOf(thrown: unknown): CallStatus {
-    const error = withShortField(inTermsOfMessages(this.call.explain(thrown)));
+    const explained = this.call.explain(thrown);
+    const error = withShortField(this.#method.translation.hasNoFilter ? explained : inTermsOfMessages(explained));
     const code = statusOf(error).grpc;
     return { code, details: error.message, fields: fieldsOf(toTrailer(error, code, this.call.arrival.requestId)) };
   }

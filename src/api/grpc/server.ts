@@ -1,4 +1,5 @@
 import { service as healthService } from 'grpc-health-check';
+import { locksServiceName } from '../../wire/locks.ts';
 import {
   adminServiceName,
   clusterServiceName,
@@ -14,6 +15,7 @@ import { methodsOf, type Translations } from './calls.ts';
 import { gatewayMethods } from './gateway-service.ts';
 import { HealthService } from './health-service.ts';
 import { GrpcConnections } from './listeners.ts';
+import { lockMethods } from './locks-service.ts';
 import { GrpcServer } from './protocol/grpc-server.ts';
 import { reflectionServices } from './reflection.ts';
 import { clusterMethods, registryMethods } from './services.ts';
@@ -43,6 +45,7 @@ export function ownServices(pipeline: Pipeline): Readonly<Record<string, Transla
     [clusterServiceName]: clusterMethods,
     [adminServiceName]: adminMethods,
     [gatewayServiceName]: gatewayMethods,
+    [locksServiceName]: lockMethods,
   };
 }
 

@@ -7,7 +7,15 @@ import type { Call } from '../pipeline.ts';
 const maxChanges = 200;
 
 /** A change of only these parts of an instance changes no entry of the API. */
-const unlistedParts: ReadonlySet<string> = new Set(['checks', 'ttl', 'weight', 'permanent']);
+const unlistedParts: ReadonlySet<string> = new Set([
+  'checks',
+  'ttl',
+  'weight',
+  'permanent',
+  'candidate',
+  'confirms_handover',
+  'leader',
+]);
 
 /** Returns the time at which the entry of an instance last changed, or a later time. */
 export type UpdatedAt = (instance: Pick<InstanceRecord, 'name' | 'registered_at'>) => string;

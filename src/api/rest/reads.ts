@@ -188,7 +188,7 @@ export function sendJson<T extends object>(
   });
 }
 
-function sayHowFresh(reply: RestReply, { revision, leader, staleness_ms }: ReadResponse<unknown>): void {
+export function sayHowFresh(reply: RestReply, { revision, leader, staleness_ms }: ReadResponse<unknown>): void {
   reply.header('x-manifest-index', revision);
   if (leader !== null) reply.header('x-manifest-leader', leader);
   if (staleness_ms !== null) reply.header('x-manifest-staleness-ms', staleness_ms);

@@ -37,6 +37,7 @@ import { describeApi } from './contract/openapi.ts';
 import { dependencyRoutes } from './dependencies.ts';
 import { descriptionRoutes } from './description-routes.ts';
 import { discoveryRoutes } from './discovery.ts';
+import { lockRoutes } from './locks.ts';
 import { readRoutes } from './reads.ts';
 import { tokenRoutes } from './tokens.ts';
 import { watchRoute } from './watch.ts';
@@ -82,6 +83,7 @@ export function createRestServer(options: RestOptions): FastifyInstance {
     ...readRoutes,
     ...dependencyRoutes,
     watchRoute,
+    ...lockRoutes,
     ...clusterRoutes,
     ...tokenRoutes,
     ...discoveryRoutes,

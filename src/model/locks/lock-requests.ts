@@ -3,7 +3,7 @@
 import { z } from 'zod';
 import { maxLimit } from '../queries/query-parameters.ts';
 import { maxWaitMs, querySchemas } from '../queries/query-schemas.ts';
-import { serviceName } from '../validation/registration-schemas.ts';
+import { environments, serviceName } from '../validation/registration-schemas.ts';
 import { parseWith } from '../validation/validation.ts';
 import {
   type ClaimKey,
@@ -30,10 +30,8 @@ const owner = z
   .max(maxOwnerCharacters, `must have at most ${maxOwnerCharacters} characters`)
   .refine((text) => !/[\p{Cc}\p{Cs}]/u.test(text), 'must be valid Unicode text without control characters');
 
-function secondsFrom(min: number, max: number): z.ZodNumber {
-  const problem = `must be a number of seconds from ${min} to ${max}`;
-  return z.number(problem).min(min, problem).max(max, problem);
-}
+const ttlProblem = `must be a whole number of seconds from ${claimTtl.min} to ${claimTtl.max}`;
+const ttl = z.int(ttlProblem).min(claimTtl.min, ttlProblem).max(claimTtl.max, ttlProblem);
 
 const notAnObject = { error: 'must be a JSON object' };
 
@@ -44,7 +42,7 @@ export const claimBody = z.strictObject(
     owner: owner
       .optional()
       .describe("Tells people who claims the lock. The default is the name of the caller's token and its address."),
-    ttl: secondsFrom(claimTtl.min, claimTtl.max)
+    ttl: ttl
       .optional()
       .describe(`How many seconds the claim lasts without a renewal. The default is ${claimTtl.default}.`),
     queue: z
@@ -60,6 +58,18 @@ export const revocationBody = z.strictObject({ environment }, notAnObject);
 
 export const knownClaimState = z.enum(['waiting', 'held'], 'must be "waiting" or "held"');
 
+const waitProblem = `must be a number of seconds from 0 to ${maxWaitMs / 1_000}`;
+export const waitSeconds = z
+  .number(waitProblem)
+  .min(0, waitProblem)
+  .max(maxWaitMs / 1_000, waitProblem)
+  .optional();
+
+const cursorProblem = 'must be the cursor of a response, unchanged';
+export const locksCursor = z
+  .string(cursorProblem)
+  .regex(new RegExp(`^([a-z0-9-]{1,64}\\.(${environments.join('|')})?)?$`), cursorProblem);
+
 const limitProblem = `must be a whole number from 1 to ${maxLimit}`;
 
 const claimKey = z.strictObject({ name: serviceName, claim_id: claimId }, notAnObject);
@@ -67,16 +77,13 @@ const claimRequest = claimKey.extend(claimBody.shape);
 const lockKey = z.strictObject({ name: serviceName, environment }, notAnObject);
 const claimWait = claimKey.extend({
   state: knownClaimState.optional(),
-  wait_seconds: secondsFrom(0, maxWaitMs / 1_000).optional(),
+  wait_seconds: waitSeconds,
 });
 const locksQuery = z.strictObject({
   name: serviceName.optional(),
   environment,
   limit: z.int(limitProblem).min(1, limitProblem).max(maxLimit, limitProblem).optional(),
-  cursor: z
-    .string()
-    .regex(/^([a-z0-9-]{1,64}\.[a-z]{0,16})?$/, 'must be the cursor of a response, unchanged')
-    .optional(),
+  cursor: locksCursor.optional(),
 });
 
 /** @throws RegistryError `validation_error` with the field */
@@ -109,8 +116,8 @@ export function cursorAfterLock({ name, environment }: LockKey): string {
   return `${name}.${environment ?? ''}`;
 }
 
-/** Returns the lock that a validated cursor names. An empty cursor gives a key that sorts before all locks. */
-export function lockOfCursor(cursor: string): { readonly name: string; readonly environment: string } {
-  const [name = '', environment = ''] = cursor.split('.');
-  return { name, environment };
+/** Returns the lock that a validated cursor names. */
+export function lockOfCursor(cursor: string): LockKey {
+  const [name = '', text] = cursor.split('.');
+  return { name, environment: environments.find((each) => each === text) };
 }

@@ -1,8 +1,15 @@
-import type { Clock } from '../../base/clock.ts';
+import type { Clock, Random } from '../../base/clock.ts';
 import type { RegistryError } from '../../model/errors.ts';
 import type { KeysQuery } from '../../model/keys/keys.ts';
 import { overlap } from '../../registry/keys/deletions.ts';
 import { cutOffError } from './watch-hub.ts';
+
+/** A blocking read waits longer by up to this share, so that clients that began together do not return together. */
+const jitterShare = 1 / 16;
+
+export function waitWithJitter(waitMs: number, random: Random): number {
+  return waitMs + random.integer(Math.ceil(waitMs * jitterShare) + 1);
+}
 
 /** One blocking read of keys. It notes a change also while it is not waiting, so that it misses none. */
 export class KeyWaiter {
@@ -43,7 +50,10 @@ export class KeyWaiter {
   }
 }
 
-/** The blocking reads of keys at one member. A write of one key costs the readers of other keys nothing. */
+/**
+ * The blocking reads of keys at one member. A write of one key costs the readers of other keys nothing. The calls that
+ * wait for claims or sessions use this class too, with keys of their own.
+ */
 export class KeyWaiters {
   /** The waiters by the length of their key or prefix, and then by its text. A write looks up each length once. */
   readonly #byLength = new Map<number, Map<string, Set<KeyWaiter>>>();

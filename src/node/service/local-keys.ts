@@ -26,14 +26,11 @@ import type { Quotas } from '../log/quotas.ts';
 import type { ReplicatedLog } from '../log/replicated-log.ts';
 import type { LevelKeeper } from '../membership/level-keeper.ts';
 import { transactionResultOf } from './key-results.ts';
-import { KeyWaiters } from './key-waiters.ts';
+import { KeyWaiters, waitWithJitter } from './key-waiters.ts';
 import { type FoundingState, Readiness } from './readiness.ts';
 
 /** The keys may take this share of `max-state-bytes` in addition to the instances, so neither can crowd out the other. */
 const shareOfState = 1 / 4;
-
-/** A blocking read waits longer by up to this share, so that clients that began together do not return together. */
-const jitterShare = 1 / 16;
 
 /** The estimated memory of an entry in a response, without its key and its value. */
 const bytesPerListedKey = 200;
@@ -67,6 +64,12 @@ export class LocalKeys implements KeyService {
 
   get quota(): KeyAmount {
     return { keys: maxKeys, bytes: Math.floor(this.#parts.quotas.limit.bytes * shareOfState) };
+  }
+
+  /** The share of the quota that the keys use, by their number or by their memory. */
+  get fullness(): number {
+    const { used, quota } = this;
+    return Math.max(used.keys / quota.keys, used.bytes / quota.bytes);
   }
 
   async read(query: KeysQuery, options: ServedOptions = {}): Promise<FoundKeys> {
@@ -126,7 +129,7 @@ export class LocalKeys implements KeyService {
   async #untilChanged(query: KeysQuery, { after, waitMs, signal }: LongPoll, options: ServedOptions): Promise<void> {
     await this.#readiness.ready(options);
     const { clock, random } = this.#context.environment;
-    const untilMs = clock.monotonicMs() + waitMs + random.integer(Math.ceil(waitMs * jitterShare) + 1);
+    const untilMs = clock.monotonicMs() + waitWithJitter(waitMs, random);
     const waiter = this.waiters.add(query, options.consistency === 'stale');
     try {
       for (;;) {

@@ -79,9 +79,9 @@ const found = (...findings: readonly Found[]) => findings.filter((each) => each 
 
 /**
  * Returns all findings for the status, with the most urgent first.
- * @param ofTokens the findings about tokens that expire
+ * @param ofState the findings about the replicated state: tokens that expire, and quotas that are almost reached
  */
-export function diagnose(situation: Situation, ofTokens: readonly Finding[] = []): readonly Finding[] {
+export function diagnose(situation: Situation, ofState: readonly Finding[] = []): readonly Finding[] {
   const { raft, members, able, failuresTolerated, founding, reports } = situation;
   const alerts = alertsIn(situation);
   const blockers = writeBlockers({ leader: raft.leaderId, members });
@@ -97,7 +97,7 @@ export function diagnose(situation: Situation, ofTokens: readonly Finding[] = []
     ...rejectedClients(situation),
     // These findings are only in the status, because they concern some clients and not the health of a member.
     ...ofRunningMembers(situation, issuerCodes),
-    ...ofTokens,
+    ...ofState,
     ...drained.map((id) => finding('drained', [id])),
     ...alerts.filter(isReminder),
     differentServing(situation),

@@ -47,6 +47,7 @@ import { FigureKeeper, type LoadValues } from './figure-keeper.ts';
 import type { LoadMeter } from './load-meter.ts';
 import { MemberReports } from './member-reports.ts';
 import { ableVoters, failuresTolerated, memberStatus, timestampOf } from './member-status.ts';
+import { quotaFindings, type Stores } from './quota-findings.ts';
 import type { RecentClients } from './recent-clients.ts';
 
 /**
@@ -64,7 +65,7 @@ const slowSeconds = 10;
 const countedMs = 600_000;
 
 /** The parts that a status describes. They are built after the `LocalCluster`, because they need its reports. */
-export interface ObservedParts {
+export interface ObservedParts extends Stores {
   readonly founding: Pick<
     FoundingDriver,
     'isServing' | 'findings' | 'clusterIdentity' | 'founders' | 'isRestored' | 'isWaiting'
@@ -330,7 +331,8 @@ export class LocalCluster implements ClusterService, Reports {
     const situation = this.#situation();
     const { raft, reports, members } = situation;
     const leader = reports.get(raft.leaderId ?? '')?.report;
-    const findings = diagnose(situation, tokenFindings(this.tokenExpiriesMs, environment.clock.wallMs()));
+    const ofTokens = tokenFindings(this.tokenExpiriesMs, environment.clock.wallMs());
+    const findings = diagnose(situation, [...ofTokens, ...quotaFindings(this.#parts)]);
     const shown = { applied_index: state.appliedIndex, revision: state.position.revision, hash: null };
     return {
       at: this.#byLeader(environment.clock.wallMs()),

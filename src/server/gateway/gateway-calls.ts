@@ -37,6 +37,7 @@ import { PauseDetector } from '../../node/leases/pause-detector.ts';
 import type { ServiceLookupResult } from '../../wire/gateway-messages.ts';
 import { fromQueryResponse } from '../../wire/query-messages.ts';
 import { DecodedServices, memoryPerByte } from './decoded-services.ts';
+import { gatewayLocks } from './gateway-locks.ts';
 import { callingMembers, gatewayTransport } from './gateway-transport.ts';
 import { LeaseGuard } from './lease-guard.ts';
 import { LookupBatches } from './lookup-batches.ts';
@@ -54,6 +55,8 @@ const withoutBatchesMs = 10_000;
 export class GatewayCalls extends RegistryCalls {
   readonly #callMembers = callingMembers(this.attempts);
   readonly #pauses = new PauseDetector(systemClock);
+  /** The locks that the gateway serves to its own clients. */
+  readonly servedLocks = gatewayLocks(this.locks, this.#pauses);
   readonly #leases = new LeaseGuard(processScheduler.backlog, systemClock, this.#callMembers);
   readonly #lookups = new LookupBatches(this.#callMembers);
   readonly #decoded = new DecodedServices(heapLimitBytes / 8);

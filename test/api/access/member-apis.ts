@@ -16,16 +16,18 @@ export const bearer = (token: string) => ({ authorization: `Bearer ${token}` });
  */
 export async function startMemberApis(workloads: Readonly<Record<string, Partial<Identity>>> = {}) {
   const secured = await startSecured();
-  const { registry, cluster } = secured.member;
+  const { registry, cluster, locks } = secured.member;
   const logger = pino({ level: 'silent' });
   const identify = (name: string): Identity | null =>
     workloads[name] ? { kind: 'workload', name, write: [], admin: false, expiresAtMs: null, ...workloads[name] } : null;
   const options: ApiOptions = {
     registry,
     cluster,
+    locks,
     compat: {
       service: registry.compat,
       keys: secured.member.keys,
+      sessions: secured.member.sessions,
       nodeId: 'node-1',
       datacenter: 'dc1',
       consulIds: 'cluster',
@@ -41,9 +43,10 @@ export async function startMemberApis(workloads: Readonly<Record<string, Partial
   const grpc = createGrpcServer(options);
   const address = `${host}:${await grpc.listen({ host, port: 0 })}`;
   const calls = new GatewayCalls([address], { timeoutMs: 5_000, discover: false });
-  const servers = [options, { registry: calls, cluster: calls, authToken: null, passTokenOn: true, logger }].map(
-    createRestServer,
-  );
+  const servers = [
+    options,
+    { registry: calls, cluster: calls, locks: calls.servedLocks, authToken: null, passTokenOn: true, logger },
+  ].map(createRestServer);
   for (const server of servers) await server.listen({ host, port: 0 });
   const [url = '', gateway = ''] = servers.map(
     ({ server }) => `http://${host}:${(server.address() as AddressInfo).port}`,

@@ -14,7 +14,7 @@ import { operations } from '../../../src/api/operations.ts';
 import type { Endpoint } from '../../../src/api/rest/contract/endpoint.ts';
 import { serveGateway } from '../../../src/server/serve-gateway.ts';
 import { issueClientPortCertificate } from '../../../src/transport/tls/client-certificates.ts';
-import { endpoints, messageFor, methods, pathOf } from '../../api/all-operations.ts';
+import { claimId, endpoints, messageFor, methods, pathOf } from '../../api/all-operations.ts';
 import { requestBeside } from '../../api/grpc/grpc-calls.ts';
 import { clusterSecret, freePorts } from '../../process/cluster.ts';
 import { waitFor } from '../../process/wait-for.ts';
@@ -23,6 +23,7 @@ import { adminToken, ca, instanceOf, open, type Secured, startSecured, temporary
 const target = { name: 'billing', id: 'billing-1' };
 const metadata = { environment: 'production' };
 const instance = { ...instanceOf(target.name), metadata };
+const claim = { name: target.name, claim_id: claimId };
 
 type Outcome = 'allowed' | 'unauthorized' | 'forbidden';
 const withoutToken = { none: 'unauthorized', expired: 'unauthorized', revoked: 'unauthorized' } as const;
@@ -94,7 +95,7 @@ async function outcomesOf(
   right: Right,
   call: (token: string | null) => Promise<Outcome>,
 ): Promise<Record<string, Outcome>> {
-  const { registry } = member.member;
+  const { registry, locks } = member.member;
   const callWith = (isAllowed: boolean) =>
     Promise.all(
       Object.entries(tokens)
@@ -102,9 +103,13 @@ async function outcomesOf(
         .map(async ([holder, token]) => [holder, await call(token)]),
     );
   await registry.register(instance);
+  await locks.release(claim);
+  await locks.claim({ ...claim, ...metadata, ttl: 600 });
+  const { value: locksBefore } = await locks.list({});
   const { value: before } = await registry.getInstances(target.name, {});
   const refused = await callWith(false);
   expect((await registry.getInstances(target.name, {})).value).toEqual(before);
+  expect((await locks.list({})).value).toEqual(locksBefore);
   return Object.fromEntries([...refused, ...(await callWith(true))]);
 }
 
@@ -143,6 +148,8 @@ describe.each([
       registerInstance: instance,
       heartbeat: target,
       heartbeats: { instances: [target] },
+      claimLock: metadata,
+      revokeLock: metadata,
     };
     const sent = ofInstance[id as keyof typeof ofInstance] ?? (body?.required ? body.example : undefined);
     const outcomes = await outcomesOf(operation.right, async (token) => {
@@ -165,7 +172,9 @@ test.each(methods)('gRPC $path', async ({ id, path, operation, requestSerialize 
   const session = http2.connect(`https://${member.grpc}`, { ca });
   const outcomes = await outcomesOf(operation.right, async (token) => {
     const stream = requestBeside(session, path.slice(1), token === null ? {} : { authorization: `Bearer ${token}` });
-    stream.end(withPrefix(requestSerialize({ ...messageFor(id, target), ...(id === 'Register' && instance) })));
+    stream.end(
+      withPrefix(requestSerialize({ ...messageFor(id, target), ...metadata, ...(id === 'Register' && instance) })),
+    );
     const status = Number((await once(stream, 'response'))[0]['grpc-status']);
     const inBatch = operation === operations.heartbeats && (await text(stream)).includes('forbidden');
     stream.close();

@@ -9,6 +9,7 @@ import type { SchemaName } from './schemas.ts';
 export const groups = {
   Instances: 'Register instances, renew their leases and deregister them.',
   Discovery: 'Find services and watch for changes.',
+  Locks: 'Let one client at a time do something.',
   Dependencies: 'See which services depend on which.',
   Operations: 'Monitor the registry.',
   Tokens: 'Decide who may do what.',
@@ -42,6 +43,8 @@ export interface Endpoint {
   readonly query?: readonly QueryParameter[];
   /** The schema of the parameter `limit`, if it differs from the one that most lists use. */
   readonly limit?: z.ZodType;
+  /** Parameters that only this endpoint has, or that mean something else here than for instances. */
+  readonly ownParameters?: readonly OwnParameter[];
   readonly headers?: readonly RequestHeader[];
   readonly body?: Body;
   /** The successful responses, by their HTTP status. */
@@ -49,6 +52,14 @@ export interface Endpoint {
   readonly errors?: readonly ErrorCode[];
   /** The query parameters of the example request in the API reference. */
   readonly example?: Readonly<Partial<Record<QueryParameter, ParameterValue>>>;
+}
+
+export interface OwnParameter {
+  readonly in: 'path' | 'query';
+  readonly name: string;
+  readonly schema: z.ZodType;
+  readonly description: string;
+  readonly example?: ParameterValue;
 }
 
 /** The parsed value of a parameter, with the type of its schema and not as the text in a URL. */

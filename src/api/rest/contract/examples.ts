@@ -13,6 +13,7 @@ import type {
 } from '../../../model/records.ts';
 import type { ClusterStatus, HealthReport, ServiceSummary } from '../../../model/service.ts';
 import type { TargetGroup } from '../../prometheus-targets.ts';
+import { lockExamples } from './lock-schemas.ts';
 
 /** This file has the example responses, by the name of their schema. All of them describe the same example registry. */
 
@@ -367,6 +368,7 @@ export const examples = {
       },
     ],
   },
+  ...lockExamples,
   FigureHistory: history,
   Description: { openapi: '3.1.1', info: { title: 'Manifest', version: '1' } },
 } as const;

@@ -230,15 +230,19 @@ function queryParameter(name: QueryParameter): OpenApiParameter {
 }
 
 function parametersOf(
-  { path, query = [], headers = [], limit, example = {} }: Endpoint,
+  { path, query = [], headers = [], limit, ownParameters = [], example = {} }: Endpoint,
   parameters: Parameters,
 ): OpenApiOperation['parameters'] {
-  const keys = [
+  const own = new Map(ownParameters.map((each) => [keyOf(each.in, each.name), each]));
+  const keys = new Set([
     ...[...path.matchAll(/\{(\w+)\}/g)].map(([, name = '']) => keyOf('path', name)),
     ...query.map((name) => keyOf('query', name)),
+    ...own.keys(),
     ...[...headers, 'X-Request-Id'].map((name) => keyOf('header', name)),
-  ];
-  return keys.map((key): OpenApiParameter | Reference => {
+  ]);
+  return [...keys].map((key): OpenApiParameter | Reference => {
+    const special = own.get(key);
+    if (special) return { ...special, required: special.in === 'path', schema: jsonSchemaOf(special.schema) };
     const found = parameters[key];
     if (!found) throw new Error(`The parameter ${key} of ${path} has no description.`);
     if (found.name === 'limit' && limit) return { ...found, schema: jsonSchemaOf(limit) };
@@ -308,7 +312,7 @@ const meanings: Readonly<Record<ErrorCode, string>> = {
   invalid_version: 'version is not a semantic version',
   unauthorized: 'the token is missing or wrong',
   forbidden: 'not allowed for this client, see message',
-  not_found: 'no such path',
+  not_found: 'no such path, or no such claim, lock or other object, see message',
   method_not_allowed: 'the path does not support this method',
   service_not_found: 'the service or instance is not registered',
   lease_mismatch: 'the instance was registered again and has a newer lease, see details.current_lease_id',

@@ -37,6 +37,7 @@ import type { TargetGroup } from '../../prometheus-targets.ts';
 import { causeSchemas } from './cause-schemas.ts';
 import { clusterSchemas } from './cluster-schemas.ts';
 import { count, type Fields, fieldsOf, timestamp } from './fields.ts';
+import { lockSchemas } from './lock-schemas.ts';
 import { tokenSchemas } from './token-schemas.ts';
 
 const status = z.enum(['up', 'unhealthy', 'unknown']).describe('Health of the instance.');
@@ -460,6 +461,7 @@ export const schemas = {
   ...causeSchemas,
   ...clusterSchemas,
   ...tokenSchemas,
+  ...lockSchemas,
   PrometheusTargets: z.array(
     fieldsOf<TargetGroup>()({
       targets: z.array(z.string()).describe('host:port'),

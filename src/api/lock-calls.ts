@@ -1,0 +1,27 @@
+import { RegistryError } from '../model/errors.ts';
+import type { ClaimRecord, LockService } from '../model/locks/locks.ts';
+import type { ServedOptions } from '../model/service.ts';
+import type { Permissions, Services } from './operation-context.ts';
+import { stopping } from './stopping.ts';
+
+export function locksOf({ locks }: Services): LockService {
+  if (locks) return locks;
+  throw new RegistryError('not_found', 'This process serves no locks. Send the request to a member.');
+}
+
+/**
+ * Waits for a change of a claim. If the server stops meanwhile, the call fails, so that the client continues to wait at
+ * another member. A caller whose token has ended gets that error instead of the claim.
+ */
+export async function awaitClaim(
+  services: Services,
+  request: unknown,
+  options: ServedOptions,
+  caller: Permissions,
+): Promise<ClaimRecord> {
+  const [outcome] = await Promise.allSettled([locksOf(services).awaitClaim(request, options)]);
+  caller.requireValidToken();
+  if (options.signal?.aborted) throw stopping();
+  if (outcome.status === 'rejected') throw outcome.reason;
+  return outcome.value;
+}

@@ -1,0 +1,112 @@
+import { harmlessDelayMs } from '../../../model/leases/heartbeat-delays.ts';
+import type { LeaseCommand } from '../../../model/leases/lease-commands.ts';
+import type { CommandResult } from '../../../model/machine.ts';
+import type { ServedOptions } from '../../../model/service.ts';
+import { locksLevel } from '../../../registry/levels.ts';
+import type { BareLease } from '../../../registry/locks/bare-leases.ts';
+import type { MemberContext } from '../../context/member-context.ts';
+import type { PauseDetector } from '../../leases/pause-detector.ts';
+import type { Quotas } from '../../log/quotas.ts';
+import type { ReplicatedLog } from '../../log/replicated-log.ts';
+import type { LevelKeeper } from '../../membership/level-keeper.ts';
+import { type FoundingState, Readiness } from '../readiness.ts';
+
+export interface LeaseParts {
+  readonly log: ReplicatedLog;
+  readonly founding: FoundingState;
+  readonly pauses: Pick<PauseDetector, 'rejectOldWrite'>;
+  readonly levels: Pick<LevelKeeper, 'check'>;
+  readonly quotas: Pick<Quotas, 'leaseBytes'>;
+}
+
+/** A client that a quota has refused is told to try again after this time. */
+export const retryAfterSeconds = 10;
+
+/** Sends the writes and the renewals of claims or of sessions to the log. Both are leases without an instance. */
+export class LeaseCalls {
+  readonly readiness: Readiness;
+  readonly #context: MemberContext;
+  readonly #parts: LeaseParts;
+  /** The leases that the backlog attributes to a client of this member, by the text that names their claim or session. */
+  readonly #attributed = new Map<string, number>();
+  /** The leases that are being renewed although their request exceeded a limit. */
+  readonly #overLimit = new Set<number>();
+
+  constructor(context: MemberContext, parts: LeaseParts) {
+    this.#context = context;
+    this.#parts = parts;
+    this.readiness = new Readiness(context, parts.founding, parts.log);
+  }
+
+  /** @param type the type of the result that the command has */
+  async write<Type extends CommandResult['type']>(
+    command: LeaseCommand,
+    type: Type,
+    options: ServedOptions,
+    requestId?: string,
+  ): Promise<Extract<CommandResult, { readonly type: Type }>> {
+    if (!this.readiness.isServing || this.#context.state.position.featureLevel < locksLevel) {
+      // This member checks the level itself, because a leader of an older release could not say which members to upgrade.
+      await this.readiness.catchUp(options);
+      this.#parts.levels.check(command);
+    }
+    const result = await this.#parts.log.write(command, this.readiness.timeoutMs(options), requestId);
+    if (result.type === type) return result as Extract<CommandResult, { readonly type: Type }>;
+    throw new Error(`The command '${command.type}' got the unexpected result '${result.type}'.`);
+  }
+
+  /**
+   * Finds a lease for a request. This member may lag behind, so it catches up before it reports that the lease does not
+   * exist, or that the caller may not use it.
+   * @param find returns the lease in the current state, and throws if the caller may not use it
+   */
+  async find<Lease>(find: () => Lease | undefined, options: ServedOptions): Promise<Lease | undefined> {
+    try {
+      const lease = find();
+      if (lease) return lease;
+    } catch {
+      // The second attempt throws the same error if it still applies.
+    }
+    if (options.overLimit) throw options.overLimit;
+    await this.readiness.catchUp(options);
+    return find();
+  }
+
+  /**
+   * Renews a lease among the heartbeats of the instances. When the promise resolves, this member has applied the renewal.
+   * A request that exceeds a limit of the API still renews its lease, unless another such request is doing that.
+   * @param name the text that `changed` gets for this lease
+   * @returns false if the lease has ended or cannot be renewed
+   */
+  async renew(name: string, { leaseId, lifeMs }: BareLease, options: ServedOptions): Promise<boolean> {
+    const { client = '', overLimit } = options;
+    if (overLimit && this.#overLimit.has(leaseId)) throw overLimit;
+    if (overLimit) this.#overLimit.add(leaseId);
+    try {
+      if (!this.readiness.isServing) await this.readiness.untilServing(options);
+      const { state, scheduler } = this.#context;
+      if (!state.bareLeases.get(leaseId)) return false;
+      this.#attributed.set(name, leaseId);
+      scheduler.backlog.renewed(leaseId, client);
+      const life = (lifeMs ?? Number.MAX_SAFE_INTEGER) / 1_000;
+      const harmlessMs = harmlessDelayMs({ heartbeat_interval: life / 3, unhealthy_after: life, remove_after: life });
+      const [renewed] = await this.#parts.log.renew([leaseId], client, harmlessMs);
+      return Boolean(renewed);
+    } finally {
+      if (overLimit) this.#overLimit.delete(leaseId);
+    }
+  }
+
+  /** Lets the backlog forget a lease that has ended. Call it after each change of a claim or session. */
+  changed(name: string): void {
+    const leaseId = this.#attributed.get(name);
+    if (leaseId === undefined || this.#context.state.bareLeases.get(leaseId)) return;
+    this.#attributed.delete(name);
+    this.#context.scheduler.backlog.ended(leaseId);
+  }
+
+  /** Call this when a snapshot has replaced the state. The backlog then forgets all leases. */
+  restored(): void {
+    this.#attributed.clear();
+  }
+}

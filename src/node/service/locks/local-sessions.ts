@@ -1,0 +1,141 @@
+import { RegistryError } from '../../../model/errors.ts';
+import {
+  checkSession,
+  type FoundSessions,
+  maxSessions,
+  memoryOfSession,
+  type Session,
+  type SessionGuard,
+  type SessionRequest,
+  type SessionService,
+} from '../../../model/keys/sessions.ts';
+import type { SessionResult } from '../../../model/leases/lease-commands.ts';
+import type { LongPoll, ServedOptions } from '../../../model/service.ts';
+import type { SessionLease } from '../../../registry/locks/bare-leases.ts';
+import type { ReadonlySessionTable } from '../../../registry/locks/session-table.ts';
+import type { MemberContext } from '../../context/member-context.ts';
+import { KeyWaiters, waitWithJitter } from '../key-waiters.ts';
+import { LeaseCalls, type LeaseParts, retryAfterSeconds } from './lease-calls.ts';
+
+type SessionsQuery = Parameters<SessionService['read']>[0];
+
+/** All reads of sessions have one index, so they all wait under the same key. */
+const anySession = { key: '', isPrefix: true };
+
+/** Consul's sessions as this member serves them. Writes go through the Raft log, and reads use the member's own state. */
+export class LocalSessions implements SessionService {
+  readonly waiters = new KeyWaiters();
+  readonly #context: MemberContext;
+  readonly #parts: LeaseParts;
+  readonly #calls: LeaseCalls;
+
+  constructor(context: MemberContext, parts: LeaseParts) {
+    this.#context = context;
+    this.#parts = parts;
+    this.#calls = new LeaseCalls(context, parts);
+  }
+
+  get #sessions(): ReadonlySessionTable {
+    return this.#context.state.sessions;
+  }
+
+  get used(): ReadonlySessionTable['used'] {
+    return this.#sessions.used;
+  }
+
+  /** The share of the quota that the sessions use, by their number or by their memory. */
+  get fullness(): number {
+    return Math.max(this.used.sessions / maxSessions, this.used.bytes / this.#parts.quotas.leaseBytes);
+  }
+
+  async create(session: SessionRequest, options: ServedOptions = {}): Promise<Session> {
+    checkSession(session);
+    this.#parts.pauses.rejectOldWrite(options.arrivedMs);
+    const command = { type: 'create-session', session, maxBytes: this.#parts.quotas.leaseBytes } as const;
+    const result = await this.#calls.write(command, 'session', options);
+    if (result.outcome !== 'done') throw refusalOf(result, session);
+    return { ...session, createIndex: result.createIndex };
+  }
+
+  async renew(id: string, guard: SessionGuard, options: ServedOptions = {}): Promise<Session | null> {
+    const lease = await this.#calls.find(() => this.#guarded(id, guard), options);
+    return lease && (await this.#calls.renew(id, lease, options)) ? lease.session : null;
+  }
+
+  async destroy(id: string, guard: SessionGuard, options: ServedOptions = {}): Promise<void> {
+    // An outdated state could lack a key that the caller must not free.
+    await this.#calls.readiness.catchUp(options);
+    if (this.#guarded(id, guard)) await this.#calls.write({ type: 'destroy-session', id }, 'lease-ended', options);
+  }
+
+  async read(query: SessionsQuery, options: ServedOptions = {}): Promise<FoundSessions> {
+    const { readiness } = this.#calls;
+    if (options.longPoll) await this.#untilChanged(options.longPoll, options);
+    await readiness.ready(options);
+    await this.#context.scheduler.turn(query.id === undefined ? 'long' : 'request', options.client);
+    if (options.isGone?.()) throw new RegistryError('service_unavailable', 'The client has disconnected.');
+    const sessions = this.#select(query);
+    const found = { sessions, index: this.#sessions.index, stalenessMs: readiness.stalenessMs(options) };
+    await options.reserve?.(sessions.reduce((sum, session) => sum + memoryOfSession(session), 0));
+    return found;
+  }
+
+  /** Wakes the blocking reads. Call it when an entry has created or ended a session. */
+  changed(id: string): void {
+    this.#calls.changed(id);
+    this.waiters.changed(anySession);
+  }
+
+  /** Lets all blocking reads look at the sessions again, after a snapshot has replaced the state. */
+  restored(): void {
+    this.#calls.restored();
+    this.waiters.changed(anySession);
+  }
+
+  #guarded(id: string, guard: SessionGuard): SessionLease | undefined {
+    const lease = this.#sessions.find(id);
+    if (lease) guard(lease.session, this.#context.state.keys.heldBy(id));
+    return lease;
+  }
+
+  /** The names of nodes are not case-sensitive in Consul. */
+  #select({ id, node }: SessionsQuery): readonly Session[] {
+    const sessions = id === undefined ? this.#sessions.all() : [this.#sessions.find(id)?.session ?? []].flat();
+    const name = node?.toLowerCase();
+    return name === undefined ? sessions : sessions.filter((session) => session.node.toLowerCase() === name);
+  }
+
+  async #untilChanged({ after, waitMs, signal }: LongPoll, options: ServedOptions): Promise<void> {
+    await this.#calls.readiness.ready(options);
+    const { clock, random } = this.#context.environment;
+    const untilMs = clock.monotonicMs() + waitWithJitter(waitMs, random);
+    const waiter = this.waiters.add(anySession, options.consistency === 'stale');
+    try {
+      // An index that the store has not reached comes from another cluster, so the client's data is outdated already.
+      while (this.#sessions.index <= after && after <= this.#context.state.keys.index) {
+        await waiter.wait(clock, Math.max(0, untilMs - clock.monotonicMs()), signal);
+        if (signal?.aborted || clock.monotonicMs() >= untilMs) return;
+      }
+    } finally {
+      this.waiters.remove(waiter);
+    }
+  }
+}
+
+/** The messages about checks begin with Consul's words, because clients can look for them. */
+function refusalOf(result: Exclude<SessionResult, { outcome: 'done' }>, { checks }: SessionRequest): RegistryError {
+  if (result.outcome === 'full') {
+    const message =
+      result.limit === 'count'
+        ? `The cluster has reached its limit of ${maxSessions} sessions. Destroy the sessions that are no longer needed.`
+        : 'The sessions have used up their memory, which is a sixteenth of max-state-bytes. Destroy the sessions that are no longer needed, or give all members more memory.';
+    return new RegistryError('rate_limit_exceeded', message, { retryAfterSeconds });
+  }
+  const check = checks[result.position]?.shownId;
+  return new RegistryError(
+    'validation_error',
+    result.outcome === 'missing-check'
+      ? `Missing check '${check}' registration. Register the check before you create the session.`
+      : `Check '${check}' is in critical state. Create the session when the check passes.`,
+  );
+}

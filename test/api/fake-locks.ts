@@ -1,0 +1,25 @@
+import { parseClaimKey, parseClaimRequest, parseClaimWait, parseLockKey } from '../../src/model/locks/lock-requests.ts';
+import type { ClaimRecord, LockKey, LockService } from '../../src/model/locks/locks.ts';
+import type { CallOptions } from '../../src/model/service.ts';
+
+/**
+ * Locks with the real validation, on which every claim holds. The tests of rights and protocols use them.
+ * @param seen gets the options of each call
+ */
+export function fakeLocks(seen: CallOptions[]): LockService {
+  const held = ({ name }: LockKey): ClaimRecord => ({ name, state: 'held', fencing_token: 1, ahead: 0, ttl: 15 });
+  const noting =
+    <In, Out>(respond: (input: In) => Out) =>
+    async (input: In, options: CallOptions = {}): Promise<Out> => {
+      seen.push(options);
+      return respond(input);
+    };
+  return {
+    claim: noting((input) => held(parseClaimRequest(input))),
+    renew: noting((input) => held(parseClaimKey(input))),
+    awaitClaim: noting((input) => held(parseClaimWait(input))),
+    release: noting((input) => ({ released: Boolean(parseClaimKey(input)) })),
+    revoke: noting((input) => ({ ...parseLockKey(input), waiting: 0, next: [] })),
+    list: noting(() => ({ value: { locks: [], total: 0, next: null }, revision: 0, leader: null, staleness_ms: null })),
+  };
+}
