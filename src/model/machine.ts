@@ -84,6 +84,14 @@ export interface SetMaintenanceCommand extends MaintenanceUpdate, Bounded {
   readonly note?: string | undefined;
 }
 
+/** Ends the leadership with this token, or its handover. The command changes nothing if both have ended. */
+export interface ResignCommand extends Bounded {
+  readonly type: 'resign';
+  readonly name: string;
+  readonly id: string;
+  readonly leaderToken: number;
+}
+
 /** Sets the result that a client reports for its own check of the type `ttl`. */
 export interface SetCheckCommand extends CheckUpdate, Bounded {
   readonly type: 'set-check';
@@ -231,6 +239,7 @@ export type CommandResult =
   | { readonly type: 'token'; readonly outcome: 'missing' | 'exists' | 'full' }
   | KeysResult
   | LeaseResult
+  | { readonly type: 'resignation'; readonly resigned: boolean }
   | { readonly type: 'check-set' }
   | { readonly type: 'done' }
   | Refusal;

@@ -1,0 +1,307 @@
+import type { Sliced } from '../../base/slices.ts';
+import { crossingOf } from '../../model/access/environments.ts';
+import type { CommandResult, Instance, ResignCommand } from '../../model/machine.ts';
+import type { ChangeType, Environment } from '../../model/records.ts';
+import { environments } from '../../model/validation/registration-schemas.ts';
+import type { Catalog } from '../catalog/catalog.ts';
+import { causeOfLoss, type Loss } from './leader-losses.ts';
+
+/** The parts of the state machine that an election reads and changes. */
+export interface ElectionHost {
+  entryIndex(): number;
+  leaseMs(): number;
+  /** Returns false during the pause after a restore. */
+  mayGrant(): boolean;
+  nextToken(): number;
+  /**
+   * Replaces an instance by one with the next revision, and records an `updated` event without calling `changed`.
+   * @param isRequested whether the event names the caller of the current command as its actor
+   */
+  update(previous: Instance, instance: Instance, reason: string, isRequested: boolean): void;
+}
+
+/** A former leader that may still be at work. No other candidate is elected until it confirms or its time is over. */
+export interface Handover {
+  readonly id: string;
+  readonly leaseId: number;
+  readonly token: number;
+  /** The time on the lease clock at which `unhealthy_after` has passed since the last heartbeat before the loss. */
+  readonly untilLeaseMs: number;
+}
+
+/** A group whose leader has lost its place, and that has not elected the next one. Snapshots store these objects. */
+export interface Vacancy {
+  readonly name: string;
+  readonly environment?: Environment | undefined;
+  /** Completes the sentence "elected because". */
+  readonly cause: string;
+  readonly handover?: Handover | undefined;
+}
+
+/** The candidates of one service and environment. */
+interface Group {
+  /** The lease ids of the candidates that are `up` and not draining. */
+  readonly eligible: Set<number>;
+  leaderLeaseId: number | null;
+}
+
+/** An election yields after this many groups. The limit is a count because the state machine must not read a clock. */
+const sliceGroups = 200;
+
+/**
+ * Elects one leader among the candidates of each service and environment (docs/locks.md). A leader loses its place in
+ * the event that causes the loss. The next leader is elected at the end of the log entry, so that an entry which ends
+ * many leases does not elect an instance that it removes a moment later.
+ *
+ * The leaderships are stored in the instances, and the groups are an index of those. Only the vacancies are state of
+ * their own.
+ */
+export class Elections {
+  readonly #catalog: Catalog;
+  readonly #host: ElectionHost;
+  readonly #groups = new Map<string, Group>();
+  readonly #vacancies = new Map<string, Vacancy>();
+  /** The keys of the groups that have an eligible candidate, but neither a leader nor a handover. */
+  readonly #due = new Set<string>();
+  /** The earliest end of a handover on the lease clock. It is infinite if no handover is in progress. */
+  #nextDeadlineMs = Number.POSITIVE_INFINITY;
+  /** The lease of the instance that the current entry made resign. It is elected only if no other candidate can lead. */
+  #resignedLeaseId: number | null = null;
+
+  constructor(catalog: Catalog, host: ElectionHost) {
+    this.#catalog = catalog;
+    this.#host = host;
+  }
+
+  /** Whether `settling` has work. This check is all that an entry costs while no leader changes. */
+  get isUnsettled(): boolean {
+    return this.#nextDeadlineMs <= this.#host.leaseMs() || (this.#due.size > 0 && this.#host.mayGrant());
+  }
+
+  /**
+   * Notes a change of an instance that is or was a candidate, after the catalog has got the change and before its event
+   * is recorded.
+   * @returns the instance for the event, which lacks its token if the change has ended its leadership
+   */
+  changed(type: ChangeType, instance: Instance, previous: Instance | null): Instance {
+    const isRemoved = type === 'deregistered' || type === 'expired';
+    let after = instance;
+    if (previous?.leaderToken !== undefined) {
+      // Of the entries that make an instance `unknown`, only a cold start also renews its lease.
+      const loss = lossOf(type, instance, previous, instance.lastHeartbeatIndex === this.#host.entryIndex());
+      if (loss) {
+        this.#vacate(previous, loss, previous.registration.confirms_handover === true);
+        after = withoutToken(instance);
+        if (!isRemoved && after !== instance) this.#catalog.replace(instance, after);
+      }
+    }
+    if (previous?.registration.candidate) this.#groups.get(keyOf(previous))?.eligible.delete(previous.leaseId);
+    if (!isRemoved) this.#enter(after);
+    if (previous) this.#review(keyOf(previous));
+    return after;
+  }
+
+  /** Notes that an instance was deregistered with its own lease id. Its process has stopped, so no handover waits for it. */
+  released({ registration: { name }, leaseId }: Instance): void {
+    for (const key of keysOf(name)) {
+      if (this.#vacancies.get(key)?.handover?.leaseId === leaseId) this.#endHandover(key);
+    }
+  }
+
+  resign({ name, id, leaderToken, within }: ResignCommand): CommandResult {
+    const instance = this.#catalog.find(name, id);
+    if (instance?.leaderToken === leaderToken) {
+      this.#depose(instance, 'resigned', 'resigned');
+      if (this.#due.has(keyOf(instance))) this.#resignedLeaseId = instance.leaseId;
+      return { type: 'resignation', resigned: true };
+    }
+    for (const key of keysOf(name)) {
+      const { handover, environment } = this.#vacancies.get(key) ?? {};
+      if (handover?.token !== leaderToken || handover.id !== id) continue;
+      // The former leader may be removed or in another environment by now, so the handover's own environment counts.
+      const crossing = within && crossingOf(within, { metadata: environment ? { environment } : {} });
+      if (crossing) return { type: 'refused', code: 'forbidden', details: crossing };
+      this.#endHandover(key);
+      return { type: 'resignation', resigned: true };
+    }
+    return { type: 'resignation', resigned: false };
+  }
+
+  /** Ends the leaderships and handovers of a backup that was restored. */
+  *endingAll(): Sliced<void> {
+    for (const key of [...this.#vacancies.keys()]) this.#endHandover(key);
+    const leaseIds = [...this.#groups.values()].flatMap(({ leaderLeaseId }) => leaderLeaseId ?? []);
+    for (const [count, leaseId] of leaseIds.sort((a, b) => a - b).entries()) {
+      if (count > 0 && count % sliceGroups === 0) yield;
+      const leader = this.#catalog.byLease(leaseId);
+      if (leader) this.#depose(leader, 'restored', causeOfLoss('restored', leader));
+    }
+  }
+
+  /**
+   * Ends the handovers whose time is over, and fills the vacancies. Call this at the end of an entry if `isUnsettled`.
+   * No timer is needed, because an idle cluster with instances still writes its lease clock to the log.
+   */
+  *settling(): Sliced<void> {
+    const leaseMs = this.#host.leaseMs();
+    if (this.#nextDeadlineMs <= leaseMs) {
+      for (const [key, vacancy] of this.#vacancies) {
+        if (!vacancy.handover || vacancy.handover.untilLeaseMs > leaseMs) continue;
+        const cause = `${vacancy.cause} and did not confirm the handover in time`;
+        this.#vacancies.set(key, { ...vacancy, cause, handover: undefined });
+        this.#review(key);
+      }
+      this.#findNextDeadline();
+    }
+    // The keys are sorted, because a member that started from a snapshot has them in another order.
+    for (const [count, key] of (this.#host.mayGrant() ? [...this.#due].sort() : []).entries()) {
+      if (count > 0 && count % sliceGroups === 0) yield;
+      this.#elect(key);
+    }
+    this.#resignedLeaseId = null;
+  }
+
+  /** Returns the vacancies for a snapshot, sorted by service and environment. */
+  vacancies(): readonly Vacancy[] {
+    return [...this.#vacancies].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, vacancy]) => vacancy);
+  }
+
+  /** Adds an instance of a snapshot. Call `restoreVacancies` after the last instance. */
+  restoreInstance(instance: Instance): void {
+    this.#enter(instance);
+  }
+
+  restoreVacancies(vacancies: readonly Vacancy[]): void {
+    for (const vacancy of vacancies) {
+      const key = groupKey(vacancy.name, vacancy.environment);
+      this.#vacancies.set(key, vacancy);
+      this.#due.delete(key);
+      if (!vacancy.handover) this.#review(key);
+    }
+    this.#findNextDeadline();
+  }
+
+  #enter(instance: Instance): void {
+    const { registration, status, maintenance, leaseId, leaderToken } = instance;
+    const isEligible = registration.candidate === true && status === 'up' && !maintenance?.draining;
+    if (!isEligible && leaderToken === undefined) return;
+    const key = keyOf(instance);
+    const group = this.#groups.get(key) ?? { eligible: new Set(), leaderLeaseId: null };
+    this.#groups.set(key, group);
+    if (isEligible) group.eligible.add(leaseId);
+    if (leaderToken !== undefined) group.leaderLeaseId = leaseId;
+    this.#review(key);
+  }
+
+  /**
+   * Decides whether a group needs an election. A group without an eligible candidate is forgotten together with the cause
+   * of its vacancy, so that services which have ended leave nothing behind.
+   */
+  #review(key: string): void {
+    const group = this.#groups.get(key);
+    const isOpen = (group?.leaderLeaseId ?? null) === null;
+    const hasCandidates = group !== undefined && group.eligible.size > 0;
+    const isHandingOver = this.#vacancies.get(key)?.handover !== undefined;
+    if (isOpen && hasCandidates && !isHandingOver) this.#due.add(key);
+    else this.#due.delete(key);
+    if (!isOpen || hasCandidates) return;
+    this.#groups.delete(key);
+    if (!isHandingOver) this.#vacancies.delete(key);
+  }
+
+  #elect(key: string): void {
+    const group = this.#groups.get(key);
+    let oldest = Number.POSITIVE_INFINITY;
+    for (const leaseId of group?.eligible ?? []) {
+      if (leaseId < oldest && (leaseId !== this.#resignedLeaseId || group?.eligible.size === 1)) oldest = leaseId;
+    }
+    const candidate = this.#catalog.byLease(oldest);
+    if (!group || !candidate) throw new Error(`The election of '${key}' has no candidate.`);
+    const cause = this.#vacancies.get(key)?.cause ?? 'no other instance was the leader';
+    group.leaderLeaseId = oldest;
+    this.#vacancies.delete(key);
+    this.#due.delete(key);
+    this.#host.update(
+      candidate,
+      { ...candidate, leaderToken: this.#host.nextToken() },
+      `elected because ${cause}`,
+      false,
+    );
+  }
+
+  /** Ends a leadership without a handover, in an event of its own. */
+  #depose(leader: Instance, loss: Loss, reason: string): void {
+    this.#vacate(leader, loss, false);
+    this.#host.update(leader, withoutToken(leader), reason, loss === 'resigned');
+    this.#review(keyOf(leader));
+  }
+
+  #vacate(leader: Instance, loss: Loss, mayBeAtWork: boolean): void {
+    const { registration, leaseId, leaseRenewedAtMs, leaderToken: token = 0 } = leader;
+    const { name, id, ttl, metadata } = registration;
+    const key = keyOf(leader);
+    const untilLeaseMs = leaseRenewedAtMs + Math.ceil(ttl.unhealthy_after * 1_000);
+    const handover =
+      mayBeAtWork && untilLeaseMs > this.#host.leaseMs() ? { id, leaseId, token, untilLeaseMs } : undefined;
+    this.#vacancies.set(key, { name, environment: metadata.environment, cause: causeOfLoss(loss, leader), handover });
+    if (handover) this.#nextDeadlineMs = Math.min(this.#nextDeadlineMs, untilLeaseMs);
+    const group = this.#groups.get(key);
+    if (group) group.leaderLeaseId = null;
+  }
+
+  #endHandover(key: string): void {
+    const vacancy = this.#vacancies.get(key);
+    if (!vacancy?.handover) return;
+    this.#vacancies.set(key, { ...vacancy, handover: undefined });
+    this.#review(key);
+    if (vacancy.handover.untilLeaseMs === this.#nextDeadlineMs) this.#findNextDeadline();
+  }
+
+  #findNextDeadline(): void {
+    this.#nextDeadlineMs = Number.POSITIVE_INFINITY;
+    for (const { handover } of this.#vacancies.values()) {
+      if (handover) this.#nextDeadlineMs = Math.min(this.#nextDeadlineMs, handover.untilLeaseMs);
+    }
+  }
+}
+
+/** Returns why a change ends the leadership of `previous`, or `null` if the instance stays the leader. */
+function lossOf(type: ChangeType, instance: Instance, previous: Instance, isColdStart: boolean): Loss | null {
+  if (type === 'deregistered' || type === 'expired') return type;
+  if (instance.leaseId !== previous.leaseId || !instance.registration.candidate) return 'registered';
+  if (instance.maintenance?.draining) return 'drained';
+  if (instance.registration.metadata.environment !== previous.registration.metadata.environment) return 'moved';
+  if (instance.status === 'unhealthy') return 'unhealthy';
+  return instance.status === 'unknown' && previous.status === 'up' && !isColdStart ? 'unknown' : null;
+}
+
+function withoutToken(instance: Instance): Instance {
+  if (instance.leaderToken === undefined) return instance;
+  const { leaderToken: _token, ...others } = instance;
+  return others;
+}
+
+function groupKey(name: string, environment: string | undefined): string {
+  return `${name} ${environment ?? ''}`;
+}
+
+function keyOf({ registration: { name, metadata } }: Instance): string {
+  return groupKey(name, metadata.environment);
+}
+
+/** Returns the keys of all groups that a service can have. */
+function keysOf(name: string): readonly string[] {
+  return [undefined, ...environments].map((environment) => groupKey(name, environment));
+}
+
+/**
+ * Validates a vacancy that was read from a snapshot.
+ * @throws Error if the value is not a vacancy
+ */
+export function checkedVacancy(vacancy: Vacancy): Vacancy {
+  const { name, cause, handover } = vacancy;
+  const texts = handover ? [name, cause, handover.id] : [name, cause];
+  const numbers = handover ? [handover.leaseId, handover.token, handover.untilLeaseMs] : [];
+  if (texts.every((text) => typeof text === 'string') && numbers.every(Number.isSafeInteger)) return vacancy;
+  throw new Error('The snapshot is damaged: the handover of a leader is incomplete.');
+}
