@@ -209,7 +209,12 @@ export interface RecordAuditCommand {
 }
 
 /** The commands that carry the environments of their caller. */
-export type InstanceCommand = RegisterCommand | DeregisterCommand | SetMaintenanceCommand | SetCheckCommand;
+export type InstanceCommand =
+  | RegisterCommand
+  | DeregisterCommand
+  | SetMaintenanceCommand
+  | SetCheckCommand
+  | ResignCommand;
 
 export type Command =
   | TokenCommand

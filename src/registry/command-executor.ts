@@ -50,6 +50,7 @@ import {
   keysLevel,
   locksLevel,
 } from './levels.ts';
+import { Elections } from './locks/elections.ts';
 import { Locks } from './locks/locks.ts';
 import type { Tombstones } from './memories.ts';
 import { TokenTable } from './token-table.ts';
@@ -105,6 +106,7 @@ export class CommandExecutor {
   readonly audit = new AuditJournal();
   readonly keys = new KeyStore(() => this.foundingRevision);
   readonly locks: Locks;
+  readonly elections: Elections;
   /** The revisions of the last changes. They are tracked only from `checksLevel` on, and `null` below that level. */
   changes: LastChanges | null = null;
   /** Who requested the command that is being applied. The events of the command record this. */
@@ -120,6 +122,17 @@ export class CommandExecutor {
     this.locks = new Locks(this, this.keys, catalog);
     this.#tombstones = tombstones;
     this.#supportedLevel = supportedLevel;
+    this.elections = new Elections(catalog, {
+      entryIndex: () => this.entryIndex,
+      leaseMs: () => this.leaseMs,
+      mayGrant: () => !this.locks.isPaused,
+      nextToken: () => this.locks.nextToken(),
+      update: (previous, changed, reason, isRequested) => {
+        const instance = { ...changed, revision: ++this.revision };
+        catalog.replace(previous, instance);
+        this.#record('updated', instance, previous, isRequested ? this.#actor : undefined, reason);
+      },
+    });
   }
 
   /**
@@ -148,6 +161,8 @@ export class CommandExecutor {
         return this.#deregister(command);
       case 'set-maintenance':
         return this.#setMaintenance(command);
+      case 'resign':
+        return this.elections.resign(command);
       case 'set-check':
         return this.#setCheck(command);
       case 'report-checks':
@@ -265,7 +280,8 @@ export class CommandExecutor {
       if (position >= 0 && checks?.[position]?.status !== 'passing')
         this.#setResult(handOut(entry), position, heartbeatArrived);
       const { ttl } = registration;
-      const { status } = entry.instance;
+      const { status, leaderToken } = entry.instance;
+      if (leaderToken !== undefined) return { status, lastHeartbeatMs: this.wallMs, ttl, leaderToken };
       // Most instances share one `ttl` object, so consecutive leases can share one result object.
       if (lease?.ttl !== ttl || lease.status !== status) lease = { status, lastHeartbeatMs: this.wallMs, ttl };
       return lease;
@@ -285,6 +301,7 @@ export class CommandExecutor {
     if (leaseId !== null && leaseId !== instance.leaseId && !isNewer) return leaseMismatch(instance);
     if (this.featureLevel >= causesLevel) this.#reason = reason;
     this.#remove(instance, 'deregistered');
+    if (instance.registration.candidate && leaseId === instance.leaseId) this.elections.released(instance);
     return { type: 'deregistered', deregisteredAtMs: this.wallMs };
   }
 
@@ -392,7 +409,10 @@ export class CommandExecutor {
     }
     if (this.featureLevel >= causesLevel) this.#recordTerm(command, lastWriteMs);
     // A restore sets the term of the backup to 0.
-    if (this.term === 0 && this.entryIndex > 1 && this.featureLevel >= locksLevel) yield* this.locks.pausing();
+    if (this.term === 0 && this.entryIndex > 1 && this.featureLevel >= locksLevel) {
+      yield* this.locks.pausing();
+      yield* this.elections.endingAll();
+    }
     if (coldStart) {
       // Another cluster may have run while this one was down. New lease ids must be greater than all of its ids.
       this.nextLeaseId = Math.max(this.nextLeaseId, revisionAtFounding(this.wallMs) + 1);
@@ -470,10 +490,16 @@ export class CommandExecutor {
 
   /** Records the event for the change that produced the current revision. */
   #announce(type: ChangeType, instance: Instance, previous: Instance | null): void {
+    const isCandidate = instance.registration.candidate || previous?.registration.candidate;
+    const after = isCandidate ? this.elections.changed(type, instance, previous) : instance;
+    this.#record(type, after, previous, this.#actor, this.#reason);
+  }
+
+  #record(type: ChangeType, instance: Instance, previous: Instance | null, actor?: string, reason?: string): void {
     const service = this.#catalog.service(instance.registration.name);
     const serviceSize = service?.size ?? 0;
     const { revision, wallMs: atMs } = this;
-    const event = { type, revision, atMs, instance, previous, serviceSize, actor: this.#actor, reason: this.#reason };
+    const event = { type, revision, atMs, instance, previous, serviceSize, actor, reason };
     this.events.push(event);
     this.changes?.note(event);
     this.locks.sessions.instanceChanged(instance.registration);

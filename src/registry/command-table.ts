@@ -22,7 +22,12 @@ import { levelOfRegistration } from '../model/stored/fields.ts';
 import { registrationFromJson, registrationToJson } from '../model/stored/logged-registration.ts';
 import { rightsOf } from '../model/tokens.ts';
 import { parseTokenRequest, tokenName } from '../model/validation/token-request.ts';
-import { checkRegistration, parseHeartbeatTarget, parseMaintenance } from '../model/validation/validation.ts';
+import {
+  checkRegistration,
+  parseHeartbeatTarget,
+  parseMaintenance,
+  parseResignation,
+} from '../model/validation/validation.ts';
 import { isAuditReport, maxAuditCharacters, maxReportsPerAuditCommand } from './journal/audit-journal.ts';
 import { operationFromWire, type WireOperation } from './keys/key-encoding.ts';
 import {
@@ -72,6 +77,7 @@ export interface WireBodies {
     readonly leaseId: number;
     readonly reason?: string;
   };
+  readonly resign?: { readonly name: string; readonly id: string; readonly leaderToken: number };
   readonly expire?: {
     readonly term: number;
     readonly items: readonly { readonly leaseId: number; readonly heartbeatIndex: number; readonly removed: boolean }[];
@@ -243,6 +249,15 @@ const table: Table = {
       parseMaintenance(update);
       if (Buffer.byteLength(reason) > maxOutputBytes || Buffer.byteLength(note) > maxReasonBytes)
         throw new Error('Its reason is too long.');
+    },
+  },
+  resign: {
+    field: 'resign',
+    level: 9,
+    toWire: ({ name, id, leaderToken }) => ({ name, id, leaderToken }),
+    fromWire: ({ name, id, leaderToken }, requested) => ({ type: 'resign', name, id, leaderToken, ...requested }),
+    check({ name, id, leaderToken }) {
+      parseResignation({ name, id, leader_token: leaderToken });
     },
   },
   'set-check': {

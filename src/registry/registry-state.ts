@@ -59,7 +59,7 @@ export class RegistryState {
     const { header, instances, ...sections } = capture;
     const { tombstones, requests, tokens, tokenChanges, clusterEvents, audit, keys, keyDeletions, ...others } =
       sections;
-    const { leases, lockDelays, ...unrestored } = others;
+    const { leases, lockDelays, vacancies, ...unrestored } = others;
     // A new section of the snapshot fails to compile here until this function restores it.
     unrestored satisfies Record<string, never>;
     state.#appliedIndex = header.appliedIndex;
@@ -73,7 +73,11 @@ export class RegistryState {
     state.#executor.leaseMs = header.leaseMs;
     state.#executor.changes = header.changes ? new LastChanges(header.changes) : null;
     state.#fingerprint = new LogFingerprint(header.appliedIndex, header.fingerprint);
-    yield* takingEach(instances, (instance) => state.#catalog.add(instance));
+    yield* takingEach(instances, (instance) => {
+      state.#catalog.add(instance);
+      if (instance.registration.candidate) state.#executor.elections.restoreInstance(instance);
+    });
+    state.#executor.elections.restoreVacancies(vacancies);
     yield* takingEach(tombstones, (tombstone) => state.#tombstones.add(tombstone));
     yield* takingEach(requests, (request) => state.#requests.remember(request));
     state.#executor.tokens.restore(tokens, tokenChanges);
@@ -220,6 +224,7 @@ export class RegistryState {
       audit: this.audit,
       keys: this.keys.select({ key: '', isPrefix: true }),
       keyDeletions: this.keys.deletions(),
+      vacancies: this.#executor.elections.vacancies(),
       leases: [...this.bareLeases.all()],
       lockDelays: this.keys.lockDelays(),
     };
@@ -276,6 +281,8 @@ export class RegistryState {
       yield this.#executor.events;
       this.#executor.events = [];
     }
+    const { elections } = this.#executor;
+    if (elections.isUnsettled) for (const _ of elections.settling()) yield this.#executor.events.splice(0);
     const { sessions } = this.#executor.locks;
     if (!sessions.isSettled) {
       // The events go out before the next pause, because readers already see their revisions.

@@ -13,6 +13,7 @@ import type { StoredClusterEvent } from './journal/cluster-journal.ts';
 import { keyDeletionIn, keyEntryIn, lockDelayIn, stepsOf, storedEntryOf } from './keys/key-encoding.ts';
 import type { StoredChanges } from './last-changes.ts';
 import { checkLevel, checksLevel, firstLevel, latestLevel } from './levels.ts';
+import { checkedVacancy, type Vacancy } from './locks/elections.ts';
 import { bareLeaseIn } from './locks/lease-encoding.ts';
 import type { RememberedRequest } from './memories.ts';
 import type { TokenChange } from './token-table.ts';
@@ -64,6 +65,7 @@ const sections = {
   keyDeletions: { read: keyDeletionIn, isOptional: true },
   leases: { read: bareLeaseIn, isOptional: true },
   lockDelays: { read: lockDelayIn, isOptional: true },
+  vacancies: { read: (line: string) => checkedVacancy(parsed<Vacancy>(line)), isOptional: true },
 } satisfies Record<string, { readonly read: (line: string) => unknown; readonly isOptional: boolean }>;
 
 export type SectionName = keyof typeof sections;
@@ -110,6 +112,8 @@ interface Extras {
   readonly reason?: string | undefined;
   /** The reason of a drain through Manifest's own API, from feature level 9 on. */
   readonly note?: string | undefined;
+  /** The fencing token of an elected leader, from feature level 9 on. */
+  readonly leaderToken?: number | undefined;
 }
 
 /** Encodes a snapshot lazily, in chunks of about `chunkBytes`. The same state always gives the same bytes. */
@@ -159,10 +163,13 @@ function* linesOf(capture: RegistryCapture): Generator<string, void, undefined> 
 /** Encodes an instance as one line of a snapshot, including the newline. */
 export function lineOf(instance: Instance, registrationJson = registrationToJson(instance.registration)): string {
   const { leaseId, status, registeredAtMs, lastHeartbeatMs, leaseRenewedAtMs, lastHeartbeatIndex, revision } = instance;
-  const { maintenance, checks } = instance;
+  const { maintenance, checks, leaderToken } = instance;
   const reason = maintenance?.reason;
   const note = maintenance?.note;
-  const extras = checks || reason || note ? `\t${JSON.stringify({ checks, reason, note } satisfies Extras)}` : '';
+  const extras =
+    checks || reason || note || leaderToken
+      ? `\t${JSON.stringify({ checks, reason, note, leaderToken } satisfies Extras)}`
+      : '';
   const set = maintenance ? `,${maintenance.draining ? 1 : 0},${maintenance.weight}` : '';
   // A template is faster than `JSON.stringify`, which matters with a million instances.
   return `[${leaseId},"${status}",${registeredAtMs},${lastHeartbeatMs},${leaseRenewedAtMs},${lastHeartbeatIndex},${revision}${set},${registrationJson}]${extras}\n`;
@@ -285,7 +292,7 @@ const noExtras: Extras = {};
 export function instanceIn(text: string, known?: Instance['registration']): Instance {
   const tab = text.endsWith('}') ? text.lastIndexOf('\t') : -1;
   const line = tab < 0 ? text : text.slice(0, tab);
-  const { checks, reason, note } = tab < 0 ? noExtras : parsed<Extras>(text.slice(tab + 1));
+  const { checks, reason, note, leaderToken } = tab < 0 ? noExtras : parsed<Extras>(text.slice(tab + 1));
   // The registration begins at the first brace, because none of the values before it is an object.
   const at = line.indexOf(',{');
   if (at < 0 || !line.endsWith(']')) throw new Error('The snapshot is damaged: an instance is cut short.');
@@ -307,7 +314,7 @@ export function instanceIn(text: string, known?: Instance['registration']): Inst
   const registration = known ?? whole(() => registrationFromJson(line.slice(at + 1, -1)));
   if (checks?.length !== registration.checks?.length || checks?.some((state) => !checkStatuses.includes(state?.status)))
     throw new Error('The snapshot is damaged: the checks of an instance have no state.');
-  return {
+  const instance: Instance = {
     // The fields have the same order as in `CommandExecutor`, so that V8 uses one hidden class for all instances, and
     // restored instances print the same as others.
     registration,
@@ -321,6 +328,9 @@ export function instanceIn(text: string, known?: Instance['registration']): Inst
     maintenance: orDefault({ draining: draining === 1, weight, ...(reason && { reason }), ...(note && { note }) }),
     checks,
   };
+  if (leaderToken === undefined) return instance;
+  checkCounts(leaderToken);
+  return { ...instance, leaderToken };
 }
 
 function tombstoneIn(line: string): Tombstone {

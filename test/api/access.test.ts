@@ -70,9 +70,9 @@ test.each<{ right: Right; names: string; rest: string; grpc: string }>([
   {
     right: 'write',
     names:
-      'claimLock deregister deregisterConsulCheck deregisterConsulNode deregisterConsulService drainConsulService extendLeases heartbeat heartbeats register registerConsulCheck registerConsulService releaseClaim renewClaim revokeLock setMaintenance update updateConsulCheck',
-    rest: 'claimLock deregisterInstance heartbeat heartbeatInstance heartbeats registerInstance releaseClaim renewClaim revokeLock setMaintenance updateInstance',
-    grpc: 'Claim Deregister ExtendLeases Heartbeat HeartbeatStream Heartbeats Register ReleaseClaim RenewClaim RevokeLock SetMaintenance Update',
+      'claimLock deregister deregisterConsulCheck deregisterConsulNode deregisterConsulService drainConsulService extendLeases heartbeat heartbeats register registerConsulCheck registerConsulService releaseClaim renewClaim resign revokeLock setMaintenance update updateConsulCheck',
+    rest: 'claimLock deregisterInstance heartbeat heartbeatInstance heartbeats registerInstance releaseClaim renewClaim resign revokeLock setMaintenance updateInstance',
+    grpc: 'Claim Deregister ExtendLeases Heartbeat HeartbeatStream Heartbeats Register ReleaseClaim RenewClaim Resign RevokeLock SetMaintenance Update',
   },
   {
     right: 'read',

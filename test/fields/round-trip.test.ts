@@ -64,7 +64,8 @@ describe.each(samples)('a registration with %s', (_, body) => {
   });
 });
 
-test.each(optionalSamples)(
+// `apply` rejects `confirms_handover`, because its instances send no heartbeats.
+test.each(optionalSamples.filter(([field]) => field !== 'confirms_handover'))(
   'apply notices when %s is added or removed (src/cli/apply/changed-fields.ts)',
   (field, body) => {
     // `apply` makes every instance permanent.
@@ -169,7 +170,8 @@ describe('in a cluster', () => {
       const without = { ...plainSample, name: body.name };
       for (const each of [without, body, without]) await client().register(each);
       const { changes } = await client().history({ services: [body.name] });
-      const [removal, addition] = changes;
+      // The election of a candidate is a change of its own, which no client has requested.
+      const [removal, addition] = changes.filter(({ actor }) => actor !== null);
       expect(sentPartOf(addition?.record)).toEqual(shownOf(body));
       expect(sentPartOf(removal?.record)).toEqual(without);
       for (const change of [addition, removal]) expect(change?.record.changed).toContain(field);

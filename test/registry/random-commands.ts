@@ -137,6 +137,14 @@ export class RandomLog {
         ]),
       }),
     ],
+    resign: [
+      4,
+      (state) => {
+        const { name, id } = this.#key();
+        const listed = state.catalog.entry(name, id)?.instance.leaderToken;
+        return { name, id, leaderToken: listed ?? this.random.oneOf(this.#leases) + 1 };
+      },
+    ],
     'set-check': [8, () => ({ ...this.#key(), check: 'ttl', ...this.#result() })],
     'report-checks': [
       8,
@@ -318,6 +326,9 @@ export class RandomLog {
     const plain = this.#plainRegistration();
     const optional = Object.entries(sample).filter(([field]) => !(field in plain) && random.integer(3) === 0);
     const registration = { ...plain, ...Object.fromEntries(optional) };
+    if (registration.candidate && !registration.permanent && !registration.checks) {
+      return { ...registration, confirms_handover: true };
+    }
     if (!registration.checks) return registration;
     const chosen = checkChoices.filter(() => random.boolean());
     const checks = completeChecks(chosen.length > 0 ? chosen : sample.checks, plain.interfaces, plain.ttl);

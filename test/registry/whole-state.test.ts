@@ -29,6 +29,11 @@ const skipped = new Set([
   'RegistryState.#requests',
   'RegistryState.#fingerprint',
   'CommandExecutor.#catalog',
+  'Elections.#catalog',
+  // The order of these containers depends on their past. `locks/elections.test.ts` shows that a snapshot keeps them.
+  'Elections.#groups',
+  'Elections.#vacancies',
+  'Elections.#due',
   'CommandExecutor.#tombstones',
 ]);
 

@@ -23,14 +23,16 @@ const validName = /^(?=.{1,253}$)[\w-]{1,63}(\.[\w-]{1,63})*\.?$/;
  */
 export function* findingTargets(
   instances: readonly Instance[],
-  name: ServiceName,
+  asked: ServiceName,
   datacenter: string,
 ): Sliced<readonly Target[] | null> {
+  const { name, isForLeaders } = withoutLeaderLabel(asked, instances);
   const found = new Map<string, Target>();
   let best = never;
   let hasLongerName = false;
   for (const instance of instances) {
     if (slice.isOver(longStep)) yield;
+    if (isForLeaders && instance.leaderToken === undefined) continue;
     const choice = choiceOf(conditionOf(instance), 'dns');
     const shown = choice === never || choice > best ? null : shownService(instance);
     if (!shown) continue;
@@ -47,6 +49,19 @@ export function* findingTargets(
     found.set(`${host} ${endpoint.port}`, { host, port: endpoint.port, weight: weightOf(instance) });
   }
   return found.size > 0 || hasLongerName ? [...found.values()] : null;
+}
+
+/** The label `leader` selects the leaders of a service that has candidates. For other services, the label is a tag. */
+function withoutLeaderLabel(
+  name: ServiceName,
+  instances: readonly Instance[],
+): { readonly name: ServiceName; readonly isForLeaders: boolean } {
+  const labels = name.conditions?.split('.');
+  if (!labels?.includes('leader') || !instances.some(({ registration }) => registration.candidate)) {
+    return { name, isForLeaders: false };
+  }
+  const conditions = labels.filter((label) => label !== 'leader').join('.') || undefined;
+  return { name: { ...name, conditions }, isForLeaders: true };
 }
 
 /** An IP address or a name in the form that a record needs; `null` for a name that DNS cannot hold. */

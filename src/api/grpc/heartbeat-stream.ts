@@ -18,11 +18,14 @@ const mostWaitingBytes = 16 * 1024;
 
 export interface HeartbeatsRequest {
   readonly instances: readonly HeartbeatTarget[];
+  /** Takes the place of `instances` for a candidate, because the result of a batch does not say who leads. */
+  readonly single?: HeartbeatTarget | undefined;
 }
 
 interface HeartbeatStreamResponse extends HeartbeatsResult {
   /** The error, if the request failed as a whole. */
   readonly error?: ErrorDetail;
+  readonly leader_token?: number | undefined;
 }
 
 /** A decoded message, or the error that decoding it caused. */
@@ -82,7 +85,14 @@ async function responsesTo(call: Call, requests: readonly Received[]): Promise<H
   const responseTo = async (request: Received) => {
     try {
       if (request instanceof RegistryError) throw request;
-      return await call.run(operations.heartbeats, request);
+      if (!request.single) return await call.run(operations.heartbeats, request);
+      if (request.instances.length > 0) {
+        throw new RegistryError('validation_error', 'single and instances cannot be combined. Send two requests.', {
+          field: 'single',
+        });
+      }
+      const { leader_token } = await call.run(operations.heartbeat, request.single);
+      return { renewed: 1, failed: [], leader_token };
     } catch (thrown) {
       return failed(thrown);
     }
@@ -103,7 +113,9 @@ async function responsesTo(call: Call, requests: readonly Received[]): Promise<H
  */
 async function renewTogether(call: Call, requests: readonly Received[]): Promise<HeartbeatStreamResponse[] | null> {
   if (requests.length === 1) return null;
-  const batches = requests.map((request) => (request instanceof RegistryError ? [] : request.instances));
+  const batches = requests.map((request) =>
+    request instanceof RegistryError || request.single ? [] : request.instances,
+  );
   const instances = batches.flat();
   if (batches.some(({ length }) => length === 0) || instances.length > call.limits.heartbeatsPerRequest) return null;
   const { renewed } = await call.run(operations.heartbeats, { instances, isAttempt: true });

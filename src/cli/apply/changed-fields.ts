@@ -19,6 +19,7 @@ export function changedFields({ body, complete }: FileEntry, record: InstanceRec
     metadata: JSON.stringify({ ...complete.metadata, ...probed }) === JSON.stringify({ ...record.metadata, ...probed }),
     ttl: sortedJson({ ...record.ttl, ...body.ttl }) === sortedJson(record.ttl),
     permanent: record.permanent === true,
+    candidate: complete.candidate === record.candidate,
     checks: checks.length === listed.length && checks.every((check, at) => isSameCheck(check, listed[at])),
   };
   return Object.entries(isSame).flatMap(([field, same]) => (same ? [] : field));

@@ -45,6 +45,7 @@ export const maxEntriesMissed = defaultRegistryLimits.requestMemoryMax / 2;
 export const shareOf: Readonly<Record<ClientCommand['type'], number>> = {
   heartbeats: 1,
   deregister: 0.9,
+  resign: 0.9,
   'set-maintenance': 0.9,
   'set-check': 0.9,
   'report-checks': 0.9,

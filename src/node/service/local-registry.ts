@@ -263,9 +263,13 @@ export class LocalRegistry extends LocalReads implements ServedRegistry {
     return this.#setMaintenance({ type: 'set-maintenance', ...update, ...note }, options);
   }
 
-  async resign(input: unknown, _options: WriteOptions = {}): Promise<ResignationResult> {
-    parseResignation(input);
-    return { resigned: false };
+  async resign(input: unknown, options: WriteOptions = {}): Promise<ResignationResult> {
+    const { name, id, leader_token: leaderToken } = parseResignation(input);
+    const command = { type: 'resign', name, id, leaderToken } as const;
+    await this.#checkLevel(command, options);
+    const result = await this.#submit(command, options);
+    if (result.type !== 'resignation') throw refusal(result, command, options);
+    return { resigned: result.resigned };
   }
 
   /** Returns whether the log can carry a reason. Until all members are upgraded, a write succeeds without its reason. */

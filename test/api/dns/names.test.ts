@@ -241,3 +241,18 @@ test('an instance without a host, or with one that DNS cannot hold, is left out'
   await registry.register('odd', 'long', `${'x'.repeat(64)}.test:80`);
   expect(await dns.find('odd.service.manifest', 'SRV')).toBe('NXDOMAIN');
 });
+
+test('the label leader finds the leader of a service with candidates, and is a tag for other services', async () => {
+  const tagged = { metadata: { tags: ['leader', 'eu'] } };
+  await registry.register('jobs', 'tagged', `${three}:80`, tagged);
+  expect(await dns.find('leader.jobs.service.manifest')).toEqual([three]);
+  await registry.register('jobs', 'first', `${one}:80`, { candidate: true });
+  await registry.register('jobs', 'second', `${two}:80`, { candidate: true, ...tagged });
+  expect(await dns.find('leader.jobs.service.manifest')).toEqual([one]);
+  await registry.member.registry.setMaintenance({ name: 'jobs', id: 'first', draining: true });
+  for (const name of ['leader.jobs', 'leader.eu.jobs', '_rest._tcp.leader.jobs', '_jobs._leader']) {
+    expect(await dns.find(`${name}.service.manifest`), name).toEqual([two]);
+  }
+  await registry.member.registry.setMaintenance({ name: 'jobs', id: 'second', draining: true });
+  expect(await dns.find('leader.jobs.service.manifest')).toBe('NXDOMAIN');
+});

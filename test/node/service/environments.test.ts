@@ -16,7 +16,11 @@ const plain = (environment?: string) => ({
   interfaces: { CLI: 'svc' },
   metadata: environment ? { environment } : {},
 });
-const body = (environment?: string) => ({ ...plain(environment), checks: [{ type: 'ttl', id: 'alive' }] });
+const body = (environment?: string) => ({
+  ...plain(environment),
+  candidate: true,
+  checks: [{ type: 'ttl', id: 'alive' }],
+});
 
 async function worldWith(listed?: object): Promise<RegistryWorld> {
   const world = new RegistryWorld();
@@ -42,6 +46,12 @@ const writesByCommand: Record<InstanceCommand['type'] | 'heartbeats', Record<str
   'set-maintenance': {
     'a drain': (registry, options) => registry.setMaintenance({ ...key, draining: true }, options),
     "Consul's maintenance": (registry, options) => registry.compat.drain(key, 'repair', options),
+  },
+  resign: {
+    async 'a resignation'(registry, options) {
+      const [leader] = (await registry.getInstances(key.name, {})).value;
+      return registry.resign({ ...key, leader_token: leader?.leader_token }, options);
+    },
   },
   'set-check': {
     'the result of a check': (registry, options) =>
