@@ -1,17 +1,19 @@
 import { parseClaimKey, parseClaimRequest, parseClaimWait, parseLockKey } from '../../src/model/locks/lock-requests.ts';
 import type { ClaimRecord, LockKey, LockService } from '../../src/model/locks/locks.ts';
 import type { CallOptions } from '../../src/model/service.ts';
+import type { FakeRegistry } from './fake-registry.ts';
 
 /**
  * Locks with the real validation, on which every claim holds. The tests of rights and protocols use them.
- * @param seen gets the options of each call
+ * @param registry records the options of each call, and says whether the calls fail
  */
-export function fakeLocks(seen: CallOptions[]): LockService {
+export function fakeLocks(registry: Pick<FakeRegistry, 'seen' | 'failure'>): LockService {
   const held = ({ name }: LockKey): ClaimRecord => ({ name, state: 'held', fencing_token: 1, ahead: 0, ttl: 15 });
   const noting =
     <In, Out>(respond: (input: In) => Out) =>
     async (input: In, options: CallOptions = {}): Promise<Out> => {
-      seen.push(options);
+      registry.seen.push(options);
+      if (registry.failure) throw registry.failure;
       return respond(input);
     };
   return {

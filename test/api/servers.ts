@@ -67,7 +67,7 @@ export function operatorFor(clusterSecrets: readonly string[] | null, asked: str
 function optionsFor(fake: FakeRegistry, metrics: PrometheusMetrics, settings: TestServerSettings): ApiOptions {
   metrics.watchServices(fake);
   const common = { registry: fake, cluster: fake, authToken: null, passTokenOn: false, logger: silent, metrics };
-  return { ...common, locks: fakeLocks(fake.seen), operator: operatorFor(null), ...settings };
+  return { ...common, locks: fakeLocks(fake), operator: operatorFor(null), ...settings };
 }
 
 export async function startGrpc(settings: TestServerSettings = {}, fake = new FakeRegistry()): Promise<GrpcTestServer> {

@@ -20,7 +20,7 @@ export const lockRoutes: readonly Route[] = [
     reply.send(await request.call.run(operations.awaitClaim, { ...claimIn(request), state, wait_seconds }));
   }),
   writeRoute(releaseClaim, claimIn),
-  writeRoute(revokeLock, (request) => ({ name: pathParameter(request, 'name') })),
+  writeRoute(revokeLock, lockToRevoke),
   row(listLocks, async (request, reply) => {
     refuseOtherParameters(request, listLocks.query);
     const { consistency, ...raw } = queryOf(request);
@@ -33,6 +33,14 @@ export const lockRoutes: readonly Route[] = [
 
 function claimIn(request: RestRequest): Readonly<Record<string, string>> {
   return { name: pathParameter(request, 'name'), claim_id: pathParameter(request, 'id') };
+}
+
+/** A page of any website can send a POST without a body. For a JSON body, the browser must first ask for permission. */
+function lockToRevoke(request: RestRequest): Readonly<Record<string, string>> {
+  if (request.headers.origin !== undefined && request.body === undefined) {
+    throw new RegistryError('validation_error', 'A web page must send a JSON body with this request, such as {}.');
+  }
+  return { name: pathParameter(request, 'name') };
 }
 
 function writeRoute(

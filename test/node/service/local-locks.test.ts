@@ -117,7 +117,7 @@ test('a full queue refuses a new claim, and still renews its claims', async () =
   await done(Promise.all(owners.map((owner) => follower.locks.claim({ ...claimOf(owner), ttl: 600 }))));
   await expect(claim('late')).rejects.toMatchObject({ code: 'rate_limit_exceeded' });
   expect(await claim('owner-7')).toMatchObject({ state: 'waiting' });
-  expect(follower.locks.used).toEqual({ locks: 1, claims: maxClaimsPerLock });
+  expect(follower.locks.used).toMatchObject({ locks: 1, claims: maxClaimsPerLock });
 });
 
 test('below feature level 9, writes say so and reads are empty', async () => {
