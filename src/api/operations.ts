@@ -38,6 +38,7 @@ import { awaitClaim, locksOf } from './lock-calls.ts';
 import type { Permissions, Services } from './operation-context.ts';
 import { parseAuditQuery, parseInvitationRequest } from './operator-requests.ts';
 import { warningsFor, warningsForUpdate } from './registration-warnings.ts';
+import { createSession, destroySession, readSessions, renewSession } from './session-calls.ts';
 
 /** The estimated memory of the MCP server object that the SDK creates for each request. */
 const bytesPerMcpServer = 64 * 1024;
@@ -174,6 +175,10 @@ export const operations = {
   /** A transaction without a write needs only the right to read its keys. */
   readKeysAtomically: read(transact),
   writeKeys: { ...inLane('write-keys', 'request')(transact), workBytes: memoryOfSteps },
+  createSession: inLane('write-keys', 'request')(createSession),
+  renewSession: { ...inLane('write-keys', 'heartbeat')(renewSession), onlyRenews: () => true },
+  destroySession: inLane('write-keys', 'request')(destroySession),
+  readSessions: read(readSessions),
 
   listing: read((services, { scope, view }: { scope: ListingScope; view: ListingView<unknown> }, options) =>
     compatOf(services).listing(scope, view, options),

@@ -65,7 +65,7 @@ test.each<{ right: Right; names: string; rest: string; grpc: string }>([
     rest: 'createToken deleteToken drainMember getAudit getTokenHistory inviteMember listInvitations listTokens moveLeadership removeMember revokeInvitation undrainMember',
     grpc: 'CreateToken DeleteToken DrainMember GetAudit GetTokenHistory InviteMember ListInvitations ListTokens RemoveMember RevokeInvitation TransferLeader',
   },
-  { right: 'write-keys', names: 'writeKeys', rest: '', grpc: '' },
+  { right: 'write-keys', names: 'createSession destroySession renewSession writeKeys', rest: '', grpc: '' },
   { right: 'backup', names: 'backUp', rest: 'getSnapshot', grpc: '' },
   {
     right: 'write',
@@ -77,7 +77,7 @@ test.each<{ right: Right; names: string; rest: string; grpc: string }>([
   {
     right: 'read',
     names:
-      'awaitClaim capabilities catalog dependencies figures health history instances instancesOfEach list listing locks mcpMessage metrics overview readKeys readKeysAtomically search stateHash status watch watchers whoAmI why',
+      'awaitClaim capabilities catalog dependencies figures health history instances instancesOfEach list listing locks mcpMessage metrics overview readKeys readKeysAtomically readSessions search stateHash status watch watchers whoAmI why',
     rest:
       'awaitClaim findCapabilities getCatalog getCluster getDependencies getDependencyGraph getDependents getFigures getHealth getHistory getInstance ' +
       'getMetrics getOverview getPrometheusTargets getService getServiceInstances getWatchers listInstances listLocks search watch whoAmI why',
