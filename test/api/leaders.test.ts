@@ -34,7 +34,7 @@ async function elected(name: string): Promise<number> {
 describe.each(['url', 'gateway'] as const)('over REST at the %s of a member', (base) => {
   async function ask(method: string, path: string, json?: unknown, token = 'all-services') {
     const { status, body } = await send(apis[base], { method, path: `/v1${path}`, json, headers: bearer(token) });
-    return { status, body: body ? JSON.parse(body) : null };
+    return { status, body: body || null };
   }
 
   test('only the heartbeat of the current leader has a token, and a handover waits for the confirmation', async () => {
@@ -47,7 +47,7 @@ describe.each(['url', 'gateway'] as const)('over REST at the %s of a member', (b
     expect(await Promise.all([beat('a'), beat('b')])).toEqual([none, none]);
     const resign = () => ask('POST', `/services/${name}/a/resign`, { leader_token });
     expect([(await resign()).body, (await resign()).body]).toEqual([{ resigned: true }, { resigned: false }]);
-    expect((await beat('b')).body.leader_token).toBeGreaterThan(leader_token);
+    expect(Object((await beat('b')).body).leader_token).toBeGreaterThan(leader_token);
     expect(await beat('a')).toEqual(none);
   });
 
@@ -60,11 +60,13 @@ describe.each(['url', 'gateway'] as const)('over REST at the %s of a member', (b
     const polling = ask('GET', `${path}?leader=true&index=${apis.registry.position().revision}`);
     await apis.registry.resign({ name, id: 'a', leader_token });
     expect((await polling).body).toMatchObject([{ id: 'b', leader: true }]);
-    expect((await ask('GET', `/history?service=${name}&leader=true`)).body.changes).toMatchObject([
-      { reason: 'elected because a resigned', record: { id: 'b' } },
-      { reason: 'resigned', record: { id: 'a', matches: false }, before: { leader: true } },
-      { reason: 'elected because no other instance was the leader', record: { id: 'a' } },
-    ]);
+    expect((await ask('GET', `/history?service=${name}&leader=true`)).body).toMatchObject({
+      changes: [
+        { reason: 'elected because a resigned', record: { id: 'b' } },
+        { reason: 'resigned', record: { id: 'a', matches: false }, before: { leader: true } },
+        { reason: 'elected because no other instance was the leader', record: { id: 'a' } },
+      ],
+    });
   });
 
   test('a token for another environment cannot make a leader resign', async () => {
