@@ -1,6 +1,6 @@
 import type { Instance } from '../model/machine.ts';
 import { positionOfTtl, removalByCheck } from './check-states.ts';
-import type { BareLease } from './locks/bare-leases.ts';
+import { type BareLease, isRenewable } from './locks/bare-leases.ts';
 
 export interface Deadline {
   readonly to: 'unhealthy' | 'removed';
@@ -13,6 +13,8 @@ export interface Deadline {
    * from a removal to `unhealthy`, but never closer than this.
    */
   readonly leastMs: number;
+  /** True if no heartbeat can move the deadline, so a lost heartbeat is no reason to wait. */
+  readonly isFinal?: boolean;
 }
 
 /** Returns what happens to an instance next if no heartbeat arrives, and when it happens. */
@@ -37,7 +39,14 @@ export function deadline(instance: Instance): Deadline {
  * Returns when a lease without an instance ends if it is not renewed.
  * @param marginMs how far the stamp of a renewal can lag behind the time at which the leader received it
  */
-export function deadlineOfBare({ lifeMs, renewedAtMs, renewedIndex }: BareLease, marginMs: number): Deadline {
+export function deadlineOfBare(lease: BareLease, marginMs: number): Deadline {
+  const { lifeMs, renewedAtMs, renewedIndex } = lease;
   const leastMs = lifeMs ?? Number.POSITIVE_INFINITY;
-  return { to: 'removed', atLeaseMs: renewedAtMs + leastMs + marginMs, heartbeatIndex: renewedIndex, leastMs };
+  return {
+    to: 'removed',
+    atLeaseMs: renewedAtMs + leastMs + marginMs,
+    heartbeatIndex: renewedIndex,
+    leastMs,
+    isFinal: !isRenewable(lease),
+  };
 }

@@ -155,7 +155,7 @@ export class RegistryState {
     return this.#executor.locks.sessions;
   }
 
-  /** The leases without an instance: those of claims, sessions, handovers, and the pause after a restore. */
+  /** The leases without an instance: those of claims and sessions, and the pause after a restore. */
   get bareLeases(): Pick<BareLeases, 'size' | 'get' | 'all'> {
     return this.#executor.locks.leases;
   }
@@ -200,6 +200,7 @@ export class RegistryState {
    */
   *capturing(): Sliced<RegistryCapture> {
     if (this.isApplying) throw new Error(`Entry ${this.#executor.entryIndex} is applied only in part.`);
+    const sessionIndex = this.#executor.locks.sessions.lastIndex;
     const header = {
       format: this.#executor.featureLevel,
       appliedIndex: this.#appliedIndex,
@@ -212,7 +213,7 @@ export class RegistryState {
       fingerprint: this.#fingerprint.at(this.#appliedIndex) ?? 0,
       changes: this.#executor.changes?.stored(),
       members: this.notedMembers,
-      sessionIndex: this.#executor.locks.sessions.lastIndex || undefined,
+      ...(sessionIndex > 0 && { sessionIndex }),
     };
     // The sections must be read before the first pause, because later entries change them.
     const sections: Sections = {
@@ -266,7 +267,7 @@ export class RegistryState {
     this.#requests.forget(this.#executor.leaseMs);
     this.#executor.cluster.events.forget(this.#executor.leaseMs);
     this.#executor.audit.forget(this.#executor.leaseMs);
-    this.#executor.keys.advanceClock(this.#executor.leaseMs);
+    this.#executor.keys.forgetDelays(this.#executor.leaseMs);
 
     const remembered = requestId === null ? undefined : this.#requests.find(requestId);
     if (remembered) {

@@ -36,8 +36,10 @@ function privateFieldsOf(object: object, session: Session): [string, unknown][] 
 /**
  * Copies everything that an object refers to, including private fields, into plain data that a test can compare.
  * @param skipped the fields to omit, such as `RegistryState.#catalog`
+ * @param unordered the fields whose maps and sets are sorted, because nothing depends on their order
  */
-export function contentsOf(root: object, skipped: ReadonlySet<string>): unknown {
+export function contentsOf(root: object, skipped: ReadonlySet<string>, unordered?: ReadonlySet<string>): unknown {
+  const copied = new Set<object>();
   const session = new Session();
   session.connect();
   const copyOf = (value: unknown): unknown => {
@@ -50,9 +52,13 @@ export function contentsOf(root: object, skipped: ReadonlySet<string>): unknown 
       return Array.from(value as Iterable<unknown>, copyOf);
     }
     const owner = Object.getPrototypeOf(value)?.constructor.name ?? 'Object';
+    // The parts of the state refer to each other, so each part is copied only once.
+    if (owner !== 'Object' && copied.size === copied.add(value).size) return `the ${owner}`;
     const fields = [...Object.entries(value), ...(owner === 'Object' ? [] : privateFieldsOf(value, session))];
     const kept = fields.filter(([name]) => !skipped.has(`${owner}.${name}`));
-    return Object.fromEntries(kept.map(([name, each]) => [name, copyOf(each)]));
+    return Object.fromEntries(
+      kept.map(([name, each]) => [name, unordered?.has(`${owner}.${name}`) ? sorted(copyOf(each)) : copyOf(each)]),
+    );
   };
   try {
     return copyOf(root);
@@ -60,4 +66,8 @@ export function contentsOf(root: object, skipped: ReadonlySet<string>): unknown 
     session.disconnect();
     delete shared.inspected;
   }
+}
+
+function sorted(copy: unknown): unknown {
+  return Array.isArray(copy) ? copy.map((each) => JSON.stringify(sorted(each))).sort() : copy;
 }

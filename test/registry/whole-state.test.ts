@@ -19,6 +19,12 @@ const skipped = new Set([
   'CommandExecutor.events',
   'CommandExecutor.#actor',
   'CommandExecutor.#reason',
+  'BareLeases.changes',
+  // These fields only save time. `stateIn` compares the order of the locks.
+  'LockDelays.#nextLookMs',
+  'ClaimTable.#sorted',
+  // This field is another name for the catalog.
+  'SessionTable.#catalog',
   // These fields are other names for parts of the executor.
   'RegistryState.position',
   'RegistryState.tokens',
@@ -37,10 +43,13 @@ const skipped = new Set([
   'CommandExecutor.#tombstones',
 ]);
 
+const unordered = new Set(['ClaimTable.#queues', 'SessionTable.#byInstance', 'SortedEntries.#keysBySession']);
+
 function stateIn(state: RegistryState) {
   const { instances, tombstones, requests } = captureOf(state);
   const fingerprint = state.fingerprintAt(state.appliedIndex);
-  return { fields: contentsOf(state, skipped), instances, tombstones, requests, fingerprint };
+  const locks = state.claims.page({}, 100);
+  return { fields: contentsOf(state, skipped, unordered), locks, instances, tombstones, requests, fingerprint };
 }
 
 test.each([1, 2])(

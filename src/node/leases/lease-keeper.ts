@@ -197,7 +197,7 @@ export class LeaseKeeper {
       if (atLeaseMs <= leadership.nowMs) {
         // A lost heartbeat may have come from this instance. So it expires only after a whole lease period without any
         // loss.
-        if (cleanMs >= next.leastMs) items.push({ leaseId, heartbeatIndex, to });
+        if (cleanMs >= next.leastMs || next.isFinal) items.push({ leaseId, heartbeatIndex, to });
         else leadership.clockMonitor.held(secondLookMs, this.#context.environment.clock.wallMs());
         leadership.wheel.add(leaseId, leadership.nowMs + secondLookMs);
       } else schedule(leadership, leaseId, next);
@@ -236,8 +236,11 @@ function inherit(leadership: Leadership): void {
   let left = maxInheritedPerTick;
   for (; leadership.inheritedBare && left > 0; left--) {
     const next = leadership.inheritedBare.next();
-    if (next.done) leadership.inheritedBare = null;
-    else schedule(leadership, next.value.leaseId, bareDeadline(next.value));
+    if (next.done) {
+      leadership.inheritedBare = null;
+      break;
+    }
+    schedule(leadership, next.value.leaseId, bareDeadline(next.value));
   }
   for (; leadership.inherited && left > 0; left--) {
     const next = leadership.inherited.next();

@@ -18,7 +18,7 @@ import { compareKeys, SortedEntries } from './sorted-entries.ts';
 /** The end of a session frees this many keys at one index, and then yields. Changing the number changes the state. */
 const keysPerIndex = 64;
 
-const withoutSessions: LockRules = { isPaused: false, hasSession: () => false };
+const withoutSessions: LockRules = { isPaused: false, leaseMs: 0, hasSession: () => false };
 
 /**
  * Consul's keys in the replicated state. They have their own index counter, which starts at the founding time like the
@@ -29,7 +29,6 @@ export class KeyStore {
   readonly #entries = new SortedEntries();
   readonly #deletions = new Deletions();
   readonly #delays = new LockDelays();
-  #leaseMs = 0;
   readonly #foundingRevision: () => number;
   /** The index of the last change. A snapshot does not store it, because the newest entry, deletion or change of a session has it. */
   #lastIndex = 0;
@@ -79,9 +78,7 @@ export class KeyStore {
     return this.#entries.heldBy(session);
   }
 
-  /** Sets the time by which lock delays end. Call it before each command. */
-  advanceClock(leaseMs: number): void {
-    this.#leaseMs = leaseMs;
+  forgetDelays(leaseMs: number): void {
     this.#delays.forget(leaseMs);
   }
 
@@ -140,7 +137,7 @@ export class KeyStore {
     const before = this.used;
     const index = this.index + 1;
     const transaction = new KeyTransaction(this.#entries, index, rules, (key) =>
-      this.#delays.covers(key, this.#leaseMs),
+      this.#delays.covers(key, rules.leaseMs),
     );
     transaction.run(operations);
     const { failures, reports, found } = transaction;
@@ -180,4 +177,4 @@ export class KeyStore {
   }
 }
 
-export type ReadonlyKeyStore = Omit<KeyStore, 'execute' | 'restoring' | 'advanceClock' | 'nextIndex' | 'freeing'>;
+export type ReadonlyKeyStore = Omit<KeyStore, 'execute' | 'restoring' | 'forgetDelays' | 'nextIndex' | 'freeing'>;

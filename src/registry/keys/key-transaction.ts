@@ -7,6 +7,8 @@ import type { SortedEntries } from './sorted-entries.ts';
 export interface LockRules {
   /** Whether the pause after a restore is still running. */
   readonly isPaused: boolean;
+  /** The lease clock, by which lock delays end. */
+  readonly leaseMs: number;
   hasSession(id: string): boolean;
 }
 

@@ -34,21 +34,13 @@ export interface ClaimLease extends Times, LockKey, ClaimName {
   readonly revoked?: true;
 }
 
-/** Keeps the place of a service's leader empty while the former leader may still be working. */
-export interface HandoverLease extends Times, LockKey {
-  readonly kind: 'handover';
-  /** The instance id and the fencing token of the former leader. */
-  readonly id: string;
-  readonly token: number;
-}
-
 /** Stands for all holders that a restored backup does not know. Nothing is granted until this lease ends. */
 export interface PauseLease extends Times {
   readonly kind: 'pause';
 }
 
 /** A lease without an instance. The objects are immutable, so a snapshot needs no copy of them. */
-export type BareLease = SessionLease | ClaimLease | HandoverLease | PauseLease;
+export type BareLease = SessionLease | ClaimLease | PauseLease;
 
 /** What an entry did to leases without an instance. Renewals are not reported. */
 export type LockChange =

@@ -77,9 +77,6 @@ function checkedCountsOf(lease: BareLease): readonly number[] {
     case 'claim':
       checkClaim({ ...lease, ttl: lease.lifeMs / 1_000 });
       return lease.grant ? [lease.grant.token, lease.grant.sinceMs] : [];
-    case 'handover':
-      checkLock(lease);
-      return [lease.token];
     case 'pause':
       return [];
     default:

@@ -1,18 +1,10 @@
 import { type Sliced, slice } from '../../base/slices.ts';
 import type { LeaseCommand, LeaseResult } from '../../model/leases/lease-commands.ts';
-import type { LockKey } from '../../model/locks/locks.ts';
 import type { ExpiryItem, RenewedLease } from '../../model/machine.ts';
 import type { ReadonlyCatalog } from '../catalog/catalog.ts';
 import type { KeyStore } from '../keys/key-store.ts';
 import type { LockRules } from '../keys/key-transaction.ts';
-import {
-  type BareLease,
-  BareLeases,
-  type Counters,
-  type HandoverLease,
-  isRenewable,
-  textOfLock,
-} from './bare-leases.ts';
+import { type BareLease, BareLeases, type Counters, isRenewable } from './bare-leases.ts';
 import { ClaimTable } from './claim-table.ts';
 import { SessionTable } from './session-table.ts';
 
@@ -31,7 +23,6 @@ export class Locks implements LockRules {
   readonly claims: ClaimTable;
   readonly sessions: SessionTable;
   readonly #counters: Counters;
-  readonly #handovers = new Map<string, number>();
   #isPaused = false;
 
   constructor(counters: Counters, keys: KeyStore, catalog: ReadonlyCatalog) {
@@ -49,6 +40,10 @@ export class Locks implements LockRules {
   /** Returns a new fencing token. Tokens share the counter of the lease ids, which also grows across a restore. */
   nextToken(): number {
     return this.#counters.nextLeaseId++;
+  }
+
+  get leaseMs(): number {
+    return this.#counters.leaseMs;
   }
 
   hasSession(id: string): boolean {
@@ -84,31 +79,10 @@ export class Locks implements LockRules {
     return { status: 'up', lastHeartbeatMs: this.#counters.wallMs, ttl };
   }
 
-  /** @returns the lease that has ended, or `null` if the item names none, or was overtaken by a renewal */
-  *expiring({ leaseId, heartbeatIndex }: ExpiryItem): Sliced<BareLease | null> {
+  /** The expiry is void if a renewal was applied after the leader decided on it. */
+  *expiring({ leaseId, heartbeatIndex }: ExpiryItem): Sliced<void> {
     const lease = this.leases.get(leaseId);
-    if (lease?.renewedIndex !== heartbeatIndex) return null;
-    yield* this.#ending(lease);
-    return lease;
-  }
-
-  handoverOf(group: LockKey): HandoverLease | undefined {
-    const lease = this.leases.get(this.#handovers.get(textOfLock(group)) ?? 0);
-    return lease?.kind === 'handover' ? lease : undefined;
-  }
-
-  /** Begins a lease that cannot be renewed, and that ends `lifeMs` after the former leader's last heartbeat. */
-  beginHandover(former: Omit<HandoverLease, 'kind' | 'leaseId' | 'renewedIndex'>): void {
-    const { name, environment, id, token, lifeMs, renewedAtMs } = former;
-    this.endHandover(former);
-    const times = { ...this.leases.newTimes(), renewedAtMs, lifeMs };
-    this.leases.begin({ kind: 'handover', ...times, name, ...(environment && { environment }), id, token });
-    this.#handovers.set(textOfLock(former), times.leaseId);
-  }
-
-  endHandover(group: LockKey): void {
-    this.leases.delete(this.#handovers.get(textOfLock(group)) ?? 0);
-    this.#handovers.delete(textOfLock(group));
+    if (lease?.renewedIndex === heartbeatIndex) yield* this.#ending(lease);
   }
 
   /** Restarts all leases after a cold start, because their holders could not renew them while the cluster was down. */
@@ -141,7 +115,6 @@ export class Locks implements LockRules {
       this.leases.put(lease);
       if (lease.kind === 'claim') this.claims.index(lease);
       else if (lease.kind === 'session') this.sessions.add(lease);
-      else if (lease.kind === 'handover') this.#handovers.set(textOfLock(lease), lease.leaseId);
       else this.#isPaused = true;
       if (slice.isOver()) yield;
     }
@@ -150,7 +123,6 @@ export class Locks implements LockRules {
   *#ending(lease: BareLease): Sliced<void> {
     if (lease.kind === 'claim') this.claims.end(lease);
     else if (lease.kind === 'session') yield* this.sessions.ending(lease);
-    else if (lease.kind === 'handover') this.endHandover(lease);
     else {
       this.leases.delete(lease.leaseId);
       this.#isPaused = false;

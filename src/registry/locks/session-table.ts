@@ -8,6 +8,7 @@ import {
 } from '../../model/keys/sessions.ts';
 import type { CreateSessionCommand, SessionResult } from '../../model/leases/lease-commands.ts';
 import type { InstanceKey } from '../../model/service.ts';
+import { isUnchecked } from '../../model/traffic.ts';
 import type { ReadonlyCatalog } from '../catalog/catalog.ts';
 import type { KeyStore } from '../keys/key-store.ts';
 import type { BareLeases, Counters, SessionLease } from './bare-leases.ts';
@@ -125,8 +126,9 @@ export class SessionTable {
   #problemOf({ name, id, check }: SessionCheck): 'missing-check' | 'critical-check' | null {
     const instance = this.#catalog.entry(name, id)?.instance;
     const state = instance?.checks?.[instance.registration.checks?.findIndex((each) => each.id === check) ?? -1];
-    if (!state) return 'missing-check';
-    return state.status === 'critical' ? 'critical-check' : null;
+    if (!instance || !state) return 'missing-check';
+    // Consul's API shows a check that has never had a result as critical.
+    return state.status === 'critical' || isUnchecked(state, instance) ? 'critical-check' : null;
   }
 
   #announce(id: string): number {

@@ -93,6 +93,8 @@ export class LeaseWorld {
       for (const { type, instance } of this.state.apply(this.state.appliedIndex + 1, data).events) {
         if (type === 'registered' || type === 'updated') this.keeper.registered(instance);
       }
+      for (const change of this.state.takeLockChanges())
+        if (change.type === 'lease-begun') this.keeper.begun(change.lease);
     }
   }
 

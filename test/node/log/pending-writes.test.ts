@@ -2,6 +2,7 @@ import { beforeEach, describe, expect, test } from 'vitest';
 import { maxEntriesMissed } from '../../../src/node/log/proposals.ts';
 import { type ClientCommand, encodeCommand } from '../../../src/registry/commands.ts';
 import type { ForwardedError, ForwardRejected } from '../../../src/transport/transport.ts';
+import { claimCommand, claimIdOf } from '../../registry/locks/lock-commands.ts';
 import { registration } from '../../registry/machine-driver.ts';
 import { CallsWorld, settled, watched } from './calls-world.ts';
 
@@ -60,6 +61,19 @@ describe('a write', () => {
     submit('other', { ...deregister, id: 'two' });
     world.turn();
     expect(world.sentIds).toEqual([['other', 'register', 'drain', 'deregister']]);
+  });
+
+  test('frees a lock before new claims, but never before its own claim or session', () => {
+    world.leaderId = 'a';
+    const unlock = { verb: 'unlock', key: 'k', value: Buffer.alloc(0), flags: '0', session: 's1' } as const;
+    submit('claim', claimCommand('a'));
+    submit('release', { type: 'release-claim', name: 'report', claimId: claimIdOf('a') });
+    submit('unlock', { type: 'transact-keys', operations: [unlock], quota: { keys: 1, bytes: 1 } });
+    submit('destroy', { type: 'destroy-session', id: 's1' });
+    submit('other claim', { type: 'release-claim', name: 'report', claimId: claimIdOf('b') });
+    submit('other session', { type: 'destroy-session', id: 's2' });
+    world.turn();
+    expect(world.sentIds).toEqual([['other claim', 'other session', 'claim', 'release', 'unlock', 'destroy']]);
   });
 
   test('ends together with the same one that a client sent again', async () => {
