@@ -42,6 +42,22 @@ export function firstStates(
   });
 }
 
+/**
+ * Sets each check to `unknown` after a restart of the cluster, because its result is too old to trust. An `unknown`
+ * instance can get traffic, unless it has never been checked. With `marksFailures`, a check that was critical is
+ * therefore marked as never checked, by dating its `unknown` state back to the registration.
+ */
+export function withoutResults(
+  { checks = [], registeredAtMs }: Instance,
+  now: Moment,
+  marksFailures: boolean,
+): CheckState[] {
+  return checks.map((state) => {
+    const unknown = withResult(state, noResult, now);
+    return marksFailures && state.status === 'critical' ? { ...unknown, sinceMs: registeredAtMs } : unknown;
+  });
+}
+
 /** Restarts the time for which a check has been failing, so that a restarted process is not removed too early. */
 export function registeredAgain(state: CheckState, { leaseMs }: Pick<Stamp, 'leaseMs'>): CheckState {
   return { ...state, sinceLeaseMs: leaseMs };

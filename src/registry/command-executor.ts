@@ -17,7 +17,6 @@ import type {
   SetMaintenanceCommand,
   Tombstone,
 } from '../model/machine.ts';
-import { defaultWeight, inService, maxWeight, orDefault } from '../model/maintenance.ts';
 import type { ChangeType, Registration, Status } from '../model/records.ts';
 import { registrationToJson } from '../model/stored/logged-registration.ts';
 import type { Catalog } from './catalog/catalog.ts';
@@ -28,10 +27,10 @@ import {
   heartbeatArrived,
   heartbeatsMissing,
   type Moment,
-  noResult,
   positionOfTtl,
   registeredAgain,
   removalByCheck,
+  withoutResults,
   withResult,
 } from './check-states.ts';
 import { leaseMismatch, missingDependencies, notListed, registered } from './command-results.ts';
@@ -52,6 +51,7 @@ import {
 } from './levels.ts';
 import { Elections } from './locks/elections.ts';
 import { Locks } from './locks/locks.ts';
+import { maintenanceAfter, withWeightOf } from './maintenance-changes.ts';
 import type { Tombstones } from './memories.ts';
 import { TokenTable } from './token-table.ts';
 
@@ -305,22 +305,12 @@ export class CommandExecutor {
     return { type: 'deregistered', deregisteredAtMs: this.wallMs };
   }
 
-  #setMaintenance({ name, id, draining, weight, reason, note }: SetMaintenanceCommand): CommandResult {
-    const previous = this.#catalog.find(name, id);
+  #setMaintenance(command: SetMaintenanceCommand): CommandResult {
+    const previous = this.#catalog.find(command.name, command.id);
     if (!previous) return notListed;
-    const before = previous.maintenance ?? inService;
-    const maintenance = { draining: draining ?? before.draining, weight: weight ?? before.weight };
-    const isSame = maintenance.draining === before.draining && maintenance.weight === before.weight;
-    // A drain keeps its first reason. From level 9 on, a drain without a reason can get one, which makes it Consul's maintenance.
-    const earlier = previous.maintenance?.draining ? previous.maintenance.reason : reason;
-    const why = maintenance.draining && (earlier ?? (this.featureLevel >= extendedChecksLevel ? reason : undefined));
-    const addsReason = Boolean(why) && previous.maintenance?.reason === undefined;
-    if (this.featureLevel >= causesLevel) this.#reason = note;
-    // The note of a drain stays until the drain ends, or until another request to drain brings a new note.
-    const kept = maintenance.draining ? (draining && this.#reason) || previous.maintenance?.note : undefined;
-    if (isSame && !addsReason && kept === previous.maintenance?.note)
-      return { type: 'maintenance', revision: previous.revision, ...maintenance };
-    const stored = orDefault({ ...maintenance, ...(why && { reason: why }), ...(kept && { note: kept }) });
+    if (this.featureLevel >= causesLevel) this.#reason = command.note;
+    const { maintenance, stored, isChanged } = maintenanceAfter(command, previous.maintenance, this.featureLevel);
+    if (!isChanged) return { type: 'maintenance', revision: previous.revision, ...maintenance };
     const instance = { ...previous, revision: ++this.revision, maintenance: stored };
     this.#catalog.replace(previous, instance);
     this.#announce('updated', instance, previous);
@@ -440,22 +430,11 @@ export class CommandExecutor {
     else if (command.leaderlessMs) this.#reason = 'the registry had no leader';
   }
 
-  /**
-   * Sets each check to `unknown` after a restart of the cluster, because its result is too old to trust. An `unknown`
-   * instance can get traffic, unless it has never been checked. A check that was critical is therefore marked as never
-   * checked, by dating its `unknown` state back to the registration.
-   */
   #forgetResults(before: Instance, renewal: Renewal): void {
-    const hasFailed = ({ status }: CheckState) => status === 'critical' && this.featureLevel >= extendedChecksLevel;
-    const now = this.#nextMoment();
-    const checks = before.checks?.map((state) =>
-      hasFailed(state)
-        ? { ...withResult(state, noResult, now), sinceMs: before.registeredAtMs }
-        : withResult(state, noResult, now),
-    );
+    const checks = withoutResults(before, this.#nextMoment(), this.featureLevel >= extendedChecksLevel);
     const instance = renewed(before, renewal);
     this.#catalog.replace(before, instance);
-    this.#setStates(instance, checks ?? []);
+    this.#setStates(instance, checks);
   }
 
   /** Returns the values that restart a lease at the current log entry. */
@@ -509,14 +488,4 @@ export class CommandExecutor {
 
 function isSame(registration: Registration, listed: Instance): boolean {
   return registrationToJson(registration) === registrationToJson(listed.registration);
-}
-
-/**
- * Returns the maintenance settings after a registration through Consul's API, which includes a weight. A weight that an
- * operator has set stays until the client registers with a different weight than before.
- */
-function withWeightOf({ compat }: Registration, before: Instance | undefined): Instance['maintenance'] {
-  const passing = compat?.consul.weights.passing ?? 1;
-  if (passing === before?.registration.compat?.consul.weights.passing) return before.maintenance;
-  return orDefault({ ...(before?.maintenance ?? inService), weight: Math.min(passing * defaultWeight, maxWeight) });
 }

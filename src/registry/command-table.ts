@@ -3,21 +3,8 @@
 import type { AuditReport } from '../model/access/audit.ts';
 import { maxReasonCharacters } from '../model/causes/reasons.ts';
 import { type CheckResult, checkStatuses, maxOutputBytes } from '../model/checks/checks.ts';
-import type { CheckUpdate } from '../model/compat.ts';
-import { checkSession, maxSessionIdCharacters } from '../model/keys/sessions.ts';
 import { checkOperations } from '../model/keys/transactions.ts';
-import type { ClaimLockCommand, ClaimName } from '../model/leases/lease-commands.ts';
-import type {
-  CheckReport,
-  Command,
-  CreateTokenCommand,
-  NotedMember,
-  OpenTermCommand,
-  RecordAuditCommand,
-  SetMaintenanceCommand,
-  SlowPeriod,
-} from '../model/machine.ts';
-import type { MaintenanceUpdate } from '../model/records.ts';
+import type { Command, NotedMember, OpenTermCommand, SetMaintenanceCommand } from '../model/machine.ts';
 import { levelOfRegistration } from '../model/stored/fields.ts';
 import { registrationFromJson, registrationToJson } from '../model/stored/logged-registration.ts';
 import { rightsOf } from '../model/tokens.ts';
@@ -28,18 +15,10 @@ import {
   parseMaintenance,
   parseResignation,
 } from '../model/validation/validation.ts';
+import type { Row, Table, WireBodies } from './command-rows.ts';
 import { isAuditReport, maxAuditCharacters, maxReportsPerAuditCommand } from './journal/audit-journal.ts';
-import { operationFromWire, type WireOperation } from './keys/key-encoding.ts';
-import {
-  checkClaim,
-  checkClaimName,
-  checkLock,
-  lockFromWire,
-  lockToWire,
-  sessionFromWire,
-  type WireLock,
-  type WireSession,
-} from './locks/lease-encoding.ts';
+import { operationFromWire } from './keys/key-encoding.ts';
+import { leaseRows } from './locks/lease-rows.ts';
 
 /** One heartbeat command renews at most this many leases. */
 export const maxLeasesPerCommand = 8_192;
@@ -52,84 +31,6 @@ export const maxReportsPerCommand = 250;
 
 /** A character takes at most four bytes. */
 const maxReasonBytes = 4 * maxReasonCharacters;
-
-/** The leader creates these commands itself, and accepts none of them from another member. */
-type LeaderCommand = Extract<
-  Command,
-  { readonly type: 'expire' | 'open-term' | 'advance-clock' | 'raise-level' | 'note-cluster' }
->;
-
-/** The commands that any member may send to the leader. */
-export type ClientCommand = Exclude<Command, LeaderCommand>;
-
-/** The fields of the `oneof body` in `proto/internal/command.proto`, as protobuf decodes them. */
-export interface WireBodies {
-  readonly register?: {
-    readonly registrationJson: Buffer;
-    readonly validateDependencies: boolean;
-    readonly updatesRevision: number;
-    readonly leaseId: number;
-  };
-  readonly heartbeats?: { readonly leaseIdDeltas: readonly number[] };
-  readonly deregister?: {
-    readonly name: string;
-    readonly id: string;
-    readonly leaseId: number;
-    readonly reason?: string;
-  };
-  readonly resign?: { readonly name: string; readonly id: string; readonly leaderToken: number };
-  readonly expire?: {
-    readonly term: number;
-    readonly items: readonly { readonly leaseId: number; readonly heartbeatIndex: number; readonly removed: boolean }[];
-  };
-  readonly openTerm?: Omit<OpenTermCommand, 'type'>;
-  readonly noteCluster?: { readonly members: readonly NotedMember[]; readonly slowClock: SlowPeriod | null };
-  readonly advanceClock?: Record<string, never>;
-  readonly raiseLevel?: { readonly featureLevel: number };
-  readonly setMaintenance?: MaintenanceUpdate & Pick<SetMaintenanceCommand, 'note'>;
-  readonly setCheck?: CheckUpdate;
-  readonly reportChecks?: { readonly reports: readonly CheckReport[] };
-  readonly createToken?: Pick<CreateTokenCommand, 'name' | 'hash' | 'write' | 'admin' | 'backup'> & {
-    readonly validMs: number;
-    readonly environments: readonly string[];
-    readonly readKeys: readonly string[];
-    readonly writeKeys: readonly string[];
-  };
-  readonly recordAudit?: Omit<RecordAuditCommand, 'type'>;
-  readonly transactKeys?: {
-    readonly operations: readonly WireOperation[];
-    readonly maxKeys: number;
-    readonly maxBytes: number;
-  };
-  readonly claimLock?: Omit<ClaimLockCommand, 'type' | 'environment'> & WireLock;
-  readonly releaseClaim?: ClaimName;
-  readonly revokeLock?: WireLock;
-  readonly createSession?: WireSession & { readonly maxBytes: number };
-  readonly destroySession?: { readonly id: string };
-  readonly deleteToken?: { readonly name: string };
-  readonly noteTokenUse?: { readonly hashes: readonly string[] };
-}
-
-/** The parts of a command that are stored outside its body. Only those that are set are present. */
-export interface Requester {
-  readonly actor?: string;
-  readonly within?: readonly string[];
-}
-
-interface Row<C extends Command, Field extends keyof WireBodies> {
-  /** The field of the protobuf message that holds commands of this type. */
-  readonly field: Field;
-  /** The feature level that introduced the type (`levels.ts`). */
-  readonly level: number;
-  /** Returns the level that one command needs, for a type that later levels have extended. */
-  readonly levelOfContent?: (command: C) => number;
-  readonly toWire: (command: C) => NonNullable<WireBodies[Field]>;
-  readonly fromWire: (body: NonNullable<WireBodies[Field]>, requested: Requester) => C;
-  /** Throws an error if a command from another member must not enter the log. It is `null` for a leader's own commands. */
-  readonly check: C extends LeaderCommand ? null : (command: C) => void;
-}
-
-type Table = { readonly [C in Command as C['type']]: { [F in keyof WireBodies]-?: Row<C, F> }[keyof WireBodies] };
 
 /** Decoding tries the rows in this order, so the most frequent types come first. */
 const table: Table = {
@@ -335,46 +236,7 @@ const table: Table = {
     }),
     check: ({ operations }) => checkOperations(operations),
   },
-  'claim-lock': {
-    field: 'claimLock',
-    level: 9,
-    toWire: (command) => ({ ...command, ...lockToWire(command) }),
-    fromWire(body) {
-      const { claimId, owner, ttl, queue, maxBytes } = body;
-      return { type: 'claim-lock', ...lockFromWire(body), claimId, owner, ttl, queue, maxBytes };
-    },
-    check: checkClaim,
-  },
-  'release-claim': {
-    field: 'releaseClaim',
-    level: 9,
-    toWire: ({ name, claimId }) => ({ name, claimId }),
-    fromWire: ({ name, claimId }) => ({ type: 'release-claim', name, claimId }),
-    check: checkClaimName,
-  },
-  'revoke-lock': {
-    field: 'revokeLock',
-    level: 9,
-    toWire: lockToWire,
-    fromWire: (body) => ({ type: 'revoke-lock', ...lockFromWire(body) }),
-    check: checkLock,
-  },
-  'create-session': {
-    field: 'createSession',
-    level: 9,
-    toWire: ({ session, maxBytes }) => ({ ...session, lifeMs: session.lifeMs ?? 0, maxBytes }),
-    fromWire: (body) => ({ type: 'create-session', session: sessionFromWire(body), maxBytes: body.maxBytes }),
-    check: ({ session }) => checkSession(session),
-  },
-  'destroy-session': {
-    field: 'destroySession',
-    level: 9,
-    toWire: ({ id }) => ({ id }),
-    fromWire: ({ id }) => ({ type: 'destroy-session', id }),
-    check({ id }) {
-      if (id.length > maxSessionIdCharacters) throw new Error('The id of its session is too long.');
-    },
-  },
+  ...leaseRows,
   'record-audit': {
     field: 'recordAudit',
     level: 9,

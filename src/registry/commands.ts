@@ -1,9 +1,11 @@
 import { loadCodec } from '../codec/load-proto.ts';
 import type { Command, Stamp } from '../model/machine.ts';
-import { type ClientCommand, commandTypes, type Requester, rowOf, type WireBodies } from './command-table.ts';
+import type { ClientCommand, Requester, WireBodies } from './command-rows.ts';
+import { commandTypes, rowOf } from './command-table.ts';
 import { boundaryOf } from './environment-boundary.ts';
 
-export { type ClientCommand, maxHashesPerCommand, maxLeasesPerCommand, maxReportsPerCommand } from './command-table.ts';
+export type { ClientCommand } from './command-rows.ts';
+export { maxHashesPerCommand, maxLeasesPerCommand, maxReportsPerCommand } from './command-table.ts';
 
 /** The size limit of a client's command without its stamp. The largest heartbeat command takes about 64 KiB. */
 export const maxCommandBytes = 128 * 1024;

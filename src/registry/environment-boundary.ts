@@ -1,7 +1,7 @@
 import { crossingOf } from '../model/access/environments.ts';
 import type { Command, InstanceCommand, Refusal } from '../model/machine.ts';
 import type { ReadonlyCatalog } from './catalog/catalog.ts';
-import type { ClientCommand } from './command-table.ts';
+import type { ClientCommand } from './command-rows.ts';
 
 /**
  * The client commands that do not carry the environments of their caller, each with the reason. A new command fails to

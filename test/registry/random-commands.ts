@@ -212,20 +212,20 @@ export class RandomLog {
       }),
     ],
     'release-claim': [3, () => ({ name: this.#lock().name, claimId: claimIdOf(this.random.oneOf(ids)) })],
-    'revoke-lock': [1, () => this.#lock()],
+    'revoke-lock': [2, () => this.#lock()],
     'create-session': [
       5,
       () => ({
         session: sessionRequest(this.random.oneOf(sessionIds), {
           lifeMs: this.random.oneOf([null, 20_000]),
-          lockDelayNs: this.random.oneOf([0, 5e9]),
+          lockDelayNs: this.random.oneOf([0, 10e9, 10e9]),
           behavior: this.random.oneOf(['release', 'delete'] as const),
-          checks: this.random.boolean() ? [] : [{ ...this.#key(), check: 'ttl', shownId: 'service:a' }],
+          checks: this.random.integer(3) > 0 ? [] : [{ ...this.#key(), check: 'ttl', shownId: 'service:a' }],
         }),
         maxBytes: 100_000,
       }),
     ],
-    'destroy-session': [1, () => ({ id: this.random.oneOf(sessionIds) })],
+    'destroy-session': [3, () => ({ id: this.random.oneOf(sessionIds) })],
     'delete-token': [2, () => ({ name: this.random.oneOf(tokenNames) })],
     'note-token-use': [2, () => ({ hashes: tokenNames.filter(() => this.random.boolean()).map(hashOfToken) })],
   };
@@ -243,7 +243,8 @@ export class RandomLog {
     const key = this.random.oneOf(['a', 'a/1', 'a/2', 'b', 'b/\u{1f511}', 'b/\uffff']);
     const index = this.random.oneOf([0, state.keys.lastChangeOf({ key, isPrefix: false })]);
     const content = { key, value: Buffer.from([this.random.integer(256)]), flags: this.random.oneOf(['0', '7']) };
-    const session = this.random.oneOf(sessionIds);
+    const existing = state.sessions.all().find(() => this.random.integer(4) > 0);
+    const session = existing?.id ?? this.random.oneOf(sessionIds);
     if (this.random.integer(3) === 0) return { verb: 'lock', ...content, session };
     if (this.random.boolean()) return { verb: 'set', ...content };
     return this.random.oneOf<KeyOperation>([
@@ -306,7 +307,9 @@ export class RandomLog {
     // By looking only: what the state has handed out, it treats with more care.
     const listed = this.#leases.filter((id) => state.catalog.entryOfLease(id));
     const gone = Array.from({ length: this.random.integer(3) }, () => this.random.oneOf(this.#leases) + 1);
-    const bare = Array.from(state.bareLeases.all(), ({ leaseId }) => leaseId).filter(() => this.random.boolean());
+    const bare = Array.from(state.bareLeases.all(), ({ leaseId }) => leaseId).filter(
+      () => this.random.integer(8) === 0,
+    );
     const some = [...listed, ...bare, ...gone].filter(() => this.random.integer(3) === 0);
     return [...new Set(some)].sort((a, b) => a - b);
   }

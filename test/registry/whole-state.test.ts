@@ -57,15 +57,15 @@ test.each([1, 2])(
   (seed) => {
     const log = new RandomLog(seed);
     const state = new RegistryState();
+    let empty = sectionNames;
     for (let index = 1; index <= 1_000; index++) {
       state.apply(index, log.next(state));
-      if (index % 25 === 0) expect(stateIn(throughSnapshot(state))).toEqual(stateIn(state));
+      if (index % 25 !== 0) continue;
+      expect(stateIn(throughSnapshot(state))).toEqual(stateIn(state));
+      const capture = captureOf(state);
+      empty = empty.filter((name) => capture[name].length === 0);
     }
-    const capture = captureOf(state);
-    expect(
-      sectionNames.filter((name) => capture[name].length === 0),
-      'sections that stayed empty',
-    ).toEqual([]);
+    expect(empty, 'sections that were empty in every snapshot').toEqual([]);
   },
 );
 

@@ -1,0 +1,95 @@
+import type { CheckUpdate } from '../model/compat.ts';
+import type { ClaimLockCommand, ClaimName } from '../model/leases/lease-commands.ts';
+import type {
+  CheckReport,
+  Command,
+  CreateTokenCommand,
+  NotedMember,
+  OpenTermCommand,
+  RecordAuditCommand,
+  SetMaintenanceCommand,
+  SlowPeriod,
+} from '../model/machine.ts';
+import type { MaintenanceUpdate } from '../model/records.ts';
+import type { WireOperation } from './keys/key-encoding.ts';
+import type { WireLock, WireSession } from './locks/lease-encoding.ts';
+
+/** The leader creates these commands itself, and accepts none of them from another member. */
+type LeaderCommand = Extract<
+  Command,
+  { readonly type: 'expire' | 'open-term' | 'advance-clock' | 'raise-level' | 'note-cluster' }
+>;
+
+/** The commands that any member may send to the leader. */
+export type ClientCommand = Exclude<Command, LeaderCommand>;
+
+/** The fields of the `oneof body` in `proto/internal/command.proto`, as protobuf decodes them. */
+export interface WireBodies {
+  readonly register?: {
+    readonly registrationJson: Buffer;
+    readonly validateDependencies: boolean;
+    readonly updatesRevision: number;
+    readonly leaseId: number;
+  };
+  readonly heartbeats?: { readonly leaseIdDeltas: readonly number[] };
+  readonly deregister?: {
+    readonly name: string;
+    readonly id: string;
+    readonly leaseId: number;
+    readonly reason?: string;
+  };
+  readonly resign?: { readonly name: string; readonly id: string; readonly leaderToken: number };
+  readonly expire?: {
+    readonly term: number;
+    readonly items: readonly { readonly leaseId: number; readonly heartbeatIndex: number; readonly removed: boolean }[];
+  };
+  readonly openTerm?: Omit<OpenTermCommand, 'type'>;
+  readonly noteCluster?: { readonly members: readonly NotedMember[]; readonly slowClock: SlowPeriod | null };
+  readonly advanceClock?: Record<string, never>;
+  readonly raiseLevel?: { readonly featureLevel: number };
+  readonly setMaintenance?: MaintenanceUpdate & Pick<SetMaintenanceCommand, 'note'>;
+  readonly setCheck?: CheckUpdate;
+  readonly reportChecks?: { readonly reports: readonly CheckReport[] };
+  readonly createToken?: Pick<CreateTokenCommand, 'name' | 'hash' | 'write' | 'admin' | 'backup'> & {
+    readonly validMs: number;
+    readonly environments: readonly string[];
+    readonly readKeys: readonly string[];
+    readonly writeKeys: readonly string[];
+  };
+  readonly recordAudit?: Omit<RecordAuditCommand, 'type'>;
+  readonly transactKeys?: {
+    readonly operations: readonly WireOperation[];
+    readonly maxKeys: number;
+    readonly maxBytes: number;
+  };
+  readonly claimLock?: Omit<ClaimLockCommand, 'type' | 'environment'> & WireLock;
+  readonly releaseClaim?: ClaimName;
+  readonly revokeLock?: WireLock;
+  readonly createSession?: WireSession & { readonly maxBytes: number };
+  readonly destroySession?: { readonly id: string };
+  readonly deleteToken?: { readonly name: string };
+  readonly noteTokenUse?: { readonly hashes: readonly string[] };
+}
+
+/** The parts of a command that are stored outside its body. Only those that are set are present. */
+export interface Requester {
+  readonly actor?: string;
+  readonly within?: readonly string[];
+}
+
+export interface Row<C extends Command, Field extends keyof WireBodies> {
+  /** The field of the protobuf message that holds commands of this type. */
+  readonly field: Field;
+  /** The feature level that introduced the type (`levels.ts`). */
+  readonly level: number;
+  /** Returns the level that one command needs, for a type that later levels have extended. */
+  readonly levelOfContent?: (command: C) => number;
+  readonly toWire: (command: C) => NonNullable<WireBodies[Field]>;
+  readonly fromWire: (body: NonNullable<WireBodies[Field]>, requested: Requester) => C;
+  /** Throws an error if a command from another member must not enter the log. It is `null` for a leader's own commands. */
+  readonly check: C extends LeaderCommand ? null : (command: C) => void;
+}
+
+export type Table = {
+  readonly [C in Command as C['type']]: { [F in keyof WireBodies]-?: Row<C, F> }[keyof WireBodies];
+};

@@ -1,0 +1,42 @@
+/** Computes whether an instance is draining, and its weight, after a command. */
+
+import type { Instance, SetMaintenanceCommand } from '../model/machine.ts';
+import { defaultWeight, inService, type Maintenance, maxWeight, orDefault } from '../model/maintenance.ts';
+import type { Registration } from '../model/records.ts';
+import { causesLevel, extendedChecksLevel } from './levels.ts';
+
+interface MaintenanceChange {
+  /** The settings that the caller is told. */
+  readonly maintenance: Maintenance;
+  /** The settings as the instance stores them, with the reason and the note of a drain. */
+  readonly stored: Instance['maintenance'];
+  readonly isChanged: boolean;
+}
+
+export function maintenanceAfter(
+  { draining, weight, reason, note }: SetMaintenanceCommand,
+  previous: Instance['maintenance'],
+  featureLevel: number,
+): MaintenanceChange {
+  const before = previous ?? inService;
+  const maintenance = { draining: draining ?? before.draining, weight: weight ?? before.weight };
+  const isSame = maintenance.draining === before.draining && maintenance.weight === before.weight;
+  // A drain keeps its first reason. From level 9 on, a drain without a reason can get one, which makes it Consul's maintenance.
+  const earlier = previous?.draining ? previous.reason : reason;
+  const why = maintenance.draining && (earlier ?? (featureLevel >= extendedChecksLevel ? reason : undefined));
+  const addsReason = Boolean(why) && previous?.reason === undefined;
+  // The note of a drain stays until the drain ends, or until another request to drain brings a new note.
+  const kept = maintenance.draining ? (draining && featureLevel >= causesLevel && note) || previous?.note : undefined;
+  const stored = orDefault({ ...maintenance, ...(why && { reason: why }), ...(kept && { note: kept }) });
+  return { maintenance, stored, isChanged: !isSame || addsReason || kept !== previous?.note };
+}
+
+/**
+ * Returns the maintenance settings after a registration through Consul's API, which includes a weight. A weight that an
+ * operator has set stays until the client registers with a different weight than before.
+ */
+export function withWeightOf({ compat }: Registration, before: Instance | undefined): Instance['maintenance'] {
+  const passing = compat?.consul.weights.passing ?? 1;
+  if (passing === before?.registration.compat?.consul.weights.passing) return before.maintenance;
+  return orDefault({ ...(before?.maintenance ?? inService), weight: Math.min(passing * defaultWeight, maxWeight) });
+}
