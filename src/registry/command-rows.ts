@@ -1,3 +1,5 @@
+/** The types of the rows in `command-table.ts`, and of the protobuf messages that the rows convert. */
+
 import type { CheckUpdate } from '../model/compat.ts';
 import type { ClaimLockCommand, ClaimName } from '../model/leases/lease-commands.ts';
 import type {

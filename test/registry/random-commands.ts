@@ -122,7 +122,7 @@ export class RandomLog {
     ],
     'advance-clock': [2, () => ({})],
     'raise-level': [
-      2,
+      5,
       (state) => ({ featureLevel: Math.min(latestLevel, state.position.featureLevel + this.random.integer(4)) }),
     ],
     'set-maintenance': [
@@ -145,7 +145,7 @@ export class RandomLog {
         return { name, id, leaderToken: listed ?? this.random.oneOf(this.#leases) + 1 };
       },
     ],
-    'set-check': [8, () => ({ ...this.#key(), check: 'ttl', ...this.#result() })],
+    'set-check': [8, (state) => ({ ...this.#checkedKey(state), check: 'ttl', ...this.#result() })],
     'report-checks': [
       8,
       (state) => ({ reports: this.#someLeases(state).map((leaseId) => this.#report(state, leaseId)) }),
@@ -215,12 +215,12 @@ export class RandomLog {
     'revoke-lock': [2, () => this.#lock()],
     'create-session': [
       5,
-      () => ({
+      (state) => ({
         session: sessionRequest(this.random.oneOf(sessionIds), {
           lifeMs: this.random.oneOf([null, 20_000]),
           lockDelayNs: this.random.oneOf([0, 10e9, 10e9]),
           behavior: this.random.oneOf(['release', 'delete'] as const),
-          checks: this.random.integer(3) > 0 ? [] : [{ ...this.#key(), check: 'ttl', shownId: 'service:a' }],
+          checks: this.random.integer(3) > 0 ? [] : [{ ...this.#checkedKey(state), check: 'ttl', shownId: 'service:a' }],
         }),
         maxBytes: 100_000,
       }),
@@ -247,6 +247,7 @@ export class RandomLog {
     const session = existing?.id ?? this.random.oneOf(sessionIds);
     if (this.random.integer(3) === 0) return { verb: 'lock', ...content, session };
     if (this.random.boolean()) return { verb: 'set', ...content };
+    if (this.random.integer(3) === 0) return { verb: 'delete-tree', key };
     return this.random.oneOf<KeyOperation>([
       { verb: 'cas', ...content, index },
       { verb: 'unlock', ...content, session },
@@ -262,6 +263,13 @@ export class RandomLog {
     return ['node-1', 'node-2', 'node-3']
       .filter((id) => id === 'node-1' || random.boolean())
       .map((id) => ({ id, role: random.oneOf(['voter', 'standby']), generation: random.integer(2) }));
+  }
+
+  /** Few random keys name an instance with checks, so half of the results are for the oldest such instance. */
+  #checkedKey(state: RegistryState) {
+    const instances = this.#leases.map((leaseId) => state.catalog.entryOfLease(leaseId)?.instance.registration);
+    const checked = instances.find((each) => each?.checks?.some(({ id }) => id === 'ttl'));
+    return checked && this.random.boolean() ? { name: checked.name, id: checked.id } : this.#key();
   }
 
   #lock() {

@@ -31,7 +31,8 @@ describe('a snapshot', () => {
   test.each([1, 2, 3, 7, 100, 4_096])('comes back from chunks of %i bytes as it was', (chunkBytes) => {
     const { header, ...parts } = decodeCapture(bytes, chunkBytes);
     const { header: expected, ...expectedParts } = captureOf(state);
-    expect(header).toMatchObject(expected);
+    // A snapshot omits the fields of the header that are `undefined`.
+    expect(header).toMatchObject(JSON.parse(JSON.stringify(expected)));
     expect(parts).toEqual(expectedParts);
   });
 

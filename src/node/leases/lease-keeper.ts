@@ -197,7 +197,7 @@ export class LeaseKeeper {
       if (atLeaseMs <= leadership.nowMs) {
         // A lost heartbeat may have come from this instance. So it expires only after a whole lease period without any
         // loss.
-        if (cleanMs >= next.leastMs || next.isFinal) items.push({ leaseId, heartbeatIndex, to });
+        if (next.isFinal || cleanMs >= next.leastMs) items.push({ leaseId, heartbeatIndex, to });
         else leadership.clockMonitor.held(secondLookMs, this.#context.environment.clock.wallMs());
         leadership.wheel.add(leaseId, leadership.nowMs + secondLookMs);
       } else schedule(leadership, leaseId, next);

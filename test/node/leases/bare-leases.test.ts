@@ -63,3 +63,17 @@ test('the leader writes the clock until the last lock delay is over', () => {
   world.pass(16_500);
   expect(world.state.keys.hasLockDelays).toBe(false);
 });
+
+test('a lost heartbeat keeps a claim alive, but not a revoked claim, which no heartbeat could renew', () => {
+  let servedMs = 0;
+  const reportLoss = () => {
+    servedMs += tickMs;
+    world.served.heard('b', { servedMs, cleanMs: 0 });
+  };
+  world.append(claimCommand('a', { ttl: 2 }));
+  world.pass(5_000, reportLoss);
+  expect(leaseIds()).toHaveLength(1);
+  world.append({ type: 'revoke-lock', name: 'report' });
+  world.pass(1_500, reportLoss);
+  expect(leaseIds()).toEqual([]);
+});
