@@ -25,7 +25,7 @@ export const overloadMutations: readonly Mutation[] = [
     problem: null,
     title: 'An instance expires although its heartbeats were lost',
     file: 'src/node/leases/lease-keeper.ts',
-    search: 'if (cleanMs >= next.leastMs)',
+    search: 'if (next.isFinal || cleanMs >= next.leastMs)',
     replacement: 'if (cleanMs >= 0)',
     caughtBy: [backlog, simulator],
   },
