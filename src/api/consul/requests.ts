@@ -106,10 +106,10 @@ const statuses: Readonly<Record<number, number>> = { 401: 403, 409: 500, 422: 40
 export function sendError(error: RegistryError, requestId: string, reply: RestReply): RestReply {
   const { http } = statusOf(error);
   const status = error.code === 'not_found' ? 501 : (statuses[http] ?? http);
-  return reply
-    .status(status)
-    .header('x-request-id', requestId)
-    .header('x-content-type-options', 'nosniff')
-    .type('text/plain; charset=utf-8')
-    .send(status === 403 ? `Permission denied: ${error.message}` : error.message);
+  const text = status === 403 ? `Permission denied: ${error.message}` : error.message;
+  return sendText(reply.header('x-request-id', requestId), status, text);
+}
+
+export function sendText(reply: RestReply, status: number, text: string): RestReply {
+  return reply.status(status).header('x-content-type-options', 'nosniff').type('text/plain; charset=utf-8').send(text);
 }

@@ -13,6 +13,7 @@ import { type Operation, operations } from '../operations.ts';
 import { sendAgentHealth } from './agent-health.ts';
 import { deregisterFromCatalog, registerInCatalog } from './catalog-writes.ts';
 import { keyRoutes } from './keys/routes.ts';
+import { sessionRoutes } from './keys/session-routes.ts';
 import { agentOf, flagOf, freshnessOf, prepare, restOfPath, sendError, setIndexHeaders, valuesOf } from './requests.ts';
 import { type Form, forms, type Selection, viewOf } from './views.ts';
 
@@ -62,10 +63,10 @@ function route(
 /** Consul's API for discovery (docs/consul.md). @param options is absent in a gateway, which refuses all these paths */
 export function consulRoutes(options: CompatOptions | undefined): ServedRoute[] {
   const served = options
-    ? [...readRoutes(options), ...agentRoutes(options), ...clusterRoutes(options), ...keyRoutes(options)]
+    ? [readRoutes, agentRoutes, clusterRoutes, keyRoutes, sessionRoutes].flatMap((routesOf) => routesOf(options))
     : [];
   const message = options
-    ? "Manifest does not support this endpoint. It serves only Consul's API for services, their checks, the catalog, health and keys. See docs/consul.md."
+    ? "Manifest does not support this endpoint. It serves only Consul's API for services, their checks, the catalog, health, keys and sessions. See docs/consul.md."
     : "A gateway does not have Consul's API. Send the request to a member.";
   const others = [
     ...new Set([
@@ -131,7 +132,7 @@ function readRoutes(options: CompatOptions): ServedRoute[] {
     of: 'agent',
     key: consulKey(agentOf(request, options), id === undefined ? undefined : 'service', id),
   });
-  // Reads of events and sessions are always empty. They block nevertheless, or a client would repeat them without a pause.
+  // Reads of events and prepared queries are always empty. They block nevertheless, or a client would repeat them without a pause.
   const nothing = (request: RestRequest, reply: RestReply) =>
     list(request, reply, { of: 'service', name: '' }, forms.checks);
   return [
@@ -168,7 +169,7 @@ function readRoutes(options: CompatOptions): ServedRoute[] {
       if (!service) throw unknown('service', id);
       sendJson(reply, service);
     }),
-    ...['/event/list', '/session/list', '/query'].map((path) => read(path, nothing)),
+    ...['/event/list', '/query'].map((path) => read(path, nothing)),
   ];
 }
 

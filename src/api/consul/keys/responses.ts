@@ -1,8 +1,9 @@
-/** This file writes keys as Consul's JSON. `JSON.stringify` cannot do that, because it has no 64-bit numbers. */
+/** This file writes keys and sessions as Consul's JSON. `JSON.stringify` cannot do that, because it has no 64-bit numbers. */
 
 import { Readable } from 'node:stream';
 import { setImmediate } from 'node:timers/promises';
 import type { KeyEntry } from '../../../model/keys/keys.ts';
+import type { Session } from '../../../model/keys/sessions.ts';
 import type { RestReply } from '../../http/route.ts';
 
 /** A longer response is sent in parts of about this size, so that it neither blocks the event loop nor fills the heap. */
@@ -12,9 +13,26 @@ export function bufferOf({ buffer, byteOffset, byteLength }: Uint8Array): Buffer
   return Buffer.from(buffer, byteOffset, byteLength);
 }
 
-export function entryJson({ key, value, flags, createIndex, modifyIndex }: KeyEntry): string {
+export function entryJson({ key, value, flags, lockIndex, session, createIndex, modifyIndex }: KeyEntry): string {
   const encoded = value.length === 0 ? 'null' : `"${bufferOf(value).toString('base64')}"`;
-  return `{"LockIndex":0,"Key":${JSON.stringify(key)},"Flags":${flags},"Value":${encoded},"CreateIndex":${createIndex},"ModifyIndex":${modifyIndex}}`;
+  const holder = session === undefined ? '' : `"Session":${JSON.stringify(session)},`;
+  return `{"LockIndex":${lockIndex},"Key":${JSON.stringify(key)},"Flags":${flags},"Value":${encoded},${holder}"CreateIndex":${createIndex},"ModifyIndex":${modifyIndex}}`;
+}
+
+export function sessionJson(session: Session): string {
+  const { checks, createIndex } = session;
+  return JSON.stringify({
+    ID: session.id,
+    Name: session.name,
+    Node: session.node,
+    LockDelay: session.lockDelayNs,
+    Behavior: session.behavior,
+    TTL: session.ttlText,
+    NodeChecks: session.nodeChecks,
+    ServiceChecks: checks.length === 0 ? null : checks.map(({ shownId }) => ({ ID: shownId, Namespace: '' })),
+    CreateIndex: createIndex,
+    ModifyIndex: createIndex,
+  });
 }
 
 /** Cuts each key after the first separator behind the prefix. The entries are sorted, so equal names are neighbours. */

@@ -5,19 +5,12 @@ import { isWrite } from '../../../model/keys/transactions.ts';
 import type { CompatOptions } from '../../api-options.ts';
 import type { EndpointSpec, RestReply, RestRequest, ServedRoute } from '../../http/route.ts';
 import { type Operation, operations } from '../../operations.ts';
-import { freshnessOf, prepare, refuseOtherDatacenter, sendError, setIndexHeaders, valuesOf } from '../requests.ts';
+import { freshnessOf, refuseOtherDatacenter, sendText, setIndexHeaders, valuesOf } from '../requests.ts';
+import { bodyOf, protectedRoute } from './protected-route.ts';
 import { bufferOf, entryJson, namesIn, sendList } from './responses.ts';
-import { indexOf, maxTransactionBytes, noSessions, parseTransaction, unsigned64 } from './transaction-body.ts';
+import { indexOf, maxTransactionBytes, parseTransaction, sessionIdOf, unsigned64 } from './transaction-body.ts';
 
 const keysPath = '/v1/kv/';
-
-/** Values are chosen by users, so a browser must never store them, run them or embed them in a page. */
-const protectingHeaders = Object.entries({
-  'cache-control': 'no-store',
-  'content-security-policy': "sandbox; default-src 'none'",
-  'cross-origin-resource-policy': 'same-origin',
-  'x-content-type-options': 'nosniff',
-});
 
 /** Consul's API for keys and transactions (docs/keys.md). */
 export function keyRoutes({ datacenter }: CompatOptions): ServedRoute[] {
@@ -27,7 +20,7 @@ export function keyRoutes({ datacenter }: CompatOptions): ServedRoute[] {
     handle: (request: RestRequest, reply: RestReply, key: string) => Promise<void>,
   ) =>
     ['/kv', '/kv/*'].map((path) =>
-      route(method, path, operation, maxValueBytes, (request, reply) => {
+      protectedRoute(method, path, operation, maxValueBytes, (request, reply) => {
         const key = keyOrRedirect(request, reply);
         return key === null ? undefined : handle(request, reply, key);
       }),
@@ -35,40 +28,22 @@ export function keyRoutes({ datacenter }: CompatOptions): ServedRoute[] {
   const write = (stepOf: (request: RestRequest, key: string) => KeyOperation) => {
     return async (request: RestRequest, reply: RestReply, key: string) => {
       refuseOtherDatacenter(request, datacenter);
-      const { isApplied } = await request.call.run(operations.writeKeys, [stepOf(request, key)]);
-      reply.type('application/json').send(Buffer.from(String(isApplied)));
+      const result = await request.call.run(operations.writeKeys, [stepOf(request, key)]);
+      // After `false`, a client would try again with the same session. This error tells it to create a new session.
+      const failure = result.isApplied ? undefined : result.failures.find(({ cause }) => cause === 'invalid-session');
+      if (failure) sendText(reply, 500, failure.what);
+      else reply.type('application/json').send(Buffer.from(String(result.isApplied)));
     };
   };
   return [
     ...ofKey('GET', operations.readKeys, (request, reply, key) => read(request, reply, key, datacenter)),
     ...ofKey('PUT', operations.writeKeys, write(putStepOf)),
     ...ofKey('DELETE', operations.writeKeys, write(deleteStepOf)),
-    route('PUT', '/txn', operations.readKeysAtomically, maxTransactionBytes, (request, reply) => {
+    protectedRoute('PUT', '/txn', operations.readKeysAtomically, maxTransactionBytes, (request, reply) => {
       refuseOtherDatacenter(request, datacenter);
       return runTransaction(request, reply);
     }),
   ];
-}
-
-function route(
-  method: EndpointSpec['method'],
-  path: string,
-  operation: Operation,
-  bodyBytes: number,
-  handle: ServedRoute['handle'],
-): ServedRoute {
-  return {
-    endpoint: { method, path, prefixes: ['/v1'], operation, query: method === 'GET' ? ['index'] : [] },
-    bodyBytes,
-    hasRawBody: true,
-    refusesWebPages: true,
-    prepare: (request, reply) => {
-      prepare(request);
-      for (const [name, value] of protectingHeaders) reply.header(name, value);
-    },
-    sendError,
-    handle,
-  };
 }
 
 /**
@@ -106,10 +81,6 @@ function digitsOf(request: RestRequest, name: 'cas' | 'flags'): string {
   throw new RegistryError('invalid_parameter', `Invalid value for ?${name}. Use a whole number from 0 to 2^64 - 1.`);
 }
 
-function bodyOf({ body }: RestRequest): Buffer {
-  return (body as Buffer | undefined) ?? Buffer.alloc(0);
-}
-
 async function read(request: RestRequest, reply: RestReply, key: string, datacenter: string): Promise<void> {
   const namesOnly = has(request, 'keys');
   const isPrefix = namesOnly || has(request, 'recurse');
@@ -139,8 +110,10 @@ async function read(request: RestRequest, reply: RestReply, key: string, datacen
 function putStepOf(request: RestRequest, key: string): KeyOperation {
   requireKey(key);
   refuseTogether(request, ['cas', 'acquire', 'release']);
-  for (const name of ['acquire', 'release']) if (has(request, name)) throw noSessions(`?${name}`);
   const written = { key, value: bodyOf(request), flags: digitsOf(request, 'flags') };
+  const [[acquire], [release]] = [valuesOf(request, 'acquire'), valuesOf(request, 'release')];
+  if (acquire !== undefined) return { verb: 'lock', ...written, session: sessionIdOf(acquire) };
+  if (release !== undefined) return { verb: 'unlock', ...written, session: sessionIdOf(release) };
   if (!has(request, 'cas')) return { verb: 'set', ...written };
   return { verb: 'cas', ...written, index: indexOf(digitsOf(request, 'cas')) };
 }

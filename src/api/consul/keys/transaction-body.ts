@@ -8,7 +8,7 @@ import { parseJsonBody } from '../../http/json-body.ts';
 export const maxTransactionBytes = 2 * maxValueBytes;
 
 /** This is a record, so that the compiler notices a missing verb. */
-const isVerb: Readonly<Record<PlainVerb, true>> = {
+const isVerb: Readonly<Record<KeyOperation['verb'], true>> = {
   set: true,
   cas: true,
   get: true,
@@ -18,17 +18,13 @@ const isVerb: Readonly<Record<PlainVerb, true>> = {
   delete: true,
   'delete-cas': true,
   'delete-tree': true,
+  lock: true,
+  unlock: true,
+  'check-session': true,
 };
-const keyVerbs = Object.keys(isVerb) as readonly PlainVerb[];
-type PlainVerb = Exclude<KeyOperation, { session: string }>['verb'];
-const sessionVerbs: readonly unknown[] = ['lock', 'unlock', 'check-session'];
+const keyVerbs = Object.keys(isVerb) as readonly KeyOperation['verb'][];
 const stepKinds = ['KV', 'Node', 'Service', 'Check'] as const;
 const stepFields = ['Verb', 'Key', 'Value', 'Flags', 'Index', 'Session', 'Namespace', 'Partition'] as const;
-
-export function noSessions(what: string): RegistryError {
-  const message = `Manifest does not support sessions and locks yet, so it refuses ${what}. See docs/keys.md.`;
-  return new RegistryError('not_found', message);
-}
 
 /** Returns the digits without leading zeros, or `null` unless the text is an unsigned 64-bit number. */
 export function unsigned64(text: string): string | null {
@@ -38,6 +34,17 @@ export function unsigned64(text: string): string | null {
 /** No key has an index near the largest exact number, so a larger index still matches no key. */
 export function indexOf(digits: string): number {
   return Math.min(Number(digits), Number.MAX_SAFE_INTEGER);
+}
+
+/**
+ * Makes a client's text short and plain enough for the log. A text that is not a UUID names no session, before and after
+ * this change, so its step fails as it does for a session that has ended.
+ */
+export function sessionIdOf(text: string): string {
+  return text
+    .slice(0, 40)
+    .replace(/[^\w-]/g, '?')
+    .toLowerCase();
 }
 
 /** @throws RegistryError */
@@ -111,8 +118,7 @@ function fieldsOf<Name extends string>(
 }
 
 function operationOf(fields: StepFields, place: string, digitsOf: (name: 'Flags' | 'Index') => string): KeyOperation {
-  const { Verb, Key: key = '', Value = '' } = fields;
-  if (sessionVerbs.includes(Verb)) throw noSessions(`the verb "${Verb}"`);
+  const { Verb, Key: key = '', Value = '', Session = '' } = fields;
   const verb = keyVerbs.find((each) => each === Verb);
   if (!verb) throw invalid(`${place}: Verb must be one of ${keyVerbs.join(', ')}.`);
   if (typeof key !== 'string' || /\p{Surrogate}/u.test(key)) throw invalid(`${place}: Key must be Unicode text.`);
@@ -120,6 +126,9 @@ function operationOf(fields: StepFields, place: string, digitsOf: (name: 'Flags'
     throw invalid(`${place}: Manifest has no namespaces or partitions. Omit Namespace and Partition.`);
   }
   const [value, flags, index] = [bytesOf(Value, place), digitsOf('Flags'), indexOf(digitsOf('Index'))];
+  if (typeof Session !== 'string') throw invalid(`${place}: Session must be the ID of a session.`);
+  if (verb === 'lock' || verb === 'unlock') return { verb, key, value, flags, session: sessionIdOf(Session) };
+  if (verb === 'check-session') return { verb, key, session: sessionIdOf(Session) };
   if (verb === 'set') return { verb, key, value, flags };
   if (verb === 'cas') return { verb, key, value, flags, index };
   if (verb === 'delete-cas' || verb === 'check-index') return { verb, key, index };

@@ -1,0 +1,64 @@
+import { parseSessionBody } from '../../../model/consul/session-body.ts';
+import { RegistryError } from '../../../model/errors.ts';
+import type { Session } from '../../../model/keys/sessions.ts';
+import type { CompatOptions } from '../../api-options.ts';
+import { parseJsonBody } from '../../http/json-body.ts';
+import type { RestReply, RestRequest, ServedRoute } from '../../http/route.ts';
+import { type Operation, operations } from '../../operations.ts';
+import { agentOf, freshnessOf, refuseOtherDatacenter, restOfPath, sendText, setIndexHeaders } from '../requests.ts';
+import { bodyOf, protectedRoute } from './protected-route.ts';
+import { sendList, sessionJson } from './responses.ts';
+
+const maxBodyBytes = 64 * 1024;
+
+/** Consul's API for sessions (docs/keys.md). */
+export function sessionRoutes(options: CompatOptions): ServedRoute[] {
+  const { datacenter } = options;
+  const write = (path: string, operation: Operation, handle: ServedRoute['handle']) =>
+    protectedRoute('PUT', `/session/${path}`, operation, maxBodyBytes, (request, reply) => {
+      refuseOtherDatacenter(request, datacenter);
+      return handle(request, reply);
+    });
+  const read = (path: string, queryOf: (request: RestRequest) => { id?: string; node?: string }) =>
+    protectedRoute('GET', `/session/${path}`, operations.readSessions, maxBodyBytes, async (request, reply) => {
+      const found = await request.call.run(operations.readSessions, queryOf(request), freshnessOf(request, datacenter));
+      setIndexHeaders(reply, found);
+      sendList(reply, found.sessions, sessionJson);
+    });
+  return [
+    write('create', operations.createSession, (request, reply) => create(request, reply, agentOf(request, options))),
+    write('renew/*', operations.renewSession, async (request, reply) => {
+      const id = idIn(request);
+      const session = await request.call.run(operations.renewSession, id);
+      if (session) sendList(reply, [session], sessionJson);
+      else sendText(reply, 404, `Session id '${id}' not found. The session has ended, so create a new one.`);
+    }),
+    write('destroy/*', operations.destroySession, async (request, reply) => {
+      await request.call.run(operations.destroySession, idIn(request));
+      reply.type('application/json').send(Buffer.from('true'));
+    }),
+    read('info/*', (request) => ({ id: idIn(request) })),
+    read('node/*', (request) => ({ node: restOfPath(request, 'node name') })),
+    read('list', () => ({})),
+  ];
+}
+
+async function create(request: RestRequest, reply: RestReply, agent: string): Promise<void> {
+  const input = { ...parseSessionBody(parseJsonBody(bodyOf(request))), agent };
+  let session: Session;
+  try {
+    session = await request.call.run(operations.createSession, input);
+  } catch (error) {
+    if (!(error instanceof RegistryError && error.code === 'validation_error')) throw error;
+    // Consul refuses a value with 500, and Patroni reads the reason only from a response with that status.
+    sendText(reply, 500, error.message);
+    return;
+  }
+  reply.type('application/json').send(Buffer.from(JSON.stringify({ ID: session.id })));
+}
+
+function idIn(request: RestRequest): string {
+  const id = restOfPath(request, 'session').toLowerCase();
+  if (/^[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}$/.test(id)) return id;
+  throw new RegistryError('invalid_parameter', 'Invalid session ID. Use the UUID that session/create has returned.');
+}
