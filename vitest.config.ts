@@ -1,7 +1,7 @@
 import { availableParallelism } from 'node:os';
 import { defineConfig } from 'vitest/config';
 import LongestFirst from './test/longest-first.ts';
-import { firstProcesses, isolated, onEachNode, onRequest, pathOf, searches } from './test/suites.ts';
+import { firstProcesses, isolated, onEachNode, onRequest, pathOf, programs, searches } from './test/suites.ts';
 import { v8Flags } from './test/v8-flags.ts';
 
 const withProcesses = '{process,ui}/**/*';
@@ -59,6 +59,8 @@ function optionsOf(mode: string) {
       const alone = isolated.filter((name) => onEachNode.includes(name));
       return { projects: [project('unit', unitOptions, onEachNode, isolated), isolatedProject(alone)] };
     }
+    case 'programs':
+      return { projects: [project('all', processOptions, programs)] };
     case 'on-request':
       return {
         projects: [

@@ -50,6 +50,13 @@ export const onEachNode: readonly string[] = [
   'transport/tls/peer-tls',
 ];
 
+/** `npm run test:programs` runs these. They need minutes, and programs that the gate does not install. */
+export const programs: readonly string[] = [
+  'process/programs/patroni',
+  'process/programs/rabbitmq',
+  'process/programs/vault',
+];
+
 interface OnRequest {
   readonly file: string;
   /** The gate skips the tests whose titles contain one of these texts. Without `titles`, it skips the whole file. */
@@ -65,6 +72,10 @@ export const onRequest: readonly OnRequest[] = [
     titles: ['under the fresh seed', 'in several worlds under seed'],
     coveredBy: ['simulation/simulation'],
   },
+  ...programs.map((file) => ({
+    file,
+    coveredBy: ['api/consul/sessions', 'process/consul-keys', 'process/consul-locks'],
+  })),
   { file: 'process/docker', coveredBy: ['docs/container-files', 'process/faults', 'process/cold-start'] },
   { file: 'process/install-from-git', titles: ['a global install from a git URL'], coveredBy: ['process/package'] },
   {

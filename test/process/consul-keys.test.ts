@@ -37,24 +37,65 @@ function randomRequest(random: SimulatedRandom): KeyRequest {
   ]);
 }
 
-/** Replaces each index by the order of its first appearance, and omits the wording of errors. */
+/** Each store creates its own session ids, so requests name a session by one of these words. */
+const sessionNames = ['SESSION0', 'SESSION1', 'SESSION2'];
+const endedSession = '00000000-0000-0000-0000-000000000000';
+
+function randomLockRequest(random: SimulatedRandom): KeyRequest {
+  const key = random.pick(['l/a', 'l/b']);
+  const session = random.pick(sessionNames);
+  const body = random.pick(['', 'x']);
+  const Verb = () => random.pick('lock lock unlock check-session set get delete'.split(' '));
+  const step = () => ({ Verb: Verb(), Key: key, Value: btoa(body), Session: random.pick([session, 'SESSION0']) });
+  const put = (path: string, sent = body) => ({ key, method: 'PUT', path, body: sent });
+  const get = (path: string) => ({ key, method: 'GET', path });
+  const created = {
+    Name: session,
+    TTL: random.pick(['1h', '600.0s', '1h', '9s', '25h', 'soon', 15]),
+    // Without a lock delay, the responses do not depend on time.
+    LockDelay: random.pick([0, '0s']),
+    Behavior: random.pick(['', 'release', 'delete', 'delete', 'other']),
+    ...random.pick([{}, {}, { Checks: [] }, { NodeChecks: [] }, { Checks: ['absent'] }, { Unknown: 1 }]),
+  };
+  return random.pick<KeyRequest>([
+    ...[1, 2, 3].map(() => put('session/create', JSON.stringify(created))),
+    ...['acquire', 'acquire', 'flags=3&acquire', 'release'].map((name) => put(`kv/${key}?${name}=${session}`)),
+    put(`session/${random.pick(['renew', 'destroy'])}/${session}`, ''),
+    get(random.pick([`session/info/${session}`, 'session/list', 'session/node/absent'])),
+    { key, method: random.pick(['PUT', 'DELETE']), path: `kv/${key}${random.pick(['', `?cas=${current}`])}` },
+    put('txn', transactionOf(step(), step())),
+    put('txn', transactionOf(step())),
+  ]);
+}
+
+/** Replaces each index and id by the order of its first appearance, and omits the wording of errors and the names of nodes. */
 function comparableStore(url: string) {
   const seen = new Map<string, number>();
   const rankOf = (index: string) => String(seen.get(index) ?? seen.set(index, seen.size).get(index));
+  const ids = new Map<string, string>();
+  const withIds = (text: string) => text.replace(/(?<!"Name":")SESSION\d/g, (name) => ids.get(name) ?? endedSession);
   return async ({ method, path, body = '', key }: KeyRequest) => {
     const { text: entry } = await sendRaw(url, 'GET', `kv/${encodeURI(key)}`);
     const index = /"ModifyIndex": ?(\d+)/.exec(entry)?.[1] ?? '2';
-    const response = await sendRaw(url, method, path.replace(current, index), body.replace(current, index));
+    const filled = (text: string) => withIds(text.replace(current, index));
+    const response = await sendRaw(url, method, filled(path), filled(body));
     const { status, headers } = response;
+    if (path === 'session/create' && status === 200) ids.set(JSON.parse(body).Name, JSON.parse(response.text).ID);
+    // Consul sorts sessions by their random ids.
+    if (path === 'session/list') return { status, count: JSON.parse(response.text).length };
     // For a step that changes nothing, Consul 1.7.3 reports a ModifyIndex that it does not store. Later reads compare the stored one.
     const reported =
       path === 'txn' ? response.text.replace(/"ModifyIndex": ?\d+/g, '"ModifyIndex":null') : response.text;
     const text = reported
       .replace(/(?<="(?:Create|Modify)Index": ?)\d+/g, rankOf)
+      .replace(/[\da-f]{8}-[\da-f-]{27}/g, rankOf)
       .replace(/(?<="Flags": ?)\d+/g, '"$&"');
     if (!headers['content-type']?.includes('json'))
       return { status, to: headers.location, raw: status === 200 && text };
-    return { status, json: JSON.parse(text, (name, value) => (name === 'What' ? undefined : value)) };
+    return {
+      status,
+      json: JSON.parse(text, (name, value) => (name === 'What' || name === 'Node' ? undefined : value)),
+    };
   };
 }
 
@@ -92,5 +133,24 @@ describe.skipIf(!consulProgram)("Consul's keys in a cluster of three members", (
       const [expected, actual] = await Promise.all([real(request), own(request)]);
       expect(actual, `request ${count}: ${JSON.stringify(request)}`).toEqual(expected);
     }
+  });
+
+  test('random requests with sessions get the same responses as from the real Consul', async () => {
+    const random = new SimulatedRandom(`locks ${process.env.CONSUL_SEEDS ?? ''}`);
+    const [real, own] = [comparableStore(consul.url), comparableStore(cluster.url(1))];
+    const requests: KeyRequest[] = [];
+    const outcomes = new Set<string>();
+    while (requests.length < 75 * Number(process.env.CONSUL_SEEDS ?? 4)) {
+      const request = randomLockRequest(random);
+      requests.push(request);
+      const story = JSON.stringify(requests.slice(-4));
+      const [expected, actual] = await Promise.all([real(request), own(request)]);
+      expect(actual, story).toEqual(expected);
+      if (request.path.includes('acquire')) outcomes.add(String(actual.json ?? actual.status));
+      if (request.method === 'GET') continue;
+      const read = { key: request.key, method: 'GET', path: 'kv/l/?recurse' };
+      expect(await own(read), story).toEqual(await real(read));
+    }
+    expect([...outcomes].sort()).toEqual(['500', 'false', 'true']);
   });
 });

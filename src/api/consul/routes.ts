@@ -62,9 +62,8 @@ function route(
 
 /** Consul's API for discovery (docs/consul.md). @param options is absent in a gateway, which refuses all these paths */
 export function consulRoutes(options: CompatOptions | undefined): ServedRoute[] {
-  const served = options
-    ? [readRoutes, agentRoutes, clusterRoutes, keyRoutes, sessionRoutes].flatMap((routesOf) => routesOf(options))
-    : [];
+  const groups = [readRoutes, agentRoutes, clusterRoutes, keyRoutes, sessionRoutes];
+  const served = options ? groups.flatMap((routesOf) => routesOf(options)).flatMap(withEmptyRest) : [];
   const message = options
     ? "Manifest does not support this endpoint. It serves only Consul's API for services, their checks, the catalog, health, keys and sessions. See docs/consul.md."
     : "A gateway does not have Consul's API. Send the request to a member.";
@@ -89,6 +88,13 @@ export function consulRoutes(options: CompatOptions | undefined): ServedRoute[] 
     return unserved.map((method) => ({ ...route(method, path, operations.describe, refuse), prepare: refuse }));
   });
   return [...served, ...refusals];
+}
+
+/** The router drops a slash at the end, so a wildcard does not match an empty name. The second route handles that case. */
+function withEmptyRest(served: ServedRoute): ServedRoute[] {
+  const { endpoint } = served;
+  if (!endpoint.path.endsWith('/*')) return [served];
+  return [served, { ...served, endpoint: { ...endpoint, path: endpoint.path.slice(0, -2) } }];
 }
 
 function sendJson(reply: RestReply, body: unknown): void {

@@ -19,12 +19,10 @@ export function keyRoutes({ datacenter }: CompatOptions): ServedRoute[] {
     operation: Operation,
     handle: (request: RestRequest, reply: RestReply, key: string) => Promise<void>,
   ) =>
-    ['/kv', '/kv/*'].map((path) =>
-      protectedRoute(method, path, operation, maxValueBytes, (request, reply) => {
-        const key = keyOrRedirect(request, reply);
-        return key === null ? undefined : handle(request, reply, key);
-      }),
-    );
+    protectedRoute(method, '/kv/*', operation, maxValueBytes, (request, reply) => {
+      const key = keyOrRedirect(request, reply);
+      return key === null ? undefined : handle(request, reply, key);
+    });
   const write = (stepOf: (request: RestRequest, key: string) => KeyOperation) => {
     return async (request: RestRequest, reply: RestReply, key: string) => {
       refuseOtherDatacenter(request, datacenter);
@@ -36,9 +34,9 @@ export function keyRoutes({ datacenter }: CompatOptions): ServedRoute[] {
     };
   };
   return [
-    ...ofKey('GET', operations.readKeys, (request, reply, key) => read(request, reply, key, datacenter)),
-    ...ofKey('PUT', operations.writeKeys, write(putStepOf)),
-    ...ofKey('DELETE', operations.writeKeys, write(deleteStepOf)),
+    ofKey('GET', operations.readKeys, (request, reply, key) => read(request, reply, key, datacenter)),
+    ofKey('PUT', operations.writeKeys, write(putStepOf)),
+    ofKey('DELETE', operations.writeKeys, write(deleteStepOf)),
     protectedRoute('PUT', '/txn', operations.readKeysAtomically, maxTransactionBytes, (request, reply) => {
       refuseOtherDatacenter(request, datacenter);
       return runTransaction(request, reply);
