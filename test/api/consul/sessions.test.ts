@@ -84,7 +84,7 @@ describe('sessions', () => {
     ['create', { TTL: '1h', Behavior: 'keep' }, 500, 'Invalid Behavior'],
     ['create', { TTL: '1h', Node: 'absent' }, 500, 'Missing node registration'],
     ['create', { Checks: ['absent'] }, 500, 'Missing check "absent"'],
-    ['create', { Checks: [...'abcdefghijklmnopq'] }, 500, 'at most 16 checks'],
+    ['create', { Checks: Array.from({ length: 65 }, (_, at) => `${at}`) }, 500, 'at most 64 checks'],
     ['create?dc=other', { TTL: '1h' }, 500, 'No path to datacenter'],
     ['create', { TTL: 15 }, 400, 'TTL must be a string'],
     ['create', { LockDelay: 'soon' }, 400, 'LockDelay must be a duration'],
