@@ -56,7 +56,7 @@ describe('sessions', () => {
     expect((await session.response).body).toEqual([]);
     expect((await key.response).body[0]).not.toHaveProperty('Session');
     expect(await acquire('a', waiter)).toBe(false);
-    expect(await put(`kv/a?acquire=${holder}`)).toMatchObject({ status: 500, body: `invalid session "${holder}"` });
+    expect(await put(`kv/b?acquire=${holder}`)).toMatchObject({ status: 500, body: `invalid session "${holder}"` });
     expect((await put(`session/renew/${holder}`)).status).toBe(404);
     expect((await put(`session/destroy/${holder}`)).body).toBe(true);
   });
