@@ -50,7 +50,9 @@ test.skipIf(isSkipped)('two RabbitMQ nodes that start together form one cluster'
   const [mapperPort] = await freePorts(1);
   const HOME = temporaryDirectory();
   writeFileSync(join(HOME, '.erlang.cookie'), 'acookieofthistest', { mode: 0o400 });
-  const env = { PATH: process.env.PATH, HOME, LANG: 'C.UTF-8', ERL_EPMD_PORT: String(mapperPort) };
+  // By default, Erlang's threads spin while they wait, so that a node needs minutes to start on a busy machine.
+  const ERL_FLAGS = '+S 1:1 +sbwt none +sbwtdcpu none +sbwtdio none';
+  const env = { PATH: process.env.PATH, HOME, LANG: 'C.UTF-8', ERL_FLAGS, ERL_EPMD_PORT: String(mapperPort) };
   // Erlang would start this program as a daemon, which outlives the test.
   startProgram(portMapper, ['-address', '127.0.0.1'], { env });
   for (const [member, name] of nodes.entries()) await startNode(name, cluster.url(member), env);
