@@ -70,7 +70,7 @@ export interface SessionService {
 }
 
 /** The estimated memory of a session and of one of its checks, without their texts. */
-const bytesPerSession = 700;
+const bytesPerSession = 1_000;
 const bytesPerCheck = 350;
 
 function textsOf({ id, name, node, ttlText, creator, nodeChecks, checks }: SessionRequest): string[] {

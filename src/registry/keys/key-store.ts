@@ -100,16 +100,23 @@ export class KeyStore {
     changed: (key: string) => void,
   ): Sliced<void> {
     const keys = yield* sorting([...this.heldBy(session)], compareKeys);
-    for (const [position, key] of keys.entries()) {
-      if (position > 0 && position % keysPerIndex === 0) yield;
-      if (keys.length > keysPerIndex && position % keysPerIndex === 0) this.nextIndex();
-      const query = { key, isPrefix: false };
-      const { session: _session, ...entry } = this.#entries.find(key) as KeyEntry;
-      this.#entries.replace(query, behavior === 'delete' ? [] : [{ ...entry, modifyIndex: this.#lastIndex }]);
-      if (behavior === 'delete') this.#deletions.add({ ...query, index: this.#lastIndex });
-      if (delayedUntilMs !== null) this.#delays.add({ key, untilMs: delayedUntilMs });
-      changed(key);
+    for (let begin = 0; begin < keys.length; begin += keysPerIndex) {
+      if (begin > 0) yield;
+      const index = keys.length > keysPerIndex ? this.nextIndex() : this.#lastIndex;
+      const some = keys.slice(begin, begin + keysPerIndex);
+      if (behavior === 'delete') this.#entries.removeAll(some);
+      for (const key of some) {
+        if (behavior === 'delete') this.#deletions.add({ key, isPrefix: false, index });
+        else this.#release(key, index);
+        if (delayedUntilMs !== null) this.#delays.add({ key, untilMs: delayedUntilMs });
+        changed(key);
+      }
     }
+  }
+
+  #release(key: string, modifyIndex: number): void {
+    const { session: _session, ...entry } = this.#entries.find(key) as KeyEntry;
+    this.#entries.replace({ key, isPrefix: false }, [{ ...entry, modifyIndex }]);
   }
 
   /** Returns whether the transaction is a single `unlock` that would now succeed. */

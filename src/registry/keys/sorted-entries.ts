@@ -82,6 +82,18 @@ export class SortedEntries {
     return replaced;
   }
 
+  /** Removes the entries of keys that exist and are sorted. The later entries move once, and not once for each key. */
+  removeAll(keys: readonly string[]): void {
+    let kept = this.#startOf(keys[0] ?? '');
+    let read = kept;
+    for (const key of keys) {
+      for (; (this.#entries[read] as KeyEntry).key !== key; read++)
+        this.#entries[kept++] = this.#entries[read] as KeyEntry;
+      this.#leave(this.#entries[read++] as KeyEntry);
+    }
+    this.#entries.splice(kept, read - kept);
+  }
+
   #enter(entry: KeyEntry): void {
     const { key, session } = entry;
     this.#bytes += memoryOfEntry(entry);

@@ -15,7 +15,7 @@ import { type BareLeases, type ClaimLease, type Counters, textOfLock } from './b
 const shownOwners = 10;
 
 /** The estimated memory of a claim that is alone in its queue, without its texts. */
-const bytesPerClaim = 700;
+const bytesPerClaim = 850;
 
 /** The name and the id count three times, because the keys of the indexes contain them too. */
 function memoryOfClaim({ name, claimId, owner }: Pick<ClaimLease, 'name' | 'claimId' | 'owner'>): number {

@@ -20,6 +20,7 @@ import { DiskFiles } from '../../../src/storage/files.ts';
 import { run } from '../../cli/command-line.ts';
 import { waitFor } from '../../process/wait-for.ts';
 import { identity, membership } from '../../storage/samples.ts';
+import { HandClock } from '../hand-clock.ts';
 import { ids, MemoryCluster, MemoryDisk } from '../memory-cluster.ts';
 
 const record = (id: string, change: object = {}) => ({
@@ -51,11 +52,11 @@ async function save(parts: AsyncIterable<Uint8Array>): Promise<void> {
 }
 
 /** A new cluster, in which one member has the backup. */
-async function restoredCluster(restored: string): Promise<MemoryCluster> {
+async function restoredCluster(restored: string, clock?: HandClock): Promise<MemoryCluster> {
   const data = join(directory, 'data');
   await restoreBackup(file, data, Date.now());
   const names = readdirSync(join(data, 'snapshots')).map((name) => `snapshots/${name}`);
-  const next = new MemoryCluster();
+  const next = new MemoryCluster({}, clock);
   next.disks.get(restored)?.replaceBy(new Map(names.map((name) => [name, readFileSync(join(data, name))])));
   return next;
 }
@@ -70,6 +71,27 @@ test('a restored cluster keeps the events of the old cluster, and records the re
   const { value } = await cluster.member('a').registry.history({ cluster_events: true });
   expect(value.cluster_events?.map(({ type }) => type)).toEqual(['leader_changed', 'restored', 'leader_changed']);
   expect(value.changes.map(({ reason }) => reason)).toEqual(['the registry was restored from a backup']);
+});
+
+test('a restored cluster ends the locks of the backup, and grants the next lock only after 30 s', async () => {
+  const claimOf = (owner: string) => ({ name: 'report', claim_id: owner.padEnd(16, '_'), owner, ttl: 600 });
+  await cluster.start();
+  await cluster.member('a').locks.claim(claimOf('saved'));
+  await save(await cluster.member('a').backUp());
+  const lost = await cluster.member('a').locks.claim({ ...claimOf('lost'), name: 'other' });
+  await cluster.stop();
+  const clock = new HandClock();
+  const restored = await restoredCluster('b', clock);
+  const startMs = clock.monotonicMs();
+  await clock.during(restored.start(), 'the start');
+  onTestFinished(() => clock.during(restored.stop(), 'the stop'));
+  const { locks } = restored.member('c');
+  const next = claimOf('next');
+  expect(await clock.during(locks.claim(next), 'the claim')).toMatchObject({ state: 'waiting', ahead: 0 });
+  const { name, claim_id } = next;
+  const granted = await clock.during(locks.awaitClaim({ name, claim_id, wait_seconds: 50 }), 'the grant', 40_000);
+  expect(granted.fencing_token).toBeGreaterThan(lost.fencing_token ?? Number.NaN);
+  expect(clock.monotonicMs() - startMs).toBeGreaterThanOrEqual(30_000);
 });
 
 test('a restored cluster keeps the audit and the limits of tokens', async () => {

@@ -79,6 +79,17 @@ test.each([
   },
 );
 
+test('a session with delete removes only its own keys', () => {
+  machine.createSession('s1', { behavior: 'delete', lockDelayNs: 0 });
+  machine.createSession('s2');
+  const keys = Array.from({ length: 300 }, (_, count) => `k/${count}`).sort();
+  const isKept = (_: string, position: number) => position % 3 === 0;
+  for (const [position, key] of keys.entries()) machine.transact(lockStep(key, isKept(key, position) ? 's2' : 's1'));
+  destroy('s1');
+  expect(machine.state.keys.select({ key: '', isPrefix: true }).map(({ key }) => key)).toEqual(keys.filter(isKept));
+  expect(machine.state.keys.used).toEqual(throughSnapshot(machine.state).keys.used);
+});
+
 test('the quota refuses a session, and an ended session frees its memory', () => {
   machine.createSession('s1');
   const { bytes } = machine.state.sessions.used;
