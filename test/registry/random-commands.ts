@@ -220,7 +220,8 @@ export class RandomLog {
           lifeMs: this.random.oneOf([null, 20_000]),
           lockDelayNs: this.random.oneOf([0, 10e9, 10e9]),
           behavior: this.random.oneOf(['release', 'delete'] as const),
-          checks: this.random.integer(3) > 0 ? [] : [{ ...this.#checkedKey(state), check: 'ttl', shownId: 'service:a' }],
+          checks:
+            this.random.integer(3) > 0 ? [] : [{ ...this.#checkedKey(state), check: 'ttl', shownId: 'service:a' }],
         }),
         maxBytes: 100_000,
       }),
