@@ -21,6 +21,7 @@ const pages: Readonly<Record<string, () => Promise<{ readonly default: Page }>>>
   'services/one': () => import('./pages/service/service-page.tsx'),
   '/gate': () => import('./access/gate.tsx'),
   graph: () => import('./pages/graph/graph-page.tsx'),
+  locks: () => import('./pages/locks/locks-page.tsx'),
   cluster: () => import('./pages/cluster/cluster-page.tsx'),
   timeline: () => import('./pages/timeline/timeline-page.tsx'),
   tokens: () => import('./pages/tokens/tokens-page.tsx'),
@@ -97,6 +98,7 @@ function usePage(name: string): Page | null {
 function ignoredParameters({ page, subject, query }: Route): readonly string[] {
   if (page === '' || page === 'tokens') return unknownParameters(query, []);
   if (page === 'audit') return unknownParameters(query, ['before']);
+  if (page === 'locks') return unknownParameters(query, ['name', 'environment', 'cursor']);
   if (page === 'graph') return unknownParameters(query, ['show']);
   if (page === 'cluster') return unknownParameters(query, ['member']);
   return page === 'services' && subject !== null ? unknownParameters(query, ['instance']) : [];

@@ -37,6 +37,19 @@ it('does not count instances that drain, fail or run in another environment', ()
   ]);
 });
 
+it("names the oldest candidate of the leader's environment as the next leader, or warns that there is none", () => {
+  const leader = instanceWith('a', { candidate: true, leader: true, lease_id: 1 });
+  const staging = instanceWith('b', { candidate: true, lease_id: 2, metadata: { environment: 'staging' } });
+  const others = [staging, instanceWith('c', { lease_id: 3 })];
+  const candidates = [5, 4].map((lease_id) => instanceWith(`d${lease_id}`, { candidate: true, lease_id }));
+  expect(effectsOf({ kind: 'drain', instance: leader }, [leader, ...others, ...candidates], 100)).toContainEqual({
+    text: 'This instance is the leader of billing, and d4 will take over.',
+  });
+  expect(warningsOf('drain', leader, ...others)).toEqual([
+    'This instance is the leader of billing, and no other candidate can take over.',
+  ]);
+});
+
 it('names the interfaces that only this instance offers', () => {
   expect(warningsOf('deregister', instanceWith('a', { interfaces: { REST, MCP: REST } }), instanceWith('b'))).toEqual([
     'No other instance that is up offers MCP.',

@@ -59,7 +59,7 @@ describeInBrowser('a page that stays open', () => {
       await cluster.ready();
       await headline(page, '1 service needs attention.', /\d+ of \d+ instances have reported/).waitFor();
       await page.getByText(/^Waiting for heartbeats from .*billing-1/).waitFor();
-      await page.getByText('After a restart of all members or a minute without a leader').waitFor();
+      await page.getByText('After a restart of all members or a minute without a cluster leader').waitFor();
       await call(cluster.url(0), 'PUT', '/v1/services/billing/billing-1/heartbeat');
       await headline(page, 'All services are up.', /instances of \d services\./).waitFor();
       // Failed requests are expected here, exceptions are not.
@@ -205,7 +205,7 @@ describeInBrowser('a page that stays open', () => {
       await cluster.kill(2);
       await page.getByRole('heading', { name: 'node-2, node-3 not reachable, no leader.' }).waitFor();
       // Leases stand still.
-      await page.getByText('Not removed without a leader.').waitFor();
+      await page.getByText('Not removed without a cluster leader.').waitFor();
       await page.getByRole('link', { name: 'silent', exact: true }).first().click();
       await page
         .getByRole('cell', { name: /^\d+ s ago$/ })

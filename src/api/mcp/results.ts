@@ -40,13 +40,16 @@ export function failingCheckOf({ checks }: Pick<WatchedRecord, 'checks'>): strin
   return cut(checks?.find((check) => check.status === 'critical')?.output);
 }
 
-export function instanceOf({ id, version, status, draining, interfaces, metadata, checks }: InstanceRecord): Result {
+export function instanceOf(record: InstanceRecord): Result {
+  const { id, version, status, draining, candidate, leader, interfaces, metadata, checks } = record;
   const addresses = Object.entries(interfaces).slice(0, maxItems);
   return {
     id,
     version: cutName(version),
     status,
     draining,
+    // A candidate that does not lead has `leader: false`, so an agent can also see that a service has no leader.
+    leader: candidate ? leader === true : undefined,
     environment: metadata.environment,
     region: cutName(metadata.region),
     interfaces: Object.fromEntries(addresses.map(([type, at]) => [cutName(type), cut(at, maxAddressCharacters)])),
@@ -118,10 +121,14 @@ export function versionsOf(instances: readonly InstanceRecord[]): Result {
   return listOf('versions', newestFirst, ({ version }) => ({ version: cutName(version), ...counts.get(version) }));
 }
 
-/** Instances that are not up get up to half of the places, so that many healthy instances cannot hide them. */
+/**
+ * The service's leaders come first. Instances that are not up get up to half of the places, so that many healthy
+ * instances cannot hide them.
+ */
 function instanceFields(instances: readonly InstanceRecord[]): Result {
-  const up = instances.filter(({ status }) => status === 'up');
-  const failing = instances.filter(({ status }) => status !== 'up');
+  const leadersFirst = [...instances.filter(({ leader }) => leader), ...instances.filter(({ leader }) => !leader)];
+  const up = leadersFirst.filter(({ status }) => status === 'up');
+  const failing = leadersFirst.filter(({ status }) => status !== 'up');
   const placesOfUp = maxInstances - Math.min(failing.length, maxInstances / 2);
   const ordered = [...up.slice(0, placesOfUp), ...failing, ...up.slice(placesOfUp)];
   return { instances_up: up.length, ...listOf('instances', ordered, instanceOf, maxInstances) };

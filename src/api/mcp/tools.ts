@@ -121,7 +121,7 @@ export const tools: readonly AgentTool[] = [
 
   tool(
     'why',
-    'Explains the current or latest outage of a service from the history: when it began, its recorded cause, what changed shortly before and who changed it, and which services were affected.',
+    'Explains the current or latest outage of a service from the history: when it began, its recorded cause, what changed shortly before and who changed it, and which services were affected. Also says which instance leads, and why.',
     { service, at: ageOrTime, environment },
     async (reader, { at, ...query }) => {
       const { value } = await reader.run(operations.why, { ...query, at: at && timeOf('at', at) });

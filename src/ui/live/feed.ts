@@ -456,12 +456,14 @@ export class Feed {
   ): Promise<{ readonly update: ViewUpdate; readonly revision: number }> {
     // Without a leader, use a stale read, so that the page shows the member's last known state.
     const consistency = this.#hasNoLeader ? 'stale' : undefined;
-    const read = this.#calls[method] as (...args: unknown[]) => Promise<ReadResponse<unknown> | object>;
+    const [owner, call] =
+      method === 'locks' ? [this.#calls.locks, this.#calls.locks.list] : [this.#calls, this.#calls[method]];
+    const read = call as (...args: unknown[]) => Promise<ReadResponse<unknown> | object>;
     // The client resolves some queries without a request, and their result has no revision, so remember the known one.
     const leastRevision = this.#revision;
     try {
       const timeoutMs = isSlow ? slowResponseTimeoutMs : responseTimeoutMs;
-      const result = await read.call(this.#calls, ...args, { consistency, timeoutMs, signal });
+      const result = await read.call(owner, ...args, { consistency, timeoutMs, signal });
       if (!('value' in result)) {
         return { update: { type: 'loaded', key, loaded: { value: result, revision: null } }, revision: Infinity };
       }

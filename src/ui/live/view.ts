@@ -4,6 +4,7 @@ import type { DependencyGraph } from '../../model/dependencies.ts';
 import type { RegistryError } from '../../model/errors.ts';
 import type { FigureHistory } from '../../model/figures.ts';
 import type { HistoryPage, HistoryQuery } from '../../model/history.ts';
+import type { LocksPage, LocksQuery } from '../../model/locks/locks.ts';
 import type { Overview, SearchHit, SearchQuery } from '../../model/overview.ts';
 import type { InstanceRecord } from '../../model/records.ts';
 import type {
@@ -33,6 +34,7 @@ export interface Views {
   };
   capabilities: { readonly args: readonly [query: CapabilityQuery]; readonly value: readonly InstanceRecord[] };
   why: { readonly args: readonly [query: WhyQuery]; readonly value: Explanation };
+  locks: { readonly args: readonly [query: LocksQuery]; readonly value: LocksPage };
   watchersAtMembers: { readonly args: readonly [service: string]; readonly value: WatchersAtMembers };
   dependencies: { readonly args: readonly []; readonly value: DependencyGraph };
 }

@@ -1,7 +1,8 @@
 /*
  * Explains an outage in four steps. `investigation.ts` reads the events of the service, and finds the outage with
  * `timeline.ts` and `outages.ts`. `dependencies.ts` does the same for its dependencies. `surroundings.ts` finds the other
- * services that failed. `summary.ts` and `facts.ts` put the result into words.
+ * services that failed. `summary.ts` and `facts.ts` put the result into words. For a service with candidates,
+ * `leaders.ts` adds which instance leads.
  */
 
 import { OneAtATime } from '../../base/runtime/one-at-a-time.ts';
@@ -15,7 +16,8 @@ import { registryClauseOf } from './causes.ts';
 import { dependenciesDownNow, findFailedDependencies } from './dependencies.ts';
 import { EventReader } from './event-reader.ts';
 import { collectingFacts } from './facts.ts';
-import { type Inquiry, investigate } from './investigation.ts';
+import { type Inquiry, type Investigation, investigate } from './investigation.ts';
+import { findLeaders } from './leaders.ts';
 import { explainingNoOutage } from './no-outage.ts';
 import { isPassing } from './outages.ts';
 import { listOf, timeOf } from './sentences.ts';
@@ -23,7 +25,7 @@ import { summaryOf } from './summary.ts';
 import { findSurroundings } from './surroundings.ts';
 
 /** How much each step may read from the archive. `Budget` explains the unit. */
-const budgets = { service: 120, dependencies: 150, surroundings: 100 } as const;
+const budgets = { service: 120, dependencies: 150, surroundings: 100, leaders: 50 } as const;
 
 /** The state's clock advances only with entries of the log, so a time this far after it is not yet the future. */
 const clockLagMs = 60_000;
@@ -59,25 +61,34 @@ async function explainNow(state: State, reader: EventReader, query: WhyQuery): P
     return { service, summary, facts: [], affected: [] };
   }
   const isFuture = atMs !== undefined && atMs > nowMs + clockLagMs;
-  const explanation = await explainOutage(state, reader, {
+  const inquiry: Inquiry = {
     service,
     nowMs,
     atMs: isFuture ? undefined : atMs,
     environment: query.environment as Environment | undefined,
     revision: atMs === undefined || isFuture ? reader.lastRevision : await reader.revisionAt(atMs),
     budget: { left: budgets.service },
-  });
+  };
+  const investigation = await investigate({ catalog: state.catalog, reader }, inquiry);
+  const outage = await explainOutage(state, reader, inquiry, investigation);
+  const budget = { left: budgets.leaders };
+  const leaders = await findLeaders(reader, inquiry, investigation.past, state.clusterEvents(), budget);
+  const explanation = leaders.length > 0 ? { ...outage, leaders } : outage;
   if (!isFuture) return explanation;
   const note = `${timeOf(atMs)} is after the end of the history, so this is the latest state.`;
   return { ...explanation, summary: `${note} ${explanation.summary}` };
 }
 
-async function explainOutage(state: State, reader: EventReader, inquiry: Inquiry): Promise<Explanation> {
+async function explainOutage(
+  state: State,
+  reader: EventReader,
+  inquiry: Inquiry,
+  investigation: Investigation,
+): Promise<Explanation> {
   const { service, atMs, nowMs } = inquiry;
   const { catalog } = state;
   const sources = { catalog, reader };
   const clusterEvents = state.clusterEvents();
-  const investigation = await investigate(sources, inquiry);
   const { outage, timeline, past, searchedMs, hasLater } = investigation;
   const down = atMs === undefined ? dependenciesDownNow(catalog, timeline.latest) : [];
   const warning =

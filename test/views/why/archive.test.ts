@@ -28,7 +28,7 @@ test('gives the same explanations from memory, from the queue of the archive, an
       stage.crash('api');
       at = stage.now;
     },
-    (stage) => stage.start('api'),
+    (stage) => stage.start('api', { role: { candidate: true } }),
     (stage) => stage.drain('api'),
   ];
   for (const [position, step] of steps.entries()) {
@@ -43,7 +43,7 @@ test('gives the same explanations from memory, from the queue of the archive, an
   const expected = await ask(inMemory);
   expect(expected).toMatchObject([
     { cause: 'dependency', ended_at: expect.any(String) },
-    { cause: 'drain' },
+    { cause: 'drain', leaders: [{ text: expect.stringContaining('when instance a was drained') }] },
     { affected: ['api'] },
   ]);
   expect(await ask(archived)).toEqual(expected);

@@ -5,7 +5,7 @@ import { History, type HistoryLimits } from '../../../src/history/history.ts';
 import type { Explanation, WhyQuery } from '../../../src/model/causes/explanation.ts';
 import type { CheckStatus } from '../../../src/model/checks/checks.ts';
 import type { ApplyOutcome, Instance } from '../../../src/model/machine.ts';
-import type { Metadata } from '../../../src/model/records.ts';
+import type { Metadata, Registration } from '../../../src/model/records.ts';
 import { latestLevel } from '../../../src/registry/levels.ts';
 import { explain } from '../../../src/views/why/index.ts';
 import { MachineDriver, registration } from '../../registry/machine-driver.ts';
@@ -13,6 +13,7 @@ import { MachineDriver, registration } from '../../registry/machine-driver.ts';
 interface StartOptions extends Metadata {
   readonly version?: string;
   readonly hasCheck?: boolean;
+  readonly role?: Pick<Registration, 'candidate' | 'confirms_handover'>;
 }
 
 /** Stages incidents on a state machine with a history. An instance is named `SERVICE/ID`, or `SERVICE` for the id `a`. */
@@ -48,10 +49,10 @@ export class Incidents extends MachineDriver {
     this.heartbeat(...up.map(({ leaseId }) => leaseId).sort((one, other) => one - other));
   }
 
-  start(instance: string, { version = '1.0.0', hasCheck, ...metadata }: StartOptions = {}): void {
+  start(instance: string, { version = '1.0.0', hasCheck, role, ...metadata }: StartOptions = {}): void {
     const { name, id } = keyOf(instance);
     const checks = [{ id: 'http', type: 'http', target: 'http://10.0.0.9/health', interval: 10, timeout: 2 }] as const;
-    const record = { ...registration(name, id, metadata), version, ...(hasCheck && { checks }) };
+    const record = { ...registration(name, id, metadata), version, ...role, ...(hasCheck && { checks }) };
     this.apply({ type: 'register', registration: record, validateDependencies: false, actor: 'deploy (10.0.0.7)' });
   }
 

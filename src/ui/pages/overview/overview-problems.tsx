@@ -295,7 +295,7 @@ function Outlook({ problem }: { readonly problem: Problem }) {
   const one = total === 1 && kind !== 'expired' ? affected[0] : 'The next one';
   // Without a connection to the registry, the page cannot know whether the instance was removed.
   if (isLost.value) return <>{`${one} was to be removed at ${clockTime(removalAt)}.`}</>;
-  if (!hasLeader.value) return <>Not removed without a leader.</>;
+  if (!hasLeader.value) return <>Not removed without a cluster leader.</>;
   return (
     <span class="warn">
       {one} is removed{' '}

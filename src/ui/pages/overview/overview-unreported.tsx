@@ -42,7 +42,7 @@ export function Unreported() {
         </p>
         <p class="soft">
           {hasHeartbeats &&
-            'After a restart of all members or a minute without a leader, an instance is unknown until its next heartbeat. Unless it is permanent, it is removed if it sends none. '}
+            'After a restart of all members or a minute without a cluster leader, an instance is unknown until its next heartbeat. Unless it is permanent, it is removed if it sends none. '}
           {hasProbes &&
             'A check has no result until its next probe, or while no member can probe it. That removes no instance. '}
           Clients can still discover unknown instances.

@@ -8,6 +8,7 @@ import { isDownInProduction } from '../../parts/service-icon.ts';
 import { count, counted } from '../../parts/time.tsx';
 import { linkTo } from '../../route.ts';
 import { breaksDependents, summaryOf } from '../problem-summary.ts';
+import { missingLeaderOf } from './leaders.tsx';
 
 interface HeadlineProps {
   readonly summary: ServiceSummary;
@@ -30,7 +31,7 @@ export function Headline({ summary, instances, problem, problems, graph }: Headl
   const [cause, ...otherCauses] = problems
     .filter((each) => each !== problem && needed.has(each.service) && breaksDependents(each))
     .filter((each) => mayBeInProduction || !isDownInProduction(each));
-  const [condition, colour] = conditionOf(summary, problem, cause !== undefined);
+  const [condition, colour] = conditionOf(summary, problem, cause !== undefined, missingLeaderOf(instances));
   return (
     <PageTitle
       headline={
@@ -62,6 +63,7 @@ function conditionOf(
   { instances_up, instances_unhealthy, instances_unknown }: ServiceSummary,
   problem: Problem | undefined,
   lacksDependency: boolean,
+  missingLeader: string | null,
 ): readonly [text: string, colour: string] {
   if (problem?.kind === 'down') return [isDownInProduction(problem) ? 'is down in production' : 'is down', 'bad'];
   if (problem?.kind === 'flapping') return ['keeps failing', 'warn'];
@@ -72,6 +74,7 @@ function conditionOf(
   if (instances_up === 0) return ['has not reported yet', ''];
   if (problem?.unserved) return ['is hidden from some clients', 'warn'];
   if (problem?.kind === 'expired') return ['has lost instances', 'warn'];
+  if (missingLeader) return [missingLeader, 'warn'];
   return lacksDependency ? ['lacks a dependency', 'warn'] : ['is up', ''];
 }
 

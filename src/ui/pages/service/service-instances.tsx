@@ -21,6 +21,7 @@ import { clockOffsetMs, count, duration, exactDuration, exactTime, inSeconds, Si
 import { linkTo, replaceRoute } from '../../route.ts';
 import { ActionButtons } from './actions/action-buttons.tsx';
 import type { Action } from './actions/actions.ts';
+import { Role } from './leaders.tsx';
 import { endsWithLease, usedSeconds, withoutProbes } from './lease.ts';
 
 const shownFirst = 12;
@@ -31,10 +32,10 @@ const scaleDigits = 16;
 
 /**
  * Sorts the instances that may need attention first. That includes a drained instance, which somebody may have
- * forgotten.
+ * forgotten. The service's leader comes next, so that a long list does not hide it.
  */
-function rankOf({ status, draining }: InstanceRecord): number {
-  return { unhealthy: 0, unknown: 1, up: draining ? 2 : 3 }[status];
+function rankOf({ status, draining, leader }: InstanceRecord): number {
+  return { unhealthy: 0, unknown: 1, up: draining ? 2 : leader ? 3 : 4 }[status];
 }
 
 interface InstancesProps {
@@ -78,10 +79,11 @@ export function Instances(props: InstancesProps) {
   const hasRegions = instances.some(({ metadata }) => metadata.region !== undefined);
   const hasEnvironments = new Set(instances.map(({ metadata }) => metadata.environment)).size > 1;
   const hasWeights = instances.some(({ weight }) => weight !== undefined);
+  const hasRoles = instances.some(({ candidate }) => candidate);
   const common = ttl && instances.every((each) => endsWithLease(each) && isEqual(each.ttl, ttl)) ? ttl : null;
   const leases = instances.filter(endsWithLease).length;
   const leaseTitle = leases === instances.length ? 'Lease' : leases > 0 ? 'Lease or checks' : 'Checks';
-  const columns = 7 + Number(hasEnvironments) + Number(hasWeights);
+  const columns = 7 + Number(hasEnvironments) + Number(hasWeights) + Number(hasRoles);
   return (
     <section class="service-instances">
       <div class="heading">
@@ -113,6 +115,7 @@ export function Instances(props: InstancesProps) {
           <tr>
             <th>Instance</th>
             <th class="address">Address</th>
+            {hasRoles && <th>Role</th>}
             {hasEnvironments && <th>Environment</th>}
             <th class="wide region">Region</th>
             <th class="version">Version</th>
@@ -132,6 +135,7 @@ export function Instances(props: InstancesProps) {
                 isFailing={failing.includes(instance.id)}
                 hasEnvironment={hasEnvironments}
                 hasWeight={hasWeights}
+                hasRole={hasRoles}
                 isOpen={instance.id === open}
                 isRemoved={removed.has(instance)}
               />
@@ -164,12 +168,14 @@ interface RowProps extends LeaseProps {
   readonly isFailing: boolean;
   readonly hasEnvironment: boolean;
   readonly hasWeight: boolean;
+  readonly hasRole: boolean;
   readonly isOpen: boolean;
   /** The instance is no longer registered, but its row stays while the pointer is on the list. */
   readonly isRemoved: boolean;
 }
 
-function Row({ service, instance, nextRemovalAt, isFailing, hasEnvironment, hasWeight, isOpen, isRemoved }: RowProps) {
+function Row(props: RowProps) {
+  const { service, instance, nextRemovalAt, isFailing, hasEnvironment, hasWeight, hasRole, isOpen, isRemoved } = props;
   const { id, status, draining, version, interfaces, metadata, registered_at } = instance;
   const address = addressOf(interfaces) ?? Object.values(interfaces)[0];
   const toggle = () => replaceRoute(linkTo('services', service, { instance: isOpen ? undefined : id }));
@@ -193,6 +199,7 @@ function Row({ service, instance, nextRemovalAt, isFailing, hasEnvironment, hasW
       <td class="mono address" title={address}>
         {address}
       </td>
+      {hasRole && <td>{!isRemoved && <Role instance={instance} />}</td>}
       {hasEnvironment && <td>{metadata.environment}</td>}
       <td class="wide region">{metadata.region}</td>
       <td class="version">
@@ -344,6 +351,7 @@ function Details({ instance, columns, children }: WideRowProps & { readonly chil
     ['lease_id', String(lease_id)],
     ['registered_at', registered_at],
     ['revision', String(revision)],
+    ...(instance.leader_token === undefined ? [] : [['leader_token', String(instance.leader_token)] as const]),
     ...(draining ? [['draining', 'true'] as const] : []),
     ...(weight === undefined ? [] : [['weight', String(weight)] as const]),
   ] as const;

@@ -29,6 +29,7 @@ import { ConsulFacts, useConsulEntries } from './consul-facts.tsx';
 import { DnsName } from './dns-name.tsx';
 import { GoneInstance } from './gone-instance.tsx';
 import { Headline } from './headline.tsx';
+import { Leaders } from './leaders.tsx';
 import { McpTools } from './mcp-tools.tsx';
 import { commandsFor } from './service-commands.ts';
 import { Instances } from './service-instances.tsx';
@@ -106,6 +107,7 @@ function Service({ name, query }: ServiceProps) {
     <>
       <Headline summary={summary} instances={instances} problem={problem} problems={overview.problems} graph={graph} />
       <Facts instances={instances} />
+      {instances.some(({ candidate }) => candidate) && <Leaders name={name} isHeld={isPointed} />}
       {gone}
       {why}
       {dialog}

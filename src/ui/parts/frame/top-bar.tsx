@@ -16,6 +16,7 @@ export const pageTitles: ReadonlyMap<string, string> = new Map([
   ['services', 'Services'],
   ['graph', 'Graph'],
   ['timeline', 'Timeline'],
+  ['locks', 'Locks'],
   ['cluster', 'Cluster'],
   ['tokens', 'Tokens'],
   ['audit', 'Audit'],

@@ -85,6 +85,23 @@ function instancesOf({ type, instances, service_instances: all }: PastChange): s
 }
 
 function What({ change }: { readonly change: PastChange }) {
+  const { record } = change;
+  if (isOnlyLeader(change)) return <>{record.leader ? 'became the leader' : 'no longer leads'}</>;
+  return (
+    <>
+      <Cause change={change} />
+      {record.changed?.includes('leader') && '; no longer leads'}
+    </>
+  );
+}
+
+/** An election changes only the field `leader`, and so does a resignation. Other losses are part of their cause. */
+function isOnlyLeader({ record: { changed } }: PastChange): boolean {
+  return changed?.length === 1 && changed[0] === 'leader';
+}
+
+/** Describes a change without its effect on the service's leader. */
+function Cause({ change }: { readonly change: PastChange }) {
   const { type, record } = change;
   if (type === 'registered') {
     const address = change.count === 1 ? addressOf(record.interfaces) : null;
@@ -95,7 +112,9 @@ function What({ change }: { readonly change: PastChange }) {
   // Each instance of a group has its own check output, so the row says that it shows the latest.
   const result = check && [change.instances > 1 && 'latest: ', <CheckText key="check" check={check} isPast />];
   if (type === 'expired') return <>removed, {result ?? `no heartbeat for ${record.ttl.remove_after} s`}</>;
-  const visible = commonDifferences(change).filter(({ field }) => field !== 'lease_id' && !field.startsWith('checks'));
+  const visible = commonDifferences(change).filter(
+    ({ field }) => field !== 'lease_id' && field !== 'leader' && !field.startsWith('checks'),
+  );
   const hasResult = result && record.changed?.includes('checks');
   if (visible.length === 0) {
     return <>{record.changed?.includes('lease_id') ? 'registered again' : hasResult ? result : 'new addresses'}</>;
@@ -148,12 +167,13 @@ function Differences({ of }: { readonly of: readonly Difference[] }) {
  * themselves.
  */
 function isNamed(field: string): boolean {
-  return field.includes('.') || ['draining', 'weight', 'permanent'].includes(field);
+  return field.includes('.') || ['draining', 'weight', 'permanent', 'candidate', 'confirms_handover'].includes(field);
 }
 
 function iconOf(change: PastChange): IconName {
   const { type, record } = change;
   if (type === 'status' && record.status !== 'down') return record.status;
+  if (isOnlyLeader(change)) return record.leader ? 'leader' : 'follower';
   if (type === 'updated' && record.changed?.includes('version')) return isRollback(change) ? 'rollback' : 'version';
   return type === 'status' ? 'updated' : type;
 }

@@ -48,6 +48,7 @@ export function effectsOf(
   const after = kind === 'drain' ? [...others, { ...instance, draining: true }] : others;
   return [
     ...remainderOf(instance, others),
+    ...handoverOf(instance, others),
     ...lostListings([...others, instance], after),
     { text: kind === 'drain' ? drainText(others) : deregistrationText(instance) },
   ];
@@ -79,6 +80,17 @@ function remainderOf(instance: InstanceRecord, others: readonly InstanceRecord[]
   );
   const lacking = `No other instance that is up${where} offers ${list.format(lost)}.`;
   return [{ text: `${remain} up${where}.` }, ...(lost.length > 0 ? [{ text: lacking, isWarning: true as const }] : [])];
+}
+
+/** Says who leads after the service's leader is drained or deregistered. Each environment has an election of its own. */
+function handoverOf({ name, leader, metadata }: InstanceRecord, others: readonly InstanceRecord[]): readonly Effect[] {
+  if (!leader) return [];
+  const [next] = others
+    .filter((other) => other.candidate && isServing(other) && other.metadata.environment === metadata.environment)
+    .sort((one, other) => one.lease_id - other.lease_id);
+  const role = `This instance is the leader of ${name}${metadata.environment ? ` in ${metadata.environment}` : ''}`;
+  if (!next) return [{ text: `${role}, and no other candidate can take over.`, isWarning: true }];
+  return [{ text: `${role}, and ${next.id} will take over.` }];
 }
 
 /** Names the ways of finding the service that return an instance now, and will return none after the action. */

@@ -1,0 +1,105 @@
+import type { LockRecord, LocksPage } from '../../../model/locks/locks.ts';
+import { useView } from '../../live/use-view.ts';
+import { Loading } from '../../parts/frame/loading.tsx';
+import { LostSince } from '../../parts/frame/lost-bar.tsx';
+import { PageTitle } from '../../parts/frame/page-title.tsx';
+import { count, counted, Since } from '../../parts/time.tsx';
+import { linkTo, type Route } from '../../route.ts';
+import type { Page } from '../page.ts';
+import './locks.css';
+
+/** Claims do not change the revision, so the page reads the locks again at this interval. */
+const locksEveryMs = 1_000;
+
+/** A row names this many of the waiting clients. */
+const shownWaiting = 3;
+
+const Locks: Page = ({ query }) => {
+  const { name, environment, cursor } = query;
+  const { value: page, error } = useView('locks', [{ name, environment, cursor }], locksEveryMs);
+  if (error) return <h1>{`Cannot show the locks: ${error.message}`}</h1>;
+  if (!page) return <Loading />;
+  return (
+    <div class="locks">
+      <Headline page={page} query={query} />
+      {page.locks.length > 0 && <Table locks={page.locks} />}
+      <p class="buttons">
+        {(name || environment || cursor) && (
+          <a class="action" href={linkTo('locks')}>
+            All locks
+          </a>
+        )}
+        {page.next !== null && (
+          <a class="action" href={linkTo('locks', null, { name, environment, cursor: page.next })}>
+            Next page
+          </a>
+        )}
+      </p>
+    </div>
+  );
+};
+
+export default Locks;
+
+function Headline({ page: { total }, query }: { readonly page: LocksPage; readonly query: Route['query'] }) {
+  const subject = total === 0 ? 'No lock' : counted(total, 'lock');
+  const filters = `${query.name ? ` named ${query.name}` : ''}${query.environment ? ` in ${query.environment}` : ''}`;
+  return (
+    <PageTitle
+      headline={
+        <>
+          <LostSince />
+          {`${subject}${filters} ${total > 1 ? 'are' : 'is'} in use.`}
+        </>
+      }
+    >
+      A lock is listed while a client holds it or waits for it, for example with{' '}
+      <code>chora-manifest lock NAME -- COMMAND</code>. Locks on Consul's keys are not listed.
+    </PageTitle>
+  );
+}
+
+function Table({ locks }: { readonly locks: readonly LockRecord[] }) {
+  const hasEnvironments = locks.some(({ environment }) => environment !== undefined);
+  return (
+    <table aria-label="Locks">
+      <thead>
+        <tr>
+          <th>Lock</th>
+          {hasEnvironments && <th>Environment</th>}
+          <th>Holder</th>
+          <th class="number">Held for</th>
+          <th class="number">Fencing token</th>
+          <th>Waiting</th>
+        </tr>
+      </thead>
+      <tbody>
+        {locks.map(({ name, environment, holder, waiting, next }) => (
+          <tr key={`${name} ${environment}`}>
+            <td class="text">
+              <b>{name}</b>
+            </td>
+            {hasEnvironments && <td>{environment}</td>}
+            <td class="text">
+              {holder ? <bdi>{holder.owner}</bdi> : <span class="warn">none in the pause after a restore</span>}
+              {holder?.revoked && <span class="warn"> (revoked)</span>}
+            </td>
+            <td class="number" data-label="held for">
+              {holder && <Since time={holder.since} />}
+            </td>
+            <td class="number mono" data-label="token">
+              {holder?.fencing_token}
+            </td>
+            <td class="text" data-label="waiting">
+              {count(waiting)}
+              <span class="soft">
+                {next.slice(0, shownWaiting).map((owner, i) => [i > 0 ? ', ' : ': ', <bdi key={i}>{owner}</bdi>])}
+                {waiting > shownWaiting && ` and ${count(waiting - shownWaiting)} more`}
+              </span>
+            </td>
+          </tr>
+        ))}
+      </tbody>
+    </table>
+  );
+}

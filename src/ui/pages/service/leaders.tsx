@@ -1,0 +1,46 @@
+import { useRef } from 'preact/hooks';
+import type { InstanceRecord } from '../../../model/records.ts';
+import { useView } from '../../live/use-view.ts';
+import { Icon } from '../../parts/icon.tsx';
+import { clockTime } from '../../parts/time.tsx';
+import './sections.css';
+
+interface LeadersProps {
+  readonly name: string;
+  /** If true, the text does not change, because that could move the rows below it away from the pointer. */
+  readonly isHeld: boolean;
+}
+
+/** Says which instance leads a service in each environment, in the words of `chora-manifest why`. */
+export function Leaders({ name, isHeld }: LeadersProps) {
+  const { value: latest } = useView('why', [{ service: name }]);
+  const shown = useRef(latest);
+  if (!isHeld || !shown.current) shown.current = latest;
+  const leaders = shown.current?.leaders;
+  if (!leaders) return null;
+  return (
+    <ul class="leaders" aria-label="Leaders of this service">
+      {leaders.map(({ environment = '', instance, since, text }) => (
+        <li key={environment} class={instance ? '' : 'warn'}>
+          <Icon name={instance ? 'leader' : 'unhealthy'} isNamed={false} />
+          <bdi>{since ? text.replace(since.replace(/\.\d+Z$/, 'Z'), clockTime(since)) : text}</bdi>
+        </li>
+      ))}
+    </ul>
+  );
+}
+
+/** Marks the service's leader, and the other candidates, in the list of instances. */
+export function Role({ instance: { leader, candidate } }: { readonly instance: InstanceRecord }) {
+  if (leader) return <b class="live">leader</b>;
+  return candidate ? <span class="soft">candidate</span> : null;
+}
+
+/** Returns text such as "has no leader in staging", or `null` if the candidates of each environment have a leader. */
+export function missingLeaderOf(instances: readonly InstanceRecord[]): string | null {
+  const led = new Set(instances.filter(({ leader }) => leader).map(({ metadata }) => metadata.environment));
+  const unled = instances.find(({ candidate, metadata }) => candidate && !led.has(metadata.environment));
+  if (!unled) return null;
+  const { environment } = unled.metadata;
+  return led.size === 0 ? 'has no leader' : environment ? `has no leader in ${environment}` : 'lacks a leader';
+}

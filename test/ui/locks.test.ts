@@ -1,0 +1,43 @@
+import { expect, it } from 'vitest';
+import { call } from '../process/rest.ts';
+import { describeInBrowser, expectAccessible, headline, openUi } from './browser.ts';
+import { instancesOf, startMemberWith, startWith } from './registry.ts';
+
+describeInBrowser('locks and leaders in the web UI', () => {
+  it("mark a service's leader, explain its change, and say when no instance leads", async () => {
+    await using registry = await startWith([]);
+    for (const instance of instancesOf('billing', 2)) await registry.register({ ...instance, candidate: true });
+    const drain = (id: string) => registry.setMaintenance({ name: 'billing', id, draining: true });
+    await using page = await openUi(registry.url, { path: '/services/billing' });
+    await page.getByRole('row', { name: /billing-1 .* leader / }).waitFor();
+    await page.getByRole('row', { name: /billing-2 .* candidate / }).waitFor();
+    await drain('billing-1');
+    await page.locator('.leaders', { hasText: /billing-2 has been the leader .* billing-1 was drained/ }).waitFor();
+    await page.locator('.change', { hasText: 'billing-2 became the leader (elected because billing-1' }).waitFor();
+    await page.locator('.change', { hasText: /billing-1 draining.*; no longer leads/ }).waitFor();
+    await expectAccessible(page);
+    await drain('billing-2');
+    await page.locator('.leaders .warn', { hasText: '2 are draining' }).waitFor();
+    await registry.register({
+      name: 'billing',
+      id: 'other',
+      version: '1.0.0',
+      interfaces: { REST: 'http://10.0.0.9:1' },
+    });
+    await headline(page, 'billing has no leader.').waitFor();
+    expect(page.errors).toEqual([]);
+  });
+
+  it('follow the holder and the queue of a lock, although claims change no revision', async () => {
+    await using registry = await startMemberWith([]);
+    const pathOf = (owner: string) => `/v1/locks/report/claims/${owner.padEnd(16, '0')}`;
+    await using page = await openUi(registry.url, { path: '/locks' });
+    await headline(page, 'No lock is in use.').waitFor();
+    for (const owner of ['host-1', 'host-2']) await call(registry.url, 'PUT', pathOf(owner), { owner, ttl: 600 });
+    await page.getByRole('row', { name: /^report host-1 .* 1 ?: host-2$/ }).waitFor();
+    await expectAccessible(page);
+    await call(registry.url, 'DELETE', pathOf('host-1'));
+    await page.getByRole('row', { name: /^report host-2 .* 0$/ }).waitFor();
+    expect(page.errors).toEqual([]);
+  });
+});
