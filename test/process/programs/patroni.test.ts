@@ -75,6 +75,13 @@ function becomes(node: PatroniNode, role: 'primary' | 'replica') {
   return waitFor(look, { timeoutMs, everyMs: 250, what: `${node.name} to be the ${role}` });
 }
 
+/** Patroni does not promote a replica that is behind the old primary, so a fault must wait for the replication. */
+function replicates(primary: PatroniNode) {
+  const look = async () =>
+    (await call(primary.url, 'GET', '/patroni')).body.replication?.[0]?.state === 'streaming' || undefined;
+  return waitFor(look, { timeoutMs, everyMs: 250, what: `the replica to stream from ${primary.name}` });
+}
+
 test.skipIf(isSkipped)(
   "Patroni never has two primaries while the registry's leader is killed, paused and cut off",
   { timeout: 900_000 },
@@ -100,6 +107,7 @@ test.skipIf(isSkipped)(
     for (const [name, begin] of Object.entries(faults)) {
       await makeLeader(primary.member);
       await becomes(primary, 'primary');
+      await replicates(primary);
       const end = await begin(primary.member);
       await becomes(replica, 'primary');
       expect(await acceptsWrites(primary), `the old primary after the leader was ${name}`).toBe(false);
