@@ -13,6 +13,8 @@ from .errors import (
     DependencyNotFoundError,
     ForbiddenError,
     LeaseMismatchError,
+    LockBusyError,
+    LockLostError,
     ManifestError,
     OutcomeUnknownError,
     RateLimitError,
@@ -25,6 +27,9 @@ from .errors import (
 from .filters import Filters, InstanceFilters
 from .heartbeats import HeartbeatManager
 from .heartbeats_async import AsyncHeartbeatManager
+from .locks.lock import AsyncLock, Lock
+from .locks.lock_records import LockHolder, LockRecord
+from .locks.term import Term
 from .records import (
     ChangesInInterval,
     Check,
@@ -57,6 +62,7 @@ from .watch_events import WatchEvent
 
 __all__ = [
     "AsyncHeartbeatManager",
+    "AsyncLock",
     "AsyncRegisteredInstance",
     "AsyncWatch",
     "CachedRegistry",
@@ -80,6 +86,11 @@ __all__ = [
     "HistoryPage",
     "InstanceFilters",
     "LeaseMismatchError",
+    "Lock",
+    "LockBusyError",
+    "LockHolder",
+    "LockLostError",
+    "LockRecord",
     "Maintenance",
     "ManifestClient",
     "ManifestError",
@@ -97,6 +108,7 @@ __all__ = [
     "ServiceNotFoundError",
     "ServiceRecord",
     "ServiceSummary",
+    "Term",
     "UnauthorizedError",
     "UnavailableError",
     "ValidationError",

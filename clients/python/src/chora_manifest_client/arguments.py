@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import re
-from typing import Any, Dict, Iterable, List, Mapping, Optional, Union
+from typing import Any, Dict, Iterable, List, Mapping, Optional, TypeVar, Union
 
 from .errors import ValidationError
 from .suggestions import question_for
@@ -15,6 +15,8 @@ _TOKEN = re.compile(r"[\x21-\x7e]+")
 _SURROGATE = re.compile(r"[\ud800-\udfff]")
 
 MAX_REASON_LENGTH = 200
+
+_T = TypeVar("_T")
 
 
 def plain(text: str) -> str:
@@ -113,6 +115,13 @@ def whole_number(value: Any, field: str, least: int) -> int:
         field=field,
         value=value,
     )
+
+
+def function(value: _T, field: str) -> _T:
+    """A function of the program, or ``None``."""
+    if value is None or callable(value):
+        return value
+    raise ValidationError("validation_error", f"{field} must be a function; got {_shown(value)}.", field=field)
 
 
 def checks(value: Any) -> List[Dict[str, Any]]:

@@ -42,7 +42,7 @@ class CallThreads:
                 if "cannot schedule new futures" not in str(error):
                     raise
         # Python ends all executors with the main thread, also if an event loop continues in another thread.
-        return _in_own_thread(lambda: context.run(call), self._name)
+        return in_own_thread(lambda: context.run(call), self._name)
 
     def close(self) -> None:
         """Accepts no more calls. Those that have begun continue."""
@@ -58,7 +58,8 @@ class CallThreads:
         self._executor = None
 
 
-def _in_own_thread(call: Callable[[], _T], name: str) -> "Future[_T]":
+def in_own_thread(call: Callable[[], _T], name: str) -> "Future[_T]":
+    """Starts the call in a new thread, for which the interpreter waits at exit."""
     future: "Future[_T]" = Future()
 
     def run() -> None:

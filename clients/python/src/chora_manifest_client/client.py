@@ -28,6 +28,9 @@ from .environment import Environment
 from .filters import Filters, InstanceFilters
 from .heartbeat_schedule import HookResult
 from .heartbeats_async import AsyncHeartbeatManager
+from .locks.lock import AsyncLock, OnLost
+from .locks.lock_records import LockRecord
+from .locks.term import AsyncLead
 from .records import (
     Check,
     DependencyGraph,
@@ -45,7 +48,7 @@ from .records import (
 )
 from .registered import AsyncRegisteredInstance
 from .registry_calls import AuthToken
-from .sync_client import UNSTATED_VERSION, SyncManifestClient, registration_body
+from .sync_client import UNSTATED_VERSION, SyncManifestClient, kept_election, registration_body
 from .waiting import WaitProgress
 from .watch_async import AsyncWatch
 
@@ -116,9 +119,12 @@ class ManifestClient(SyncManifestClient):
         ttl: Optional[Mapping[str, float]] = None,
         checks: Optional[Iterable[Check]] = None,
         permanent: bool = False,
+        candidate: bool = False,
+        confirms_handover: bool = False,
     ) -> str:
         """See ``register``."""
         register = functools.partial(self.register, name, version, interfaces, metadata, instance_id=instance_id)
+        register = functools.partial(register, candidate=candidate, confirms_handover=confirms_handover)
         return await self._in_thread(functools.partial(register, ttl=ttl, checks=checks, permanent=permanent))
 
     def registered_async(
@@ -132,6 +138,9 @@ class ManifestClient(SyncManifestClient):
         ttl: Optional[Mapping[str, float]] = None,
         checks: Optional[Iterable[Check]] = None,
         permanent: bool = False,
+        candidate: bool = False,
+        confirms_handover: Optional[bool] = None,
+        lead: Optional[AsyncLead] = None,
         interval: Optional[float] = None,
         on_failure: Optional[Callable[[Exception, int], HookResult]] = None,
         on_recovered: Optional[Callable[[int], HookResult]] = None,
@@ -139,8 +148,12 @@ class ManifestClient(SyncManifestClient):
         handle_signals: bool = False,
         keep_trying: bool = False,
     ) -> AsyncRegisteredInstance:
-        """See ``registered``; for ``async with``. Hooks may be coroutine functions."""
-        own_id, body = registration_body(name, version, interfaces, metadata, instance_id, ttl, checks, permanent)
+        """See ``registered``; for ``async with``. Hooks may be coroutine functions.
+
+        ``lead`` is a coroutine function. It runs as a task, which is cancelled when the term ends.
+        """
+        election = kept_election(candidate, confirms_handover, lead)
+        own_id, body = registration_body(name, version, interfaces, metadata, instance_id, ttl, checks, permanent, election)
         manager = AsyncHeartbeatManager(
             self,
             name,
@@ -149,6 +162,7 @@ class ManifestClient(SyncManifestClient):
             on_failure=on_failure,
             on_recovered=on_recovered,
             on_reregistered=on_reregistered,
+            lead=lead,
         )
         return AsyncRegisteredInstance(self, manager, body, handle_signals, keep_trying)
 
@@ -198,6 +212,33 @@ class ManifestClient(SyncManifestClient):
     ) -> None:
         """See ``deregister``."""
         await self._in_thread(functools.partial(self.deregister, name, instance_id, lease_id, reason=reason))
+
+    async def resign_async(self, name: str, instance_id: str, leader_token: int) -> bool:
+        """See ``resign``."""
+        return await self._in_thread(functools.partial(self.resign, name, instance_id, leader_token))
+
+    def lock_async(
+        self,
+        name: str,
+        *,
+        ttl: Optional[float] = None,
+        wait: Optional[float] = None,
+        environment: Optional[str] = None,
+        owner: Optional[str] = None,
+        on_lost: OnLost = None,
+    ) -> AsyncLock:
+        """See ``lock``; for ``async with``. A loss calls ``on_lost`` in the event loop, and cancels the body of the block."""
+        return AsyncLock(self._calls, name, ttl, wait, environment, owner, on_lost)
+
+    async def list_locks_async(
+        self, *, name: Optional[str] = None, environment: Optional[str] = None, consistency: Optional[str] = None
+    ) -> List[LockRecord]:
+        """See ``list_locks``."""
+        return await self._in_thread(lambda: self.list_locks(name=name, environment=environment, consistency=consistency))
+
+    async def revoke_lock_async(self, name: str, *, environment: Optional[str] = None) -> LockRecord:
+        """See ``revoke_lock``."""
+        return await self._in_thread(lambda: self.revoke_lock(name, environment=environment))
 
     async def get_service_async(self, name: str, *, consistency: Optional[str] = None) -> ServiceRecord:
         """See ``get_service``."""
@@ -334,7 +375,7 @@ class ManifestClient(SyncManifestClient):
         return await self._in_thread(self.get_figures)
 
     def close(self) -> None:
-        """Closes the connections and ends the watches. Instances stay registered. Later calls raise ``ManifestError``."""
+        """Ends the connections, watches, locks and leaderships. Instances stay registered. Later calls raise ``ManifestError``."""
         super().close()
         self._threads.close()
         self._heartbeat_threads.close()

@@ -95,6 +95,14 @@ class DependenciesNotReadyError(ManifestError):
         return [name for name, status in self.waiting.items() if status not in ("missing", "unchecked")]
 
 
+class LockBusyError(ManifestError):
+    """The lock was not free within the time to wait. ``details["holder"]`` is the owner that has it."""
+
+
+class LockLostError(ManifestError):
+    """This process no longer has the lock or the leadership, so another process may have it."""
+
+
 class RateLimitError(ManifestError):
     """Too many requests. ``retry_after_seconds`` says how long to wait."""
 

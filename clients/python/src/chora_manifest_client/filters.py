@@ -24,6 +24,7 @@ class InstanceFilters(TypedDict, total=False):
         interface: only instances with an interface of this type.
         version: a version, or a range such as ``"^1.2"`` or ``">=2 <4"``.
         instance_id: only the instance with this id.
+        leader: with ``True``, only the instances that are the elected leader of their service and environment.
         metadata: keys and their values. If the metadata has a list, one of its items must be equal.
         region, owner: short for these keys of the metadata.
     """
@@ -35,6 +36,7 @@ class InstanceFilters(TypedDict, total=False):
     interface: Optional[str]
     version: Optional[str]
     instance_id: Optional[str]
+    leader: Optional[bool]
     metadata: Optional[Mapping[str, MetadataValue]]
     region: Optional[str]
     owner: Optional[str]
@@ -79,6 +81,10 @@ def filter_query(filters: Mapping[str, Any], known: type = Filters) -> Query:
     for name in _PLAIN:
         if name not in ("service", "tag") and filters.get(name) is not None and name not in dict(query):
             raise _invalid(f"{name} must be a string; got an empty list.", name)
+    if (leader := filters.get("leader")) is not None:
+        if not isinstance(leader, bool):
+            raise _invalid(f"leader must be True or False; got {type(leader).__name__}.", "leader")
+        query.append(("leader", "true" if leader else "false"))
     metadata = filters.get("metadata") or {}
     if not isinstance(metadata, Mapping):
         raise _invalid(f"metadata must be a mapping from key to value; got {type(metadata).__name__}.", "metadata")

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import inspect
 import os
 import queue
 import threading
@@ -9,9 +10,10 @@ from typing import TYPE_CHECKING, Any, Callable, Optional
 
 from . import arguments
 from .end_reasons import reason_of_exception
-from .errors import ManifestError
+from .errors import ManifestError, ValidationError
 from .heartbeat_schedule import HeartbeatHooks, HeartbeatSchedule, HookResult
 from .kept_registration import KeptRegistration
+from .locks.term import Lead, LeadRunner
 
 if TYPE_CHECKING:
     from .sync_client import SyncManifestClient
@@ -23,6 +25,8 @@ _LEAST_LIMIT_SECONDS = 1.0
 class HeartbeatManagerBase:
     """The common part of both managers."""
 
+    _awaits_lead = False
+
     def __init__(
         self,
         client: "SyncManifestClient",
@@ -33,6 +37,7 @@ class HeartbeatManagerBase:
         on_failure: Optional[Callable[[Exception, int], HookResult]] = None,
         on_recovered: Optional[Callable[[int], HookResult]] = None,
         on_reregistered: Optional[Callable[[str], HookResult]] = None,
+        lead: Optional[Lead] = None,
     ) -> None:
         """Prepares heartbeats for an instance that ``client`` has registered; ``start`` begins them.
 
@@ -46,6 +51,7 @@ class HeartbeatManagerBase:
             on_failure: called with the error and the number of failures in a row.
             on_recovered: called with the number of failures before this success.
             on_reregistered: called with the id after the registry had lost the instance and it was registered again.
+            lead: for an instance that was registered with ``candidate=True``. See ``ManifestClient.registered``.
 
         Hooks delay the next heartbeat while they run. Their exceptions are logged.
 
@@ -55,6 +61,10 @@ class HeartbeatManagerBase:
         arguments.service_name(service_name, "service_name")
         arguments.instance_id(instance_id)
         self._asked_interval = None if interval is None else arguments.positive_seconds(interval, "interval")
+        self._lead = arguments.function(lead, "lead")
+        if lead is not None and inspect.iscoroutinefunction(lead) and not self._awaits_lead:
+            message = "lead is a coroutine function. Use registered_async, or pass a function that blocks."
+            raise ValidationError("validation_error", message, field="lead")
         self._client = client
         self._kept = KeptRegistration(client._leases, service_name, instance_id)
         hooks = HeartbeatHooks(on_failure, on_recovered, on_reregistered)
@@ -107,6 +117,20 @@ class HeartbeatManagerBase:
         """Another process registered the same instance. This manager registers it again when that one has ended."""
         return self._kept.is_superseded
 
+    @property
+    def is_leader(self) -> bool:
+        """Whether the instance leads now. It reads the clock, so it is right even just after the process was paused."""
+        return self.leader_token is not None
+
+    @property
+    def leader_token(self) -> Optional[int]:
+        """The fencing token of the current term, or ``None`` if the instance does not lead now."""
+        grant = self._kept.candidacy and self._kept.candidacy.held_grant
+        return None if grant is None else grant.fencing_token
+
+    def _resign(self) -> bool:
+        return self._kept.candidacy is not None and self._kept.candidacy.resign()
+
     def note_reason(self, reason: Optional[str]) -> None:
         """Sets the reason that the history will show for the deregistration, unless an earlier call has set one.
 
@@ -133,12 +157,16 @@ class HeartbeatManagerBase:
         """Whether this process has started the heartbeats. In a forked child, the instance belongs to the parent."""
         return self._owner_pid == os.getpid()
 
-    def _begin(self) -> None:
+    def _begin(self, runner: Optional[LeadRunner]) -> None:
         if self.is_owner:
             message = f"The heartbeats of {self._kept} can start only once. Create another manager, or call registered() again."
             raise ManifestError("already_started", message)
+        registration = self._client._leases.registration_of(self.service_name, self.instance_id) or self._kept.registration
+        if runner is not None and not (registration and registration.term_seconds):
+            message = "lead would never be called. Register the instance with candidate=True, through the same client."
+            raise ValidationError("validation_error", message, field="lead")
         self._owner_pid = os.getpid()
-        self._kept.begin()
+        self._kept.begin(runner)
         self._client._calls.discover()
 
     def _limit_seconds(self) -> float:
@@ -168,7 +196,7 @@ class HeartbeatManager(HeartbeatManagerBase):
         Raises:
             ManifestError: it has already been started in this process.
         """
-        self._begin()
+        self._begin(None if self._lead is None else LeadRunner(self._lead))
         # A queue and not an event, because a signal handler may interrupt any line.
         # ``None`` stops the thread, and ``True`` asks for a heartbeat at once.
         self._bell: "queue.SimpleQueue[Optional[bool]]" = queue.SimpleQueue()
@@ -182,6 +210,7 @@ class HeartbeatManager(HeartbeatManagerBase):
     def stop(self, deregister: bool = True) -> None:
         """Ends the heartbeats at once and deregisters. May be called from any thread, and more than once.
 
+        A leader first ends its term, and waits until ``lead`` has returned.
         If the instance is being registered again at this moment, it waits for that, at most as long as one call may take.
         It raises nothing: if the deregistration fails, that is logged, and the instance stays until it expires.
         """
@@ -191,6 +220,15 @@ class HeartbeatManager(HeartbeatManagerBase):
         self._bell.put(None)
         if deregister:
             self._kept.release()
+        else:
+            self._kept.withdraw()
+
+    def resign(self) -> bool:
+        """Ends the term, waits until ``lead`` has returned, and lets another candidate lead. The instance stays a candidate.
+
+        Returns false if the instance did not lead. If no member can be reached, the client keeps trying in the background.
+        """
+        return self._resign()
 
     @property
     def is_running(self) -> bool:
@@ -219,9 +257,13 @@ class HeartbeatManager(HeartbeatManagerBase):
             delay_seconds = self._schedule.next_delay_seconds(self.interval_seconds)
 
     def _is_stopped_within(self, seconds: float) -> bool:
-        bell = self._bell
+        bell, seconds = self._bell, self._kept.delay_seconds(seconds)
         self._kept.plan(seconds, lambda: bell.put(True))
         try:
-            return bell.get(timeout=seconds) is None
+            # One heartbeat serves all who have asked for one.
+            rings = [bell.get(timeout=seconds)]
+            while not bell.empty():
+                rings.append(bell.get())
+            return None in rings
         except queue.Empty:
             return False

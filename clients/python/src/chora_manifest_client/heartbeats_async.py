@@ -8,11 +8,13 @@ from concurrent.futures import Future, wait
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any, Callable, List, Optional
 
+from .call_threads import in_own_thread
 from .end_reasons import reason_of_exception
 from .errors import ManifestError
 from .heartbeats import HeartbeatManagerBase
 from .heartbeat_schedule import HookResult
 from .kept_registration import Beat
+from .locks.term import AsyncLead, AsyncLeadRunner
 
 if TYPE_CHECKING:
     from .client import ManifestClient
@@ -32,6 +34,8 @@ class AsyncHeartbeatManager(HeartbeatManagerBase):
     >>> await manager.stop()  # deregisters, too
     """
 
+    _awaits_lead = True
+
     def __init__(
         self,
         client: "ManifestClient",
@@ -42,6 +46,7 @@ class AsyncHeartbeatManager(HeartbeatManagerBase):
         on_failure: Optional[Callable[[Exception, int], HookResult]] = None,
         on_recovered: Optional[Callable[[int], HookResult]] = None,
         on_reregistered: Optional[Callable[[str], HookResult]] = None,
+        lead: Optional[AsyncLead] = None,
     ) -> None:
         super().__init__(
             client,
@@ -51,7 +56,9 @@ class AsyncHeartbeatManager(HeartbeatManagerBase):
             on_failure=on_failure,
             on_recovered=on_recovered,
             on_reregistered=on_reregistered,
+            lead=lead,
         )
+        self._async_lead = lead
         self._threads = client._heartbeat_threads
         self._task: "Optional[asyncio.Task[None]]" = None
 
@@ -63,7 +70,7 @@ class AsyncHeartbeatManager(HeartbeatManagerBase):
         Raises:
             ManifestError: it has already been started in this process.
         """
-        self._begin()
+        self._begin(None if self._async_lead is None else AsyncLeadRunner(self._async_lead))
         loop = asyncio.get_running_loop()
         self._bell: "asyncio.Future[None]" = loop.create_future()
         self._task = loop.create_task(self._run())
@@ -71,6 +78,7 @@ class AsyncHeartbeatManager(HeartbeatManagerBase):
     async def stop(self, deregister: bool = True) -> None:
         """Ends the heartbeats at once and deregisters. May be called more than once, in the loop that called ``start``.
 
+        A leader first cancels ``lead``, and waits until it has ended.
         If the instance is being registered again at this moment, it waits for that, at most as long as one call may take.
         It raises nothing: if the deregistration fails, that is logged, and the instance stays until it expires.
         """
@@ -80,7 +88,9 @@ class AsyncHeartbeatManager(HeartbeatManagerBase):
         self._kept.end()
         if not self._bell.done():
             self._bell.set_result(None)
-        released = [self.release_in_thread()] if deregister else []
+        released: "List[Future[Any]]" = [self.release_in_thread()] if deregister else []
+        if not deregister and self._kept.candidacy is not None:
+            released.append(in_own_thread(self._kept.withdraw, "manifest-handover"))
         task.cancel()
         ending: "List[asyncio.Future[Any]]" = [task, *(asyncio.wrap_future(each) for each in released)]
         try:
@@ -90,9 +100,16 @@ class AsyncHeartbeatManager(HeartbeatManagerBase):
             wait(released, timeout=_LONGEST_BLOCK_SECONDS)
             raise
 
+    async def resign(self) -> bool:
+        """See ``HeartbeatManager.resign``."""
+        return await asyncio.wrap_future(in_own_thread(self._resign, "manifest-handover"))
+
     def release_in_thread(self) -> "Future[bool]":
         """Deregisters without blocking the event loop. Raises nothing."""
         try:
+            if self._kept.candidacy is not None:
+                # The wait for ``lead`` must not occupy a thread that the heartbeats of other instances need.
+                return in_own_thread(self._kept.release, "manifest-handover")
             return self._threads.submit(self._kept.release)
         except (ManifestError, RuntimeError):
             # No thread can start, or the client is closed. Then this sends nothing, and logs that.
@@ -135,6 +152,7 @@ class AsyncHeartbeatManager(HeartbeatManagerBase):
             with suppress(RuntimeError):  # the loop is closed
                 loop.call_soon_threadsafe(woken.cancel)
 
+        seconds = self._kept.delay_seconds(seconds)
         self._kept.plan(seconds, wake)
         await asyncio.wait([self._bell, woken], timeout=seconds, return_when=asyncio.FIRST_COMPLETED)
         return self._bell.done()

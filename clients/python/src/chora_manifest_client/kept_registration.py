@@ -3,11 +3,14 @@
 from __future__ import annotations
 
 import logging
+from contextlib import nullcontext
 from dataclasses import dataclass
-from typing import Callable, Optional
+from typing import Callable, ContextManager, Optional
 
 from .errors import LeaseMismatchError, ManifestError, ServiceNotFoundError
 from .leases import Leases, Registration
+from .locks.candidacy import Candidacy
+from .locks.term import LeadRunner
 
 _logger = logging.getLogger("chora_manifest_client")
 
@@ -45,6 +48,10 @@ class KeptRegistration:
         self._superseded_lease_id: Optional[int] = None
         self._planned_seconds = 0.0
         self._wake: Callable[[], object] = lambda: None
+        self._is_urgent = False
+        self._runner: Optional[LeadRunner] = None
+        #: It exists from the first moment at which the instance is both kept and registered as a candidate.
+        self.candidacy: Optional[Candidacy] = None
 
     @property
     def interval_seconds(self) -> float:
@@ -60,6 +67,10 @@ class KeptRegistration:
 
     def beat(self, limit_seconds: float) -> Beat:
         """Renews the lease, or registers again if the registry does not list the instance."""
+        self._is_urgent = False
+        if grant := self.candidacy and self.candidacy.held_grant:
+            # The call divides its time among the members, so a member that hangs cannot use up the leader's time.
+            limit_seconds = max(0.001, min(limit_seconds, grant.left_seconds))
         try:
             return self._beat(limit_seconds)
         except Exception as error:
@@ -74,7 +85,7 @@ class KeptRegistration:
         lease_id = None if registration is None else registration.lease_id
         if not self.is_superseded:
             try:
-                self._leases.renew(self.name, self.instance_id, lease_id, limit_seconds)
+                self._renew(registration, limit_seconds)
                 # A restored backup can have this lease, but not its updates.
                 if registration is None or registration.updated_in in (None, self._leases.calls.members.cluster_changes):
                     return Beat()
@@ -86,6 +97,20 @@ class KeptRegistration:
             if self._is_over():
                 return Beat(is_last=True)
             return self._register_again(lease_id, limit_seconds)
+
+    def _renew(self, registration: Optional[Registration], limit_seconds: float) -> None:
+        lease_id = None if registration is None else registration.lease_id
+        sent_at = self._leases.calls.environment.monotonic()
+        try:
+            token = self._leases.renew(self.name, self.instance_id, lease_id, limit_seconds)
+        except (ServiceNotFoundError, LeaseMismatchError):
+            self._note_heartbeat(registration, sent_at, None)
+            raise
+        self._note_heartbeat(registration, sent_at, token)
+
+    def _note_heartbeat(self, registration: Optional[Registration], sent_at: float, token: Optional[int]) -> None:
+        if self.candidacy is not None:
+            self.candidacy.note_heartbeat(sent_at, token, registration and registration.term_seconds or None)
 
     def _register_again(self, lease_id: Optional[int], limit_seconds: float) -> Beat:
         last = self._latest()
@@ -107,22 +132,56 @@ class KeptRegistration:
         """Sets the reason of the deregistration. The first reason stays: an exception after a signal is only its effect."""
         self._reason = self._reason or reason
 
-    def begin(self) -> None:
+    def begin(self, runner: Optional[LeadRunner] = None) -> None:
         """Takes over the instance from an earlier manager or, in a forked child, from the parent."""
         self._is_ending = False
+        self._runner, self.candidacy = runner, None
         self._latest()
         self._leases.set_keeper(self.name, self.instance_id, self)
+        self._stand_for_election()
+
+    def _stand_for_election(self) -> None:
+        term_seconds = self.registration and self.registration.term_seconds
+        if not term_seconds or self._is_ending:
+            return
+        if self.candidacy is None:
+            calls = self._leases.calls
+            self.candidacy = Candidacy(calls, self.name, self.instance_id, self._runner, self._lease_id, self._hurry)
+            self.candidacy.start(term_seconds)
+        self._hurry()
+
+    def _lease_id(self) -> Optional[int]:
+        return None if self.registration is None else self.registration.lease_id
+
+    def _hurry(self) -> None:
+        self._is_urgent = True
+        self._wake()
+
+    def stepping_down(self, reason: str) -> ContextManager[None]:
+        """Stops the work of a leader before the block sends a request that hands the leadership on."""
+        return nullcontext() if self.candidacy is None else self.candidacy.paused(reason)
+
+    def delay_seconds(self, planned_seconds: float) -> float:
+        """The time until the next heartbeat, which a candidate may need earlier than planned."""
+        return planned_seconds if self.candidacy is None else max(0.0, self.candidacy.delay_seconds(planned_seconds))
+
+    def withdraw(self) -> None:
+        """Stops the work of a leader, and hands the leadership on. The instance stays registered."""
+        if self.candidacy is not None:
+            self.candidacy.withdraw("its heartbeats were stopped")
+            self.candidacy.finish()
 
     def accept(self, registration: Registration) -> None:
         """The instance was registered again or updated."""
         self.registration = registration
+        self._stand_for_election()
         if registration.heartbeat_interval_seconds < self._planned_seconds:
             self._wake()
 
     def plan(self, delay_seconds: float, wake: Callable[[], object]) -> None:
         """Calls ``wake``, in any thread, if the instance gets a lease that needs a heartbeat before this delay ends."""
         self._wake, self._planned_seconds = wake, delay_seconds
-        if self.interval_seconds < delay_seconds:
+        if self._is_urgent or self.interval_seconds < delay_seconds:
             wake()
 
     def release(self) -> bool:
@@ -131,8 +190,14 @@ class KeptRegistration:
         Returns whether it did. A failure is logged.
         """
         self._is_ending = True
-        with self._leases.turn(self.name, self.instance_id):
-            return self._release()
+        if self.candidacy is not None:
+            self.candidacy.withdraw("it was deregistered")
+        try:
+            with self._leases.turn(self.name, self.instance_id):
+                return self._release()
+        finally:
+            # An operator may have taken the leadership away just before. Then the registry still waits for a confirmation.
+            self.withdraw()
 
     def _release(self) -> bool:
         if self._is_taken() or (self.is_superseded and not self._leases.is_unconfirmed(self.name, self.instance_id)):

@@ -8,6 +8,7 @@ import threading
 import uuid
 import weakref
 from collections import OrderedDict
+from contextlib import nullcontext
 from dataclasses import dataclass, replace
 from typing import Any, ContextManager, Dict, Mapping, Optional, Protocol, Set, Tuple, cast
 
@@ -43,6 +44,8 @@ class Registration:
     heartbeat_interval_seconds: float
     #: ``Members.cluster_changes`` at the first update with this lease.
     updated_in: Optional[int] = None
+    #: The ``unhealthy_after`` of a candidate, in seconds. It is ``None`` for other instances.
+    term_seconds: Optional[float] = None
 
 
 @dataclass(frozen=True)
@@ -60,6 +63,9 @@ class Keeper(Protocol):
 
     def accept(self, registration: Registration) -> None:
         """Called after each registration and update of the instance, in any thread."""
+
+    def stepping_down(self, reason: str) -> ContextManager[None]:
+        """Stops the work of a leader before the block sends a request that hands the leadership on."""
 
 
 class Leases:
@@ -115,7 +121,8 @@ class Leases:
                 self._set_unconfirmed(key, earlier if error.retryable else None)
                 raise
             _log_warnings(name, result)
-            registration = Registration(body, result["lease_id"], float(result["heartbeat_interval"]))
+            term_seconds = float(result["heartbeat_timeout"]) if json.loads(body).get("candidate") else None
+            registration = Registration(body, result["lease_id"], float(result["heartbeat_interval"]), None, term_seconds)
             with self._lock:
                 self._deregistered.pop(key, None)
                 self._unconfirmed.pop(key, None)
@@ -146,11 +153,21 @@ class Leases:
 
     def renew(
         self, name: str, instance_id: str, lease_id: Optional[int] = None, timeout_seconds: Optional[float] = None
-    ) -> None:
-        """Sends a heartbeat."""
+    ) -> Optional[int]:
+        """Sends a heartbeat. Returns the ``leader_token`` if the instance is a candidate of this client, and leads."""
         body = None if lease_id is None else arguments.json_body({"lease_id": lease_id})
         request = Request("PUT", f"{_path(name, instance_id)}/heartbeat", body=body, returns=("lease_renewed",))
-        self.calls.call(request, timeout_seconds)
+        registration = self.registration_of(name, instance_id)
+        if registration is None or registration.term_seconds is None:
+            self.calls.call(request, timeout_seconds)
+            return None
+        content = self.calls.call(replace(request, wants_body=True), timeout_seconds).content
+        return cast(Optional[int], (content or {}).get("leader_token"))
+
+    def stepping_down(self, name: str, instance_id: str, reason: str) -> ContextManager[None]:
+        """See ``Keeper.stepping_down``. It does nothing for an instance that this client does not keep."""
+        keeper = self._keepers.get((name, instance_id))
+        return nullcontext() if keeper is None else keeper.stepping_down(reason)
 
     def update(
         self, name: str, instance_id: str, changes: Mapping[str, Any], lease_id: Optional[int] = None
@@ -194,7 +211,9 @@ class Leases:
             max_seconds: limit for the client's timeout.
         """
         key, path, reason = (name, instance_id), _path(name, instance_id), arguments.reason(reason)
-        with self.turn(name, instance_id):
+        may_lead = lease_id in (None, self._own_lease_id(key))
+        # The leader stops before the turn is taken, because its work may need the turn to end.
+        with self.stepping_down(*key, "it was deregistered") if may_lead else nullcontext(), self.turn(name, instance_id):
             is_own = lease_id in (None, self._own_lease_id(key))
             unconfirmed = self._unconfirmed.get(key) if is_own else None
             members = self.calls.members

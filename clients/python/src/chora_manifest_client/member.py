@@ -37,6 +37,17 @@ class Request:
     idempotency_key: Optional[str] = None
     #: A query parameter or a field of the body that members of earlier releases reject, and that the call can do without.
     dispensable: Optional[str] = None
+    #: The registry responds with ``not_found`` if the subject of the request does not exist.
+    may_miss: bool = False
+    #: A long poll gets this much more time for each attempt.
+    wait_seconds: float = 0.0
+    #: The registry should respond with a body where it would otherwise send status 204.
+    wants_body: bool = False
+
+    def is_missed(self, error: ManifestError) -> bool:
+        """Whether a member says that the subject does not exist. A proxy or an old member does not know the path instead."""
+        is_members = error.http_status == 404 and "url" not in error.details and error.field != "path"
+        return self.may_miss and error.error_code == "not_found" and is_members
 
     def for_earlier_release(self, error: ManifestError) -> Optional[Request]:
         """The request without its dispensable part, or ``None`` if the member has rejected something else."""
@@ -81,6 +92,9 @@ class Member:
             sent["Content-Type"] = "application/json"
         if request.idempotency_key is not None:
             sent["Idempotency-Key"] = request.idempotency_key
+        if request.wants_body:
+            sent["Prefer"] = "return=representation"
+        limit_seconds += request.wait_seconds
         try:
             response = self.connections.exchange(request.method, request.target, sent, request.body, limit_seconds)
         except (NotSentError, NoResponseError) as problem:

@@ -85,6 +85,14 @@ class ServiceRecord(_ServiceRecordBase, total=False):
     checks: List[CheckRecord]
     #: It stays until it is deregistered. Absent otherwise.
     permanent: bool
+    #: The instance takes part in the election of a leader. Absent otherwise.
+    candidate: bool
+    #: The next leader waits until this candidate has confirmed that it has stopped. Absent otherwise.
+    confirms_handover: bool
+    #: The instance is the leader of its service and environment. Absent otherwise.
+    leader: bool
+    #: The fencing token of the leader. Other instances have none.
+    leader_token: int
 
 
 class Maintenance(TypedDict):

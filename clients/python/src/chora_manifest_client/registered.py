@@ -37,6 +37,16 @@ class _Block:
     _keep_trying: bool
     _is_unused = False
 
+    @property
+    def is_leader(self) -> bool:
+        """Whether this candidate leads now."""
+        return self.manager.is_leader
+
+    @property
+    def leader_token(self) -> Optional[int]:
+        """The fencing token of the current term, or ``None`` if this instance does not lead now."""
+        return self.manager.leader_token
+
     def _note_failure(self, error: ManifestError) -> List[Callable[[], Any]]:
         """Returns the calls of the hooks, or raises the error if the registration should not be repeated."""
         if not (self._keep_trying and error.retryable):
@@ -92,6 +102,10 @@ class RegisteredInstance(_Block):
         self.name = manager.service_name
         self.id = manager.instance_id
         self._is_unused = True
+
+    def resign(self) -> bool:
+        """See ``HeartbeatManager.resign``."""
+        return self.manager.resign()
 
     def __enter__(self) -> "RegisteredInstance":
         self._is_unused = False
@@ -169,6 +183,10 @@ class AsyncRegisteredInstance(_Block):
         self.name = manager.service_name
         self.id = manager.instance_id
         self._is_unused = True
+
+    async def resign(self) -> bool:
+        """See ``HeartbeatManager.resign``."""
+        return await self.manager.resign()
 
     async def __aenter__(self) -> "AsyncRegisteredInstance":
         self._is_unused = False

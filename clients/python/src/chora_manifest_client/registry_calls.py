@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import functools
 import logging
 import uuid
 import weakref
@@ -82,6 +83,8 @@ class RegistryCalls:
         trust: Trust = None,
         environment: Environment = Environment(),
     ) -> None:
+        addresses = list(addresses)
+        self._reopen = functools.partial(RegistryCalls, addresses, auth_token, timeout_seconds, retries, False, trust, environment)
         self.timeout_seconds = timeout_seconds
         self.environment = environment
         self.members = Members(
@@ -92,7 +95,7 @@ class RegistryCalls:
             environment,
         )
         self.is_closed = False
-        #: Watches that end with the client, by their `id`. Operations of `dict` are atomic, and those of `WeakSet` are not.
+        #: Watches, locks and candidates that end with the client, by their `id`. Operations of `dict` are atomic, and those of `WeakSet` are not.
         self.closables: "Dict[int, weakref.ref[Any]]" = {}
         self._auth_token = TokenFunction(auth_token) if callable(auth_token) else auth_token
         self._has_token_failed = False
@@ -101,13 +104,13 @@ class RegistryCalls:
         self._has_worked = False
 
     def close(self) -> None:
-        """Ends the connections and the watches. Later calls fail."""
+        """Ends the connections, the watches, the locks and the leaderships. Later calls fail."""
         self.is_closed = True
         self.members.close()
         for reference in list(self.closables.values()):
-            watch = reference()
-            if watch is not None:
-                watch.close()
+            closable = reference()
+            if closable is not None:
+                closable.close()
 
     def forget_after_fork(self) -> None:
         """Called in a forked child."""
@@ -173,7 +176,7 @@ class RegistryCalls:
                     headers, last = {**headers, "Authorization": latest}, None
                     continue
             # A proxy may not know this member, or only this member has an old token.
-            is_members_fault = is_foreign(last) or last.error_code == "unauthorized"
+            is_members_fault = (is_foreign(last) and not request.is_missed(last)) or last.error_code == "unauthorized"
             if not isinstance(last, UnavailableError) and not (is_members_fault and len(asked) + 1 < self.members.count):
                 self.members.worked(known)
                 # These rejections say nothing about an earlier attempt.
@@ -190,6 +193,28 @@ class RegistryCalls:
             # The members that were asked later can be down, or the time over.
             raise self._explained(refusal, headers)
         raise _verdict(last, may_have_happened and request.method != "GET")
+
+    def call_at_end(self, request: Request, max_seconds: float) -> Response:
+        """Sends a request that gives something back. It also works after ``close``, because a holder stops its work first.
+
+        After such a request has found no member, the next ones are tried only briefly, so that a program can end.
+        """
+        limit_seconds = LEAST_ATTEMPT_SECONDS if self.members.is_outage else min(self.timeout_seconds, max_seconds)
+        try:
+            return self.call(request, limit_seconds)
+        except ManifestError as error:
+            if not self.is_closed:
+                if isinstance(error, UnavailableError):
+                    self.members.note_outage()
+                raise
+        reopened = self._reopen()
+        try:
+            return reopened.call(request, limit_seconds)
+        except UnavailableError:
+            self.members.note_outage()
+            raise
+        finally:
+            reopened.close()
 
     def queued(self, task: Callable[[], _T]) -> Callable[[], _T]:
         """The same task for a thread that may be busy. The time until it begins counts for the timeout of its first call."""

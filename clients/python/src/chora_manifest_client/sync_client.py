@@ -18,6 +18,9 @@ from .heartbeat_schedule import HookResult
 from .heartbeats import HeartbeatManager
 from .history_calls import HistoryCalls
 from .leases import Leases
+from .locks.candidacy import resignation
+from .locks.lock_calls import LockCalls
+from .locks.term import Lead
 from .member import Query, Request, Response, not_a_registry
 from .records import (
     Check,
@@ -54,7 +57,7 @@ UNSTATED_VERSION = "0.0.0"
 PAGE_SIZE = 1_000
 
 
-class SyncManifestClient(HistoryCalls):
+class SyncManifestClient(HistoryCalls, LockCalls):
     """See ``ManifestClient``."""
 
     def __init__(
@@ -115,6 +118,8 @@ class SyncManifestClient(HistoryCalls):
         ttl: Optional[Mapping[str, float]] = None,
         checks: Optional[Iterable[Check]] = None,
         permanent: bool = False,
+        candidate: bool = False,
+        confirms_handover: bool = False,
     ) -> str:
         """Registers an instance of a service. It stays registered while it sends heartbeats, every 10 seconds by default.
 
@@ -135,6 +140,9 @@ class SyncManifestClient(HistoryCalls):
                 status, which is ``unknown`` until the first probe: this call does not wait for that. The instance needs no
                 heartbeats, unless a check has the type ``ttl``.
             permanent: the instance stays until it is deregistered, also without heartbeats.
+            candidate: the instance takes part in the election of a leader for its service and environment.
+            confirms_handover: when this candidate loses the leadership, the next leader waits until it has called ``resign``,
+                or until its ``unhealthy_after`` has passed. Set this if you pass the instance to a ``HeartbeatManager``.
 
         Returns:
             The id of the instance, for ``heartbeat`` and ``deregister``.
@@ -145,7 +153,8 @@ class SyncManifestClient(HistoryCalls):
             OutcomeUnknownError: it was not confirmed. Register again with ``details["instance_id"]`` as ``instance_id``.
             UnavailableError: no member could be reached.
         """
-        own_id, body = registration_body(name, version, interfaces, metadata, instance_id, ttl, checks, permanent)
+        election = {"candidate": candidate, "confirms_handover": confirms_handover}
+        own_id, body = registration_body(name, version, interfaces, metadata, instance_id, ttl, checks, permanent, election)
         self._leases.register(name, own_id, body)
         return own_id
 
@@ -160,6 +169,9 @@ class SyncManifestClient(HistoryCalls):
         ttl: Optional[Mapping[str, float]] = None,
         checks: Optional[Iterable[Check]] = None,
         permanent: bool = False,
+        candidate: bool = False,
+        confirms_handover: Optional[bool] = None,
+        lead: Optional[Lead] = None,
         interval: Optional[float] = None,
         on_failure: Optional[Callable[[Exception, int], HookResult]] = None,
         on_recovered: Optional[Callable[[int], HookResult]] = None,
@@ -180,6 +192,10 @@ class SyncManifestClient(HistoryCalls):
         are sent all the same: they keep an instance whose check fails listed, and notice if the registry has lost it.
 
         Args:
+            candidate: the instance takes part in the election of a leader. See ``is_leader`` and ``leader_token``.
+            confirms_handover: true by default for a candidate, so that the next leader waits until this one has stopped.
+            lead: called with a ``Term`` in a thread of its own, each time that the instance becomes the leader. It must return
+                when ``term.held`` is false, and the next leader begins only then. If it ends earlier, the instance resigns.
             interval, on_failure, on_recovered, on_reregistered: see ``HeartbeatManager``.
             handle_signals: also deregister on SIGTERM and SIGINT. 0.2 s later, the earlier handler runs, or the process ends
                 by the signal. Outside the main thread this has no effect, and a warning is logged.
@@ -188,7 +204,8 @@ class SyncManifestClient(HistoryCalls):
 
         For the other arguments and the errors see ``register``.
         """
-        own_id, body = registration_body(name, version, interfaces, metadata, instance_id, ttl, checks, permanent)
+        election = kept_election(candidate, confirms_handover, lead)
+        own_id, body = registration_body(name, version, interfaces, metadata, instance_id, ttl, checks, permanent, election)
         manager = HeartbeatManager(
             self,
             name,
@@ -197,6 +214,7 @@ class SyncManifestClient(HistoryCalls):
             on_failure=on_failure,
             on_recovered=on_recovered,
             on_reregistered=on_reregistered,
+            lead=lead,
         )
         return RegisteredInstance(self, manager, body, handle_signals, keep_trying)
 
@@ -292,6 +310,22 @@ class SyncManifestClient(HistoryCalls):
             UnavailableError: no member could be reached; the instance stays until it expires, if it can.
         """
         self._leases.remove(name, instance_id, lease_id, reason=reason)
+
+    def resign(self, name: str, instance_id: str, leader_token: int) -> bool:
+        """Makes a leader step down in favour of another candidate, or confirms that a former leader has stopped.
+
+        The registry hands the leadership on at once, so only the leader itself should call this, after it has stopped its work.
+        To replace the leader as an operator, drain it. In a ``registered`` block, call ``instance.resign()``.
+
+        Returns:
+            False if the token is outdated. Nothing has changed then.
+
+        Raises:
+            UnavailableError: no member could be reached.
+        """
+        request = resignation(name, instance_id, leader_token)
+        with self._leases.stepping_down(name, instance_id, "it resigned"):
+            return bool(self._calls.call(request).content["resigned"])
 
     def get_service(self, name: str, *, consistency: Optional[str] = None) -> ServiceRecord:
         """Returns one instance of a service. It chooses the instances that are ``up`` in turn, or the best of the others.
@@ -595,7 +629,7 @@ class SyncManifestClient(HistoryCalls):
         return self._calls.call(Request("GET", path, query, returns=returns)).content
 
     def close(self) -> None:
-        """Closes the connections and ends the watches. Instances stay registered. Later calls raise ``ManifestError``."""
+        """Ends the connections, watches, locks and leaderships. Instances stay registered. Later calls raise ``ManifestError``."""
         self._calls.close()
 
     def forget_after_fork(self) -> None:
@@ -608,6 +642,13 @@ class SyncManifestClient(HistoryCalls):
         return f"{type(self).__name__}({urls!r})"
 
 
+def kept_election(candidate: bool, confirms_handover: Optional[bool], lead: object) -> Dict[str, bool]:
+    """The fields with which a kept registration takes part in the election."""
+    if lead is not None and not candidate:
+        raise ValidationError("validation_error", "lead would never be called. Pass candidate=True too.", field="lead")
+    return {"candidate": candidate, "confirms_handover": candidate if confirms_handover is None else confirms_handover}
+
+
 def registration_body(
     name: str,
     version: str,
@@ -617,6 +658,7 @@ def registration_body(
     ttl: Optional[Mapping[str, float]],
     checks: Optional[Iterable[Check]] = None,
     permanent: bool = False,
+    election: Optional[Mapping[str, bool]] = None,
 ) -> Tuple[str, bytes]:
     """The id of the instance, and the request body. The arguments are those of ``register``."""
     name = arguments.service_name(name)
@@ -626,11 +668,12 @@ def registration_body(
     # An id that exists before the request is sent makes it safe to repeat.
     own_id = arguments.instance_id(f"{name}-{secrets.token_hex(4)}" if instance_id is None else instance_id)
     fields = _given(version=version, interfaces=interfaces, metadata=metadata, ttl=ttl)
-    # Both are omitted by default, because older registries reject them.
+    # These fields are omitted by default, because older registries reject them.
     if listed := arguments.checks(checks):
         fields["checks"] = listed
     if permanent:
         fields["permanent"] = permanent
+    fields.update({field: value for field, value in (election or {}).items() if value})
     return own_id, arguments.json_body({"name": name, "id": own_id, **fields})
 
 

@@ -1,0 +1,105 @@
+"""One term of a leader, and the ways to run the program's ``lead`` function during it."""
+
+from __future__ import annotations
+
+import asyncio
+import threading
+from contextlib import suppress
+from typing import Any, Awaitable, Callable, Optional
+
+from .grant import Grant
+from .latch import Latch
+
+#: The thread of a candidate checks this often whether the event loop of its ``lead`` function still exists.
+_LOOP_CHECK_SECONDS = 0.25
+
+
+class Term:
+    """One uninterrupted time for which an instance is the leader. The ``lead`` function gets it as its argument."""
+
+    def __init__(self, grant: Grant) -> None:
+        self._grant = grant
+
+    @property
+    def fencing_token(self) -> int:
+        """The ``leader_token`` of the instance. It is greater than that of every earlier leader."""
+        return self._grant.fencing_token
+
+    @property
+    def held(self) -> bool:
+        """Whether the instance still leads. When this is false, stop the work and return."""
+        return self._grant.held
+
+    def check(self) -> None:
+        """Raises ``LockLostError`` if the term has ended. The ``lead`` function need not catch it."""
+        self._grant.check()
+
+    def wait_lost(self, timeout: Optional[float] = None) -> bool:
+        """Waits until the term ends, but at most ``timeout`` seconds. Returns whether it has ended."""
+        return self._grant.wait_lost(timeout)
+
+    async def wait_lost_async(self, timeout: Optional[float] = None) -> bool:
+        """See ``wait_lost``."""
+        return await self._grant.wait_lost_async(timeout)
+
+    def __repr__(self) -> str:
+        return f"{type(self).__name__}({self.fencing_token})"
+
+
+Lead = Callable[[Term], object]
+AsyncLead = Callable[[Term], Awaitable[object]]
+
+
+class LeadRunner:
+    """Runs a blocking ``lead`` function in the thread of the candidate."""
+
+    def __init__(self, lead: Callable[[Term], Any]) -> None:
+        self._lead = lead
+
+    def run(self, term: Term) -> None:
+        """Returns when the function has ended, and raises its exception."""
+        self._lead(term)
+
+    def can_be_awaited(self) -> bool:
+        """Whether the function can end while the calling thread waits for that."""
+        return True
+
+
+class AsyncLeadRunner(LeadRunner):
+    """Runs a coroutine function as a task of the event loop that creates this object, and cancels it when the term ends."""
+
+    def __init__(self, lead: AsyncLead) -> None:
+        super().__init__(lead)
+        self._loop = asyncio.get_running_loop()
+        self._loop_thread = threading.current_thread()
+
+    def run(self, term: Term) -> None:
+        ended = Latch()
+        problems: "list[BaseException]" = []
+
+        def note_end(task: "asyncio.Future[object]") -> None:
+            if not task.cancelled() and (problem := task.exception()):
+                problems.append(problem)
+            ended.set()
+
+        def begin() -> None:
+            work = self._work = self._loop.create_task(self._work_in(term))
+            guard = self._guard = self._loop.create_task(term.wait_lost_async())
+            guard.add_done_callback(lambda _: guard.cancelled() or work.cancel())
+            work.add_done_callback(lambda _: guard.cancel())
+            work.add_done_callback(note_end)
+
+        with suppress(RuntimeError):  # the loop is closed
+            self._loop.call_soon_threadsafe(begin)
+        while not ended.wait(_LOOP_CHECK_SECONDS) and not self._loop.is_closed():
+            pass
+        if problems:
+            raise problems[0]
+
+    async def _work_in(self, term: Term) -> None:
+        # The term can end while the event loop is blocked, before this task begins.
+        if term.held:
+            await self._lead(term)
+
+    def can_be_awaited(self) -> bool:
+        return self._loop.is_running() and threading.current_thread() is not self._loop_thread
