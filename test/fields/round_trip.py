@@ -18,6 +18,8 @@ def steps_for(url, body):
     path = f"/v1/services/{body['name']}/{body['id']}"
     optional = {field: value for field, value in body.items() if field not in given["plain"]}
     arguments = {("instance_id" if field == "id" else field): value for field, value in body.items()}
+    # A kept candidate confirms its handovers by default, which would add a field to the sample.
+    arguments.setdefault("confirms_handover", False)
 
     def call(method, path, sent=None):
         data = None if sent is None else json.dumps(sent).encode()

@@ -18,9 +18,9 @@ test.concurrent.each(['test_[a-q]*.py', 'test_[r-z]*.py'])(
   },
 );
 
-test('the Python client writes through one member, reads through the others, is probed, and learns causes', async () => {
+test('the Python client writes through one member, reads through the others, is probed, learns causes, locks and leads', async () => {
   cluster = await startCluster();
-  for (const file of ['test_live.py', 'test_live_checks.py', 'test_live_causes.py']) {
+  for (const file of ['test_live.py', 'test_live_checks.py', 'test_live_causes.py', 'test_live_locks.py']) {
     await runPython(['-m', 'unittest', 'discover', '-s', liveTests, '-p', file], {
       MANIFEST_TEST_URLS: cluster.urls.join(','),
     });

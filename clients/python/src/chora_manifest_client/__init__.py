@@ -6,7 +6,7 @@
 
 from ._version import __version__
 from .cached_registry import CachedRegistry
-from .causes import ClusterEvent, Explanation, Fact
+from .causes import ClusterEvent, Explanation, Fact, Leadership
 from .client import ManifestClient
 from .errors import (
     DependenciesNotReadyError,
@@ -85,6 +85,7 @@ __all__ = [
     "HeartbeatManager",
     "HistoryPage",
     "InstanceFilters",
+    "Leadership",
     "LeaseMismatchError",
     "Lock",
     "LockBusyError",

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import re
-from typing import Any, Dict, Iterable, List, Mapping, Optional, TypeVar, Union
+from typing import Any, Dict, Iterable, List, Mapping, Optional, TypeVar, Union, cast
 
 from .errors import ValidationError
 from .suggestions import question_for
@@ -119,9 +119,9 @@ def whole_number(value: Any, field: str, least: int) -> int:
 
 def function(value: _T, field: str) -> _T:
     """A function of the program, or ``None``."""
-    if value is None or callable(value):
-        return value
-    raise ValidationError("validation_error", f"{field} must be a function; got {_shown(value)}.", field=field)
+    if value is not None and not callable(value):
+        raise ValidationError("validation_error", f"{field} must be a function; got {_shown(value)}.", field=field)
+    return cast(_T, value)
 
 
 def checks(value: Any) -> List[Dict[str, Any]]:

@@ -52,6 +52,24 @@ class Fact(_FactBase, total=False):
     actor: str
 
 
+class _LeadershipBase(TypedDict):
+    #: The same facts in sentences, with the reason of the last change.
+    text: str
+
+
+class Leadership(_LeadershipBase, total=False):
+    """Says which instance leads a service in one environment, or why none does."""
+
+    #: The environment is absent for the candidates that have none.
+    environment: str
+    #: The id of the instance that leads. It is absent if no instance leads.
+    instance: str
+    #: The fencing token of that instance.
+    leader_token: int
+    #: When the instance was elected, or when the last leader lost its place. It is absent if the history lacks that change.
+    since: str
+
+
 class _ExplanationBase(TypedDict):
     service: str
     #: The answer in one or two sentences. It also says so if there was no outage, or if the history has no cause.
@@ -75,3 +93,5 @@ class Explanation(_ExplanationBase, total=False):
     began_at: str
     #: This time is absent while the outage lasts.
     ended_at: str
+    #: The service's leader in each environment that has candidates. The key is absent without candidates.
+    leaders: List[Leadership]

@@ -166,9 +166,9 @@ class ManifestClient(SyncManifestClient):
         )
         return AsyncRegisteredInstance(self, manager, body, handle_signals, keep_trying)
 
-    async def heartbeat_async(self, name: str, instance_id: str, lease_id: Optional[int] = None) -> None:
+    async def heartbeat_async(self, name: str, instance_id: str, lease_id: Optional[int] = None) -> Optional[int]:
         """See ``heartbeat``."""
-        await self._in_thread(functools.partial(self.heartbeat, name, instance_id, lease_id))
+        return await self._in_thread(functools.partial(self.heartbeat, name, instance_id, lease_id))
 
     async def update_async(
         self,
@@ -375,7 +375,10 @@ class ManifestClient(SyncManifestClient):
         return await self._in_thread(self.get_figures)
 
     def close(self) -> None:
-        """Ends the connections, watches, locks and leaderships. Instances stay registered. Later calls raise ``ManifestError``."""
+        """Ends the connections, watches, locks and leaderships. Instances stay registered.
+
+        Later calls raise ``ManifestError``.
+        """
         super().close()
         self._threads.close()
         self._heartbeat_threads.close()

@@ -125,7 +125,7 @@ class HeartbeatManagerBase:
     @property
     def leader_token(self) -> Optional[int]:
         """The fencing token of the current term, or ``None`` if the instance does not lead now."""
-        grant = self._kept.candidacy and self._kept.candidacy.held_grant
+        grant = self._kept.held_grant
         return None if grant is None else grant.fencing_token
 
     def _resign(self) -> bool:

@@ -10,6 +10,7 @@ from typing import Callable, ContextManager, Optional
 from .errors import LeaseMismatchError, ManifestError, ServiceNotFoundError
 from .leases import Leases, Registration
 from .locks.candidacy import Candidacy
+from .locks.grant import Grant
 from .locks.term import LeadRunner
 
 _logger = logging.getLogger("chora_manifest_client")
@@ -65,10 +66,15 @@ class KeptRegistration:
         registration = self._latest()
         return registration is not None and registration.lease_id == self._superseded_lease_id
 
+    @property
+    def held_grant(self) -> Optional[Grant]:
+        """The grant of the current term, or ``None`` if the instance does not lead now."""
+        return None if self.candidacy is None else self.candidacy.held_grant
+
     def beat(self, limit_seconds: float) -> Beat:
         """Renews the lease, or registers again if the registry does not list the instance."""
         self._is_urgent = False
-        if grant := self.candidacy and self.candidacy.held_grant:
+        if grant := self.held_grant:
             # The call divides its time among the members, so a member that hangs cannot use up the leader's time.
             limit_seconds = max(0.001, min(limit_seconds, grant.left_seconds))
         try:

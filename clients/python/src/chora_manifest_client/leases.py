@@ -154,14 +154,10 @@ class Leases:
     def renew(
         self, name: str, instance_id: str, lease_id: Optional[int] = None, timeout_seconds: Optional[float] = None
     ) -> Optional[int]:
-        """Sends a heartbeat. Returns the ``leader_token`` if the instance is a candidate of this client, and leads."""
+        """Sends a heartbeat. Returns the ``leader_token`` if the instance leads; other responses have no body."""
         body = None if lease_id is None else arguments.json_body({"lease_id": lease_id})
         request = Request("PUT", f"{_path(name, instance_id)}/heartbeat", body=body, returns=("lease_renewed",))
-        registration = self.registration_of(name, instance_id)
-        if registration is None or registration.term_seconds is None:
-            self.calls.call(request, timeout_seconds)
-            return None
-        content = self.calls.call(replace(request, wants_body=True), timeout_seconds).content
+        content = self.calls.call(request, timeout_seconds).content
         return cast(Optional[int], (content or {}).get("leader_token"))
 
     def stepping_down(self, name: str, instance_id: str, reason: str) -> ContextManager[None]:

@@ -41,8 +41,6 @@ class Request:
     may_miss: bool = False
     #: A long poll gets this much more time for each attempt.
     wait_seconds: float = 0.0
-    #: The registry should respond with a body where it would otherwise send status 204.
-    wants_body: bool = False
 
     def is_missed(self, error: ManifestError) -> bool:
         """Whether a member says that the subject does not exist. A proxy or an old member does not know the path instead."""
@@ -92,8 +90,6 @@ class Member:
             sent["Content-Type"] = "application/json"
         if request.idempotency_key is not None:
             sent["Idempotency-Key"] = request.idempotency_key
-        if request.wants_body:
-            sent["Prefer"] = "return=representation"
         limit_seconds += request.wait_seconds
         try:
             response = self.connections.exchange(request.method, request.target, sent, request.body, limit_seconds)

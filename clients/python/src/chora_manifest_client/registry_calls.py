@@ -5,7 +5,6 @@
 
 from __future__ import annotations
 
-import functools
 import logging
 import uuid
 import weakref
@@ -84,7 +83,9 @@ class RegistryCalls:
         environment: Environment = Environment(),
     ) -> None:
         addresses = list(addresses)
-        self._reopen = functools.partial(RegistryCalls, addresses, auth_token, timeout_seconds, retries, False, trust, environment)
+        self._reopen: Callable[[], RegistryCalls] = lambda: RegistryCalls(
+            addresses, auth_token, timeout_seconds, retries, False, trust, environment
+        )
         self.timeout_seconds = timeout_seconds
         self.environment = environment
         self.members = Members(
@@ -95,7 +96,8 @@ class RegistryCalls:
             environment,
         )
         self.is_closed = False
-        #: Watches, locks and candidates that end with the client, by their `id`. Operations of `dict` are atomic, and those of `WeakSet` are not.
+        #: Watches, locks and candidates that end with the client, by their `id`.
+        #: Operations of `dict` are atomic, and those of `WeakSet` are not.
         self.closables: "Dict[int, weakref.ref[Any]]" = {}
         self._auth_token = TokenFunction(auth_token) if callable(auth_token) else auth_token
         self._has_token_failed = False

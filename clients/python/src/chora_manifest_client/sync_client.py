@@ -195,7 +195,7 @@ class SyncManifestClient(HistoryCalls, LockCalls):
             candidate: the instance takes part in the election of a leader. See ``is_leader`` and ``leader_token``.
             confirms_handover: true by default for a candidate, so that the next leader waits until this one has stopped.
             lead: called with a ``Term`` in a thread of its own, each time that the instance becomes the leader. It must return
-                when ``term.held`` is false, and the next leader begins only then. If it ends earlier, the instance resigns.
+                when ``term.held`` is false, and the next leader begins only then. If it fails, the instance resigns.
             interval, on_failure, on_recovered, on_reregistered: see ``HeartbeatManager``.
             handle_signals: also deregister on SIGTERM and SIGINT. 0.2 s later, the earlier handler runs, or the process ends
                 by the signal. Outside the main thread this has no effect, and a warning is logged.
@@ -218,11 +218,14 @@ class SyncManifestClient(HistoryCalls, LockCalls):
         )
         return RegisteredInstance(self, manager, body, handle_signals, keep_trying)
 
-    def heartbeat(self, name: str, instance_id: str, lease_id: Optional[int] = None) -> None:
+    def heartbeat(self, name: str, instance_id: str, lease_id: Optional[int] = None) -> Optional[int]:
         """Renews the lease of an instance, which is ``up`` then, unless its checks say otherwise.
 
         Args:
             lease_id: optional; must be the lease of the latest registration.
+
+        Returns:
+            The ``leader_token`` if the instance is the leader of its service, and otherwise ``None``.
 
         Raises:
             ServiceGoneError: it was deregistered, or its lease expired: register it again.
@@ -230,7 +233,7 @@ class SyncManifestClient(HistoryCalls, LockCalls):
             LeaseMismatchError: another process registered the same instance.
             UnavailableError: no member could be reached.
         """
-        self._leases.renew(name, instance_id, lease_id)
+        return self._leases.renew(name, instance_id, lease_id)
 
     def update(
         self,
@@ -629,7 +632,10 @@ class SyncManifestClient(HistoryCalls, LockCalls):
         return self._calls.call(Request("GET", path, query, returns=returns)).content
 
     def close(self) -> None:
-        """Ends the connections, watches, locks and leaderships. Instances stay registered. Later calls raise ``ManifestError``."""
+        """Ends the connections, watches, locks and leaderships. Instances stay registered.
+
+        Later calls raise ``ManifestError``.
+        """
         self._calls.close()
 
     def forget_after_fork(self) -> None:

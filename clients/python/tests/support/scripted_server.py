@@ -11,7 +11,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from typing import Any, Callable, Dict, List, Mapping, Optional, Union
 
 from chora_manifest_client.testing import send
-from chora_manifest_client.testing.rest import Reply
+from chora_manifest_client.testing.http_calls import Reply
 
 
 @dataclass(frozen=True)

@@ -7,6 +7,7 @@ and confirms a handover to the registry only after the program's ``lead`` functi
 
 from __future__ import annotations
 
+import asyncio
 import logging
 import math
 import os
@@ -27,7 +28,7 @@ from .term import LeadRunner, Term
 
 _logger = logging.getLogger("chora_manifest_client")
 
-#: A ``lead`` function that ends at once, and a confirmation or a watch that fails, are repeated after this time.
+#: A ``lead`` function, a confirmation or a watch that fails is repeated after this time at the earliest.
 _PAUSE_SECONDS = 1.0
 
 _REPLACED = "the registry has taken the leadership away"
@@ -157,6 +158,11 @@ class Candidacy:
         try:
             self._stop_leading(reason)
             yield
+        except BaseException:
+            # The request may still arrive and hand the leadership on, so its token must not begin another term.
+            if self._token is not None:
+                self._give_back(self._token, reason)
+            raise
         finally:
             with self._lock:
                 self._pauses -= 1
@@ -220,21 +226,22 @@ class Candidacy:
         _logger.info("%s is the leader, with the token %d", self, grant.fencing_token)
         began = self._now()
         try:
-            if self._runner is None:
-                grant.wait_lost()
-            elif grant.held:
+            if self._runner is not None and grant.held:
                 self._runner.run(Term(grant))
+            grant.wait_lost()
+        except asyncio.CancelledError:
+            pass  # The term has ended, or the program has cancelled all of its tasks.
         except BaseException as problem:  # also SystemExit, which would end only this thread
             if grant.held or not isinstance(problem, LockLostError):
                 _logger.error("lead of %s failed", self, exc_info=problem)
-        has_ended_early = grant.held
-        if has_ended_early:
+        has_failed = grant.held
+        if has_failed:
             # A leader that does no work must make room for another candidate.
-            grant.end("its lead function ended")
+            grant.end("its lead function failed")
             self._over.wait(began + _PAUSE_SECONDS - self._now())
         with self._lock:
-            if has_ended_early:
-                self._give_back(grant.fencing_token, "its lead function ended")
+            if has_failed:
+                self._give_back(grant.fencing_token, "its lead function failed")
             self._grant = None
             self._idle.set()
         _logger.info("%s: %s", self, grant.error and grant.error.message)

@@ -37,6 +37,8 @@ class Claim:
         self.grant: Optional[Grant] = None
         self.error: Optional[Exception] = None
         self.settled = Latch()
+        #: The program has released the lock while it held it, so the end of the grant is no loss.
+        self.is_given_up = False
         self._calls = calls
         self._name = name
         self._body = arguments.json_body({**fields, "queue": wait_seconds != 0})
@@ -84,7 +86,7 @@ class Claim:
             try:
                 self._calls.call_at_end(Request("DELETE", self._path, returns=("released",)), MAX_RELEASE_SECONDS)
             except Exception as error:
-                _logger.warning("the lock %r could not be released, and stays claimed until its ttl ends: %s", self._name, error)
+                _logger.warning("the release of the lock %r failed, so the claim ends with its ttl: %s", self._name, error)
 
     def _new_path(self) -> str:
         return f"/v1/locks/{self._name}/claims/{secrets.token_hex(16)}"
@@ -173,7 +175,8 @@ class Claim:
 
     def _renew(self, limit_seconds: float) -> None:
         sent_at = self._now()
-        self._record = self._record_at(Request("PUT", f"{self._path}/heartbeat", returns=_RETURNS, may_miss=True), limit_seconds)
+        request = Request("PUT", f"{self._path}/heartbeat", returns=_RETURNS, may_miss=True)
+        self._record = self._record_at(request, limit_seconds)
         self._sent_at = sent_at
 
     def _record_at(self, request: Request, limit_seconds: Optional[float] = None) -> Optional[Dict[str, Any]]:
@@ -224,9 +227,10 @@ class Claim:
     def _poll(self, path: str, state: str) -> None:
         while state in ("waiting", "held") and path == self._path and not self._stopped.is_set:
             query = (("wait", str(_POLL_SECONDS)), ("state", state))
+            request = Request("GET", path, query, returns=_RETURNS, may_miss=True, wait_seconds=_POLL_SECONDS)
             asked_at = self._now()
             try:
-                record = self._record_at(Request("GET", path, query, returns=_RETURNS, may_miss=True, wait_seconds=_POLL_SECONDS))
+                record = self._record_at(request)
             except Exception:
                 self._stopped.wait(_LONGEST_PAUSE_SECONDS / 4)  # The renewals report the failure.
                 continue

@@ -71,13 +71,13 @@ class _LockBase:
             raise ManifestError("lock_not_acquired", f"The lock {self.name!r} was not acquired. Use it in a 'with' block.")
         return self._claim.grant
 
-    def _begin(self) -> Claim:
+    def _begin(self, is_in_block: bool) -> Claim:
         if self._owner_pid == os.getpid():
             message = f"This object for the lock {self.name!r} is in use. Call lock() once for each thread or task."
             raise ManifestError("already_started", message)
         self._calls.check_open()
         claim = self._claim = Claim(self._calls, self.name, self._fields, self._wait_seconds)
-        self._owner_pid = os.getpid()
+        self._owner_pid, self._is_in_block = os.getpid(), is_in_block
         self._calls.closables[id(self)] = weakref.ref(self)
         atexit.register(self.close)
         return claim
@@ -90,6 +90,7 @@ class _LockBase:
         self._owner_pid, self._is_in_block = None, False
         self._calls.closables.pop(id(self), None)
         atexit.unregister(self.close)
+        claim.is_given_up = self.held
         claim.stop("it was released")
         return claim
 
@@ -100,7 +101,7 @@ class _LockBase:
     def _report_loss(self, claim: Claim, grant: Grant) -> bool:
         """Calls the hook for a grant that has ended. Returns false if the program has released the lock itself."""
         error = grant.error
-        if error is None or self._owner_pid is None or self._claim is not claim:
+        if error is None or claim.is_given_up:
             return False
         _logger.warning("%s", error.message)
         try:
@@ -115,7 +116,8 @@ class _LockBase:
         claim = self._claim
         if claim is None or self._owner_pid != os.getpid():
             return
-        claim.stop("its client was closed", ManifestError("client_closed", "This ManifestClient is closed: create another one."))
+        closed = ManifestError("client_closed", "This ManifestClient is closed: create another one.")
+        claim.stop("its client was closed", closed)
         if not (self._is_in_block and claim.grant is not None):
             self._end()
             claim.release()
@@ -132,7 +134,10 @@ class Lock(_LockBase):
 
     def acquire(self) -> "Lock":
         """Waits for the lock, for programs that cannot use a ``with`` block. Call ``release`` afterwards, even after a loss."""
-        claim = self._begin()
+        return self._acquire(is_in_block=False)
+
+    def _acquire(self, is_in_block: bool) -> "Lock":
+        claim = self._begin(is_in_block)
         try:
             claim.start()
             claim.settled.wait()
@@ -158,9 +163,7 @@ class Lock(_LockBase):
         self._report_loss(claim, grant)
 
     def __enter__(self) -> "Lock":
-        self.acquire()
-        self._is_in_block = True
-        return self
+        return self._acquire(is_in_block=True)
 
     def __exit__(self, kind: object = None, error: Optional[BaseException] = None, *_: Any) -> None:
         loss = self._loss()
@@ -181,7 +184,10 @@ class AsyncLock(_LockBase):
 
     async def acquire(self) -> "AsyncLock":
         """See ``Lock.acquire``. Without a block, a loss cancels nothing."""
-        claim = self._begin()
+        return await self._acquire(is_in_block=False)
+
+    async def _acquire(self, is_in_block: bool) -> "AsyncLock":
+        claim = self._begin(is_in_block)
         self._body, self._has_cancelled = None, False
         try:
             claim.start()
@@ -211,8 +217,8 @@ class AsyncLock(_LockBase):
             self._has_cancelled = self._body.cancel()
 
     async def __aenter__(self) -> "AsyncLock":
-        await self.acquire()
-        self._is_in_block, self._body = True, asyncio.current_task()
+        await self._acquire(is_in_block=True)
+        self._body = asyncio.current_task()
         if sys.version_info >= (3, 11) and self._body is not None:
             self._earlier_cancellations = self._body.cancelling()
         return self

@@ -77,12 +77,13 @@ class AsyncLeadRunner(LeadRunner):
         ended = Latch()
         problems: "list[BaseException]" = []
 
-        def note_end(task: "asyncio.Future[object]") -> None:
-            if not task.cancelled() and (problem := task.exception()):
+        def note_end(task: "asyncio.Task[None]") -> None:
+            if problem := asyncio.CancelledError() if task.cancelled() else task.exception():
                 problems.append(problem)
             ended.set()
 
         def begin() -> None:
+            # The event loop has only weak references to its tasks.
             work = self._work = self._loop.create_task(self._work_in(term))
             guard = self._guard = self._loop.create_task(term.wait_lost_async())
             guard.add_done_callback(lambda _: guard.cancelled() or work.cancel())

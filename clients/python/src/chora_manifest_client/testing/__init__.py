@@ -22,7 +22,8 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from typing import Any, ContextManager, Iterator, List, Mapping, Optional
 
 from .. import ManifestClient
-from .rest import Reply, RestApi
+from .http_calls import Reply
+from .rest import RestApi
 from .state import State
 
 __all__ = ["TestRegistry", "registry_fixture"]
@@ -72,7 +73,7 @@ class TestRegistry:
         return client
 
     def advance(self, seconds: float) -> None:
-        """Lets time pass for all leases: instances without a heartbeat become ``unhealthy``, or are removed."""
+        """Lets time pass for all leases: instances without a heartbeat become ``unhealthy`` or are removed, and locks end."""
         self._state.advance(seconds)
 
     def outage(self) -> ContextManager[None]:

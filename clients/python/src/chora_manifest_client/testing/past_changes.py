@@ -78,7 +78,7 @@ def _kind(event: Event) -> str:
     record, previous = event.record, event.previous
     if previous is None:
         return json.dumps([event.type, record["name"], record["version"]])
-    fields = ("status", "version", "metadata", "ttl", "draining", "weight")
+    fields = ("status", "version", "metadata", "ttl", "draining", "weight", "leader")
     pairs = [[name, previous.get(name), record.get(name)] for name in fields]
     values = [[name, before, after] for name, before, after in pairs if before != after]
     return json.dumps([event.type, record["name"], event.reason, values], sort_keys=True)
@@ -99,13 +99,17 @@ def _change(state: State, group: Sequence[Event], conditions: Filter) -> Record:
     return {
         "type": kind, "revision": revision, "at": time_text(latest.seconds), "record": record,
         # This registry has only clients on loopback.
-        "actor": None if latest.type in ("status", "expired") else "127.0.0.1",
+        "actor": None if latest.type in ("status", "expired") or _is_election(latest) else "127.0.0.1",
         **({"reason": latest.reason} if latest.reason else {}),
         "before": previous and {name: previous[name] for name in record["changed"] if name in previous},
         "count": len(group), "instances": len({event.record["id"] for event in group}),
         "service_instances": _size_after(state, latest),
         "first_revision": first.revision, "first_at": time_text(first.seconds),
     }  # fmt: skip
+
+
+def _is_election(event: Event) -> bool:
+    return "leader" in event.record and "leader" not in (event.previous or {})
 
 
 def _failures(events: Sequence[Event]) -> Set[int]:

@@ -10,27 +10,26 @@ import math
 import re
 import uuid
 import zlib
-from dataclasses import dataclass, field
 from datetime import datetime
-from typing import Any, Callable, Dict, Iterable, Iterator, List, Mapping, Optional, Sequence, Tuple
+from typing import Any, Callable, Dict, Iterable, List, Mapping, Optional, Sequence, Tuple
 from urllib.parse import parse_qs, unquote, urlencode
 
 from .. import clock
 from .._version import __version__
 from ..records import FigureValues
-from .json_body import parse_json
+from .http_calls import Call, Query, Reply, choice_in, number_in, one_in, refuse_unknown
+from .lock_rest import LockApi
 from .overview import failed_regions, problems_of
 from .past_changes import history_page
 from .search import search_hits
-from .state import READ_ONLY, Filter, Record, Rejection, State, invalid, time_text, valid_id, valid_name
+from .state import ENVIRONMENTS, READ_ONLY, Filter, Record, Rejection, State, invalid, time_text, valid_id, valid_name
 from .versions import is_range, precedence
 from .warnings import warnings_for
 from .watches import watch
 
-Query = Mapping[str, List[str]]
-
 _FILTERS = (
-    "status", "tag", "environment", "dependency", "interface", "instance_id", "version", "region", "owner", "metadata.KEY",
+    "status", "tag", "environment", "dependency", "interface", "instance_id", "version", "region", "owner", "leader",
+    "metadata.KEY",
 )  # fmt: skip
 _OF_ALL = ("service", "name")
 _OF_SERVICES = ("status", "tag", "interface", "environment", "version", "region", "owner")
@@ -39,54 +38,14 @@ _READ = ("consistency", "fields")
 _POLL = ("index", "wait")
 _FIELDS = (
     "name", "id", "version", "interfaces", "metadata", "ttl", "status", "last_heartbeat", "registered_at", "revision",
-    "lease_id", "draining", "weight", "permanent", "checks",
+    "lease_id", "draining", "weight", "permanent", "checks", "candidate", "confirms_handover", "leader", "leader_token",
 )  # fmt: skip
+#: Only a new registration changes these fields.
+_FIXED = ("ttl", "checks", "permanent", "candidate", "confirms_handover")
 _CHANGE_TYPES = ("registered", "updated", "status", "deregistered", "expired")
 _READS = ("health", "cluster", "watch", "dependencies", "catalog", "overview", "history", "search")
 _HEALTH_ORDER = {"up": 0, "unknown": 1, "unhealthy": 2}
-_JSON_TYPE = re.compile(r"application/(?!json-patch)([\w.-]+\+)?json\s*(;.*)?", re.IGNORECASE)
-_MAX_BODY_BYTES = 64 * 1024
-_MAX_BATCH_BYTES = 1024 * 1024
 _MAX_BATCH_LENGTH = 5_000
-
-
-@dataclass
-class Reply:
-    """A response. ``events`` are sent one after another, if it is a stream."""
-
-    status: int
-    body: Any = None
-    headers: Dict[str, str] = field(default_factory=dict)
-    events: Optional[Iterator[str]] = None
-
-    @property
-    def text(self) -> str:
-        if self.body is None or isinstance(self.body, str):
-            return self.body or ""
-        return json.dumps(self.body, ensure_ascii=False, separators=(",", ":"))
-
-
-@dataclass(frozen=True)
-class Call:
-    method: str
-    path: Sequence[str]
-    query: Query
-    headers: Mapping[str, str]
-    body: bytes
-
-    def json(self, default: Any = None) -> Any:
-        if not self.body:
-            return default
-        if self.headers.get("content-encoding", "identity").lower() != "identity":
-            message = "The request body must not be compressed. Send it without Content-Encoding."
-            raise Rejection(415, "unsupported_media_type", message, field="content-encoding")
-        if not _JSON_TYPE.fullmatch(self.headers.get("content-type", "")):
-            message = 'The request body must be JSON: send the header "Content-Type: application/json".'
-            raise Rejection(415, "unsupported_media_type", message, field="content-type")
-        most_bytes = _MAX_BATCH_BYTES if self.path[-1] == "heartbeats" else _MAX_BODY_BYTES
-        if len(self.body) > most_bytes:
-            raise Rejection(413, "payload_too_large", f"The request body may have at most {most_bytes} bytes.")
-        return parse_json(self.body)
 
 
 class RestApi:
@@ -183,12 +142,14 @@ class RestApi:
             return first
         name, instance_id = first.body["name"], first.body["id"]
         if call.method == "PATCH":
-            lease_id = _number(call.query, "lease_id", 1) or (call.json() or {}).get("lease_id")
+            lease_id = number_in(call.query, "lease_id", 1) or (call.json() or {}).get("lease_id")
             return Reply(200, self.state.update(name, instance_id, {}, lease_id))
         is_listed = self.state.find(Filter(services=(name,), instance_id=instance_id))
         return first if is_listed else Reply(first.status, {**first.body, "status": "down"}, first.headers)
 
     def _operations(self, path: Sequence[str]) -> Dict[str, Callable[[Call], Reply]]:
+        if path[:1] == ["locks"]:
+            return LockApi(self.state).operations(path[1:])
         if path == ["services"]:
             return {"GET": self._list, "POST": self._register}
         if path == ["heartbeat"]:
@@ -224,10 +185,12 @@ class RestApi:
             return {"PUT": lambda call: self._renew(call, self._target(call, key))}
         if len(rest) == 2 and rest[1] == "maintenance":
             return {"PATCH": lambda call: self._maintain(call, key)}
+        if len(rest) == 2 and rest[1] == "resign":
+            return {"POST": lambda call: self._resign(call, key)}
         return {}
 
     def _register(self, call: Call) -> Reply:
-        _refuse_unknown(call.query, ())
+        refuse_unknown(call.query, ())
         record, is_new = self.state.register(call.json())
         body = {name: record[name] for name in ("id", "name", "version", "status", "registered_at", "lease_id")}
         body["heartbeat_interval"] = record["ttl"]["heartbeat_interval"]
@@ -243,8 +206,8 @@ class RestApi:
 
     def _update(self, call: Call, key: Record) -> Reply:
         fields = ("version", "interfaces", "metadata")
-        target = self._target(call, key, (*fields, "ttl", "checks", "permanent", *READ_ONLY))
-        for name in ("ttl", "checks", "permanent", "draining", "weight"):
+        target = self._target(call, key, (*fields, *_FIXED, *READ_ONLY))
+        for name in (*_FIXED, "draining", "weight"):
             if name in target and "revision" not in target:
                 raise invalid(name, "cannot be updated")
         record = self.state.update(target["name"], target["id"], _only(target, fields), _lease_of(target))
@@ -254,21 +217,26 @@ class RestApi:
         return Reply(200, body, {"X-Manifest-Index": str(record["revision"])})
 
     def _maintain(self, call: Call, key: Record) -> Reply:
-        _refuse_unknown(call.query, ())
+        refuse_unknown(call.query, ())
         fields = ("draining", "weight")
         target = self._target(call, key, (*fields, "reason"))
         result = self.state.set_maintenance(target["name"], target["id"], _only(target, fields), target.get("reason"))
         return Reply(200, result, {"X-Manifest-Index": str(result["revision"])})
 
+    def _resign(self, call: Call, key: Record) -> Reply:
+        refuse_unknown(call.query, ())
+        target = self._target(call, key, ("leader_token",))
+        return Reply(200, {"resigned": self.state.resign(target["name"], target["id"], target.get("leader_token"))})
+
     def _target(self, call: Call, key: Record, more: Sequence[str] = (), parameters: Sequence[str] = ()) -> Record:
         """The instance in the path or in the request body, with its lease id and ``more`` fields of the body."""
-        _refuse_unknown(call.query, ("lease_id", *parameters) if key else ())
+        refuse_unknown(call.query, ("lease_id", *parameters) if key else ())
         body = call.json()
         body = {} if body is None and key else body
         if not isinstance(body, dict):
             raise Rejection(400, "validation_error", "The request body must be a JSON object.")
-        target = {**key, **({"lease_id": _number(call.query, "lease_id", 1)} if "lease_id" in call.query else {})}
-        target.update({name: _one(call.query, name) for name in parameters if name in call.query})
+        target = {**key, **({"lease_id": number_in(call.query, "lease_id", 1)} if "lease_id" in call.query else {})}
+        target.update({name: one_in(call.query, name) for name in parameters if name in call.query})
         for name, value in body.items():
             if name not in ("name", "id", "lease_id", *more):
                 raise invalid(name, "is not a known field; omit it")
@@ -279,10 +247,11 @@ class RestApi:
     def _renew(self, call: Call, target: Record) -> Reply:
         record = self.state.renew(target.get("name"), target.get("id"), _lease_of(target))
         body = {"status": "up", "last_heartbeat": record["last_heartbeat"], "lease_renewed": True}
-        return _acknowledged(call, {**body, "ttl_remaining": record["ttl"]["unhealthy_after"]})
+        body = {**body, "ttl_remaining": record["ttl"]["unhealthy_after"], **_only(record, ("leader_token",))}
+        return Reply(200, body) if "leader_token" in body else _acknowledged(call, body)
 
     def _renew_all(self, call: Call) -> Reply:
-        _refuse_unknown(call.query, ())
+        refuse_unknown(call.query, ())
         body = call.json()
         instances = body.get("instances") if isinstance(body, dict) and len(body) == 1 else None
         if not isinstance(instances, list):
@@ -307,11 +276,11 @@ class RestApi:
         return _acknowledged(call, {"message": message, "deregistered_at": at})
 
     def _list(self, call: Call) -> Reply:
-        _refuse_unknown(call.query, (*_FILTERS, *_OF_ALL, *_PAGE, *_READ, *_POLL))
+        refuse_unknown(call.query, (*_FILTERS, *_OF_ALL, *_PAGE, *_READ, *_POLL))
         conditions = _filter(call.query)
-        limit = _number(call.query, "limit", 1, 1_000, 100)
-        offset = _number(call.query, "offset", 0, default=0)
-        cursor = _one(call.query, "cursor")
+        limit = number_in(call.query, "limit", 1, 1_000, 100)
+        offset = number_in(call.query, "offset", 0, default=0)
+        cursor = one_in(call.query, "cursor")
         if cursor is not None and "offset" in call.query:
             raise invalid("offset", "and cursor exclude each other", code="invalid_parameter")
         self._poll(call, conditions)
@@ -327,13 +296,13 @@ class RestApi:
         return self._shown(call, rest[:limit], headers)
 
     def _catalog(self, call: Call) -> Reply:
-        _refuse_unknown(call.query, (*_OF_ALL, *_OF_SERVICES, "limit", "cursor", "consistency", *_POLL))
+        refuse_unknown(call.query, (*_OF_ALL, *_OF_SERVICES, "limit", "cursor", "consistency", *_POLL))
         conditions = _filter(call.query)
         if conditions.version and not re.fullmatch(r"\d+\.\d+\.\d+([-+]\S+)?", conditions.version):
             rule = 'must be an exact version such as "1.2.3", because the catalog accepts no range'
             raise invalid("version", rule, conditions.version, "invalid_parameter")
-        limit = _number(call.query, "limit", 1, 10_000, 1_000)
-        after, _ = _position(_one(call.query, "cursor") or "")
+        limit = number_in(call.query, "limit", 1, 10_000, 1_000)
+        after, _ = _position(one_in(call.query, "cursor") or "")
         named = Filter(name=conditions.name, services=conditions.services)
         self._poll(call, named)
         by_name = self._by_name(named).items()
@@ -365,7 +334,7 @@ class RestApi:
 
     def _instances(self, call: Call, name: str, is_list: bool) -> Reply:
         valid_name(name)
-        _refuse_unknown(call.query, (*_FILTERS, *_READ, *_POLL))
+        refuse_unknown(call.query, (*_FILTERS, *_READ, *_POLL))
         conditions = _filter(call.query, name)
         self._poll(call, conditions)
         found = sorted(self.state.find(conditions), key=_order)
@@ -378,7 +347,7 @@ class RestApi:
     def _instance(self, call: Call, name: str, instance_id: str) -> Reply:
         valid_name(name)
         valid_id(instance_id)
-        _refuse_unknown(call.query, _READ)
+        refuse_unknown(call.query, _READ)
         found = self.state.find(Filter(services=(name,), instance_id=instance_id))
         if not found:
             raise Rejection(404, "service_not_found", f"No instance '{instance_id}' of service '{name}' is registered.")
@@ -390,11 +359,11 @@ class RestApi:
             if "wait" in call.query:
                 raise invalid("index", "is required with wait", code="invalid_parameter")
             return
-        found = re.fullmatch(r"(\d{1,6})(ms|s|m)?", _one(call.query, "wait") or "30s")
+        found = re.fullmatch(r"(\d{1,6})(ms|s|m)?", one_in(call.query, "wait") or "30s")
         seconds = int(found[1]) * {"ms": 0.001, "s": 1.0, "m": 60.0}[found[2] or "s"] if found else math.inf
         if seconds > 300:
             raise invalid("wait", 'must be a time such as "30s", "500ms" or "2m", at most 5m', code="invalid_parameter")
-        self.state.wait_for_change(conditions, _number(call.query, "index", 0), seconds)
+        self.state.wait_for_change(conditions, number_in(call.query, "index", 0), seconds)
 
     def _shown(self, call: Call, content: Any, headers: Optional[Dict[str, str]] = None) -> Reply:
         revision = self.state.revision
@@ -405,7 +374,7 @@ class RestApi:
         known = call.headers.get("if-none-match", "")
         if known == "*" or tag in known:
             return Reply(304, None, headers)
-        fields = _one(call.query, "fields")
+        fields = one_in(call.query, "fields")
         if fields is not None:
             asked = [name.strip() for name in fields.split(",")]
             for number, name in enumerate(asked):
@@ -418,14 +387,14 @@ class RestApi:
 
     def _freshness(self, query: Query) -> Dict[str, str]:
         headers = {"X-Manifest-Index": str(self.state.revision), "X-Manifest-Leader": "test"}
-        if _choice(query, "consistency", ("linearizable", "stale")) == "stale":
+        if choice_in(query, "consistency", ("linearizable", "stale")) == "stale":
             headers["X-Manifest-Staleness-Ms"] = "0"
         return headers
 
     def _watch(self, call: Call) -> Reply:
-        _refuse_unknown(call.query, (*_FILTERS, *_OF_ALL, "from", "initial", "cluster_events", "consistency"))
+        refuse_unknown(call.query, (*_FILTERS, *_OF_ALL, "from", "initial", "cluster_events", "consistency"))
         conditions = _filter(call.query)
-        begin: Optional[int] = _number(call.query, "from", 0) if "from" in call.query else None
+        begin: Optional[int] = number_in(call.query, "from", 0) if "from" in call.query else None
         last = call.headers.get("last-event-id", "")
         if last:
             if not (last.isascii() and last.isdigit()):
@@ -446,8 +415,8 @@ class RestApi:
         }, {"Cache-Control": "no-store"})  # fmt: skip
 
     def _cluster(self, call: Call) -> Reply:
-        _refuse_unknown(call.query, ("hash",))
-        _choice(call.query, "hash", ("true", "false"))
+        refuse_unknown(call.query, ("hash",))
+        choice_in(call.query, "hash", ("true", "false"))
         revision = self.state.revision
         member = {
             "id": "test", "role": "leader", "reachable": True, "voter": True, "member_role": "voter",
@@ -477,7 +446,7 @@ class RestApi:
         return Reply(200, figures, {"Cache-Control": "no-store"})
 
     def _dependencies(self, call: Call) -> Reply:
-        _refuse_unknown(call.query, ("consistency",))
+        refuse_unknown(call.query, ("consistency",))
         services, needs = self._services()
         edges = [{"from": name, "to": to} for name in sorted(needs) for to in needs[name]]
         missing = sorted({edge["to"] for edge in edges if edge["to"] not in needs})
@@ -488,32 +457,32 @@ class RestApi:
 
     def _history(self, call: Call) -> Reply:
         own = ("type", "since", "until", "before", "grouped", "cluster_events", "limit")
-        _refuse_unknown(call.query, (*_FILTERS, *_OF_ALL, *own, "consistency", *_POLL))
+        refuse_unknown(call.query, (*_FILTERS, *_OF_ALL, *own, "consistency", *_POLL))
         conditions = _filter(call.query)
         types = call.query.get("type", [])
         for kind in types:
             if kind not in _CHANGE_TYPES:
                 raise invalid("type", f"must be one of {', '.join(_CHANGE_TYPES)}", kind, "invalid_parameter")
-        before = _number(call.query, "before", 0) if "before" in call.query else None
+        before = number_in(call.query, "before", 0) if "before" in call.query else None
         grouped, cluster_events = _is_true(call.query, "grouped"), _is_true(call.query, "cluster_events")
-        limit = _number(call.query, "limit", 1, 1_000, 100)
+        limit = number_in(call.query, "limit", 1, 1_000, 100)
         times = (_seconds(call.query, "since", -math.inf), _seconds(call.query, "until", math.inf))
         self._poll(call, conditions)
         return self._shown(call, history_page(self.state, conditions, types, times, before, grouped, limit, cluster_events))
 
     def _search(self, call: Call) -> Reply:
-        _refuse_unknown(call.query, ("q", "limit", "consistency"))
-        text = (_one(call.query, "q") or "").strip()
+        refuse_unknown(call.query, ("q", "limit", "consistency"))
+        text = (one_in(call.query, "q") or "").strip()
         if not text:
             raise invalid("q", "must not be empty", code="invalid_parameter")
-        limit = _number(call.query, "limit", 1, 100, 10)
+        limit = number_in(call.query, "limit", 1, 100, 10)
         services, needs = self._services()
         statuses: Dict[str, Optional[str]] = {name: None for names in needs.values() for name in names}
         statuses.update({service["name"]: service["status"] for service in services})
         return self._shown(call, search_hits(text, statuses, self.state.find(Filter()))[:limit])
 
     def _overview(self, call: Call) -> Reply:
-        _refuse_unknown(call.query, ("consistency", *_POLL))
+        refuse_unknown(call.query, ("consistency", *_POLL))
         self._poll(call, Filter())
         by_name, needs = self._by_name(Filter()), self._services()[1]
         statuses = [record["status"] for record in self.state.find(Filter())]
@@ -532,7 +501,7 @@ class RestApi:
 
     def _related(self, call: Call, name: str, direction: str) -> Reply:
         valid_name(name)
-        _refuse_unknown(call.query, ("transitive", "consistency"))
+        refuse_unknown(call.query, ("transitive", "consistency"))
         is_transitive = _is_true(call.query, "transitive")
         services, needs = self._services()
         following: Dict[str, List[str]] = dict(needs)
@@ -698,32 +667,9 @@ def _position(cursor: str) -> Tuple[str, str]:
     return name, instance_id
 
 
-def _refuse_unknown(query: Query, known: Sequence[str]) -> None:
-    for name in query:
-        if name not in known and not (name.startswith("metadata.") and "metadata.KEY" in known):
-            hint = f"known are {', '.join(known)}" if known else "this request takes none"
-            raise invalid(name, f"is not a known parameter here; {hint}", code="invalid_parameter")
-
-
-def _one(query: Query, name: str) -> Optional[str]:
-    values = query.get(name)
-    if values is not None and len(values) > 1:
-        raise invalid(name, "may be given only once", code="invalid_parameter")
-    return None if values is None else values[0]
-
-
-def _number(query: Query, name: str, least: int, most: int = 2**53 - 1, default: int = 0) -> int:
-    text = _one(query, name)
-    if text is None:
-        return default
-    if re.fullmatch(r"[0-9]{1,16}", text) and least <= int(text) <= most:
-        return int(text)
-    raise invalid(name, f"must be an integer from {least} to {most}", text, "invalid_parameter")
-
-
 def _seconds(query: Query, name: str, default: float) -> float:
     """Of a time in the form of RFC 3339."""
-    text = _one(query, name)
+    text = one_in(query, name)
     if text is None:
         return default
     for form in ("%Y-%m-%dT%H:%M:%S%z", "%Y-%m-%dT%H:%M:%S.%f%z"):
@@ -732,20 +678,13 @@ def _seconds(query: Query, name: str, default: float) -> float:
     raise invalid(name, "must be a time as text, such as 2026-01-01T12:00:00Z", text, "invalid_parameter")
 
 
-def _choice(query: Query, name: str, allowed: Sequence[str]) -> Optional[str]:
-    text = _one(query, name)
-    if text is None or text in allowed:
-        return text
-    raise invalid(name, f"must be one of {', '.join(allowed)}", text, "invalid_parameter")
-
-
 def _is_true(query: Query, name: str) -> bool:
-    return _choice(query, name, ("true", "false")) == "true"
+    return choice_in(query, name, ("true", "false")) == "true"
 
 
 def _filter(query: Query, service: Optional[str] = None) -> Filter:
     code = "invalid_parameter"
-    version, prefix = _one(query, "version"), _one(query, "name")
+    version, prefix = one_in(query, "version"), one_in(query, "name")
     tags = query.get("tag", [])
     for name, most in (("tag", 16), ("service", 256)):
         if len(query.get(name, [])) > most:
@@ -756,24 +695,25 @@ def _filter(query: Query, service: Optional[str] = None) -> Filter:
     for name in ("region", "owner"):
         if name in query and f"metadata.{name}" in query:
             raise invalid(f"metadata.{name}", f"is the same as {name}. Use one of them", code=code)
-    if _one(query, "interface") == "":
+    if one_in(query, "interface") == "":
         raise invalid("interface", "must name an interface type such as REST", "", code)
     if version is not None and (not version or not is_range(version)):
         raise invalid("version", 'must be a version such as "1.2.3" or a range such as "^1.2"', version, code)
-    dependency, instance_id = _one(query, "dependency"), _one(query, "instance_id")
+    dependency, instance_id = one_in(query, "dependency"), one_in(query, "instance_id")
     named = [valid_name(name, "service", code) for name in query.get("service", [])]
     if "metadata." in query:
         raise invalid("metadata.", "must name a key of the metadata", code=code)
-    metadata = {name.partition(".")[2] or name: _one(query, name) or "" for name in query if name.startswith("metadata.")}
-    metadata.update({name: _one(query, name) or "" for name in ("region", "owner") if name in query})
+    metadata = {name.partition(".")[2] or name: one_in(query, name) or "" for name in query if name.startswith("metadata.")}
+    metadata.update({name: one_in(query, name) or "" for name in ("region", "owner") if name in query})
     return Filter(
-        status=_choice(query, "status", ("up", "unhealthy", "unknown", "down")),
+        status=choice_in(query, "status", ("up", "unhealthy", "unknown", "down")),
         tags=tuple(tags),
-        environment=_choice(query, "environment", ("development", "staging", "production")),
+        environment=choice_in(query, "environment", ENVIRONMENTS),
         dependency=None if dependency is None else valid_name(dependency, "dependency", code),
-        interface=_one(query, "interface"),
+        interface=one_in(query, "interface"),
         instance_id=None if instance_id is None else valid_id(instance_id, "instance_id", code),
         version=version,
+        leader=_is_true(query, "leader") if "leader" in query else None,
         metadata=metadata,
         name="" if prefix is None else valid_name(prefix, "name", code),
         services=(service,) if service else tuple(named) or None,

@@ -18,6 +18,8 @@ from ..arguments import MAX_REASON_LENGTH
 from ..filters import text_of
 from ..suggestions import question_for
 from .causes import Journal, observed_reason
+from .claims import Claims
+from .elections import LEADER_FIELDS, Elections, loss_of, without_leadership
 from .versions import is_version, is_within
 
 Record = Dict[str, Any]
@@ -31,8 +33,11 @@ _HTTP_URL = re.compile(r"https?://[^/\s]\S*", re.IGNORECASE)
 _GRPC_URI = re.compile(r"(grpcs?|https?|dns|ipv4|ipv6|unix|tcp):\S+", re.IGNORECASE)
 READ_ONLY = (
     "status", "last_heartbeat", "registered_at", "revision", "lease_id", "heartbeat_interval", "heartbeat_timeout",
-    "warnings", "draining", "weight",
+    "warnings", "draining", "weight", *LEADER_FIELDS,
 )  # fmt: skip
+ENVIRONMENTS = ("development", "staging", "production")
+#: A record has these fields of a registration only if they are true.
+_FLAGS = ("permanent", "candidate", "confirms_handover")
 _MAX_RECORD_BYTES = 10 * 1024
 #: Of interfaces, tags and dependencies.
 _MAX_ITEMS = 256
@@ -99,6 +104,7 @@ class Filter:
     metadata: Mapping[str, str] = field(default_factory=dict)
     name: str = ""
     services: Optional[Tuple[str, ...]] = None
+    leader: Optional[bool] = None
 
     def matches(self, record: Record) -> bool:
         metadata = record["metadata"]
@@ -106,6 +112,7 @@ class Filter:
             (self.services is None or record["name"] in self.services)
             and record["name"].startswith(self.name)
             and self.status in (None, record["status"])
+            and self.leader in (None, "leader" in record)
             and self.instance_id in (None, record["id"])
             and self.environment in (None, metadata.get("environment"))
             and (self.interface is None or self.interface in record["interfaces"])
@@ -155,6 +162,16 @@ class State:
         #: Streams end when this grows.
         self.generation = 0
         self.is_available = True
+        self._last_token = 0
+        self._forget_locks()
+
+    def _forget_locks(self) -> None:
+        self.claims = Claims(self.now, lambda: (self._next_token(), time_text(self.now())), self.changed.notify_all)
+        self._elections = Elections(self.now)
+
+    def _next_token(self) -> int:
+        self._last_token = max(self._last_token, self.revision) + 1
+        return self._last_token
 
     def now(self) -> float:
         return clock.now() + self._skipped_seconds
@@ -180,13 +197,38 @@ class State:
                 continue
             limit_seconds = min(_seconds_to_unhealthy(record), _seconds_to_removal(record))
             next_seconds = min(next_seconds, max(0.01, limit_seconds - silence_seconds))
-        return next_seconds
+        self._elect()
+        return min(next_seconds, max(0.01, min(self.claims.expire(), self._elections.seconds_to_next_handover())))
+
+    def _elect(self) -> None:
+        for record, reason in self._elections.winners(self.instances.values()):
+            self._change("updated", {**record, "leader": True, "leader_token": self._next_token()}, reason)
+
+    @contextmanager
+    def _writing(self) -> Iterator[None]:
+        """A write sees the leases as they are now, and ends with the elections that it has made necessary."""
+        with self.changed:
+            self.expire()
+            yield
+            self._elect()
+
+    def resign(self, name: Any, instance_id: Any, token: Any) -> bool:
+        """Returns false if the token is neither that of the leader, nor that of a handover in progress."""
+        key = (valid_name(name), valid_id(instance_id))
+        if type(token) is not int or token < 1:
+            raise invalid("leader_token", "must be the leader_token from the response to a heartbeat", token)
+        with self._writing():
+            record = self.instances.get(key, {})
+            if record.get("leader_token") != token:
+                return self._elections.confirm(*key, "leader_token", token)
+            self._elections.vacate(record, "resigned", None)
+            self._change("updated", without_leadership(record), "resigned")
+            return True
 
     def register(self, body: Any) -> Tuple[Record, bool]:
         """Returns the record, and whether the instance is new."""
         fields = _validated(body, self.ttl)
-        with self.changed:
-            self.expire()
+        with self._writing():
             key = (fields["name"], fields["id"])
             previous = self.instances.get(key)
             if "lease_id" in body:
@@ -204,14 +246,14 @@ class State:
                 "lease_id": self.revision + 1,
                 **{name: value for name, value in (previous or {}).items() if name in _MAINTENANCE},
             }
-            self._note_heartbeat(key, record)
             self._tombstones.pop(key, None)
-            return self._change("updated" if previous else "registered", record), previous is None
+            record = self._change("updated" if previous else "registered", record)
+            self._note_heartbeat(key, record)
+            return record, previous is None
 
     def renew(self, name: Any, instance_id: Any, lease_id: Any = None) -> Record:
         key = (valid_name(name), valid_id(instance_id))
-        with self.changed:
-            self.expire()
+        with self._writing():
             record = self._listed(key, lease_id)
             self._note_heartbeat(key, record)
             renewed = {**record, "last_heartbeat": time_text(self.now())}
@@ -247,8 +289,7 @@ class State:
         for field_name, value in changes.items():
             if value is None and field_name != "metadata":
                 raise invalid(field_name, "must not be null")
-        with self.changed:
-            self.expire()
+        with self._writing():
             record = self._listed(key, lease_id)
             own = {field: record[field] for field in ("name", "id", "version", "interfaces", "metadata")}
             updated = {**record, **_validated(_merged(own, changes), self.ttl), "ttl": record["ttl"]}
@@ -268,8 +309,7 @@ class State:
             raise invalid("weight", "must be at least 1. To send no requests to the instance, drain it", weight)
         if weight is not None and weight > 65_535:
             raise invalid("weight", "must be at most 65535", weight)
-        with self.changed:
-            self.expire()
+        with self._writing():
             record = self.instances.get(key)
             if record is None:
                 message = f"No instance '{key[1]}' of service '{key[0]}' is registered."
@@ -285,14 +325,16 @@ class State:
     def deregister(self, name: Any, instance_id: Any, lease_id: Any = None, reason: Any = None) -> str:
         """Returns the time."""
         key, reason = (valid_name(name), valid_id(instance_id)), _valid_reason(reason)
-        with self.changed:
-            self.expire()
+        with self._writing():
             record = self.instances.get(key)
             if record is None:
                 message = f"Instance '{instance_id}' of service '{name}' is not registered."
                 raise Rejection(404, "service_not_found", message)
             _check_lease(record, lease_id)
             self._remove(key, "deregistered", reason)
+            # Only the instance's own process knows that it has stopped.
+            if lease_id is not None:
+                self._elections.confirm(*key, "lease_id", lease_id)
             return self._tombstones[key][0]
 
     @contextmanager
@@ -309,6 +351,8 @@ class State:
             with self.changed:
                 now = self.now()
                 self._beats = {key: min(now, beat_at + now - began) for key, beat_at in self._beats.items()}
+                self.claims.postpone(now - began)
+                self._elections.postpone(now - began)
                 self.is_available = True
                 self.journal.add("no_leader", time_text(now), self.revision, since=time_text(began))
                 if now - began > _LONGEST_KNOWN_OUTAGE_SECONDS:
@@ -321,6 +365,7 @@ class State:
             for key in list(self._beats):
                 self._change("status", {**self.instances[key], "status": "unknown"})
                 self._beats[key] = self.now()
+            self.claims.postpone(math.inf)
             self.end_streams()
 
     def lose_data(self) -> None:
@@ -328,6 +373,7 @@ class State:
         with self.changed:
             self.identity = secrets.token_hex(16)
             self.instances, self._beats, self._tombstones, self.journal = {}, {}, {}, Journal()
+            self._forget_locks()
             self.revision += 1_000_000_000
             self.founding_revision = self.revision
             self._forget_history()
@@ -350,14 +396,17 @@ class State:
 
     def _remove(self, key: Key, cause: str, reason: Optional[str] = None) -> None:
         record = self.instances[key]
-        self._beats.pop(key, None)
         self._tombstones[key] = (time_text(self.now()), cause)
         self._change(cause, {**record, "status": "down"}, reason)
+        self._beats.pop(key, None)
         del self.instances[key]
 
     def _change(self, kind: str, record: Record, reason: Optional[str] = None) -> Record:
         key = (record["name"], record["id"])
         previous = self.instances.get(key)
+        if previous is not None and "leader" in previous and (loss := loss_of(kind, record, previous)):
+            self._elections.vacate(previous, loss, self._beats.get(key))
+            record = without_leadership(record)
         self.revision += 1
         changed = {name: record[name] for name in _FIELDS if name in record}
         if "checks" in record and record["status"] != "down":
@@ -397,7 +446,7 @@ class State:
 
 _FIELDS = (
     "name", "id", "version", "interfaces", "metadata", "ttl", "status", "last_heartbeat", "registered_at",
-    "permanent", "checks",
+    *_FLAGS, "checks", *LEADER_FIELDS,
 )  # fmt: skip
 
 #: What an operator sets, with its default.
@@ -443,7 +492,9 @@ def concerns(event: Event, conditions: Filter) -> bool:
 def shown(event: Event, conditions: Filter) -> Tuple[str, int, Record]:
     record, previous = dict(event.record), event.previous
     if previous is not None:
+        names: Tuple[str, ...]
         names = ("status", "lease_id", "version", "interfaces", "metadata", "ttl", *_MAINTENANCE, "permanent", "checks")
+        names += ("candidate", "confirms_handover", "leader")
         record["changed"] = [name for name in names if record.get(name) != previous.get(name)]
     if record["status"] != "down" and not conditions.matches(event.record):
         record["matches"] = False
@@ -496,7 +547,7 @@ def _validated(body: Any, default_ttl: Mapping[str, float]) -> Record:
     if not isinstance(body, dict):
         raise Rejection(400, "validation_error", "The request body must be a JSON object.")
     for name in body:
-        if name not in ("name", "id", "version", "interfaces", "metadata", "ttl", "checks", "permanent", *READ_ONLY):
+        if name not in ("name", "id", "version", "interfaces", "metadata", "ttl", "checks", *_FLAGS, *READ_ONLY):
             raise invalid(name, "is not a known field; omit it, or put it under metadata")
     service = valid_name(body.get("name"))
     version = body.get("version")
@@ -511,18 +562,32 @@ def _validated(body: Any, default_ttl: Mapping[str, float]) -> Record:
         "metadata": _valid_metadata(body.get("metadata", {})),
         "ttl": _valid_ttl(body.get("ttl", {}), default_ttl),
     }
-    if not isinstance(body.get("permanent", False), bool):
-        raise invalid("permanent", "must be true or false", body["permanent"])
-    if body.get("permanent"):
-        fields["permanent"] = True
+    for flag in _FLAGS:
+        if not isinstance(body.get(flag, False), bool):
+            raise invalid(flag, "must be true or false", body[flag])
+        if body.get(flag):
+            fields[flag] = True
     if checks := _valid_checks(body.get("checks", []), fields["ttl"]):
         fields["checks"] = checks
+    if "confirms_handover" in fields:
+        _check_handover(fields)
     size_bytes = len(json.dumps(fields, separators=(",", ":"), ensure_ascii=False).encode())
     if size_bytes > _MAX_RECORD_BYTES:
         message = f"The record has {size_bytes} bytes as JSON; at most {_MAX_RECORD_BYTES} are allowed. Shorten its metadata."
         details = {"size_bytes": size_bytes, "limit_bytes": _MAX_RECORD_BYTES}
         raise Rejection(413, "payload_too_large", message, field="metadata", details=details)
     return fields
+
+
+def _check_handover(fields: Record) -> None:
+    problems = {
+        "applies only to a candidate. Set candidate to true": "candidate" not in fields,
+        "needs heartbeats, which a permanent instance does not send. Omit permanent": "permanent" in fields,
+        "needs heartbeats. Add a check of the type ttl to the other checks": "checks" in fields and not _ttl_check(fields),
+    }
+    for problem, applies in problems.items():
+        if applies:
+            raise invalid("confirms_handover", f"{problem}, or omit confirms_handover")
 
 
 def _valid_interfaces(value: Any) -> Record:
@@ -577,7 +642,7 @@ def _valid_metadata(value: Any) -> Record:
             raise invalid(f"metadata.{key}", "must be a string", metadata[key])
     if len(metadata.get("description", "")) > 500:
         raise invalid("metadata.description", "must have at most 500 characters")
-    if metadata.get("environment", "staging") not in ("development", "staging", "production"):
+    if metadata.get("environment", "staging") not in ENVIRONMENTS:
         raise invalid("metadata.environment", 'must be "development", "staging" or "production"', metadata["environment"])
     for key, pattern in (("dependencies", _NAME), ("tags", _TAG)):
         items = metadata.get(key, [])

@@ -1,0 +1,140 @@
+"""The endpoints for locks in a registry for tests."""
+
+from __future__ import annotations
+
+import re
+import unicodedata
+from typing import Callable, Dict, Sequence
+
+from .. import clock
+from .claims import Claim
+from .http_calls import Call, Reply, choice_in, number_in, one_in, refuse_unknown
+from .state import ENVIRONMENTS, Record, Rejection, State, invalid, valid_name
+
+_CLAIM_ID = re.compile(r"[A-Za-z0-9_-]{16,64}")
+_CURSOR = re.compile(r"([a-z0-9-]{1,64}\.[a-z]{0,16})?")
+_MAX_WAIT_SECONDS = 300
+
+
+class LockApi:
+    """A part of ``RestApi``, which holds the lock of the state during each call."""
+
+    def __init__(self, state: State) -> None:
+        self._state = state
+
+    def operations(self, path: Sequence[str]) -> Dict[str, Callable[[Call], Reply]]:
+        """The operations of a path below ``/v1/locks``, by method."""
+        if not path:
+            return {"GET": self._list}
+        name, rest = path[0], list(path[1:])
+        if rest == ["revoke"]:
+            return {"POST": lambda call: self._revoke(call, name)}
+        if len(rest) == 2 and rest[0] == "claims":
+            return {
+                "PUT": lambda call: self._claim(call, name, rest[1]),
+                "GET": lambda call: self._await(call, name, rest[1]),
+                "DELETE": lambda call: self._release(call, name, rest[1]),
+            }
+        if len(rest) == 3 and rest[0] == "claims" and rest[2] == "heartbeat":
+            return {"PUT": lambda call: self._renew(call, name, rest[1])}
+        return {}
+
+    def _claim(self, call: Call, name: str, claim_id: str) -> Reply:
+        _check_key(name, claim_id)
+        body = _body(call, ("environment", "owner", "ttl", "queue"))
+        # This registry has only clients on loopback.
+        owner, ttl, may_wait = body.get("owner", "127.0.0.1"), body.get("ttl", 15), body.get("queue", True)
+        is_text = isinstance(owner, str) and all(unicodedata.category(each) not in ("Cc", "Cs") for each in owner)
+        if not is_text or not 1 <= len(owner) <= 200:
+            raise invalid("owner", "must be a text of 1 to 200 characters without control characters")
+        if type(ttl) not in (int, float) or not 2 <= ttl <= 3_600:
+            raise invalid("ttl", "must be a number of seconds from 2 to 3600", ttl)
+        if not isinstance(may_wait, bool):
+            raise invalid("queue", "must be true or false", may_wait)
+        self._state.expire()
+        lock, claims = (name, body.get("environment", "")), self._state.claims
+        existing = claims.find(name, claim_id)
+        if existing is None:
+            return Reply(200, claims.add(lock, claim_id, owner, ttl, may_wait))
+        if existing.lock != lock:
+            raise invalid("environment", "differs from that of the claim with this id. Choose a new id")
+        return Reply(200, claims.renew(existing))
+
+    def _renew(self, call: Call, name: str, claim_id: str) -> Reply:
+        refuse_unknown(call.query, ())
+        return Reply(200, self._state.claims.renew(self._existing(name, claim_id)))
+
+    def _await(self, call: Call, name: str, claim_id: str) -> Reply:
+        refuse_unknown(call.query, ("wait", "state"))
+        known = choice_in(call.query, "state", ("waiting", "held")) or "waiting"
+        wait = one_in(call.query, "wait") or "0"
+        if not re.fullmatch(r"\d{1,3}(\.\d+)?", wait) or float(wait) > _MAX_WAIT_SECONDS:
+            raise invalid("wait", f"must be a number of seconds from 0 to {_MAX_WAIT_SECONDS}", wait, "invalid_parameter")
+        state = self._state
+        deadline, generation = clock.monotonic() + float(wait), state.generation
+        while True:
+            due_seconds = state.expire()
+            record = state.claims.record_of(self._existing(name, claim_id))
+            left_seconds = deadline - clock.monotonic()
+            if record["state"] != known or left_seconds <= 0 or generation != state.generation:
+                return Reply(200, record, {"Cache-Control": "no-store"})
+            state.changed.wait(min(left_seconds, due_seconds))
+
+    def _release(self, call: Call, name: str, claim_id: str) -> Reply:
+        refuse_unknown(call.query, ())
+        _check_key(name, claim_id)
+        self._state.expire()
+        claim = self._state.claims.find(name, claim_id)
+        if claim is not None:
+            self._state.claims.end(claim)
+        return Reply(200, {"released": claim is not None})
+
+    def _revoke(self, call: Call, name: str) -> Reply:
+        lock = (valid_name(name), _body(call, ("environment",)).get("environment", ""))
+        self._state.expire()
+        if lock not in self._state.claims.queues:
+            raise Rejection(404, "not_found", f"Nobody holds the lock '{name}'. Check its name and its environment.")
+        return Reply(200, self._state.claims.revoke(lock))
+
+    def _list(self, call: Call) -> Reply:
+        refuse_unknown(call.query, ("name", "environment", "limit", "cursor", "consistency"))
+        choice_in(call.query, "consistency", ("linearizable", "stale"))
+        name, environment = one_in(call.query, "name"), choice_in(call.query, "environment", ENVIRONMENTS)
+        if name is not None:
+            valid_name(name, "name", "invalid_parameter")
+        limit, cursor = number_in(call.query, "limit", 1, 1_000, 100), one_in(call.query, "cursor") or ""
+        if not _CURSOR.fullmatch(cursor):
+            raise invalid("cursor", "must be the cursor of a response, unchanged", cursor, "invalid_parameter")
+        self._state.expire()
+        claims = self._state.claims
+        matching = [lock for lock in sorted(claims.queues) if name in (None, lock[0]) and environment in (None, lock[1])]
+        rest = [lock for lock in matching if lock > tuple(cursor.split("."))]
+        following = ".".join(rest[limit - 1]) if len(rest) > limit else None
+        return Reply(200, {"locks": list(map(claims.lock_record, rest[:limit])), "total": len(matching), "next": following})
+
+    def _existing(self, name: str, claim_id: str) -> Claim:
+        _check_key(name, claim_id)
+        self._state.expire()
+        claim = self._state.claims.find(name, claim_id)
+        if claim is None:
+            raise Rejection(404, "not_found", f"This claim on the lock '{name}' has ended. Claim the lock again.")
+        return claim
+
+
+def _check_key(name: str, claim_id: str) -> None:
+    valid_name(name)
+    if not _CLAIM_ID.fullmatch(claim_id):
+        raise invalid("claim_id", "must be a random text of 16 to 64 letters, digits, hyphens or underscores, such as a UUID")
+
+
+def _body(call: Call, known: Sequence[str]) -> Record:
+    refuse_unknown(call.query, ())
+    body = call.json({})
+    if not isinstance(body, dict):
+        raise Rejection(400, "validation_error", "The request body must be a JSON object.")
+    for name in body:
+        if name not in known:
+            raise invalid(name, "is not a known field; omit it")
+    if body.get("environment", "staging") not in ENVIRONMENTS:
+        raise invalid("environment", f"must be one of {', '.join(ENVIRONMENTS)}", body["environment"])
+    return body

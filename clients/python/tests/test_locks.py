@@ -1,0 +1,229 @@
+"""Locks and leaders: the shared cases at the test registry, and the failures that only a scripted member can show."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import subprocess
+import sys
+import threading
+import time
+import unittest
+from typing import Any, List, Optional
+
+import support
+from support.fake_registry import FakeRegistry
+from support.forking import in_forked_child
+from support.lock_cases import INTERFACES, Base, Work, soon
+from support.scripted_server import Behaviour, Received, ScriptedServer, StaySilent, refuse, unused_url
+
+from chora_manifest_client import LockLostError, ManifestClient, ManifestError, Term, UnavailableError, ValidationError
+from chora_manifest_client.environment import Environment
+from chora_manifest_client.locks.grant import Grant
+from chora_manifest_client.testing import TestRegistry
+
+
+class AtTheTestRegistry(Base.LockCases):
+    def setUp(self) -> None:
+        self.registry = TestRegistry()
+        self.addCleanup(self.registry.stop)
+        self.urls = [self.registry.url]
+        super().setUp()
+
+    def test_a_waiting_claim_that_has_ended_claims_again(self) -> None:
+        holder = self.client().lock(self.name, ttl=600).acquire()
+        waiter = self.client().lock(self.name, ttl=60, owner="b")
+        threading.Thread(target=waiter.acquire, daemon=True).start()
+        soon(self.waiting)
+        self.registry.advance(61)
+        soon(self.waiting)
+        holder.release()
+        soon(lambda: waiter.held)
+
+    def test_a_holder_learns_that_its_lease_has_ended(self) -> None:
+        with self.assertRaisesRegex(LockLostError, "lease has ended"), self.operator.lock(self.name, ttl=60) as lock:
+            self.registry.advance(61)
+            soon(lambda: not lock.held)
+
+    def test_an_outage_does_not_count_against_a_claim(self) -> None:
+        self.operator.lock(self.name, ttl=30).acquire()
+        with self.registry.outage():
+            self.registry.advance(31)
+        self.assertEqual(len(self.client().list_locks()), 1)
+
+    def test_a_handover_that_is_not_confirmed_ends_after_unhealthy_after(self) -> None:
+        for label, seconds in (("a", 20), ("b", 50)):
+            more: Any = {"candidate": True, "confirms_handover": True, "ttl": {"unhealthy_after": seconds}}
+            self.operator.register(self.name, "1.0.0", INTERFACES, instance_id=label, **more)
+        self.operator.set_maintenance(self.name, "a", draining=True)
+        self.assertEqual(self.leaders(), [])
+        self.registry.advance(21)
+        self.assertEqual(self.leaders(), ["b"])
+
+    def test_an_exception_of_the_block_is_not_replaced_by_the_loss(self) -> None:
+        with self.assertRaises(KeyError), self.operator.lock(self.name) as lock:
+            self.operator.revoke_lock(self.name)
+            soon(lambda: not lock.held)
+            raise KeyError()
+
+    def test_closing_ends_a_wait(self) -> None:
+        self.operator.lock(self.name).acquire()
+        client = self.client()
+
+        def close_when_waiting() -> None:
+            soon(self.waiting)
+            client.close()
+
+        threading.Thread(target=close_when_waiting).start()
+        with self.assertRaisesRegex(ManifestError, "client_closed"), client.lock(self.name):
+            self.fail("the lock is taken")
+        soon(lambda: not self.waiting())
+
+    def test_a_program_that_ends_releases(self) -> None:
+        program = f"from chora_manifest_client import *; ManifestClient({self.urls}).lock('job').acquire()"
+        subprocess.run([sys.executable, "-c", program], check=True, cwd=support.PROJECT / "src", timeout=30)
+        self.assertEqual(self.operator.list_locks(), [])
+
+    @unittest.skipUnless(hasattr(os, "fork"), "needs fork")
+    def test_a_forked_child_neither_holds_nor_releases(self) -> None:
+        leader = self.candidate("a", lead=Work("a", self.log))
+        soon(lambda: leader.is_leader)
+
+        def child() -> None:
+            assert not lock.held and not leader.is_leader and not leader.resign()
+            lock.__exit__(None, None, None)
+            self.stack.close()
+
+        with self.operator.lock(self.name) as lock:
+            self.assertEqual(in_forked_child(child), 0)
+            self.assertEqual((len(self.operator.list_locks()), self.leaders(), leader.is_leader), (1, ["a"], True))
+
+    @unittest.skipIf(sys.version_info < (3, 11), "this Python does not count cancellations")
+    def test_a_cancellation_by_the_program_survives_a_loss_at_the_same_time(self) -> None:
+        async def hold() -> None:
+            task: Any = asyncio.current_task()
+            async with self.operator.lock_async(self.name, on_lost=lambda _: task.cancel()):
+                await self.operator.revoke_lock_async(self.name)
+                await asyncio.sleep(30)
+
+        self.assertRaises(asyncio.CancelledError, asyncio.run, hold())
+
+    def test_a_lead_that_fails_makes_room_for_another_candidate(self) -> None:
+        def fail(_: Term) -> None:
+            raise KeyError()
+
+        with self.assertLogs("chora_manifest_client", "ERROR"):
+            self.candidate("a", lead=fail)
+            second = self.candidate("b")
+            soon(lambda: second.is_leader)
+
+    def test_an_instance_stays_the_leader_after_its_lead_has_returned(self) -> None:
+        terms: List[Term] = []
+        self.candidate("a", lead=terms.append)
+        soon(lambda: terms)
+        self.candidate("b")
+        self.assertEqual((self.leaders(), [term.held for term in terms]), (["a"], [True]))
+
+    def test_a_lead_that_cannot_run_is_rejected_before_anything_is_registered(self) -> None:
+        async def lead(_: Term) -> None:
+            pass
+
+        wrong: List[Any] = [{"lead": print}, {"lead": lead, "candidate": True}, {"lead": 3, "candidate": True}]
+        for more in wrong:
+            with self.assertRaises(ValidationError) as caught:
+                self.operator.registered(self.name, "1.0.0", INTERFACES, **more)
+            self.assertEqual(caught.exception.field, "lead")
+
+
+class Deadline(unittest.TestCase):
+    def test_counts_from_the_sending_and_a_late_response_revives_nothing(self) -> None:
+        now = [0.0]
+        grant = Grant("the lock", 7, 10, 0, lambda: now[0])
+        now[0] = 7
+        grant.extend(sent_at=3)
+        now[0] = 10.9
+        self.assertTrue(grant.held)
+        now[0] = 11
+        grant.extend(sent_at=10)
+        self.assertFalse(grant.held)
+
+
+class WithFailingMembers(unittest.TestCase):
+    def setUp(self) -> None:
+        self.registry = FakeRegistry(heartbeat_interval=10)
+        self.addCleanup(self.registry.stop)
+        self.skipped_seconds = 0.0
+
+    def client(self, *more_urls: str) -> ManifestClient:
+        # With this chance, the client tries the members in the given order.
+        environment = Environment(monotonic=lambda: time.monotonic() + self.skipped_seconds, random=lambda: 0.999)
+        client = ManifestClient([self.registry.url, *more_urls], environment=environment)
+        self.addCleanup(client.close)
+        return client
+
+    def test_a_holder_counts_from_the_time_at_which_it_sent_the_request(self) -> None:
+        def delay(request: Received) -> None:
+            self.skipped_seconds = max(self.skipped_seconds, 20)
+
+        client = self.client()
+        client._calls.timeout_seconds = 600
+        self.registry.instead = delay
+        lock = client.lock("job", ttl=100).acquire()
+        self.registry.instead = lambda _: StaySilent()
+        self.skipped_seconds = 75
+        self.assertTrue(lock.held)
+        self.skipped_seconds = 80
+        self.assertFalse(lock.held)
+        self.registry.instead = None
+
+    def test_a_paused_leader_knows_at_once_that_its_term_is_over_and_leads_again_after_a_heartbeat(self) -> None:
+        log: List[str] = []
+        with self.client().registered("job", "1.0.0", INTERFACES, candidate=True, lead=Work("a", log)) as instance:
+            soon(lambda: log)
+            self.registry.instead = lambda _: refuse(503, "service_unavailable")
+            self.skipped_seconds = 24
+            self.assertFalse(instance.is_leader)
+            self.registry.instead = None
+            soon(lambda: len(log) == 4)
+            self.assertEqual(log, ["a begins", "a is told", "a ends", "a begins"])
+
+    def test_renewals_move_to_another_member_in_time_and_a_holder_without_members_gives_up_first(self) -> None:
+        renewed: List[str] = []
+        is_down = threading.Event()
+
+        def respond(request: Received) -> Behaviour:
+            if is_down.is_set():
+                return StaySilent()
+            renewed.append(request.path.split("/")[2] if request.path.endswith("/heartbeat") else "")
+            return self.registry.api.respond(request.method, request.path, request.headers, request.body)
+
+        def hang(request: Received) -> Optional[Behaviour]:
+            return StaySilent()
+
+        with ScriptedServer(respond) as other:
+            lock = self.client(other.url).lock("job", ttl=2).acquire()
+            ttl = {"heartbeat_interval": 1.9, "unhealthy_after": 2}
+            log: List[str] = []
+            block = self.client(other.url).registered("job", "1.0.0", INTERFACES, ttl=ttl, candidate=True, lead=Work("a", log))
+            with block as leader:
+                soon(lambda: log)
+                self.registry.instead = hang
+                soon(lambda: renewed.count("locks") >= 2 and renewed.count("services") >= 2)
+                self.assertEqual((lock.held, log), (True, ["a begins"]))
+                is_down.set()
+                soon(lambda: not lock.held and not leader.is_leader)
+                is_down.clear()
+                self.registry.instead = None
+
+    def test_a_wait_without_members_ends_with_their_error(self) -> None:
+        with ManifestClient(unused_url(), retries=0) as client, self.assertRaises(UnavailableError):
+            client.lock("job", wait=0.05).acquire()
+
+    def test_a_member_without_locks_is_not_taken_for_a_claim_that_has_ended(self) -> None:
+        self.registry.instead = lambda _: refuse(404, "not_found", field="path")
+        with self.assertRaisesRegex(ManifestError, "not_found"):
+            self.client().lock("job").acquire()
+
+
+if __name__ == "__main__":
+    unittest.main()
