@@ -214,8 +214,11 @@ class Blocks(Base):
         self.assertEqual((self.registry.listed, self.registry.count("DELETE")), ({}, 1))
 
     def test_both_forms_take_the_same_arguments(self) -> None:
-        forms = [inspect.signature(form).parameters for form in (ManifestClient.registered, ManifestClient.registered_async)]
-        self.assertEqual(*forms)
+        for name in ("registered", "register", "lock"):
+            blocking, other = (inspect.signature(getattr(ManifestClient, form)) for form in (name, f"{name}_async"))
+            # The asynchronous form takes a coroutine function as `lead`.
+            expected = [str(each).replace("[Lead]", "[AsyncLead]") for each in blocking.parameters.values()]
+            self.assertEqual([str(each) for each in other.parameters.values()], expected)
 
     def test_the_asynchronous_form_does_the_same(self) -> None:
         async def main() -> None:

@@ -293,7 +293,11 @@ class State:
             record = self._listed(key, lease_id)
             own = {field: record[field] for field in ("name", "id", "version", "interfaces", "metadata")}
             updated = {**record, **_validated(_merged(own, changes), self.ttl), "ttl": record["ttl"]}
-            return record if updated == record else self._change("updated", updated)
+            if updated != record:
+                self._change("updated", updated)
+                # An instance that moves to another environment can become the leader there.
+                self._elect()
+            return self.instances[key]
 
     def set_maintenance(self, name: Any, instance_id: Any, changes: Record, reason: Any = None) -> Record:
         """Sets ``draining``, ``weight`` or both. Fields with their default are not in the record."""
