@@ -23,6 +23,7 @@ export { related } from '../model/dependencies.ts';
 export { type ErrorFacts, RegistryError } from '../model/errors.ts';
 export type { FigureHistory, LoadFigure } from '../model/figures.ts';
 export type { ChangesInInterval, HistoryPage, HistoryQuery, PastChange } from '../model/history.ts';
+export type { ClaimRecord, ClaimState, LockHolder, LockRecord, LockService } from '../model/locks/locks.ts';
 export type {
   FailedRegion,
   Overview,
@@ -87,8 +88,11 @@ export {
   type UnhealthyService,
   type WaitOptions,
 } from './discovery/waiting.ts';
+export type { LockOptions } from './locks/acquiring.ts';
+export { HeldLock } from './locks/held-lock.ts';
+export { LockLostError, LockNotAcquiredError } from './locks/lock-errors.ts';
 export type { MemberAddresses, ReadRequestOptions, RequestOptions } from './manifest-client.ts';
-export type { KeepOptions } from './registration/keep-options.ts';
+export type { KeepOptions, LeaderTerm } from './registration/keep-options.ts';
 export {
   KeptRegistration,
   type KeptState,

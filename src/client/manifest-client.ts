@@ -2,6 +2,7 @@ import type { Explanation, WhyQuery } from '../model/causes/explanation.ts';
 import type { DependencyGraph } from '../model/dependencies.ts';
 import { RegistryError } from '../model/errors.ts';
 import type { HistoryPage, HistoryQuery } from '../model/history.ts';
+import type { LockKey, LockRecord, LocksQuery } from '../model/locks/locks.ts';
 import type { Overview, SearchHit } from '../model/overview.ts';
 import { checkOnlyFilters, maxLimit } from '../model/queries/query-parameters.ts';
 import type {
@@ -35,6 +36,8 @@ import type { WatchCallOptions } from './calls/watches.ts';
 import { Rotation } from './discovery/rotation.ts';
 import { type FollowOptions, ServiceView } from './discovery/service-view.ts';
 import { findService, type Resolved, resolveServices, type WaitOptions, waitForServices } from './discovery/waiting.ts';
+import { ClientLocks, type LockOptions } from './locks/acquiring.ts';
+import type { HeldLock } from './locks/held-lock.ts';
 import { keepRegistered } from './registration/first-registration.ts';
 import { HeartbeatBatches } from './registration/heartbeat-batches.ts';
 import type { KeepOptions } from './registration/keep-options.ts';
@@ -43,6 +46,8 @@ import { checkRegistrationOptions } from './registration/misplaced-fields.ts';
 
 /** One member or several. A string can have several addresses, separated by commas. */
 export type MemberAddresses = string | URL | readonly (string | URL)[];
+
+type LockedWork<Result> = (lock: HeldLock) => Result;
 
 /** The options that every call accepts. */
 export interface RequestOptions {
@@ -70,8 +75,11 @@ export class ManifestClient {
   readonly calls: RegistryCalls;
   readonly #heartbeats: HeartbeatBatches;
   readonly #rotation: Rotation;
+  readonly #locks: ClientLocks;
   /** The registrations that this client keeps, by `name/id`. */
   readonly #kept = new Map<string, KeptRegistration>();
+  /** Resolves when a closed client has given back its locks and leaderships. */
+  #givenBack: Promise<unknown> | null = null;
 
   /** @internal */
   constructor(transport: Transport, members: MemberAddresses, settings: CallSettings) {
@@ -81,6 +89,7 @@ export class ManifestClient {
     this.calls = new RegistryCalls(transport, named, settings);
     this.#heartbeats = new HeartbeatBatches(this.calls);
     this.#rotation = new Rotation(this.calls.environment.random);
+    this.#locks = new ClientLocks(this.calls);
   }
 
   /**
@@ -264,10 +273,62 @@ export class ManifestClient {
     return waitForServices(this.calls, this.#rotation, names, options);
   }
 
-  /** Ends the connections; calls in progress fail. Instances that it keeps are not deregistered. */
+  /**
+   * Waits for a lock, runs `work` while this program holds the lock, and then releases it. `work` must stop when the signal of
+   * the lock is aborted.
+   * @returns the result of `work`
+   * @throws the errors of `acquireLock` and of `work`, or LockLostError if the lock was lost before `work` had ended
+   */
+  withLock<Result>(name: string, work: LockedWork<Result>): Promise<Awaited<Result>>;
+  withLock<Result>(name: string, options: LockOptions, work: LockedWork<Result>): Promise<Awaited<Result>>;
+  withLock<Result>(name: string, first: LockOptions | LockedWork<Result> = {}, work?: LockedWork<Result>): Promise<Awaited<Result>> {
+    if (typeof first === 'function' && work === undefined) return this.#locks.run(name, {}, first);
+    return this.#locks.run(name, first as LockOptions, work as LockedWork<Result>);
+  }
+
+  /**
+   * Waits for a lock, and renews it until you release it. Clients get a lock in the order in which they asked for it.
+   * @throws LockNotAcquiredError when `options.waitMs` is over, RegistryError, or the reason of `options.signal`
+   */
+  acquireLock(name: string, options: LockOptions = {}): Promise<HeldLock> {
+    return this.#locks.acquire(name, options);
+  }
+
+  /** Returns the locks that are held or waited for, sorted by name and environment. */
+  async locks(filter: Pick<LocksQuery, 'name' | 'environment'> = {}, options?: ReadRequestOptions): Promise<readonly LockRecord[]> {
+    const query = { ...filter };
+    const pages = pagesOf((cursor) => this.calls.locks.list({ ...query, cursor, limit: maxLimit }, options));
+    const all: LockRecord[] = [];
+    for await (const { locks } of pages) all.push(...locks);
+    return all;
+  }
+
+  /**
+   * Takes a lock from its holder. The next client gets it when the holder has stopped, or when the holder's ttl is over.
+   * @throws RegistryError `not_found` if nobody holds the lock
+   */
+  async revokeLock(name: string, { environment, ...options }: RequestOptions & Pick<LockKey, 'environment'> = {}): Promise<LockRecord> {
+    return this.calls.locks.revoke({ name, environment }, options);
+  }
+
+  /**
+   * Ends the connections; calls in progress fail. Instances that it keeps are not deregistered. Locks and leaderships are
+   * given back in the background, each when its work has stopped. `await using` also waits for that.
+   */
   close(): void {
-    for (const kept of this.#kept.values()) void kept.stop({ deregister: false });
-    this.calls.close();
+    if (this.calls.closing.aborted) return;
+    const kept = [...this.#kept.values()];
+    const candidates = kept.filter(({ isCandidate }) => isCandidate);
+    for (const each of kept) void each.stop({ deregister: false });
+    const releases = this.#locks.close();
+    if (releases || candidates.length > 0) this.#givenBack = Promise.all([releases, ...candidates.map((each) => each.stop())]);
+    if (this.#givenBack) this.calls.closeAfter(this.#givenBack);
+    else this.calls.close();
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.close();
+    await this.#givenBack;
   }
 
   [Symbol.dispose](): void {

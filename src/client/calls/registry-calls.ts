@@ -159,6 +159,11 @@ export class RegistryCalls implements RegistryService, ClusterService {
     return this.#attempts.call(options, write, (member, attempt) => member.heartbeat(target, attempt));
   }
 
+  /** Works like `heartbeat`, but does not wait for other requests, because a late one costs the leadership. @internal */
+  leaderHeartbeat(target: HeartbeatTarget, options: CallOptions): Promise<HeartbeatResult> {
+    return this.#attempts.call(options, heartbeats, (member, attempt) => member.heartbeat(target, attempt));
+  }
+
   heartbeats(targets: readonly unknown[], options: CallOptions = {}): Promise<HeartbeatsResult> {
     return this.#attempts.call(options, heartbeats, (member, attempt) => member.heartbeats(targets, attempt));
   }

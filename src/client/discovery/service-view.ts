@@ -10,6 +10,7 @@ import type { RegistryCalls } from '../calls/registry-calls.ts';
 import { progressMs, silenceMs } from '../calls/watches.ts';
 import { ChangeFeed, type ViewChange } from './change-feed.ts';
 import { InstanceTable } from './instance-table.ts';
+import { leaderAmong } from './leader.ts';
 import { Rotation } from './rotation.ts';
 
 const defaultKeepMs = 300_000;
@@ -214,6 +215,15 @@ export class ServiceView implements AsyncIterable<ViewChange>, Disposable {
    */
   pick(name: string, noFilter?: never): InstanceRecord | null {
     return this.#rotation.choose(this.get(name, noFilter));
+  }
+
+  /**
+   * Returns the elected leader of a service, or `null` if it has none. The view can be a moment behind the registry.
+   * @param environment is needed if the view has candidates of the service in several environments
+   * @throws the same errors as `get`
+   */
+  leader(name: string, environment?: string): InstanceRecord | null {
+    return leaderAmong(this.get(name), environment);
   }
 
   /**

@@ -6,6 +6,7 @@ import { Ending } from '../calls/ending.ts';
 import { sleep } from '../calls/environment.ts';
 import { askedMs } from '../calls/members.ts';
 import { warnOnce } from '../calls/warnings.ts';
+import { checkLead, confirmingHandover } from './candidacy.ts';
 import { HeartbeatSchedule } from './heartbeat-schedule.ts';
 import { type KeepOptions, reportFailure, reportRecovery } from './keep-options.ts';
 import { type Keeping, KeptRegistration } from './kept-registration.ts';
@@ -33,7 +34,8 @@ export async function keepRegistered(
     });
   }
   const { calls } = keeping;
-  const body = withId(registration, calls.environment);
+  const body = confirmingHandover(withId(registration, calls.environment));
+  checkLead(Object(body), options);
   const schedule = new HeartbeatSchedule(calls.environment.random);
   const idempotencyKey = newIdempotencyKey(calls.environment);
   /** The instance to deregister if the signal is aborted. A registration without a response may have listed it. */

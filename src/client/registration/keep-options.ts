@@ -9,7 +9,21 @@ const alarmingFailures = 3;
 /** The client does not wait for a hook. If a hook throws or rejects, the error becomes a warning of the process. */
 type Hook<Arguments extends readonly unknown[]> = (...facts: Arguments) => unknown;
 
+/** One period in which an instance is the leader. */
+export interface LeaderTerm {
+  /** This signal is aborted when the instance must stop acting as the leader. */
+  readonly signal: AbortSignal;
+  /** Each term of any instance has a greater token than the terms before it. */
+  readonly fencingToken: number;
+}
+
 export interface KeepOptions {
+  /**
+   * This is called each time that an instance with `candidate: true` becomes the leader. Do the leader's work in it, and
+   * return when the signal is aborted. The next leader begins after it has returned, but waits at most `unhealthy_after`.
+   * If it returns earlier, the instance stays the leader. If it fails, the instance steps down.
+   */
+  readonly lead?: ((term: LeaderTerm) => unknown) | undefined;
   /**
    * Milliseconds between heartbeats. It has an effect only if it is shorter than the interval that the registry asks
    * for.

@@ -16,6 +16,7 @@ import { onAbort } from '../calls/ending.ts';
 import { jsonCopy } from '../calls/json-copy.ts';
 import type { RegistryCalls } from '../calls/registry-calls.ts';
 import { warnOnce } from '../calls/warnings.ts';
+import { Candidacy, confirmingHandover } from './candidacy.ts';
 import { HeartbeatSchedule } from './heartbeat-schedule.ts';
 import {
   callHook,
@@ -85,6 +86,8 @@ export class KeptRegistration implements AsyncDisposable {
   readonly #schedule: HeartbeatSchedule;
   #body: Body;
   #result: RegistrationResult;
+  /** This field is `null` unless the instance is or was a candidate. */
+  #candidacy: Candidacy | null = null;
   #isStopped = false;
   #isSuperseded = false;
   #cancelTimer = () => {};
@@ -113,7 +116,17 @@ export class KeptRegistration implements AsyncDisposable {
     this.#body = body;
     this.#result = result;
     this.#beatAfter(this.#schedule.firstMs(this.intervalMs));
+    this.#beginCandidacy();
     this.#removeStopNow = onAbort(options.signal, () => void this.stop());
+  }
+
+  #beginCandidacy(): void {
+    if (this.#body.candidate !== true || this.#isStopped) return;
+    const { name, id } = this;
+    const ttlMs = () => this.#result.heartbeat_timeout * 1_000;
+    const beatNow = () => this.#beatAfter(0);
+    this.#candidacy ??= new Candidacy(this.#keeping.calls, { name, id, ttlMs, beatNow }, this.#options.lead);
+    beatNow();
   }
 
   #beatAfter(delayMs: number): void {
@@ -136,6 +149,21 @@ export class KeptRegistration implements AsyncDisposable {
   /** Fencing token: grows with each registration of the instance. */
   get leaseId(): number {
     return this.#result.lease_id;
+  }
+
+  /** @internal */
+  get isCandidate(): boolean {
+    return this.#candidacy !== null;
+  }
+
+  /** Whether this candidate may act as the leader now. The value is also right directly after a pause of the process. */
+  get isLeader(): boolean {
+    return this.leaderToken !== null;
+  }
+
+  /** The fencing token of the current term, or `null` if the instance is not the leader. */
+  get leaderToken(): number | null {
+    return this.#candidacy?.token ?? null;
   }
 
   /** The response to the latest registration. */
@@ -214,12 +242,13 @@ export class KeptRegistration implements AsyncDisposable {
    * @internal
    */
   async replace(registration: RegistrationBody, options: CallOptions | undefined): Promise<RegistrationResult> {
-    const body = withId(registration, this.#environment);
+    const body = confirmingHandover(withId(registration, this.#environment));
     return this.#inTurn(async () => {
       // Nothing is sent then, so it must not count as a registration without response.
       options?.signal?.throwIfAborted();
       const { intervalMs } = this;
       const result = await this.#register(body, options);
+      this.#beginCandidacy();
       // The new lease could expire before the heartbeat that is planned.
       if (this.intervalMs < intervalMs && !this.#isStopped) this.#beatAfter(0);
       return result;
@@ -266,7 +295,7 @@ export class KeptRegistration implements AsyncDisposable {
 
   /**
    * Ends the heartbeats and deregisters the instance. It never throws, and may be called more than once. It waits for
-   * the registrations and updates in progress, and then takes at most 3 s. An instance that now belongs to another
+   * the registrations and updates in progress and for `lead`, and then takes at most 3 s. An instance that now belongs to another
    * process stays.
    */
   stop({ deregister = true, reason }: StopOptions = {}): Promise<StopReport> {
@@ -288,6 +317,7 @@ export class KeptRegistration implements AsyncDisposable {
     return this.#inTurn(async () => {
       // Nothing is sent then, so the heartbeats must continue.
       options?.signal?.throwIfAborted();
+      if (hasLatestLease && this.#candidacy) await this.#candidacy.suspend();
       try {
         // The instance may have got a new lease while this call waited for its turn.
         const { calls } = this.#keeping;
@@ -300,6 +330,7 @@ export class KeptRegistration implements AsyncDisposable {
         const isGone = isLost(error) || (hasLatestLease && isMismatch(error));
         const isRejected = error instanceof RegistryError && !error.retryable && !isGone;
         if (!isRejected) this.letGo();
+        else this.#candidacy?.resume();
         throw error;
       }
     });
@@ -315,6 +346,12 @@ export class KeptRegistration implements AsyncDisposable {
    * @internal
    */
   letGo(): void {
+    const candidacy = this.#isStopped ? null : this.#candidacy;
+    this.#endHeartbeats();
+    void candidacy?.close().then(() => candidacy.resignAll());
+  }
+
+  #endHeartbeats(): void {
     if (this.#isStopped) return;
     this.#isStopped = true;
     this.#cancelTimer();
@@ -324,9 +361,15 @@ export class KeptRegistration implements AsyncDisposable {
 
   async #stop(deregister: boolean, reason: string | undefined): Promise<StopReport> {
     const wasStopped = this.#isStopped;
-    this.letGo();
-    await this.#lastWrite;
+    this.#endHeartbeats();
+    await Promise.all([this.#lastWrite, this.#candidacy?.close()]);
     if (wasStopped) return { outcome: 'not_listed', error: null };
+    const report = await this.#leave(deregister, reason);
+    if (report.outcome !== 'failed') await this.#candidacy?.resignAll();
+    return report;
+  }
+
+  async #leave(deregister: boolean, reason: string | undefined): Promise<StopReport> {
     if (this.#isSuperseded && this.#unconfirmed === null) return { outcome: 'superseded', error: null };
     if (!deregister) return { outcome: 'left', error: null };
     try {
@@ -348,14 +391,18 @@ export class KeptRegistration implements AsyncDisposable {
     } catch (error) {
       this.#noteFailure(error);
     }
-    if (!this.#isStopped) this.#beatAfter(this.#schedule.nextMs(this.intervalMs, this.#failuresInARow));
+    if (this.#isStopped) return;
+    const usualMs = this.#schedule.nextMs(this.intervalMs, this.#failuresInARow);
+    const leaderMs = this.#isSuperseded ? undefined : this.#candidacy?.nextBeatMs(this.#failuresInARow > 0);
+    this.#beatAfter(Math.min(usualMs, leaderMs ?? usualMs));
   }
 
   async #renew(): Promise<void> {
     const { leaseId } = this;
     try {
       const limitMs = Math.min(this.#keeping.calls.timeoutMs, Math.max(leastBeatMs, this.intervalMs));
-      await this.#keeping.renew({ name: this.name, id: this.id, lease_id: leaseId }, limitMs);
+      const target = { name: this.name, id: this.id, lease_id: leaseId };
+      await (this.#candidacy?.heartbeat(target) ?? this.#keeping.renew(target, limitMs));
       // A restored backup can have this lease, but not its updates.
       if (this.#updatedIn === null || this.#updatedIn === this.#keeping.calls.clusterChanges) return;
     } catch (error) {

@@ -1,0 +1,247 @@
+import { RegistryError } from '../../model/errors.ts';
+import type { HeartbeatTarget, RegistrationBody, WatchEvent } from '../../model/records.ts';
+import { isLost, isMismatch } from '../calls/call-errors.ts';
+import { sleep } from '../calls/environment.ts';
+import type { RegistryCalls } from '../calls/registry-calls.ts';
+import { warn } from '../calls/warnings.ts';
+import { renewalShare, renewalTimeoutMs, retryMs, Tenure } from '../locks/tenure.ts';
+import { type KeepOptions, labelOf } from './keep-options.ts';
+
+/** The pause before the candidate opens its watch again. Its heartbeats report a change meanwhile. */
+const watchAgainMs = 2_000;
+
+/** The pause after `lead` has failed. Without it, the only candidate would fail and be elected again in a tight loop. */
+const failurePauseMs = 1_000;
+
+/** The time limit of a resignation. If it fails, the next heartbeat that succeeds leads to another attempt. */
+const maxResignMs = 3_000;
+
+/** What a candidacy needs of the registration that it belongs to. */
+export interface Candidate {
+  readonly name: string;
+  readonly id: string;
+  /** Returns the instance's `unhealthy_after` in milliseconds. */
+  ttlMs(): number;
+  /** Asks for a heartbeat at once. */
+  beatNow(): void;
+}
+
+/** Makes the next leader wait until this client has confirmed that it has stopped, unless the program has opted out. */
+export function confirmingHandover<Body extends RegistrationBody>(body: Body): Body {
+  return body?.candidate === true ? { ...body, confirms_handover: body.confirms_handover ?? true } : body;
+}
+
+/** @throws RegistryError `invalid_parameter` if `lead` would never be called */
+export function checkLead({ candidate }: RegistrationBody, { lead }: KeepOptions): void {
+  if (lead === undefined || (typeof lead === 'function' && candidate === true)) return;
+  const message = 'The option "lead" must be a function, and needs "candidate: true" in the registration.';
+  throw new RegistryError('invalid_parameter', message, { field: 'lead' });
+}
+
+/**
+ * Follows whether a kept instance is the leader, and runs the program's `lead` function while it is.
+ *
+ * Only the response to a heartbeat begins or extends a term. The watch can only end a term, or ask for a heartbeat. Each
+ * term ends with a resignation, which is sent when the work has stopped. Heartbeats and resignations are sent one after
+ * another, so no response can bring back a token that was given up.
+ */
+export class Candidacy {
+  readonly #calls: RegistryCalls;
+  readonly #candidate: Candidate;
+  readonly #lead: KeepOptions['lead'];
+  readonly #closing = new AbortController();
+  #term: { readonly token: number; readonly tenure: Tenure } | null = null;
+  /** Resolves when `lead` has returned; `null` while it does not run. */
+  #work: Promise<void> | null = null;
+  /** The tokens that this client has given up, and whose resignation no member has confirmed yet. */
+  readonly #givenUp = new Set<number>();
+  /** The tokens that the registry has granted, but with which no term has begun. */
+  readonly #unused = new Set<number>();
+  /** The token in the latest event of the watch. */
+  #watchedToken: number | undefined;
+  #lastRequest: Promise<unknown> = Promise.resolve();
+  #isBeatDue = true;
+  #isSuspended = false;
+
+  constructor(calls: RegistryCalls, candidate: Candidate, lead: KeepOptions['lead']) {
+    this.#calls = calls;
+    this.#candidate = candidate;
+    this.#lead = lead;
+    void this.#keepWatching();
+  }
+
+  /** The fencing token, or `null` if the program may not act as the leader now. */
+  get token(): number | null {
+    const term = this.#term;
+    return term?.tenure.isHeld ? term.token : null;
+  }
+
+  /** Returns the longest time that the next heartbeat may wait. */
+  nextBeatMs(hasFailed: boolean): number {
+    if (this.#isBeatDue) return 0;
+    if (this.#term === null) return Number.POSITIVE_INFINITY;
+    const { ttlMs, ageMs } = this.#term.tenure;
+    return hasFailed ? retryMs(ttlMs, this.#calls.environment) : Math.max(0, ttlMs * renewalShare - ageMs);
+  }
+
+  /** Sends a single heartbeat, because the response to a batch has no tokens. @throws RegistryError */
+  heartbeat(target: HeartbeatTarget): Promise<void> {
+    const ttlMs = this.#candidate.ttlMs();
+    const options = { timeoutMs: renewalTimeoutMs(ttlMs, this.#calls.timeoutMs), signal: this.#closing.signal };
+    this.#isBeatDue = false;
+    return this.#inTurn(async () => {
+      // The response says nothing about a grant that the watch reports while the heartbeat is on its way.
+      const granted = [...this.#unused];
+      const sentAtMs = this.#calls.environment.monotonicMs();
+      try {
+        const { leader_token: token } = await this.#calls.leaderHeartbeat(target, options);
+        this.#giveUpOthers(token, granted);
+        if (token !== undefined) this.#hold(token, ttlMs, sentAtMs);
+      } catch (error) {
+        if (isLost(error) || isMismatch(error)) this.#giveUpOthers(undefined, granted);
+        throw error;
+      }
+    });
+  }
+
+  /**
+   * Ends the term, begins no other, and waits for `lead` to return. The wait ends after `unhealthy_after`, when the registry
+   * no longer waits either. So a `lead` that itself waits for `stop` cannot block for ever.
+   */
+  async suspend(): Promise<void> {
+    this.#isSuspended = true;
+    this.#term?.tenure.end();
+    if (this.#work === null) return;
+    const returned = new AbortController();
+    void this.#work.then(() => returned.abort());
+    await sleep(this.#calls.environment, this.#candidate.ttlMs(), returned.signal);
+  }
+
+  /** Continues after `suspend`. */
+  resume(): void {
+    this.#isSuspended = this.#closing.signal.aborted;
+    this.#askForBeat();
+  }
+
+  /** Ends the watch and the heartbeats, and waits for `lead` like `suspend`. */
+  close(): Promise<void> {
+    this.#closing.abort();
+    return this.suspend();
+  }
+
+  /** Gives up all tokens after `close`. Never rejects. */
+  resignAll(): Promise<void> {
+    for (const token of this.#unused) this.#givenUp.add(token);
+    return this.#inTurn(() => this.#resign());
+  }
+
+  #inTurn(request: () => Promise<void>): Promise<void> {
+    const sent = this.#lastRequest.then(request);
+    this.#lastRequest = sent.catch(() => {});
+    return sent;
+  }
+
+  #askForBeat(): void {
+    if (this.#closing.signal.aborted) return;
+    this.#isBeatDue = true;
+    this.#candidate.beatNow();
+  }
+
+  #giveUpOthers(token: number | undefined, granted: readonly number[]): void {
+    if (this.#term?.token !== token) this.#term?.tenure.lose('the registry has ended it');
+    for (const other of granted) if (other !== token && this.#unused.delete(other)) this.#givenUp.add(other);
+    this.#confirmHandover();
+  }
+
+  #hold(token: number, ttlMs: number, sentAtMs: number): void {
+    if (this.#givenUp.has(token)) return;
+    if (this.#term) {
+      this.#term.tenure.renewed(sentAtMs);
+      return;
+    }
+    this.#unused.add(token);
+    if (this.#isSuspended || this.#work) return;
+    const subject = `The leadership of ${labelOf(this.#candidate)}`;
+    const tenure = new Tenure(subject, ttlMs, sentAtMs, this.#calls.environment);
+    if (tenure.isHeld) this.#begin(token, tenure);
+    else this.#askForBeat();
+  }
+
+  #begin(token: number, tenure: Tenure): void {
+    this.#unused.delete(token);
+    this.#term = { token, tenure };
+    tenure.signal.addEventListener('abort', () => {
+      this.#term = null;
+      this.#givenUp.add(token);
+      this.#confirmHandover();
+    });
+    if (this.#lead === undefined) return;
+    this.#work = this.#run(token, tenure).then(() => {
+      this.#work = null;
+      this.#confirmHandover();
+      if (this.#unused.size > 0) this.#askForBeat();
+    });
+  }
+
+  /** Never rejects. */
+  async #run(fencingToken: number, tenure: Tenure): Promise<void> {
+    const { signal } = tenure;
+    // `lead` may call `stop` at once, which must find `#work` set.
+    await Promise.resolve();
+    try {
+      if (tenure.isHeld) await this.#lead?.({ signal, fencingToken });
+    } catch (error) {
+      if (signal.aborted && (error === signal.reason || Object(error).name === 'AbortError')) return;
+      const reason = error instanceof Error ? (error.stack ?? error.message) : String(error);
+      warn(`"lead" of ${labelOf(this.#candidate)} failed, so it steps down: ${reason}`, 'ManifestHookWarning');
+      if (signal.aborted) return;
+      tenure.end();
+      await sleep(this.#calls.environment, failurePauseMs, this.#closing.signal);
+    }
+  }
+
+  /** A registration that stops sends its deregistration first, so that it is not elected once more. */
+  #confirmHandover(): void {
+    if (this.#givenUp.size > 0 && !this.#isSuspended) void this.#inTurn(() => this.#resign());
+  }
+
+  async #resign(): Promise<void> {
+    const { name, id } = this.#candidate;
+    const timeoutMs = Math.min(maxResignMs, renewalTimeoutMs(this.#candidate.ttlMs(), this.#calls.timeoutMs));
+    for (const leader_token of this.#givenUp) {
+      if (this.#work) return;
+      try {
+        await this.#calls.resign({ name, id, leader_token }, { timeoutMs });
+      } catch {
+        return;
+      }
+      this.#givenUp.delete(leader_token);
+    }
+  }
+
+  /** Never rejects. */
+  async #keepWatching(): Promise<void> {
+    const { signal } = this.#closing;
+    const query = { services: [this.#candidate.name], instance_id: this.#candidate.id, initial: true };
+    while (!signal.aborted && !this.#calls.closing.aborted) {
+      try {
+        for await (const event of this.#calls.watch(query, { signal })) this.#take(event);
+      } catch {
+        // The heartbeats report a registry that cannot be reached.
+      }
+      await sleep(this.#calls.environment, watchAgainMs, signal);
+    }
+  }
+
+  #take(event: WatchEvent): void {
+    if (!('record' in event)) return;
+    const token = event.record.status === 'down' ? undefined : event.record.leader_token;
+    const before = this.#watchedToken;
+    this.#watchedToken = token;
+    if (token === this.#term?.token && this.#unused.size === 0) return;
+    // The watch can be behind the heartbeats, so an event proves a loss only after an event that had the term's token.
+    if (before === this.#term?.token && token !== before) this.#term?.tenure.lose('the registry has ended it');
+    if (token !== undefined && token !== before && token !== this.#term?.token) this.#unused.add(token);
+    this.#askForBeat();
+  }
+}
