@@ -21,6 +21,8 @@ const hints: readonly (readonly [guesses: readonly string[], hint: string])[] = 
   [['maint', 'maintenance'], 'to take an instance out of use, run: chora-manifest drain NAME ID'],
   [['log', 'logs', 'events'], 'to see past changes, run: chora-manifest history'],
   [['explain', 'diagnose', 'outage'], 'to explain an outage, run: chora-manifest why NAME'],
+  [['unlock', 'release', 'revoke'], 'to take a lock from its holder, run: chora-manifest locks revoke NAME'],
+  [['leader', 'leaders', 'elect'], 'to find the leaders of services, run: chora-manifest list --leader'],
   [['start', 'run', 'agent'], 'run "chora-manifest dev" for development, or "chora-manifest serve" for production'],
   [['login', 'acl'], 'create a token with "chora-manifest token create", and give it to commands with --token-file'],
   [['token revoke', 'token remove', 'token rm'], 'to revoke a token, run: chora-manifest token delete NAME'],

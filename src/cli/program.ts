@@ -36,6 +36,10 @@ const groups: Readonly<Record<string, Readonly<Record<string, () => Promise<AddC
     import: async () => (await import('./commands/instances/import.ts')).addImportCommand,
     mcp: async () => (await import('./commands/mcp.ts')).addMcpCommand,
   },
+  Locks: {
+    lock: async () => (await import('./commands/locks/lock.ts')).addLockCommand,
+    locks: async () => (await import('./commands/locks/locks.ts')).addLocksCommand,
+  },
   Cluster: {
     status: async () => (await import('./commands/cluster/status.ts')).addStatusCommand,
     doctor: async () => (await import('./commands/cluster/doctor.ts')).addDoctorCommand,

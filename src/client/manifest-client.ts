@@ -281,7 +281,11 @@ export class ManifestClient {
    */
   withLock<Result>(name: string, work: LockedWork<Result>): Promise<Awaited<Result>>;
   withLock<Result>(name: string, options: LockOptions, work: LockedWork<Result>): Promise<Awaited<Result>>;
-  withLock<Result>(name: string, first: LockOptions | LockedWork<Result> = {}, work?: LockedWork<Result>): Promise<Awaited<Result>> {
+  withLock<Result>(
+    name: string,
+    first: LockOptions | LockedWork<Result> = {},
+    work?: LockedWork<Result>,
+  ): Promise<Awaited<Result>> {
     if (typeof first === 'function' && work === undefined) return this.#locks.run(name, {}, first);
     return this.#locks.run(name, first as LockOptions, work as LockedWork<Result>);
   }
@@ -295,7 +299,10 @@ export class ManifestClient {
   }
 
   /** Returns the locks that are held or waited for, sorted by name and environment. */
-  async locks(filter: Pick<LocksQuery, 'name' | 'environment'> = {}, options?: ReadRequestOptions): Promise<readonly LockRecord[]> {
+  async locks(
+    filter: Pick<LocksQuery, 'name' | 'environment'> = {},
+    options?: ReadRequestOptions,
+  ): Promise<readonly LockRecord[]> {
     const query = { ...filter };
     const pages = pagesOf((cursor) => this.calls.locks.list({ ...query, cursor, limit: maxLimit }, options));
     const all: LockRecord[] = [];
@@ -307,7 +314,10 @@ export class ManifestClient {
    * Takes a lock from its holder. The next client gets it when the holder has stopped, or when the holder's ttl is over.
    * @throws RegistryError `not_found` if nobody holds the lock
    */
-  async revokeLock(name: string, { environment, ...options }: RequestOptions & Pick<LockKey, 'environment'> = {}): Promise<LockRecord> {
+  async revokeLock(
+    name: string,
+    { environment, ...options }: RequestOptions & Pick<LockKey, 'environment'> = {},
+  ): Promise<LockRecord> {
     return this.calls.locks.revoke({ name, environment }, options);
   }
 
@@ -321,7 +331,8 @@ export class ManifestClient {
     const candidates = kept.filter(({ isCandidate }) => isCandidate);
     for (const each of kept) void each.stop({ deregister: false });
     const releases = this.#locks.close();
-    if (releases || candidates.length > 0) this.#givenBack = Promise.all([releases, ...candidates.map((each) => each.stop())]);
+    if (releases || candidates.length > 0)
+      this.#givenBack = Promise.all([releases, ...candidates.map((each) => each.stop())]);
     if (this.#givenBack) this.calls.closeAfter(this.#givenBack);
     else this.calls.close();
   }

@@ -36,6 +36,8 @@ describe('help', () => {
       'graph',
       'import',
       'mcp',
+      'lock',
+      'locks',
       'status',
       'doctor',
       'serve',

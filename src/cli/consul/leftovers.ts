@@ -41,7 +41,7 @@ const kinds: readonly Kind[] = [
     title: 'sessions',
     paths: ['/v1/session/list'],
     names: namedBy('Name', 'ID'),
-    effect: 'Locks and leader elections do not work with Manifest.',
+    effect: 'Their programs create new sessions in Manifest. Move all programs that share a lock together.',
   },
   {
     title: 'prepared queries',

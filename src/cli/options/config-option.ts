@@ -25,7 +25,16 @@ export interface MemberCredentials {
  * These commands need a token that allows writes. `whoami` changes nothing, but it has to show the identity with which
  * the other commands write.
  */
-const writingCommands: readonly string[] = ['register', 'apply', 'update', 'drain', 'deregister', 'import', 'whoami'];
+const writingCommands: readonly string[] = [
+  'register',
+  'apply',
+  'update',
+  'drain',
+  'deregister',
+  'import',
+  'lock',
+  'whoami',
+];
 
 export const connectionHeading = 'Connection options:';
 
@@ -75,7 +84,8 @@ export async function useMemberOptions(command: Command): Promise<void> {
     ca: secrets.length > 0 ? (await import('./authorities.ts')).authoritiesWith(secrets) : undefined,
     token:
       own?.authTokens?.[0] ?? (secrets[0] && (await import('../../api/access/secrets.ts')).adminTokenOf(secrets[0])),
-    isForWrites: writingCommands.includes(command.name()),
+    isForWrites:
+      writingCommands.includes(command.name()) || (command.name() === 'locks' && command.args[0] === 'revoke'),
   };
   command.setOptionValue('ofMember', credentials);
 }

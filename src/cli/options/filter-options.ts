@@ -25,7 +25,9 @@ export function addFilterOptions(
   for (const filter of filters) {
     const { option, description, ...facts } = filterParameters[filter];
     const flags = `--${option.flag} <${option.value}>`;
-    if ('repeatable' in facts) command.option(flags, description, collect);
+    // The filter for leaders is a switch, because an optional value would take the name of a service that follows it.
+    if (filter === 'leader') command.option('--leader', 'only the elected leaders of services');
+    else if ('repeatable' in facts) command.option(flags, description, collect);
     else command.option(flags, description, once);
   }
   return command;

@@ -39,6 +39,7 @@ export interface RecordFlags extends PropertyFlags {
   readonly checkFailuresBeforeWarning?: string;
   readonly checkSuccessBeforePassing?: string;
   readonly permanent?: boolean;
+  readonly candidate?: boolean;
 }
 
 export function addMetadataOptions(command: Command): Command {
@@ -66,9 +67,9 @@ export function recordFrom(
     unhealthy_after: seconds(flags.unhealthyAfter, '--unhealthy-after'),
     remove_after: seconds(flags.removeAfter, '--remove-after'),
   });
-  const { id, permanent, file } = flags;
+  const { id, permanent, candidate, file } = flags;
   const checks = flags.check?.map(checkFrom);
-  const given = compact({ id, ...propertiesFrom(flags), ttl: unlessEmpty(ttl), checks, permanent });
+  const given = compact({ id, ...propertiesFrom(flags), ttl: unlessEmpty(ttl), checks, permanent, candidate });
   if (file !== undefined) {
     return withCheckOptions(mergePatch(recordIn(file, name, io), given) as Record<string, unknown>, flags);
   }

@@ -12,6 +12,8 @@ export const exitCodes = {
   unavailable: 4,
   unauthorized: 5,
   timedOut: 6,
+  notAcquired: 7,
+  lockLost: 8,
 } as const;
 
 export type ExitCode = (typeof exitCodes)[keyof typeof exitCodes];

@@ -69,11 +69,18 @@ const checksColumn: Column<InstanceRecord> = {
   value: (record) => checkProblem(record) || (record.checks ? 'passing' : ''),
 };
 
-/** The columns for `permanent` and for checks appear only if an instance has a value for them. */
+const electionColumn: Column<InstanceRecord> = {
+  title: 'ELECTION',
+  value: ({ leader, candidate }) => (leader ? 'leader' : candidate ? 'candidate' : ''),
+  colour: ({ leader }) => (leader ? 'bold' : null),
+};
+
+/** The columns for `permanent`, for candidates and for checks appear only if an instance has a value for them. */
 function columnsFor(records: readonly InstanceRecord[], isWide: boolean): readonly Column<InstanceRecord>[] {
   return [
     ...(isWide ? wideColumns : columns),
     ...(isWide && records.some(({ permanent }) => permanent) ? [permanentColumn] : []),
+    ...(records.some(({ candidate }) => candidate) ? [electionColumn] : []),
     ...(records.some(({ checks }) => checks) ? [checksColumn] : []),
   ];
 }

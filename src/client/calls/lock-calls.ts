@@ -8,10 +8,10 @@ import type {
   LocksQuery,
 } from '../../model/locks/locks.ts';
 import type { CallOptions, ReadOptions, ReadResponse } from '../../model/service.ts';
-import { checkClaim, checkLock, checkLocksQuery } from '../locks/lock-arguments.ts';
 import { newIdempotencyKey } from './arguments.ts';
 import { type Attempts, type Rules, read } from './attempts.ts';
 import { isMembersNotFound } from './call-errors.ts';
+import { checkClaim, checkLock, checkLocksQuery } from './lock-arguments.ts';
 
 /** A member ends a long poll a little late, so that many of them do not return at once. */
 const shareOfWait = 1.1;

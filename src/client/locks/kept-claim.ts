@@ -115,7 +115,8 @@ export class KeptClaim {
         const record = await this.#calls.locks.renew(this.#key, { timeoutMs, signal });
         this.#failure = null;
         // A late copy of the first request can create the claim again after it has ended. That is another grant.
-        if (tokenBefore !== undefined && record.state !== 'revoked' && record.fencing_token !== tokenBefore) this.#end();
+        if (tokenBefore !== undefined && record.state !== 'revoked' && record.fencing_token !== tokenBefore)
+          this.#end();
         else this.#take(record, sentAtMs);
       } catch (error) {
         if (!this.#isActive) return;

@@ -51,7 +51,8 @@ export class Tenure {
 
   /** This reads the clock, because the timer has not run yet directly after a pause of the process. */
   get isHeld(): boolean {
-    if (this.#leftMs <= 0) this.lose(`no renewal was acknowledged for ${Math.round(this.ttlMs * holdingShare) / 1_000} s`);
+    if (this.#leftMs <= 0)
+      this.lose(`no renewal was acknowledged for ${Math.round(this.ttlMs * holdingShare) / 1_000} s`);
     return !this.signal.aborted;
   }
 

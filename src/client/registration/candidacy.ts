@@ -20,6 +20,7 @@ const maxResignMs = 3_000;
 export interface Candidate {
   readonly name: string;
   readonly id: string;
+  leaseId(): number;
   /** Returns the instance's `unhealthy_after` in milliseconds. */
   ttlMs(): number;
   /** Asks for a heartbeat at once. */
@@ -120,7 +121,7 @@ export class Candidacy {
   /** Continues after `suspend`. */
   resume(): void {
     this.#isSuspended = this.#closing.signal.aborted;
-    this.#askForBeat();
+    this.askForBeat();
   }
 
   /** Ends the watch and the heartbeats, and waits for `lead` like `suspend`. */
@@ -141,7 +142,7 @@ export class Candidacy {
     return sent;
   }
 
-  #askForBeat(): void {
+  askForBeat(): void {
     if (this.#closing.signal.aborted) return;
     this.#isBeatDue = true;
     this.#candidate.beatNow();
@@ -164,7 +165,7 @@ export class Candidacy {
     const subject = `The leadership of ${labelOf(this.#candidate)}`;
     const tenure = new Tenure(subject, ttlMs, sentAtMs, this.#calls.environment);
     if (tenure.isHeld) this.#begin(token, tenure);
-    else this.#askForBeat();
+    else this.askForBeat();
   }
 
   #begin(token: number, tenure: Tenure): void {
@@ -179,7 +180,7 @@ export class Candidacy {
     this.#work = this.#run(token, tenure).then(() => {
       this.#work = null;
       this.#confirmHandover();
-      if (this.#unused.size > 0) this.#askForBeat();
+      if (this.#unused.size > 0) this.askForBeat();
     });
   }
 
@@ -235,13 +236,15 @@ export class Candidacy {
 
   #take(event: WatchEvent): void {
     if (!('record' in event)) return;
-    const token = event.record.status === 'down' ? undefined : event.record.leader_token;
+    const { status, lease_id, leader_token } = event.record;
+    // With another lease, the instance can belong to another process, whose token this client must never resign.
+    const token = status !== 'down' && lease_id === this.#candidate.leaseId() ? leader_token : undefined;
     const before = this.#watchedToken;
     this.#watchedToken = token;
     if (token === this.#term?.token && this.#unused.size === 0) return;
     // The watch can be behind the heartbeats, so an event proves a loss only after an event that had the term's token.
     if (before === this.#term?.token && token !== before) this.#term?.tenure.lose('the registry has ended it');
     if (token !== undefined && token !== before && token !== this.#term?.token) this.#unused.add(token);
-    this.#askForBeat();
+    this.askForBeat();
   }
 }

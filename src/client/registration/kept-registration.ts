@@ -122,11 +122,15 @@ export class KeptRegistration implements AsyncDisposable {
 
   #beginCandidacy(): void {
     if (this.#body.candidate !== true || this.#isStopped) return;
-    const { name, id } = this;
-    const ttlMs = () => this.#result.heartbeat_timeout * 1_000;
-    const beatNow = () => this.#beatAfter(0);
-    this.#candidacy ??= new Candidacy(this.#keeping.calls, { name, id, ttlMs, beatNow }, this.#options.lead);
-    beatNow();
+    const candidate = {
+      name: this.name,
+      id: this.id,
+      leaseId: () => this.leaseId,
+      ttlMs: () => this.#result.heartbeat_timeout * 1_000,
+      beatNow: () => this.#beatAfter(0),
+    };
+    this.#candidacy ??= new Candidacy(this.#keeping.calls, candidate, this.#options.lead);
+    this.#candidacy.askForBeat();
   }
 
   #beatAfter(delayMs: number): void {
@@ -426,6 +430,7 @@ export class KeptRegistration implements AsyncDisposable {
       this.#failuresInARow = 0;
       return;
     }
+    this.#beginCandidacy();
     warnOnce(this.#result);
     this.#reregistrations++;
     callHook(this, this.#options.onReregistered, this.#result);

@@ -1,4 +1,4 @@
-import { type ChildProcess, spawn } from 'node:child_process';
+import { type ChildProcess, type SpawnOptions, spawn } from 'node:child_process';
 import type { EventEmitter } from 'node:events';
 import { access, constants as modes, stat } from 'node:fs/promises';
 import { constants } from 'node:os';
@@ -74,6 +74,7 @@ export class ChildCommand {
   readonly #fromKeys: ReadonlySet<string>;
   readonly #stopSignals: ReadonlySet<string>;
   readonly #handlers = new Map<string, () => void>();
+  readonly #cancelling = new AbortController();
   #child: ChildProcess | null = null;
   #beforeStop = async () => {};
   #stoppedBy: string | null = null;
@@ -94,6 +95,16 @@ export class ChildCommand {
     }
   }
 
+  /** The id of the command's process; absent until it has started. */
+  get pid(): number | undefined {
+    return this.#child?.pid;
+  }
+
+  /** This signal is aborted if a signal arrives before the command has started. Its reason is the exit code to return. */
+  get cancelled(): AbortSignal {
+    return this.#cancelling.signal;
+  }
+
   /**
    * Runs the command until it ends.
    * @param beforeStop runs when a stop signal arrives; the signal is forwarded after its promise has resolved
@@ -103,6 +114,7 @@ export class ChildCommand {
     [program = '', ...args]: readonly string[],
     report: (text: string) => void,
     beforeStop: () => Promise<void>,
+    options: Pick<SpawnOptions, 'env' | 'detached'> = {},
   ): Promise<number> {
     // If a signal has already arrived, the command is not started.
     if (this.#stoppedBy !== null) return exitCodeOf(null, this.#stoppedBy);
@@ -113,7 +125,7 @@ export class ChildCommand {
     };
     let child: ChildProcess;
     try {
-      child = spawn(program, args, { stdio: 'inherit' });
+      child = spawn(program, args, { ...options, stdio: 'inherit' });
     } catch (error) {
       // `spawn` can throw at once, for example while the program is still being copied.
       return failed(error);
@@ -151,6 +163,7 @@ export class ChildCommand {
   async #forward(name: NodeJS.Signals): Promise<void> {
     if (this.#child === null) {
       this.#stoppedBy ??= name;
+      this.#cancelling.abort(exitCodeOf(null, name));
       return;
     }
     if (this.#stopSignals.has(name)) {

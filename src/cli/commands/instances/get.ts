@@ -1,13 +1,18 @@
 import type { Command } from 'commander';
 import { RegistryError } from '../../../model/errors.ts';
 import { addConnectionOptions, type ConnectionFlags, clientFor } from '../../options/connection-options.ts';
+import { addFilterOptions } from '../../options/filter-options.ts';
 import { nameAndIdOf } from '../../options/flag-values.ts';
 import type { CommandIo } from '../../terminal/command-io.ts';
 import { exitCodesHelp } from '../../terminal/exit-codes.ts';
 import { recordFormats, renderRecords } from '../../terminal/records.ts';
 
+interface GetFlags extends ConnectionFlags {
+  readonly leader?: boolean;
+}
+
 export function addGetCommand(program: Command, io: CommandIo): void {
-  addConnectionOptions(program.command('get'), recordFormats)
+  addConnectionOptions(addFilterOptions(program.command('get'), ['leader']), recordFormats)
     .argument('<NAME>', 'name of the service, or NAME/ID')
     .argument('[ID]', 'id of one instance')
     .summary('show the instances of one service')
@@ -18,21 +23,22 @@ export function addGetCommand(program: Command, io: CommandIo): void {
 Examples:
   $ chora-manifest get billing
   $ chora-manifest get billing billing-1 -o yaml
+  $ chora-manifest get billing --leader
 
   The address of an instance that is up, for a script; a draining instance is used only if no other instance is up:
   $ chora-manifest list billing --status up -o json | jq -r 'sort_by(.draining)[0].interfaces.REST // empty'
 ${exitCodesHelp}`,
     )
-    .action((name: string, id: string | undefined, flags: ConnectionFlags) => get(...nameAndIdOf(name, id), flags, io));
+    .action((name: string, id: string | undefined, flags: GetFlags) => get(...nameAndIdOf(name, id), flags, io));
 }
 
-async function get(name: string, id: string | undefined, flags: ConnectionFlags, io: CommandIo): Promise<void> {
+async function get(name: string, id: string | undefined, flags: GetFlags, io: CommandIo): Promise<void> {
   const client = await clientFor(flags);
-  const records = await client.getInstances(name, { instance_id: id });
+  const records = await client.getInstances(name, { instance_id: id, leader: flags.leader });
   if (records.length === 0) {
     const what =
       id === undefined ? `No instance of the service '${name}'` : `No instance '${id}' of the service '${name}'`;
-    throw new RegistryError('service_not_found', `${what} is registered.`);
+    throw new RegistryError('service_not_found', `${what} is ${flags.leader ? 'the leader' : 'registered'}.`);
   }
   io.write(await renderRecords(records, flags.output, io.colour, id === undefined ? records : records[0]));
 }

@@ -134,6 +134,7 @@ export function addRegisterCommand(program: Command, io: CommandIo, trailing: re
       '--permanent',
       'keep the instance until it is deregistered, even without heartbeats and while a check fails',
     )
+    .option('--candidate', 'take part in the election of the leader of this service and environment')
     .option(
       '--file <FILE>',
       'read the registration from a JSON file (- for standard input); other options replace its values',
@@ -197,7 +198,11 @@ async function register(
   // The cast is unchecked: the registry validates the registration, and its error names the invalid field.
   const registration = recordFrom(name, flags, io) as unknown as RegistrationBody;
   const stopSignal = stopSignalOf(flags);
-  if (flags.keepAlive) return runRegistered(flags, registration, command, readyAt, stopSignal, io);
+  if (flags.keepAlive) {
+    // This process cannot know when the service has stopped leading, so it must not confirm that to the next leader.
+    const kept = registration.candidate ? { ...registration, confirms_handover: false } : registration;
+    return runRegistered(flags, kept, command, readyAt, stopSignal, io);
+  }
   const client = await clientFor(flags);
   const result = await client.register(registration);
   io.write((await renderData(result, flags.output)) ?? `${result.id}\n`);

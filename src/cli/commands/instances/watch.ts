@@ -152,6 +152,7 @@ function describe(event: AnyWatchEvent, colour: boolean): string {
   if (event.type === 'registered' || event.type === 'current') {
     parts.push(printable(version), printable(interfacesIn(record.interfaces)));
   }
+  if (record.leader) parts.push('(leader)');
   if (matches === false) parts.push('(no longer matches)');
   const reason = reasonIn(event);
   if (reason) parts.push(printable(reason));

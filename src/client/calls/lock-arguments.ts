@@ -5,7 +5,7 @@
 
 import { RegistryError } from '../../model/errors.ts';
 import type { ClaimKey, ClaimRequest, ClaimWait, LockKey, LocksQuery } from '../../model/locks/locks.ts';
-import { checkText } from '../calls/arguments.ts';
+import { checkText } from './arguments.ts';
 
 type Field = keyof (ClaimRequest & ClaimWait & LocksQuery);
 
