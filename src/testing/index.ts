@@ -67,6 +67,7 @@ export async function startTestRegistry({ authToken }: TestRegistryOptions = {})
     registry,
     cluster,
     compat,
+    locks: member.locks,
     tokens: registry.tokens,
     audit: member.audit,
     authToken: authToken ?? null,

@@ -60,6 +60,8 @@ const runs: Readonly<Record<string, readonly [args: string, exitCode?: number]>>
   why: ['web'],
   search: ['invoices'],
   import: [`consul ${otherUrl}`],
+  lock: ['taken --no-wait -- true', 7],
+  locks: ['revoke free', 3],
   'member invite': ['--valid-minutes 1'],
   'member replace': ['nobody', 3],
   'member revoke': ['0123456789ab', 3],
@@ -96,6 +98,7 @@ describe.each([
     '%s needs only MANIFEST_CONFIG',
     async (name) => {
       await member.ask(adminToken, 'POST', '/v1/services', instanceOf('web'));
+      if (name === 'lock') await member.ask(adminToken, 'PUT', '/v1/locks/taken/claims/0123456789abcdef', {});
       const [args = '', exitCode = 0] = runs[name] ?? [];
       const signals = new EventEmitter();
       const { code, out, err } = await run(`${name} ${args}`.trim().split(' '), {
