@@ -117,6 +117,12 @@ test('watch.ts', async () => {
   expect(await output('watch.js')).toMatch(/^current: orchestrator-[0-9a-f]{8} is up\n$/);
 });
 
+test('lock.ts and leader.ts', async () => {
+  expect(await output('lock.js')).toMatch(/^writing the report with token \d+\nmigrating: true\n$/);
+  expect(await output('leader.js')).toMatch(/^true true$/m);
+  expect([await client.locks(), await client.getInstances('invoices')]).toEqual([[], []]);
+});
+
 test('settings.ts and testing.ts', async () => {
   expect(await output('settings.js')).toBe('');
   expect(await output('testing.js')).toMatch(/pass 1\b/);

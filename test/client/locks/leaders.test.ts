@@ -25,7 +25,12 @@ function bodyOf(name: string, id: string): RegistrationBody {
 }
 
 /** The candidate's `lead` returns when its signal is aborted and `stopped` has resolved. */
-async function candidate(client: ManifestClient, body: RegistrationBody, stopped?: Promise<void>, options?: KeepOptions) {
+async function candidate(
+  client: ManifestClient,
+  body: RegistrationBody,
+  stopped?: Promise<void>,
+  options?: KeepOptions,
+) {
   const terms: LeaderTerm[] = [];
   const lead = async (term: LeaderTerm) => {
     terms.push(term);
@@ -69,7 +74,8 @@ describe.each(protocols)('over %s', (protocol) => {
     const first = await candidate(client, bodyOf(name, 'a'), stopped.opened);
     const second = await candidate(other, bodyOf(name, 'b'));
     const { signal } = await first.term();
-    const ending = how === 'stop' ? first.kept.stop() : how === 'close' ? client.close() : client.deregister(first.kept);
+    const ending =
+      how === 'stop' ? first.kept.stop() : how === 'close' ? client.close() : client.deregister(first.kept);
     await aborted(signal);
     await registry.advance(1_000);
     expect(await leadersOf(other, name)).toEqual(['a']);

@@ -27,7 +27,9 @@ test('locks shows the holder and the queue, and revoke takes the lock', async ()
   await expect.poll(async () => (await chora('locks')).out, { timeout: 20_000 }).toMatch(new RegExp(`${table}$`));
   expect((await chora('locks migrate')).out).toContain('\nWaiting in staging:\n  1. second\n');
   expect(await chora('locks revoke migrate')).toMatchObject({ code: 3, err: expect.stringContaining('--environment') });
-  expect(await chora('locks revoke migrate --environment staging')).toMatchObject({ out: 'revoked migrate from first\n' });
+  expect(await chora('locks revoke migrate --environment staging')).toMatchObject({
+    out: 'revoked migrate from first\n',
+  });
   expect(JSON.parse((await chora('locks migrate -o json')).out)).toMatchObject([{ holder: { revoked: true } }]);
 });
 
@@ -40,7 +42,11 @@ test.each(['--no-wait', '--wait 0', '--wait 20ms'])('lock %s ends with 7 if the 
 test('a signal ends the wait, and takes the claim out of the queue', async () => {
   await using _lock = await client.acquireLock('busy');
   const signals = new EventEmitter();
-  const { code, err } = await chora('lock busy -- true', { signals, isTerminal: true, onError: () => signals.emit('SIGTERM') });
+  const { code, err } = await chora('lock busy -- true', {
+    signals,
+    isTerminal: true,
+    onError: () => signals.emit('SIGTERM'),
+  });
   expect([code, err]).toEqual([143, expect.stringContaining('waiting for the lock "busy"')]);
   expect(await client.locks({ name: 'busy' })).toMatchObject([{ waiting: 0 }]);
 });
@@ -67,8 +73,13 @@ test('register --candidate takes part in the election, and --leader finds the le
   for (const command of ['list', 'get']) {
     expect((await chora(`${command} --leader billing -o name`)).out).toBe('billing/a\n');
   }
-  expect(await chora('get billing b --leader')).toMatchObject({ code: 3, err: expect.stringContaining('is the leader') });
+  expect(await chora('get billing b --leader')).toMatchObject({
+    code: 3,
+    err: expect.stringContaining('is the leader'),
+  });
   const signals = new EventEmitter();
   const onWrite = (out: string) => out.includes('synced') && signals.emit('SIGINT');
-  expect((await chora('watch --leader --initial', { signals, onWrite })).out).toMatch(/^- current billing\/a .*\n\d+ synced/);
+  expect((await chora('watch --leader --initial', { signals, onWrite })).out).toMatch(
+    /^- current billing\/a .*\n\d+ synced/,
+  );
 });
