@@ -31,6 +31,7 @@ const report: RunReport = {
   skipped: [{ fault: 'full-disk', reason: 'no mounts here' }],
   traffic: counts,
   leases,
+  locks: { keyOperations: 500, lockOperations: 400, grants: 40, renewalsOfHolders: 90, lostLeases: 2 },
   history: { verdict: 'linearizable', operations: 1_300, keys: 40, unknownOutcomes: 3, undecidedKeys: 0 },
   observers: null,
   certainKeys: 30,

@@ -34,7 +34,7 @@ export function rowsOf(steps: readonly StepReport[]): Row[] {
 
 /** The report for people. Ends with a line break. */
 export function describeRun(report: RunReport): string {
-  const { traffic, leases, history, observers } = report;
+  const { traffic, leases, locks, history, observers } = report;
   const rows = rowsOf(report.steps).map((row) => [
     row.fault,
     String(row.times),
@@ -49,6 +49,8 @@ export function describeRun(report: RunReport): string {
     `clients     ${traffic.acknowledgedWrites} acknowledged writes, ${traffic.reads} reads, ` +
       `${traffic.unknown} without an answer, ${traffic.refused} refused`,
     `leases      ${leases.renewals} short leases renewed, ${leases.looks} looks, ${leases.expiredFairly} seen to run out in due time`,
+    `locks       ${locks.grants} grants, ${locks.renewalsOfHolders} renewals by holders, ${locks.lostLeases} lost; ` +
+      `histories of ${locks.keyOperations} operations on keys and ${locks.lockOperations} on locks`,
     `history     ${history.operations} operations on ${history.keys} instances, ${history.unknownOutcomes} of unknown outcome: ` +
       `${history.verdict}${history.undecidedKeys > 0 ? ` (${history.undecidedKeys} instances not decided)` : ''}`,
     ...(observers

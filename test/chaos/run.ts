@@ -1,6 +1,8 @@
 import { cpSync, mkdirSync, readdirSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { waitFor } from '../process/wait-for.ts';
+import type { LockCounts } from '../simulation/locks/lock-clients.ts';
 import type { Fault } from './fault.ts';
 import { readAllAtTheEnd } from './final-reads.ts';
 import type { LeaseCounts } from './leases.ts';
@@ -12,6 +14,7 @@ import type { TrafficCounts } from './traffic.ts';
 import { changesIn, checkTraffic, thinness } from './verdict.ts';
 
 const leasesRunOutWithinMs = 180_000;
+const locksGrantedWithinMs = 180_000;
 const sameStateWithinMs = 180_000;
 
 export interface RunOptions {
@@ -36,6 +39,7 @@ export interface RunReport {
   readonly skipped: readonly { readonly fault: string; readonly reason: string }[];
   readonly traffic: TrafficCounts;
   readonly leases: LeaseCounts;
+  readonly locks: LockCounts;
   readonly history: {
     readonly verdict: string;
     readonly operations: number;
@@ -71,6 +75,7 @@ export async function runChaos(options: RunOptions): Promise<RunReport> {
     const { traffic } = stage;
     const changes = changesIn(faults);
     const checkResult = checkTraffic(traffic, changes);
+    stage.locks.histories.check();
     const leases = stage.leases.counts;
     for (const reason of thinness(steps, faults, traffic.counts, leases, end.certainKeys)) traffic.violation(reason);
     const hasFailed = traffic.violations.length > 0;
@@ -83,6 +88,7 @@ export async function runChaos(options: RunOptions): Promise<RunReport> {
       skipped,
       traffic: traffic.counts,
       leases,
+      locks: stage.locks.counts,
       history: {
         verdict: checkResult.verdict,
         operations: checkResult.operations,
@@ -135,6 +141,7 @@ async function comeToRest(stage: Stage): Promise<Pick<RunReport, 'certainKeys' |
     }
   };
   await attempt('healing', () => stage.heal(), undefined);
+  await attempt('locks at the end', () => untilLocksAreGranted(stage), undefined);
   await stage.stopClients();
   await attempt('leases at the end', () => leases.stop(leasesRunOutWithinMs), undefined);
   return {
@@ -144,10 +151,25 @@ async function comeToRest(stage: Stage): Promise<Pick<RunReport, 'certainKeys' |
   };
 }
 
-function keep({ cluster, traffic }: Stage, seed: string, changes: Readonly<Record<string, unknown>>): string {
+/** No fault may leave a lock blocked, so each lock must get a new holder in the healed cluster. */
+async function untilLocksAreGranted({ locks }: Stage): Promise<void> {
+  locks.isCalm = true;
+  const idle = locks.watchGrants();
+  await waitFor(async () => idle().length === 0 || undefined, {
+    timeoutMs: locksGrantedWithinMs,
+    what: 'a new holder of each lock',
+  });
+}
+
+function keep({ cluster, traffic, locks }: Stage, seed: string, changes: Readonly<Record<string, unknown>>): string {
   const directory = join(tmpdir(), `manifest-chaos-${seed}`);
   mkdirSync(directory, { recursive: true });
   traffic.recorder.writeTo(join(directory, 'history.jsonl'), 'registry', changes);
+  for (const [name, { recorder, model }] of Object.entries({
+    keys: locks.histories.keys,
+    locks: locks.histories.locks,
+  }))
+    recorder.writeTo(join(directory, `${name}.jsonl`), model.name);
   for (const name of readdirSync(cluster.processes.directory).filter((each) => each.endsWith('.log'))) {
     cpSync(join(cluster.processes.directory, name), join(directory, name));
   }

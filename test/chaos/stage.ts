@@ -1,9 +1,12 @@
+import { setTimeout } from 'node:timers/promises';
+import { LockClients } from '../simulation/locks/lock-clients.ts';
 import { SimulatedRandom } from '../simulation/random.ts';
 import { ChaosCluster } from './chaos-cluster.ts';
 import { ClientLoop } from './client-loop.ts';
 import type { Face } from './face.ts';
 import { GrpcApi } from './grpc-face.ts';
 import { LeaseWatch } from './leases.ts';
+import { restLockCalls } from './lock-calls.ts';
 import { Observers } from './observers/observers.ts';
 import { RestTestServer } from './rest-face.ts';
 import { Traffic } from './traffic.ts';
@@ -13,11 +16,15 @@ const clientsOfAKind = 2;
 
 const readyWithinMs = 180_000;
 
+/** A session lasts for at least 20 s, because Consul's shortest TTL is 10 s. */
+const lifeSeconds = (kind: string) => (kind === 'session' ? [20] : [2, 4]);
+
 /** A cluster with its clients. */
 export class Stage {
   readonly cluster: ChaosCluster;
   readonly traffic = new Traffic('shared');
   readonly leases: LeaseWatch;
+  readonly locks: LockClients;
   readonly observers: Observers;
   readonly #clientLoops: readonly ClientLoop[];
 
@@ -26,6 +33,17 @@ export class Stage {
     const { urls, grpcAddresses } = cluster.processes;
     this.leases = new LeaseWatch(urls, grpcAddresses, new SimulatedRandom(`${seed}/leases`), (text) =>
       this.traffic.violation(text),
+    );
+    const random = new SimulatedRandom(`${seed}/locks`);
+    this.locks = new LockClients(
+      {
+        calls: restLockCalls(urls, random, (text) => this.traffic.violation(text)),
+        random,
+        nowMs: () => performance.now(),
+        sleep: (ms) => setTimeout(ms),
+        violate: (check, message) => this.traffic.violation(`${check}: ${message}`),
+      },
+      { lifeSeconds, thinkMs: 100 },
     );
     this.observers = new Observers(cluster, (text) => this.traffic.violation(text));
     this.#clientLoops = this.#faces().flatMap(({ name, make }) =>
@@ -44,6 +62,7 @@ export class Stage {
   start(): void {
     for (const loop of this.#clientLoops) loop.start();
     this.leases.start();
+    this.locks.start();
   }
 
   /** Takes every disturbance back and starts whoever is down. Resolves when all members serve. */
@@ -60,7 +79,7 @@ export class Stage {
   }
 
   async stopClients(): Promise<void> {
-    await Promise.all(this.#clientLoops.map((loop) => loop.stop()));
+    await Promise.all([...this.#clientLoops, this.locks].map((clients) => clients.stop()));
   }
 
   #faces(): { readonly name: string; readonly make: () => Face }[] {

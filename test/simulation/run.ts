@@ -13,6 +13,7 @@ import { SimulatedHistory } from './history.ts';
 import { Holders } from './holders.ts';
 import { Ledger } from './ledger.ts';
 import { LevelsRun } from './levels-run.ts';
+import { LocksRun } from './locks-run.ts';
 import { MembershipRun } from './membership-run.ts';
 import { OldCopyRun } from './old-copy-run.ts';
 import { OverloadRun } from './overload-run.ts';
@@ -53,6 +54,7 @@ const operatorRuns = {
   healing: HealingRun,
   overload: OverloadRun,
   checks: ChecksRun,
+  locks: LocksRun,
 } as const;
 
 /** Below these a run has shown nothing, and fails. */

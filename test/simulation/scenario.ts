@@ -126,13 +126,20 @@ export const worldKinds = [
   'overload',
   'tokens',
   'checks',
+  'locks',
 ] as const;
 
 export type WorldKind = (typeof worldKinds)[number];
 
-/** Worlds with faults have the most checks, so they get more turns. `tokens` and `checks` share the turn of `levels`. */
+/** These kinds run after another kind in its turn, because a new turn would change what each seed shows. */
+const followers: Partial<Record<WorldKind, readonly WorldKind[]>> = {
+  levels: ['tokens', 'checks'],
+  'hanging-disk': ['locks'],
+};
+
+/** Worlds with faults have the most checks, so they get more turns. */
 export const turns: readonly WorldKind[] = [
-  ...worldKinds.filter((kind) => kind !== 'tokens' && kind !== 'checks'),
+  ...worldKinds.filter((kind) => !Object.values(followers).flat().includes(kind)),
   'faults',
   'faults',
   'faults',
@@ -142,7 +149,7 @@ export const turns: readonly WorldKind[] = [
 function worldsOf(seed: number): readonly WorldKind[] {
   if (seed >= oneWorldFrom) {
     const kind = turns[(seed - oneWorldFrom) % turns.length] as WorldKind;
-    return kind === 'levels' ? [kind, 'tokens', 'checks'] : [kind];
+    return [kind, ...(followers[kind] ?? [])];
   }
   const worlds: WorldKind[] = ['founding'];
   if (seed >= membershipFrom) worlds.push('membership');

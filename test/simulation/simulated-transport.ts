@@ -43,7 +43,14 @@ export class SimulatedTransport implements Transport {
       health: (options) => call(options, ({ cluster }) => cluster.health()),
       watchers: (service, options) => call(options, ({ cluster }) => cluster.watchers(service)),
       figures: (options) => call(options, ({ cluster }) => cluster.figures()),
-      locks: {} as Member['locks'],
+      locks: {
+        claim: (request, options) => call(options, ({ locks }) => locks.claim(request)),
+        renew: (claim, options) => call(options, ({ locks }) => locks.renew(claim)),
+        awaitClaim: (request, options) => call(options, ({ locks }) => locks.awaitClaim(request)),
+        release: (claim, options) => call(options, ({ locks }) => locks.release(claim)),
+        revoke: (lock, options) => call(options, ({ locks }) => locks.revoke(lock)),
+        list: (query, options) => call(options, ({ locks }) => locks.list(query)),
+      },
       watch: (query, options) => this.#watch(address, query, options),
       close: () => {},
     };
