@@ -2,6 +2,7 @@ import type { Mutation } from '../mutation.ts';
 import { checkMutations } from './checks.ts';
 import { healingMutations } from './healing.ts';
 import { limitMutations } from './limits.ts';
+import { lockMutations } from './locks.ts';
 import { membershipMutations } from './membership.ts';
 import { memberMutations } from './node.ts';
 import { operationMutations } from './operation.ts';
@@ -21,6 +22,7 @@ const layers = [
   limitMutations,
   overloadMutations,
   checkMutations,
+  lockMutations,
   registryMutations,
   storageMutations,
   typescriptClientMutations,
