@@ -41,7 +41,7 @@ function commandLine(): Command {
     .option('--node <BINARY>', 'also measure lists with this other version of Node.js')
     .option(
       '--other-etcd <BINARY>',
-      'also measure this etcd in lookups, heartbeats, registrations, restart and leader-killed',
+      'also measure this etcd in lookups, heartbeats, registrations, restart, leader-killed and handover',
     )
     .option('--previous <PROGRAM>', 'bin/chora-manifest.js of another built version, to measure beside this one')
     .option('--only <NAMES>', 'only these scenarios, with commas between them', (text: string) => text.split(','))

@@ -129,6 +129,10 @@ describe('the document', () => {
         row('etcd 3.10.1', 'grant and put', { operationsPerSecond: 150 }),
         row('etcd 3.10.1', 'put', { operationsPerSecond: 400 }),
       ]),
+      scenario('handover', [
+        row('manifest', 'release', { p50Ms: 2.14 }),
+        row('etcd 3.10.1', 'unlock', { p50Ms: 2.36 }),
+      ]),
       scenario('restart', [
         row('manifest', 'lookup', { firstAnswerMs: 900, residentMib: 500 }),
         row('etcd 3.10.1', 'range', { firstAnswerMs: 2_000, residentMib: 200 }),
@@ -142,6 +146,7 @@ describe('the document', () => {
     expect(text).toContain('to the leader | 800 | 1,500 | etcd |');
     expect(text).toContain('a lease grant and a put) | 200 | 150 | Manifest |');
     expect(text).toContain('a put without a lease) | 200 | 400 | etcd |');
+    expect(text).toContain('next holder | 2.1 ms | 2.4 ms | Manifest |');
     expect(text).toContain('| 900 ms | 2,000 ms | Manifest |');
     expect(text).toContain('| 500 MiB | 200 MiB | etcd |');
     expect(text).toContain('process dies | (not measured) | (not measured) |  |');

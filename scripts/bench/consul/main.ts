@@ -9,25 +9,27 @@ import { plainTable } from '../report/table.ts';
 import { timeOfChange } from './blocking-queries.ts';
 import { measureChecks } from './checks.ts';
 import { alternate, compared, type Pair } from './comparison.ts';
+import { createKeys, readKeys, writeKeys } from './keys.ts';
 import { askDns, askHealth, type Rate } from './rates.ts';
 import { type AtEnd, registerService, type Servers, startConsul, startManifest } from './servers.ts';
 
 const usage = `Compares three members with three servers of Consul on this machine, and measures what health checks cost. It takes about
-4 minutes, and ends after 5. It needs Linux, wrk, and the program consul in the directory that TEST_TOOLS names.
+6 minutes, and ends after 7. It needs Linux, wrk, and the program consul in the directory that TEST_TOOLS names.
 
-  npm run bench:consul -- [--only dns,health,blocking,checks] [--rounds 5] [--seconds 3] [--queries 1000]
+  npm run bench:consul -- [--only dns,health,blocking,keys,checks] [--rounds 5] [--seconds 3] [--queries 1000]
                           [--checks 10000] [--interval 10] [--check-seconds 20]
 
 dns       A records of 10 instances, over UDP, in rounds of so many --seconds
 health    /v1/health/service/NAME?passing with 10 instances, likewise
 blocking  the time from a change until the last of so many blocking --queries has its response
+keys      reads and then writes of 1,000 keys with values of 100 bytes, in rounds of so many --seconds
 checks    only Manifest: so many HTTP --checks with this --interval, for --check-seconds in each phase
 
 A result is the median of the rounds, with the least and the greatest value. Two earlier rounds warm the servers up.`;
 
-const allParts = ['dns', 'health', 'blocking', 'checks'];
+const allParts = ['dns', 'health', 'blocking', 'keys', 'checks'];
 const warmUpRounds = 2;
-const limitMs = 290_000;
+const limitMs = 410_000;
 
 function refuse(problem: string): never {
   console.error(problem);
@@ -72,7 +74,8 @@ const isComparing = parts.some((part) => part !== 'checks');
 const consulProgram = toolPath('consul');
 if (parts.some((part) => !allParts.includes(part))) refuse(`--only takes ${allParts}. It was "${flags.only}".`);
 if (isComparing && !consulProgram) refuse('Set TEST_TOOLS to a directory with the program consul (docs/testing.md).');
-if (parts.includes('health') && !isInstalled('wrk')) refuse('wrk is not on the PATH (Debian: apt install wrk).');
+if ((parts.includes('health') || parts.includes('keys')) && !isInstalled('wrk'))
+  refuse('wrk is not on the PATH (Debian: apt install wrk).');
 
 const stops: (() => unknown)[] = [];
 const atEnd: AtEnd = (stop) => stops.push(stop);
@@ -109,6 +112,11 @@ async function compare(): Promise<void> {
     if (parts.includes('blocking')) {
       const pairs = await whenWarm((servers) => timeOfChange(servers, queries));
       rows.push(compared(`a change reaches ${queries} blocking queries, ms`, pairs));
+    }
+    if (parts.includes('keys')) {
+      for (const servers of systems) await createKeys(servers);
+      rows.push(...(await rowsOfRate('reads of keys', readKeys)));
+      rows.push(...(await rowsOfRate('writes of keys', writeKeys)));
     }
   } finally {
     console.log(`\n${plainTable(rows)}`);

@@ -13,6 +13,8 @@ interface Headline {
   readonly key: string;
   /** A figure with a unit is a cost, so the lower one wins. A figure without a unit is a rate. */
   readonly unit?: 'ms' | 'MiB';
+  /** The digits to show after the decimal point. The default is 0. */
+  readonly decimals?: number;
 }
 
 const rate = 'operationsPerSecond';
@@ -59,6 +61,14 @@ const rows: readonly Headline[] = [
     key: rate,
   },
   {
+    title: 'time from the release of a lock to the next holder',
+    scenario: 'handover',
+    operations: ['release', 'unlock'],
+    key: 'p50Ms',
+    unit: 'ms',
+    decimals: 1,
+  },
+  {
     title: 'restart of all members with 100,000 instances',
     scenario: 'restart',
     operations: ['lookup', 'range'],
@@ -90,12 +100,12 @@ export function headlines(results: Results): string {
 }
 
 function cellsOf(headline: Headline, { scenarios }: Results, etcd: string): string[] {
-  const { title, scenario, operations, key, unit } = headline;
+  const { title, scenario, operations, key, unit, decimals = 0 } = headline;
   const measured = scenarios.find(({ name }) => name === scenario)?.measured?.rows ?? [];
   const inCase = measured.filter((row) => headline.case === undefined || row.case === headline.case);
   const [ours, theirs] = ['manifest', etcd].map((system, i) => {
     const value = inCase.find((row) => row.system === system && row.operation === operations[i])?.values[key];
-    return typeof value === 'number' ? Math.round(value) : null;
+    return typeof value === 'number' ? Number(value.toFixed(decimals)) : null;
   });
   const text = (value: number | null = null) =>
     value === null ? '(not measured)' : `${value.toLocaleString('en-US')}${unit ? ` ${unit}` : ''}`;

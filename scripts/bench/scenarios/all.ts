@@ -2,6 +2,7 @@ import type { Scenario } from '../scenario.ts';
 import { fleetScenario } from './fleet.ts';
 import { gatewayScenario } from './gateway.ts';
 import { growthScenario } from './growth.ts';
+import { handoverScenario } from './handover.ts';
 import { leaderKilledScenario } from './leader-killed.ts';
 import { heartbeats, lists, lookups, registrations, secure } from './rates.ts';
 import { restartScenario } from './restart.ts';
@@ -15,6 +16,7 @@ export const usualScenarios: readonly Scenario[] = [
   fleetScenario,
   restartScenario,
   leaderKilledScenario,
+  handoverScenario,
 ];
 
 export const allScenarios: readonly Scenario[] = [...usualScenarios, growthScenario, secure, gatewayScenario];

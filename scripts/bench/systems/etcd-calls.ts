@@ -24,7 +24,16 @@ export function callEtcd(
   request: object,
   timeoutMs = 5_000,
 ): Promise<Record<string, unknown>> {
-  const method = etcdMethod(path);
+  return callMethod(client, etcdMethod(path), request, timeoutMs);
+}
+
+/** @throws the ServiceError of grpc-js */
+export function callMethod(
+  client: Client,
+  method: MethodDefinition<object, Record<string, unknown>>,
+  request: object,
+  timeoutMs = 5_000,
+): Promise<Record<string, unknown>> {
   return new Promise((resolve, reject) => {
     client.makeUnaryRequest(
       method.path,
