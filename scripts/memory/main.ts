@@ -2,7 +2,7 @@ import { parseArgs } from 'node:util';
 import type { OpenApiDocument } from '../../src/api/rest/contract/openapi.ts';
 import { call } from '../../test/process/rest.ts';
 import { Attack, type Way, ways } from './attacks.ts';
-import { grpcRequests, type Request, restRequests, shapes } from './requests.ts';
+import { grpcRequests, type Request, restRequests, sessionRequests, shapes } from './requests.ts';
 import { type Condition, conditions, Target } from './target.ts';
 
 const usage = `Sends hostile requests to a member with a heap of 128 MiB. Runs on Linux.
@@ -36,7 +36,7 @@ interface Case {
 function* casesOf(condition: Condition, document: OpenApiDocument): Generator<Case> {
   for (const api of ['rest', 'grpc'] as const) {
     for (const shape of shapes) {
-      const all = api === 'rest' ? restRequests(document, shape) : grpcRequests(shape);
+      const all = api === 'rest' ? [...restRequests(document, shape), ...sessionRequests(shape)] : grpcRequests(shape);
       for (const way of ways) {
         for (const requests of options.each ? all.map((request) => [request]) : [all]) {
           const name = `${condition} ${api} ${way} ${shape} ${options.each ? requests[0]?.operation : 'all'}`;

@@ -9,6 +9,9 @@ import { schema } from '../../src/wire/schema.ts';
 /** The service that fills the registry. Requests ask for it, so that their responses are long. */
 export const largeService = 'large';
 
+/** The requests about locks name this claim, on the lock that has the name of the large service. */
+export const claimId = 'claim-of-the-requests';
+
 /** `plain`: valid. `waiting`: a long poll. `headers`, `text`: as long as allowed. `values`, `numbers`: take the most memory when parsed. */
 export const shapes = ['plain', 'waiting', 'headers', 'text', 'values', 'numbers'] as const;
 export type Shape = (typeof shapes)[number];
@@ -24,6 +27,7 @@ export interface Request {
 
 const limits = completeLimits(undefined);
 const farRevision = 1_000_000_000;
+const waitSeconds = 60;
 const times = <T>(count: number, make: (i: number) => T) => Array.from({ length: count }, (_, i) => make(i));
 const limitOf = (operation: string) =>
   (/^heartbeats/i.test(operation) ? limits.heartbeatsBodyBytes : limits.bodyBytes) - 1_000;
@@ -38,22 +42,38 @@ export function restRequests(document: OpenApiDocument, shape: Shape): Request[]
   return Object.entries(document.paths).flatMap(([template, { servers, ...methods }]) =>
     Object.entries(methods).map(([method, operation]) => {
       const prefix = (servers ?? document.servers)[0]?.url.endsWith('/v1') ? '/v1' : '';
-      const named = template.replace('{name}', largeService).replace('{id}', 'i-0');
+      const named = template.replace('{name}', largeService).replace('{id}', isOnClaim(template) ? claimId : 'i-0');
       const example = exampleOf(document, prefix, named, method, operation);
       const path = `${example.path.split('?')[0]}?${queryOf(operation, shape)}`;
       const body = operation.requestBody ? jsonOf(example.json ?? {}, shape, limitOf(operation.operationId)) : '';
-      const type = body ? { 'content-type': 'application/json', 'content-length': Buffer.byteLength(body) } : {};
-      const lines = Object.entries({ host: 'localhost', ...type, ...headersOf(shape) }).map((line) => line.join(': '));
-      const bytes = Buffer.from([`${example.method} ${path} HTTP/1.1`, ...lines, '', body].join('\r\n'));
-      return { operation: operation.operationId, path, headers: {}, bytes, isStream: false };
+      return restRequest(operation.operationId, example.method, path, body, shape);
     }),
   );
+}
+
+function restRequest(operation: string, method: string, path: string, body: string, shape: Shape): Request {
+  const type = body ? { 'content-type': 'application/json', 'content-length': Buffer.byteLength(body) } : {};
+  const lines = Object.entries({ host: 'localhost', ...type, ...headersOf(shape) }).map((line) => line.join(': '));
+  const bytes = Buffer.from([`${method} ${path} HTTP/1.1`, ...lines, '', body].join('\r\n'));
+  return { operation, path, headers: {}, bytes, isStream: false };
+}
+
+const isOnClaim = (template: string) => template.includes('/claims/');
+
+/** Consul's API is not part of the OpenAPI document. These are its requests about sessions. */
+export function sessionRequests(shape: Shape): Request[] {
+  const body = jsonOf({ TTL: '1h' }, shape, limitOf('createSession'));
+  return [
+    restRequest('listSessions', 'GET', '/v1/session/list', '', shape),
+    restRequest('createSession', 'PUT', '/v1/session/create', body, shape),
+  ];
 }
 
 function queryOf({ parameters }: OpenApiOperation, shape: Shape): string {
   const has = (name: string) =>
     parameters.some((each) => ('$ref' in each ? each.$ref.endsWith(`/${name}`) : each.name === name));
   if (shape === 'waiting' && has('index')) return `index=${farRevision}`;
+  if (shape === 'waiting' && has('state')) return `wait=${waitSeconds}`;
   if (shape === 'text' && has('tag')) return times(50, (i) => `tag=${String(i).padEnd(200, 'x')}`).join('&');
   if (shape === 'values') return times(2_500, (i) => `a${i.toString(36)}`).join('&');
   if (shape === 'numbers') return '1000=x';
@@ -76,7 +96,7 @@ function jsonOf(example: unknown, shape: Shape, limitBytes: number): string {
 
 /** One for each method of the services. */
 export function grpcRequests(shape: Shape): Request[] {
-  const own = [registryServiceName, clusterServiceName].flatMap((service) =>
+  const own = [registryServiceName, clusterServiceName, 'manifest.v1.Locks'].flatMap((service) =>
     schema.lookupService(service).methodsArray.map(({ name, resolvedRequestType, requestStream }) => {
       const message = messageOf(resolvedRequestType as protobuf.Type, shape, limitOf(name));
       return [`/${service}/${name}`, message, requestStream === true] as const;
@@ -98,8 +118,19 @@ export function grpcRequests(shape: Shape): Request[] {
 
 function messageOf(type: protobuf.Type, shape: Shape, limitBytes: number): Buffer {
   const instance = { name: largeService, id: 'i-0' };
-  const valid = { ...instance, version: '1.0.0', initial: true, limit: 1_000, instances: [instance] };
-  const values = shape === 'waiting' ? { ...valid, initial: false, after_revision: farRevision } : valid;
+  const valid = {
+    ...instance,
+    claim_id: claimId,
+    version: '1.0.0',
+    initial: true,
+    limit: 1_000,
+    instances: [instance],
+  };
+  const isOnClaims = 'claim_id' in type.fields;
+  const values =
+    shape === 'waiting'
+      ? { ...valid, initial: false, after_revision: farRevision, ...(isOnClaims && { wait: { seconds: waitSeconds } }) }
+      : valid;
   const plain = Buffer.from(type.encode(values).finish());
   if (shape !== 'text' && shape !== 'values' && shape !== 'numbers') return plain;
   return Buffer.concat([plain, fillingOf(type, shape, limitBytes)]);

@@ -3,13 +3,15 @@ import { createInterface } from 'node:readline';
 import { setTimeout } from 'node:timers/promises';
 import { type Cluster, startCluster } from '../../test/process/cluster.ts';
 import { call, registration } from '../../test/process/rest.ts';
+import { fillWithLeases, leaseConditions } from './leases.ts';
 import { largeService } from './requests.ts';
 
 /**
  * `changing`: all records are replaced again and again. `connected`: few services with many dependencies, and `numerous`: many
- * small services. Both fill the quota, and one of their services changes all the time.
+ * small services. Both fill the quota, and one of their services changes all the time. The conditions of `leases.ts` fill the quota
+ * of claims or sessions, in addition to the instances.
  */
-export const conditions = ['steady', 'changing', 'leaderless', 'connected', 'numerous'] as const;
+export const conditions = ['steady', 'changing', 'leaderless', 'connected', 'numerous', ...leaseConditions] as const;
 export type Condition = (typeof conditions)[number];
 
 /** In MiB. `kept` is the heap after a garbage collection, the others are peaks. */
@@ -48,6 +50,8 @@ export class Target {
     if (condition === 'connected') await target.#fillWithServices(255);
     else if (condition === 'numerous') await target.#fillWithServices(1);
     else await target.change(() => target.#writes < instances);
+    const leases = leaseConditions.find((each) => each === condition);
+    if (leases) console.log(`${leases}: the member accepted ${await fillWithLeases(target.url, leases)}`);
     if (isLeaderless) await cluster.kill(1);
     return target;
   }
