@@ -2,12 +2,13 @@
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { adminTokenOf } from '../../src/api/access/secrets.ts';
 import { ManifestClient } from '../../src/client/index.ts';
 import { Cluster, clusterSecret, program } from '../../test/process/cluster.ts';
 import { contentOf, currentArchive, releasedData } from '../../test/process/released-data.ts';
+import { asAdmin, callAsAdmin, levelNineContentOf } from '../../test/process/released-level-9.ts';
 import { call, registration } from '../../test/process/rest.ts';
 import { waitFor } from '../../test/process/wait-for.ts';
+import { writeKeysAndLocks } from './level-9.ts';
 
 const env = { MANIFEST_SNAPSHOT_EVERY_ENTRIES: '50', MANIFEST_KEEP_ENTRIES: '5' };
 // The data has addresses of members. No test uses these ports, so members with this data reach no other cluster.
@@ -19,19 +20,24 @@ const until = (what: string, look: () => Promise<boolean>) =>
   waitFor(async () => (await look()) || undefined, { timeoutMs: 60_000, what });
 
 const tokens: Record<string, string> = {};
-const asAdmin = { headers: { authorization: `Bearer ${adminTokenOf(clusterSecret)}` } };
 
 /** Every command that a client can cause. */
 async function write(name: string): Promise<void> {
   const metadata = { description: 'Größe ✓', tags: ['a', 'b'], dependencies: ['db'], custom: { list: [1, null] } };
   const ttl = { heartbeat_interval: 600, unhealthy_after: 1_800, remove_after: 3_600 };
   for (const id of ['plain', 'updated', 'drained', 'deregistered']) {
-    await client.register(registration(name, id, { metadata, ttl }));
+    const election = id === 'deregistered' ? {} : { candidate: true, confirms_handover: id !== 'drained' };
+    await client.register(registration(name, id, { metadata, ttl, ...election }));
   }
   await client.heartbeat({ name, id: 'plain' });
   await client.update({ name, id: 'updated', version: '1.1.0' });
-  await client.setMaintenance({ name, id: 'drained', draining: true, weight: 7 });
-  await client.deregister({ name, id: 'deregistered' });
+  await client.setMaintenance({ name, id: 'drained', draining: true, weight: 7, reason: 'a new disk' });
+  await client.deregister({ name, id: 'deregistered', reason: 'moved to another region' });
+  await writeKeysAndLocks(cluster.url(0), name);
+  const limited = `${name}-limited`;
+  const rights = { write: [`${limited}*`], environments: ['staging'], read_keys: [''], write_keys: [`${name}/`] };
+  tokens[limited] = (await callAsAdmin(cluster.url(0), 'POST', 'tokens', { name: limited, ...rights })).token;
+  await callAsAdmin(cluster.url(0), 'POST', 'tokens', { name: `${name}-backup`, backup: true });
   for (const each of [name, 'deleted']) {
     const { body } = await call(cluster.url(0), 'POST', '/v1/tokens', { name: each, write: [`${name}*`] }, asAdmin);
     tokens[each] = body.token;
@@ -72,6 +78,7 @@ try {
   await cluster.sameState();
   const { directory } = cluster;
   writeFileSync(join(directory, 'expected.json'), JSON.stringify(await contentOf(cluster.url(0))));
+  writeFileSync(join(directory, 'level-9.json'), JSON.stringify(await levelNineContentOf(cluster.url(0))));
   writeFileSync(join(directory, 'tokens.json'), JSON.stringify(tokens));
   execFileSync(process.execPath, [program, 'snapshot', 'save', join(directory, 'backup.snapshot')], {
     env: { MANIFEST_URL: cluster.url(0), MANIFEST_CLUSTER_SECRET: clusterSecret },
@@ -80,7 +87,13 @@ try {
   await cluster.kill(0, 'SIGKILL');
   await Promise.all([1, 2, 3].map((i) => cluster.kill(i, 'SIGTERM')));
   mkdirSync(releasedData, { recursive: true });
-  const files = ['expected.json', 'tokens.json', 'backup.snapshot', ...cluster.members.map(({ id }) => id)];
+  const files = [
+    'expected.json',
+    'level-9.json',
+    'tokens.json',
+    'backup.snapshot',
+    ...cluster.members.map(({ id }) => id),
+  ];
   execFileSync('tar', ['-czf', currentArchive, '--exclude', 'LOG*', '-C', directory, ...files]);
   console.log(`Wrote ${currentArchive}. Add the commit of the release to test/process/released-programs.ts.`);
 } finally {

@@ -11,6 +11,7 @@ import { latestLevel } from '../../src/registry/levels.ts';
 import { Cluster, clusterSecret, freePorts, patientRequests } from './cluster.ts';
 import { runPython } from './python.ts';
 import { contentOf, currentArchive, releasedData } from './released-data.ts';
+import { type LevelNineContent, levelNineContentOf } from './released-level-9.ts';
 import { buildRelease, firstCommitWithChecks, releasedCommits } from './released-programs.ts';
 import { call, registration } from './rest.ts';
 import { waitFor } from './wait-for.ts';
@@ -36,6 +37,9 @@ test.each(archives)('members continue with the data directories and the backup i
   // From feature level 8 on, there are two of Consul's API.
   expect(expected).toHaveLength(Number(/level-(\d+)/.exec(archive)?.[1]) >= 8 ? 8 : 6);
   const tokens = existsSync(at('tokens.json')) ? JSON.parse(readFileSync(at('tokens.json'), 'utf8')) : {};
+  const levelNine: LevelNineContent | null = existsSync(at('level-9.json'))
+    ? JSON.parse(readFileSync(at('level-9.json'), 'utf8'))
+    : null;
   const continues = async () => {
     for (const [name, token] of Object.entries(tokens)) {
       const { body } = await call(cluster.url(0), 'GET', '/v1/whoami', undefined, bearing(token));
@@ -52,6 +56,15 @@ test.each(archives)('members continue with the data directories and the backup i
   for (const i of cluster.members.keys()) cluster.startMember(i);
   await cluster.ready();
   await continues();
+  if (levelNine) {
+    const { lasting, leased, past } = levelNine;
+    const supersets = Object.entries(past).map(([kind, items]) => [kind, expect.arrayContaining([...items])]);
+    expect(await levelNineContentOf(cluster.url(0))).toMatchObject({
+      lasting,
+      leased,
+      past: Object.fromEntries(supersets),
+    });
+  }
   // These changes are older than the snapshot, so only the history on disk has them.
   const { body: history } = await call(cluster.url(0), 'GET', '/v1/history?service=in-snapshot&type=registered');
   const registered = (history as HistoryPage).changes.map(({ record }) => record.id);
@@ -65,6 +78,10 @@ test.each(archives)('members continue with the data directories and the backup i
   cluster.startMember(0, { MANIFEST_PEERS: '' });
   await cluster.leader(60_000);
   await continues();
+  if (levelNine) {
+    const leased = { lockedKeys: [], sessions: [], locks: [], leaders: [] };
+    expect(await levelNineContentOf(cluster.url(0))).toMatchObject({ lasting: levelNine.lasting, leased });
+  }
 });
 
 // If this fails, the members of this build cannot run together with those of a release.

@@ -7,19 +7,30 @@ import { call } from './rest.ts';
 /**
  * One archive for each release, made by `npm run fixtures`. It has the data directories of the voters `node-1` to `node-3`,
  * from feature level 6 on that of the replica `node-4`, `backup.snapshot`, and in `expected.json` what `contentOf` returned.
- * From level 7 on, `tokens.json` has the secrets of tokens by their names.
+ * From level 7 on, `tokens.json` has the secrets of tokens by their names. From level 9 on, `level-9.json` has what
+ * `levelNineContentOf` returned.
  */
 export const releasedData = join(projectDirectory, 'test/process/released-data');
 
 export const currentArchive = join(releasedData, `${version}-level-${latestLevel}.tar.gz`);
 
-/** What a registry must keep of its instances. Their health changes at each start. */
+/** What a registry must keep of its instances. Their health changes at each start, and a restore ends leaderships. */
 export async function contentOf(url: string): Promise<readonly object[]> {
   const { body } = await call(url, 'GET', '/v1/services');
   return (body as Record<string, unknown>[])
     .filter(({ name }) => name !== 'manifest')
-    .map(({ status: _status, revision: _revision, last_heartbeat: _heartbeat, checks, ...kept }) => ({
-      ...kept,
-      ...(Array.isArray(checks) && { checks: checks.map(({ id, type, target }) => ({ id, type, target })) }),
-    }));
+    .map(
+      ({
+        status: _status,
+        revision: _revision,
+        last_heartbeat: _heartbeat,
+        leader: _leader,
+        leader_token: _token,
+        checks,
+        ...kept
+      }) => ({
+        ...kept,
+        ...(Array.isArray(checks) && { checks: checks.map(({ id, type, target }) => ({ id, type, target })) }),
+      }),
+    );
 }

@@ -1,0 +1,41 @@
+import { callAsAdmin } from '../../test/process/released-level-9.ts';
+
+/**
+ * Causes the commands for keys, sessions, claims and leaders. Each kind leaves something behind, with leases of an hour.
+ * @param name is a service with the candidates `plain`, `updated` and `drained`
+ */
+export async function writeKeysAndLocks(url: string, name: string): Promise<void> {
+  const send = (method: 'GET' | 'PUT' | 'POST' | 'DELETE', path: string, body?: unknown) =>
+    callAsAdmin(url, method, path, body);
+
+  await send('PUT', `kv/${name}/${encodeURIComponent('Größe')}?flags=3304740253564472344`, { size: '✓' });
+  await send('PUT', `kv/${name}/deleted?cas=0`, 'deleted');
+  await send('PUT', 'txn', [
+    { KV: { Verb: 'set', Key: `${name}/bytes`, Value: Buffer.from([0, 10, 255]).toString('base64') } },
+    { KV: { Verb: 'delete', Key: `${name}/deleted` } },
+  ]);
+
+  const sessions = {
+    held: { TTL: '1h' },
+    endless: { Checks: [] },
+    // Its end leaves a lock delay behind.
+    destroyed: { TTL: '1h', Behavior: 'delete', LockDelay: '60s' },
+  };
+  for (const [Name, fields] of Object.entries(sessions)) {
+    const { ID } = await send('PUT', 'session/create', { Name, ...fields });
+    await send('PUT', `kv/${name}/${Name}?acquire=${ID}`, Name);
+    await send('PUT', `session/${Name === 'destroyed' ? 'destroy' : 'renew'}/${ID}`);
+  }
+
+  const claimPath = (lock: string, owner: string) => `locks/${lock}/claims/${`${lock}-${owner}`.padEnd(16, '_')}`;
+  for (const owner of ['released', 'holder', 'waiter'])
+    await send('PUT', claimPath(name, owner), { owner, ttl: 3_600 });
+  await send('DELETE', claimPath(name, 'released'));
+  await send('PUT', `${claimPath(name, 'holder')}/heartbeat`);
+  const environment = 'staging';
+  await send('PUT', claimPath(`${name}-revoked`, 'holder'), { environment, ttl: 3_600 });
+  await send('POST', `locks/${name}-revoked/revoke`, { environment });
+
+  const [{ id, leader_token }] = await send('GET', `services/${name}/instances?leader=true`);
+  await send('POST', `services/${name}/${id}/resign`, { leader_token });
+}
