@@ -46,6 +46,8 @@ test('real members answer as their description says: well, badly, and without a 
   const admin = { authorization: `Bearer ${adminTokenOf(clusterSecret)}` };
   const again: HttpRequest[] = [];
   let invitation = '';
+  // Only a lock with a holder can be revoked.
+  await ask({ method: 'PUT', path: '/v1/locks/nightly-report/claims/the-first-holder', json: { ttl: 600 } });
   for (const request of documented.examples()) {
     if (request.method === 'DELETE') await ask({ method: 'POST', path: '/v1/services', json: billing });
     const writeTo = request.path.endsWith('/drained/node-3') ? cluster.url(2) : url;

@@ -50,17 +50,17 @@ test('a released lock reaches a waiter at a follower before any timer could fire
   expect(await claim('third')).toMatchObject({ state: 'waiting', ahead: 2 });
   expect(await claim('hasty', { queue: false })).toMatchObject({ state: 'refused', holder: 'first' });
   const { outcome } = await waiting(() => other.locks.awaitClaim({ ...claimOf('second'), wait_seconds: 10 }));
-  const beganMs = clock.monotonicMs();
-  const grantedMs = outcome.then(() => clock.monotonicMs());
-  expect(await done(follower.locks.release(claimOf('first')))).toEqual({ released: true });
-  expect((await done(grantedMs)) - beganMs).toBeLessThan(20);
+  const released = follower.locks.release(claimOf('first'));
+  // Each step delivers the waiting messages. All steps together are too short for a tick or any other timer.
+  await clock.pass(0.5, 1 / 32);
+  expect(other.watchers).toBe(0);
+  expect(await released).toEqual({ released: true });
   expect(await outcome).toMatchObject({
     state: 'held',
     ahead: 0,
     fencing_token: expect.toSatisfy((token) => token > (first.fencing_token ?? 0)),
   });
   expect(await done(follower.locks.release(claimOf('first')))).toEqual({ released: false });
-  expect(other.watchers).toBe(0);
 });
 
 test('the lock of a holder that stops renewing goes to the waiter', async () => {
