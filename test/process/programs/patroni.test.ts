@@ -118,7 +118,7 @@ test.skipIf(isSkipped)(
     }
     expect(seen.twoPrimaries).toBe(0);
     expect(seen.looks).toBeGreaterThan(100);
-    const { body } = await call(cluster.url(2), 'GET', '/v1/catalog/service/db?tag=primary');
-    expect(body).toMatchObject([{ ServicePort: primary.postgresPort }]);
+    const tagged = async () => (await call(cluster.url(2), 'GET', '/v1/catalog/service/db?tag=primary')).body;
+    await expect.poll(tagged).toMatchObject([{ ServicePort: primary.postgresPort }]);
   },
 );
