@@ -31,8 +31,8 @@ export const typescriptClientMutations: readonly Mutation[] = [
     ...kept,
     problem: 35,
     title: 'A process does not return when another one with its instance has ended',
-    search: 'if (!this.#isStopped) this.#beatAfter(',
-    replacement: "if (this.state === 'kept') this.#beatAfter(",
+    search: 'if (this.#isStopped) return;\n    const usualMs',
+    replacement: "if (this.state !== 'kept') return;\n    const usualMs",
     ...caughtByKeptTest('is left to another process until that one ends, and is then registered again'),
   },
   {
@@ -55,8 +55,8 @@ export const typescriptClientMutations: readonly Mutation[] = [
     ...kept,
     problem: 35,
     title: 'Who stops does not wait for a registration under way',
-    search: '    await this.#lastWrite;\n',
-    replacement: '',
+    search: 'Promise.all([this.#lastWrite, ',
+    replacement: 'Promise.all([',
     ...caughtByKeptTest('while it is being registered again, and is not listed afterwards'),
   },
   {
