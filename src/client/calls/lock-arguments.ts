@@ -33,7 +33,7 @@ const kinds: Readonly<Record<Field, Kind>> = {
   owner: text,
   cursor: text,
   queue: { description: 'true or false', accepts: (value) => typeof value === 'boolean' },
-  ttl: seconds,
+  ttl: { description: 'a whole number of seconds, such as 15', accepts: isCount },
   limit: { description: 'a whole number, 1 or more', accepts: isCount },
   wait_seconds: seconds,
 };

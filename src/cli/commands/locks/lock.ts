@@ -116,8 +116,11 @@ async function acquire(
 
 function ttlMsOf(text: string): number {
   const ttlMs = durationMsOf(text, '--ttl');
-  if (ttlMs >= claimTtl.min * 1_000 && ttlMs <= claimTtl.max * 1_000) return ttlMs;
-  throw new CommandError(`--ttl must be from ${claimTtl.min}s to ${claimTtl.max}s, not "${text}"`, exitCodes.usage);
+  if (ttlMs % 1_000 === 0 && ttlMs >= claimTtl.min * 1_000 && ttlMs <= claimTtl.max * 1_000) return ttlMs;
+  throw new CommandError(
+    `--ttl must be whole seconds from ${claimTtl.min}s to ${claimTtl.max}s, not "${text}"`,
+    exitCodes.usage,
+  );
 }
 
 function waitMsOf(wait: LockFlags['wait']): number | undefined {
