@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import math
 import re
 from dataclasses import dataclass, field
 from typing import Any, Dict, Iterator, List, Mapping, Optional, Sequence
@@ -77,6 +78,14 @@ def number_in(query: Query, name: str, least: int, most: int = 2**53 - 1, defaul
     if re.fullmatch(r"[0-9]{1,16}", text) and least <= int(text) <= most:
         return int(text)
     raise invalid(name, f"must be an integer from {least} to {most}", text, "invalid_parameter")
+
+
+def wait_seconds_in(query: Query, default: str) -> float:
+    found = re.fullmatch(r"(\d{1,6})(ms|s|m)?", one_in(query, "wait") or default)
+    seconds = int(found[1]) * {"ms": 0.001, "s": 1.0, "m": 60.0}[found[2] or "s"] if found else math.inf
+    if seconds > 300:
+        raise invalid("wait", 'must be a time such as "30s", "500ms" or "2m", at most 5m', code="invalid_parameter")
+    return seconds
 
 
 def choice_in(query: Query, name: str, allowed: Sequence[str]) -> Optional[str]:

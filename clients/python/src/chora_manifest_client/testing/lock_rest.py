@@ -8,12 +8,11 @@ from typing import Callable, Dict, Sequence
 
 from .. import clock
 from .claims import Claim
-from .http_calls import Call, Reply, choice_in, number_in, one_in, refuse_unknown
+from .http_calls import Call, Reply, choice_in, number_in, one_in, refuse_unknown, wait_seconds_in
 from .state import ENVIRONMENTS, Record, Rejection, State, invalid, valid_name
 
 _CLAIM_ID = re.compile(r"[A-Za-z0-9_-]{16,64}")
 _CURSOR = re.compile(r"([a-z0-9-]{1,64}\.[a-z]{0,16})?")
-_MAX_WAIT_SECONDS = 300
 
 
 class LockApi:
@@ -57,7 +56,7 @@ class LockApi:
         if existing is None:
             return Reply(200, claims.add(lock, claim_id, owner, ttl, may_wait))
         if existing.lock != lock:
-            raise invalid("environment", "differs from that of the claim with this id. Choose a new id")
+            raise invalid("claim_id", "belongs to a claim in another environment. Choose a new id")
         return Reply(200, claims.renew(existing))
 
     def _renew(self, call: Call, name: str, claim_id: str) -> Reply:
@@ -67,11 +66,8 @@ class LockApi:
     def _await(self, call: Call, name: str, claim_id: str) -> Reply:
         refuse_unknown(call.query, ("wait", "state"))
         known = choice_in(call.query, "state", ("waiting", "held")) or "waiting"
-        wait = one_in(call.query, "wait") or "0"
-        if not re.fullmatch(r"\d{1,3}(\.\d+)?", wait) or float(wait) > _MAX_WAIT_SECONDS:
-            raise invalid("wait", f"must be a number of seconds from 0 to {_MAX_WAIT_SECONDS}", wait, "invalid_parameter")
         state = self._state
-        deadline, generation = clock.monotonic() + float(wait), state.generation
+        deadline, generation = clock.monotonic() + wait_seconds_in(call.query, "0"), state.generation
         while True:
             due_seconds = state.expire()
             record = state.claims.record_of(self._existing(name, claim_id))

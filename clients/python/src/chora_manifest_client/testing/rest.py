@@ -17,7 +17,7 @@ from urllib.parse import parse_qs, unquote, urlencode
 from .. import clock
 from .._version import __version__
 from ..records import FigureValues
-from .http_calls import Call, Query, Reply, choice_in, number_in, one_in, refuse_unknown
+from .http_calls import Call, Query, Reply, choice_in, number_in, one_in, refuse_unknown, wait_seconds_in
 from .lock_rest import LockApi
 from .overview import failed_regions, problems_of
 from .past_changes import history_page
@@ -359,10 +359,7 @@ class RestApi:
             if "wait" in call.query:
                 raise invalid("index", "is required with wait", code="invalid_parameter")
             return
-        found = re.fullmatch(r"(\d{1,6})(ms|s|m)?", one_in(call.query, "wait") or "30s")
-        seconds = int(found[1]) * {"ms": 0.001, "s": 1.0, "m": 60.0}[found[2] or "s"] if found else math.inf
-        if seconds > 300:
-            raise invalid("wait", 'must be a time such as "30s", "500ms" or "2m", at most 5m', code="invalid_parameter")
+        seconds = wait_seconds_in(call.query, "30s")
         self.state.wait_for_change(conditions, number_in(call.query, "index", 0), seconds)
 
     def _shown(self, call: Call, content: Any, headers: Optional[Dict[str, str]] = None) -> Reply:
