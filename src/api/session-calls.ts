@@ -5,7 +5,7 @@ import { type CompatService, consulKey } from '../model/compat.ts';
 import { nodeView } from '../model/consul/node-view.ts';
 import { nodeCheck, type SessionBody, termsOf } from '../model/consul/session-body.ts';
 import { RegistryError } from '../model/errors.ts';
-import { mayWriteKey } from '../model/keys/key-rights.ts';
+import { mayReadKey, mayWriteKey } from '../model/keys/key-rights.ts';
 import type { FoundSessions, Session, SessionCheck, SessionGuard, SessionService } from '../model/keys/sessions.ts';
 import type { ServedOptions } from '../model/service.ts';
 import type { Identity } from './access/identity.ts';
@@ -86,7 +86,8 @@ export function destroySession(
   return compatOf(services).sessions.destroy(id, guardFor(caller, 'destroy'), options);
 }
 
-export function readSessions(
+/** A list omits the sessions of other tokens, because a caller that knows a session's id can lock keys with it. */
+export async function readSessions(
   services: Services,
   query: { readonly id?: string; readonly node?: string },
   options: ServedOptions,
@@ -96,11 +97,14 @@ export function readSessions(
   if (!admin && !read_keys?.length && !write_keys?.length) {
     throw caller.refusalTo('read sessions, which needs a right on keys');
   }
-  return compatOf(services).sessions.read(query, options);
+  const found = await compatOf(services).sessions.read(query, options);
+  if (query.id !== undefined || mayReadKey(caller.identity, '')) return found;
+  const own = creatorOf(caller.identity);
+  return { ...found, sessions: found.sessions.filter(({ creator }) => creator === own) };
 }
 
 /**
- * The id of a session is no secret, because each locked key shows it. So a caller other than the creator needs the right
+ * Each locked key shows the id of its session to the readers of that key. So a caller other than the creator needs the right
  * to write all keys that the session holds. That also keeps a session alive when its program gets a new token.
  */
 function guardFor(caller: Permissions, action: 'renew' | 'destroy'): SessionGuard {

@@ -123,6 +123,13 @@ describe('the rights on sessions', () => {
     expect(await statuses('session/create', null, reader)).toEqual([403, 403]);
   });
 
+  test('a list shows the id of a session only to its creator, and to callers that may read all keys', async () => {
+    const id = await create();
+    const isListedFor = async (token: string) =>
+      JSON.stringify((await member.ask(token, 'GET', '/v1/session/list')).body).includes(id);
+    expect(await Promise.all([creator, adminToken, stranger].map(isListedFor))).toEqual([true, true, false]);
+  });
+
   test('another token may renew and destroy a session only if it may write the locked keys', async () => {
     const id = await create();
     expect(await statuses(`kv/app/lock?acquire=${id}`, stranger, reader, creator)).toEqual([403, 403, 200]);
