@@ -20,7 +20,7 @@ export type ProblemKind = 'missing' | 'down' | 'unhealthy' | 'expired' | 'flappi
 
 /** The interfaces that have no instance of a service to return, and why. docs/traffic.md explains the names. */
 export interface Unserved {
-  /** The affected interfaces, among `dns`, `consul` and `mcp`. A later release can add names. */
+  /** The affected interfaces, among `dns`, `xds`, `consul` and `mcp`. A later release can add names. */
   readonly interfaces: readonly string[];
   /** The states that the instances of the service are in, such as `draining` or `unchecked`. */
   readonly states: readonly string[];
@@ -135,7 +135,7 @@ export interface SearchQuery {
   readonly limit?: number | undefined;
 }
 
-/** A watch or long poll that includes a service. */
+/** A watch, long poll or xDS stream that includes a service. */
 export interface WatcherRecord {
   /** The member that serves the watch or long poll. */
   readonly member: string;
@@ -143,4 +143,8 @@ export interface WatcherRecord {
   readonly client: string;
   /** When the watch or this long poll began. */
   readonly since: string;
+  /** It is `xds` for a gRPC client that follows the service through xDS, and absent for a watch or a long poll. */
+  readonly kind?: 'xds' | undefined;
+  /** How an xDS client describes itself: its node id and its gRPC library, in at most 200 characters. */
+  readonly agent?: string | undefined;
 }

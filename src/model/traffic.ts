@@ -19,6 +19,8 @@ export interface TrafficRow {
   /** The TypeScript client and the Python client, when a program asks for one instance. */
   readonly clients: Choice;
   readonly dns: Choice;
+  /** xDS also sends the fallbacks, with a lower priority, so that a client can use them if it cannot reach the others. */
+  readonly xds: Choice;
   /** Consul's API lists every instance with a status, and `?passing` returns only those that are `passing`. */
   readonly consul: Exclude<CheckStatus, 'unknown'>;
   /** Prometheus scrapes every instance, because the metrics of a failing instance matter most. */
@@ -43,19 +45,20 @@ export type DrainState = 'draining' | 'maintenance';
 export type TrafficState = HealthState | DrainState;
 
 export const traffic: Readonly<Record<TrafficState, TrafficRow>> = {
-  up: { clients: 1, dns: 1, consul: 'passing', prometheus: 1, mcp: 1 },
-  warning: { clients: 1, dns: 1, consul: 'warning', prometheus: 1, mcp: 1 },
-  unknown: { clients: 3, dns: 2, consul: 'warning', prometheus: 1, mcp: never },
-  unchecked: { clients: 3, dns: never, consul: 'critical', prometheus: 1, mcp: never },
-  unhealthy: { clients: 4, dns: never, consul: 'critical', prometheus: 1, mcp: never },
-  draining: { clients: 2, dns: 3, consul: 'critical', prometheus: 1, mcp: 2 },
-  maintenance: { clients: 2, dns: never, consul: 'critical', prometheus: 1, mcp: 2 },
+  up: { clients: 1, dns: 1, xds: 1, consul: 'passing', prometheus: 1, mcp: 1 },
+  warning: { clients: 1, dns: 1, xds: 1, consul: 'warning', prometheus: 1, mcp: 1 },
+  unknown: { clients: 3, dns: 2, xds: 2, consul: 'warning', prometheus: 1, mcp: never },
+  unchecked: { clients: 3, dns: never, xds: never, consul: 'critical', prometheus: 1, mcp: never },
+  unhealthy: { clients: 4, dns: never, xds: never, consul: 'critical', prometheus: 1, mcp: never },
+  draining: { clients: 2, dns: 3, xds: 3, consul: 'critical', prometheus: 1, mcp: 2 },
+  maintenance: { clients: 2, dns: never, xds: never, consul: 'critical', prometheus: 1, mcp: 2 },
 };
 
 /** The names of the interfaces in the manual and in messages. */
 export const interfaceNames: Readonly<Record<TrafficInterface, string>> = {
   clients: "Manifest's clients",
   dns: 'DNS',
+  xds: 'xDS',
   consul: "Consul's API",
   prometheus: 'Prometheus',
   mcp: 'MCP',

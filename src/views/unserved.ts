@@ -11,16 +11,23 @@ import {
   type TrafficState,
   trafficInterfaces,
 } from '../model/traffic.ts';
+import { xdsEndpointOf } from '../model/xds/endpoint.ts';
 import type { ReadonlyCatalog } from '../registry/catalog/catalog.ts';
 import type { ListedService } from '../registry/catalog/listed-service.ts';
 
-/** These interfaces return only instances with a host and a port. A service without any, such as a command, is not missing there. */
-const needsPort: Readonly<Record<TrafficInterface, boolean>> = {
-  clients: false,
-  dns: true,
-  consul: true,
-  prometheus: true,
-  mcp: false,
+const always = () => true;
+
+/**
+ * Whether an interface can return an instance at all. A service without any such instance, for example a command, is not
+ * missing at that interface.
+ */
+const canList: Readonly<Record<TrafficInterface, (instance: Instance) => boolean>> = {
+  clients: always,
+  dns: hasPort,
+  xds: ({ registration }) => xdsEndpointOf(registration.interfaces) !== null,
+  consul: hasPort,
+  prometheus: hasPort,
+  mcp: always,
 };
 
 /**
@@ -41,20 +48,20 @@ export function* findingUnserved(catalog: ReadonlyCatalog): Sliced<ReadonlyMap<s
 function* examining(service: ListedService): Sliced<Unserved | null> {
   const states = new Set<TrafficState>();
   let lacking = trafficInterfaces;
-  let anyHasPort = false;
+  const applicable = new Set<TrafficInterface>();
   for (const { instance } of service.entries()) {
     const condition = conditionOf(instance);
     const state = condition.drain ?? condition.health;
     // Nearly every service returns here, at its first instance.
     if (state === 'up' && (service.size === 1 || hasPort(instance))) return null;
-    const isListed = hasPort(instance);
-    anyHasPort ||= isListed;
+    const listing = lacking.filter((each) => canList[each](instance));
+    for (const each of listing) applicable.add(each);
     states.add(state);
-    lacking = lacking.filter((each) => choiceOf(condition, each) === never || (needsPort[each] && !isListed));
+    lacking = lacking.filter((each) => choiceOf(condition, each) === never || !listing.includes(each));
     if (lacking.length === 0) return null;
     if (slice.isOver()) yield;
   }
-  const interfaces = lacking.filter((each) => anyHasPort || !needsPort[each]);
+  const interfaces = lacking.filter((each) => applicable.has(each));
   return interfaces.length > 0 && states.size > 0 ? { interfaces, states: [...states].sort() } : null;
 }
 

@@ -119,6 +119,7 @@ const ways: Record<TrafficInterface, Record<string, Way>> = {
         ),
     },
   },
+  xds: {},
   dns: {
     SRV: {
       addresses: each(async (name) => {

@@ -163,7 +163,9 @@ export const clusterSchemas = {
       member: z.string().describe('The member that serves the watch.'),
       client: z.string().describe('IPv4 address, or the first 64 bits of the IPv6 address.'),
       since: timestamp.describe('When the watch or this long poll began.'),
-    }).describe('A watch or long poll.'),
+      kind: z.enum(['xds']).optional().describe('Present for a gRPC client that follows the service through xDS.'),
+      agent: z.string().optional().describe('The node id and the gRPC library that an xDS client reports.'),
+    }).describe('A watch, long poll or xDS stream.'),
   ),
   FigureHistory: fieldsOf<FigureHistory>()({
     interval_seconds: z.number(),

@@ -1,0 +1,56 @@
+/** Which instances xDS can offer to gRPC clients. The xDS server, the registration warnings and the web UI share this rule. */
+
+import { type Endpoint, endpointOf } from '../endpoints.ts';
+
+/**
+ * The reason why xDS cannot offer an instance:
+ *
+ * - `no_interface`: the instance has no `gRPC` interface.
+ * - `no_port`: the `gRPC` interface is not a host with a port.
+ * - `host_name`: the host is not an IP address. gRPC clients reject a whole service if one of its endpoints has a name.
+ */
+export type XdsObstacle = 'no_interface' | 'no_port' | 'host_name';
+
+type Interfaces = Readonly<Record<string, string>>;
+
+/** Returns why xDS cannot offer an instance with these interfaces, or `null` if it can. */
+export function xdsObstacleOf(interfaces: Interfaces): XdsObstacle | null {
+  const found = examine(interfaces);
+  return typeof found === 'string' ? found : null;
+}
+
+/** Returns the IP address and the port that xDS offers for an instance. Equal addresses have the same text. */
+export function xdsEndpointOf(interfaces: Interfaces): Endpoint | null {
+  const found = examine(interfaces);
+  return typeof found === 'string' ? null : found;
+}
+
+function examine({ gRPC: address }: Interfaces): Endpoint | XdsObstacle {
+  if (address === undefined) return 'no_interface';
+  const endpoint = endpointOf(address);
+  if (!endpoint) return 'no_port';
+  const host = ipAddressOf(endpoint.host);
+  return host === null ? 'host_name' : { host, port: endpoint.port };
+}
+
+const octet = '(?:25[0-5]|2[0-4]\\d|1\\d\\d|[1-9]?\\d)';
+const ipv4 = new RegExp(`^${octet}(?:\\.${octet}){3}$`);
+const mappedIpv4 = /^::ffff:([\da-f]{1,4}):([\da-f]{1,4})$/;
+
+/** Clients reject a service that has one address twice, and an IPv6 address has many spellings. So this returns the shortest. */
+function ipAddressOf(host: string): string | null {
+  if (host === 'localhost') return '127.0.0.1';
+  if (!host.includes(':')) return ipv4.test(host) ? host : null;
+  let shortest: string;
+  try {
+    shortest = new URL(`http://[${host}]`).hostname.slice(1, -1);
+  } catch {
+    return null;
+  }
+  const halves = mappedIpv4.exec(shortest)?.slice(1);
+  if (!halves) return shortest;
+  return halves
+    .map((half) => Number.parseInt(half, 16))
+    .flatMap((half) => [half >> 8, half & 0xff])
+    .join('.');
+}
