@@ -8,6 +8,7 @@ import { parse, stringify } from 'yaml';
 import { Cluster, clusterSecret, fastProgram, freePorts } from './cluster.ts';
 import { projectDirectory } from './python.ts';
 import { call } from './rest.ts';
+import { toolPath } from './tools.ts';
 import { waitFor } from './wait-for.ts';
 
 /** Other people's programs with a `--secure` member, its CA and a token. */
@@ -54,11 +55,13 @@ test.each(['http/1.1', 'h2'])('OpenSSL accepts the certificate for %s in its str
   expect(await run(`openssl verify ${strict} -verify_ip 127.0.0.1 member.pem`)).toBe('member.pem: OK\n');
 });
 
-test.skipIf(isMissing('grpcurl'))('grpcurl finds a method by reflection, and calls it (needs grpcurl)', async () => {
+const grpcurl = toolPath('grpcurl');
+
+test.skipIf(!grpcurl)('grpcurl finds a method by reflection, and calls it (needs grpcurl)', async () => {
   const method = `${grpc} manifest.v1.Registry/ListServices`;
-  const listing = await run(`grpcurl -cacert manifest-ca.pem ${bearer} ${method}`);
+  const listing = await run(`'${grpcurl}' -cacert manifest-ca.pem ${bearer} ${method}`);
   expect(JSON.parse(listing)).toHaveProperty('revision');
-  await expect(run(`grpcurl -cacert manifest-ca.pem ${method}`)).rejects.toThrow('Unauthenticated');
+  await expect(run(`'${grpcurl}' -cacert manifest-ca.pem ${method}`)).rejects.toThrow('Unauthenticated');
 });
 
 test.skipIf(isMissing('prometheus') && process.env.CI !== 'true')(

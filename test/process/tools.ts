@@ -1,8 +1,10 @@
 import { existsSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 
-/** Debian has no Consul, Traefik or Vault, its nginx cannot use SRV records, and its Prometheus lacks `consul_sd`. */
-const fromCondaForge = ['consul', 'traefik', 'prometheus', 'nginx', 'vault'];
+/**
+ * Debian has no Consul, Traefik, Vault or grpcurl, its nginx cannot use SRV records, and its Prometheus lacks `consul_sd`.
+ */
+const fromCondaForge = ['consul', 'traefik', 'prometheus', 'nginx', 'vault', 'grpcurl'];
 
 /**
  * The path of a program that a test runs against the registry; empty if it is not installed, and the test is skipped then.
