@@ -35,6 +35,7 @@ const groups: Readonly<Record<string, Readonly<Record<string, () => Promise<AddC
     graph: async () => (await import('./commands/instances/graph.ts')).addGraphCommand,
     import: async () => (await import('./commands/instances/import.ts')).addImportCommand,
     mcp: async () => (await import('./commands/mcp.ts')).addMcpCommand,
+    'xds-bootstrap': async () => (await import('./commands/xds/xds-bootstrap.ts')).addXdsBootstrapCommand,
   },
   Locks: {
     lock: async () => (await import('./commands/locks/lock.ts')).addLockCommand,

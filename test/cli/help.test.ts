@@ -36,6 +36,7 @@ describe('help', () => {
       'graph',
       'import',
       'mcp',
+      'xds-bootstrap',
       'lock',
       'locks',
       'status',

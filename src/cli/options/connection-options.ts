@@ -183,9 +183,10 @@ function withUrl<Result>(connecting: () => Result): Result {
   }
 }
 
-async function tokenIn(file: string): Promise<string> {
+/** @throws CommandError that names `option`, if the file cannot be used */
+export async function tokenIn(file: string, option = '--token-file (or MANIFEST_AUTH_TOKEN_FILE)'): Promise<string> {
   const { looksLikeSecret, readTokenFile } = await import('../../config/secret-files.ts');
-  const name = `--token-file (or MANIFEST_AUTH_TOKEN_FILE) ${looksLikeSecret(file) ? '(secret)' : `"${file}"`}`;
+  const name = `${option} ${looksLikeSecret(file) ? '(secret)' : `"${file}"`}`;
   try {
     // During a rotation, a member's token file holds two tokens. Both are valid, so the first token is used.
     const [token = ''] = readTokenFile(file, (problem) => warnFirst(`${name}: ${problem}`, 'ManifestSettingsWarning'));

@@ -1,0 +1,85 @@
+import { lookup } from 'node:dns/promises';
+import { isIP } from 'node:net';
+import type { ClusterStatus } from '../../../model/service.ts';
+import { type Address, formatAddress, isAddress, parseAddress } from '../../../transport/address.ts';
+import { CommandError, exitCodes } from '../../terminal/exit-codes.ts';
+
+/** The `server_uri` of a bootstrap file, and what the user should know about it. */
+export interface ServerUri {
+  readonly uri: string;
+  readonly hints: readonly string[];
+}
+
+/** Returns the IP addresses of a host name, or none if the name is unknown. */
+type Resolve = (host: string) => Promise<readonly string[]>;
+
+const useOneName = 'give --server NAME:PORT with a DNS name for all members';
+
+/**
+ * Returns one target that covers as many members as possible. The members are never listed as several `xds_servers`,
+ * because most clients use only the first entry.
+ * @throws CommandError if no member has an address that a client can use
+ */
+export async function serverUriOf(
+  { node, members }: Pick<ClusterStatus, 'node' | 'members'>,
+  hasTls: boolean,
+  resolve: Resolve = addressesOf,
+): Promise<ServerUri> {
+  const known = members.filter(({ grpc_address }) => isAddress(grpc_address));
+  const hints = members
+    .filter((member) => !known.includes(member))
+    .map(({ id }) => `${id} is omitted, because its address is unknown. Run this command again when ${id} is up.`);
+  const advertised = [...new Set(known.map(({ grpc_address }) => grpc_address))];
+  const [first] = advertised;
+  if (first === undefined) throw new CommandError('no member has a gRPC address', exitCodes.failure, useOneName);
+  if (advertised.length === 1) return { uri: first, hints };
+  if (hasTls) {
+    const uri = known.find(({ id }) => id === node)?.grpc_address ?? first;
+    const why = `With TLS, a client can check only one name, so the file names only the member at ${uri}.`;
+    return { uri, hints: [`${why} For failover, ${useOneName} that is in their --allowed-hosts, or use --gateway.`] };
+  }
+  const list = await addressList(advertised.map(parseAddress), resolve);
+  return { uri: list.uri, hints: [...hints, ...list.hints] };
+}
+
+/** A list has only IP addresses, and all of them must be of the same family. */
+async function addressList(advertised: readonly Address[], resolve: Resolve): Promise<ServerUri> {
+  const members = await Promise.all(
+    advertised.map(async (address) => ({ address, ips: await ipsOf(address.host, resolve) })),
+  );
+  const countWith = (family: number) => members.filter(({ ips }) => ips.some((ip) => isIP(ip) === family)).length;
+  const family = countWith(6) > countWith(4) ? 6 : 4;
+  const listed = new Set<string>();
+  const hints: string[] = [];
+  const resolved: string[] = [];
+  for (const { address, ips } of members) {
+    const host = ips.find((ip) => isIP(ip) === family);
+    if (host === undefined) {
+      hints.push(`${formatAddress(address)} is omitted, because this machine finds no IPv${family} address for it.`);
+      continue;
+    }
+    listed.add(formatAddress({ host, port: address.port }));
+    if (host !== address.host && address.host !== 'localhost') resolved.push(address.host);
+  }
+  if (listed.size === 0) {
+    const names = advertised.map(({ host }) => host).join(', ');
+    throw new CommandError(`this machine cannot resolve the members' names: ${names}`, exitCodes.failure, useOneName);
+  }
+  if (resolved.length > 0) {
+    hints.push(`The file has the current IP addresses of ${resolved.join(', ')}. If they can change, ${useOneName}.`);
+  }
+  hints.push(
+    `gRPC for Go and Java cannot read a list of addresses. For those clients, ${useOneName}, or use --gateway.`,
+  );
+  return { uri: `ipv${family}:${[...listed].join(',')}`, hints };
+}
+
+async function ipsOf(host: string, resolve: Resolve): Promise<readonly string[]> {
+  if (isIP(host) !== 0) return [host];
+  return host === 'localhost' ? ['127.0.0.1'] : resolve(host);
+}
+
+async function addressesOf(host: string): Promise<readonly string[]> {
+  const found = await lookup(host, { all: true }).catch(() => []);
+  return found.map(({ address }) => address);
+}
