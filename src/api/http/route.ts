@@ -1,6 +1,7 @@
 import type { IncomingHttpHeaders } from 'node:http';
 import type { Eventually } from '../../base/eventually.ts';
 import type { RegistryError } from '../../model/errors.ts';
+import type { HostCheck } from '../access/host-check.ts';
 import type { Call } from '../pipeline.ts';
 import type { Endpoint } from '../rest/contract/endpoint.ts';
 
@@ -30,10 +31,12 @@ export interface RestReply {
 export interface ServedRoute {
   readonly endpoint: EndpointSpec;
   readonly bodyBytes?: number;
-  /** If true, `handle` gets the body as a buffer, and not as parsed JSON. The fast path does not support this. */
+  /** If true, `handle` gets the body as a buffer, and not as parsed JSON. The fast path leaves such a body to Fastify. */
   readonly hasRawBody?: boolean;
-  /** If true, no page of another website may call the route, not even to read. The fast path does not support this. */
+  /** If true, no page of another website may call the route, not even to read. */
   readonly refusesWebPages?: boolean;
+  /** The headers that every response of the route has, including its errors. */
+  readonly responseHeaders?: readonly (readonly [name: string, value: string])[];
   /** This hook runs before the request is admitted. The fast path does not call it. */
   readonly prepare?: (request: RestRequest, reply: RestReply) => void;
   /** Replaces Manifest's error format, for a route of another API such as Consul's. */
@@ -55,6 +58,15 @@ export function route(endpoint: Endpoint, handle: Route['handle']): Route {
   return { endpoint, handle };
 }
 
+/**
+ * Sets the route's own response headers, and refuses a web page that may not call the route.
+ * @throws RegistryError `forbidden`
+ */
+export function protect(route: ServedRoute, { headers }: RestRequest, reply: RestReply, hosts: HostCheck): void {
+  if (route.responseHeaders) for (const [name, value] of route.responseHeaders) reply.header(name, value);
+  if (route.refusesWebPages) hosts.refuseWebPages(headers);
+}
+
 /** Returns all paths under which a route is served, with parameters written as `:name`. */
 export function pathsOf({ endpoint: { path, prefixes } }: ServedRoute): string[] {
   return prefixes.map((prefix) => prefix + path.replace(/\{(\w+)\}/g, ':$1'));
@@ -72,9 +84,11 @@ export class RouteTable {
    * The paths, indexed by their number of segments. As in Fastify, a fixed segment takes precedence over a parameter.
    */
   readonly #paths: RoutePath[][] = [];
+  readonly #frequentWildcards: readonly RoutePath[];
 
   constructor(routes: readonly ServedRoute[]) {
     const paths = routes.flatMap((route) => pathsOf(route).map((path) => ({ route, path, segments: path.split('/') })));
+    this.#frequentWildcards = paths.filter(({ route, path }) => route.endpoint.isFrequent && path.endsWith('/*'));
     const orderOf = ({ segments }: RoutePath) => segments.map((part) => (part.startsWith(':') ? 1 : 0)).join('');
     for (const each of paths.sort((a, b) => Number(orderOf(a)) - Number(orderOf(b)))) {
       this.#paths[each.segments.length] = [...(this.#paths[each.segments.length] ?? []), each];
@@ -84,6 +98,13 @@ export class RouteTable {
   find(method: string, segments: readonly string[]): RoutePath | undefined {
     return this.#paths[segments.length]?.find(
       (each) => each.route.endpoint.method === method && matchSegments(each.segments, segments),
+    );
+  }
+
+  /** Finds a frequent route whose path ends with `*`. No other route may have a path below such a route. */
+  findByPrefix(method: string, path: string): RoutePath | undefined {
+    return this.#frequentWildcards.find(
+      (each) => each.route.endpoint.method === method && path.startsWith(each.path.slice(0, -1)),
     );
   }
 

@@ -24,7 +24,7 @@ import { addFastPath } from '../http/fast-path/connection.ts';
 import { parseJsonBody } from '../http/json-body.ts';
 import { isBehindWrite, OpenResponses } from '../http/open-responses.ts';
 import { maxHeaders, memoryOfHead, queryOf, refuseEncodings, refuseOddHeaders } from '../http/requests.ts';
-import { pathsOf, type Route, RouteTable, type ServedRoute } from '../http/route.ts';
+import { pathsOf, protect, type Route, RouteTable, type ServedRoute } from '../http/route.ts';
 import { mcpRoute } from '../mcp/route.ts';
 import { mcpRegistryPrefix, mcpRegistryRoutes } from '../mcp-registry/routes.ts';
 import { type Call, Pipeline } from '../pipeline.ts';
@@ -309,7 +309,7 @@ function serve(app: FastifyInstance, route: ServedRoute, hosts: HostCheck): void
       config: { sendError: route.sendError },
       onRequest: (request, reply, done) => {
         route.prepare?.(request, reply);
-        if (route.refusesWebPages) hosts.refuseWebPages(request.headers);
+        protect(route, request, reply, hosts);
         // Long polls use the lane `watch`. Thousands of them return together, and must not crowd out registrations.
         const isLongPoll = endpoint.query?.includes('index') && queryOf(request).index !== undefined;
         request.call.admit(endpoint.operation, isLongPoll ? 'watch' : undefined);

@@ -23,10 +23,8 @@ export function protectedRoute(
     bodyBytes,
     hasRawBody: true,
     refusesWebPages: true,
-    prepare: (request, reply) => {
-      prepare(request);
-      for (const [name, value] of protectingHeaders) reply.header(name, value);
-    },
+    responseHeaders: protectingHeaders,
+    prepare,
     sendError,
     handle,
   };

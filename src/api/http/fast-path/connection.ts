@@ -15,7 +15,7 @@ import type { Compression } from '../compression.ts';
 import { sendError } from '../error-responses.ts';
 import { clientWentAway, HttpArrival, openCall } from '../exchange.ts';
 import { parseJsonBody } from '../json-body.ts';
-import type { RestRequest, RouteTable } from '../route.ts';
+import { protect, type RestRequest, type RouteTable } from '../route.ts';
 import { endBurst, inBurst } from './bursts.ts';
 import { type HotHead, recognize } from './recognize.ts';
 import { FastReply } from './reply.ts';
@@ -184,8 +184,10 @@ class FastConnection {
     const respond = () => this.#respond(current);
     const fail = (thrown: unknown) => void this.#respondWithError(current, thrown);
     try {
-      if (headers !== this.#checkedHeaders) pipeline.services.access.hosts.check(request);
+      const { hosts } = pipeline.services.access;
+      if (headers !== this.#checkedHeaders) hosts.check(request);
       this.#checkedHeaders = headers;
+      protect(target.route, request, reply, hosts);
       call.admit(target.route.endpoint.operation);
     } catch (thrown) {
       fail(thrown);

@@ -92,7 +92,7 @@ export function recognize(packet: Buffer, routes: RouteTable, last?: HotHead | n
   if (headers?.host === undefined) return null;
   const bodyBytes = Number(headers['content-length'] ?? 0);
   const mayHaveBody = headers['content-type'] !== undefined && bodyBytes <= (target.route.bodyBytes ?? 0);
-  if (bodyBytes > 0 && !mayHaveBody) return null;
+  if (bodyBytes > 0 && (!mayHaveBody || target.route.hasRawBody)) return null;
   return { target, method, url, headers, params, query, headerText, headBytes: emptyLine + 2, bodyBytes };
 }
 
@@ -113,7 +113,7 @@ function lineOf(text: string, routes: RouteTable): Line | null {
   if (known) return known;
   const [, method = '', url = '', path = '', queryText] = requestLine.exec(text) ?? [];
   const segments = path.split('/');
-  const target = routes.find(method, segments);
+  const target = routes.find(method, segments) ?? routes.findByPrefix(method, path);
   const query = target?.route.endpoint.isFrequent && queryIn(queryText, target.route.endpoint);
   if (!query) return null;
   const line = { target, method, url, params: paramsIn(segments, target), query };
