@@ -22,6 +22,7 @@ import type {
 } from '../model/service.ts';
 import type { TokenService } from '../model/tokens.ts';
 import { parseRequest, parseTokenRequest, tokenName } from '../model/validation/token-request.ts';
+import type { Follower } from '../model/xds/following.ts';
 import type { Right, Subject } from './access/access.ts';
 import type { AuditRule } from './access/audit-trail.ts';
 import { nameIn } from './access/grants.ts';
@@ -205,6 +206,7 @@ export const operations = {
   watchers: read(({ cluster }, service: string, options) => cluster.watchers(service, options)),
   stateHash: read(({ cluster }, _, options) => cluster.status({ ...options, stateHash: true })),
   watch: watchAnyEvents as Operation<InstanceWatchQuery, AsyncIterator<WatchEvent>>,
+  follow: watch((services, follower: Follower, options) => compatOf(services).follow(follower, options)),
 
   status: monitoring(({ cluster }, _, options) => cluster.status(options)),
   health: monitoring(({ cluster }, _, options) => cluster.health(options)),

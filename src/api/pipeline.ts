@@ -104,7 +104,8 @@ export class Pipeline {
  * budget is freed when the work has ended, too.
  */
 export class Call implements Permissions {
-  readonly arrival: Arrival;
+  /** Only `presentToken` replaces the arrival. */
+  arrival: Arrival;
   /**
    * A copy of `arrival.client`. With this field and `check`, a call can be passed to the scheduler as a `Requester`.
    */
@@ -138,6 +139,15 @@ export class Call implements Permissions {
     this.client = arrival.client;
     this.#identity = pipeline.services.access.anonymous;
     this.#leaveConnection = pipeline.connections.begin(arrival.socket);
+  }
+
+  /** Uses a token from a message in place of the `Authorization` header, from the next operation on. */
+  presentToken(token: string): void {
+    const { arrival } = this;
+    this.arrival = {
+      ...arrival,
+      header: (name) => (name === 'authorization' ? `Bearer ${token}` : arrival.header(name)),
+    };
   }
 
   /** @throws RegistryError if the caller lacks the right, or the budget has no room */
@@ -425,12 +435,13 @@ export class Call implements Permissions {
    * budget for building responses, so that a slow reader cannot delay other responses.
    * @param bytes the size of the response, or `null` for a streamed response, which has no time limit while the client
    * keeps reading
+   * @param isStream whether the response is exempt from the time limit
    */
-  setWaitingResponse(bytes: number | null): void {
+  setWaitingResponse(bytes: number | null, isStream = bytes === null): void {
     this.#endResponse?.();
     this.setWaitingBytes(0);
     this.setWaitingBytes(bytes ?? this.#responseBytes);
-    if (this.#held) this.#held.isStream = bytes === null;
+    if (this.#held) this.#held.isStream = isStream;
   }
 
   /** Converts anything thrown into the error that the client gets. Logs the details of an unexpected error. */

@@ -4,6 +4,7 @@ import type { CheckResult, CheckStatus } from './checks/checks.ts';
 import type { Instance } from './machine.ts';
 import type { RegistrationBody } from './records.ts';
 import type { InstanceKey, ServedOptions } from './service.ts';
+import type { Follower, Following } from './xds/following.ts';
 
 /**
  * The data that a client of Consul's API registered, kept so that it can read it back unchanged. Manifest's own APIs do
@@ -42,7 +43,7 @@ export function consulKey(agent: string, kind?: 'service' | 'check', id?: string
 }
 
 /**
- * Selects the instances of a listing, which is a cached response for DNS or Consul's API. A change of these instances
+ * Selects the instances of a listing, which is a cached response for DNS, xDS or Consul's API. A change of these instances
  * advances the listing's index.
  */
 export type ListingScope =
@@ -76,10 +77,15 @@ export interface CheckUpdate extends InstanceKey, CheckResult {
   readonly check: string;
 }
 
-/** The operations that DNS and Consul's API need from a member, in addition to those of the registry. */
+/** The operations that DNS, xDS and Consul's API need from a member, in addition to those of the registry. */
 export interface CompatService {
   /** Returns a listing. With `options.longPoll`, it first waits until the listing's index is above `after`. */
   listing<T>(scope: ListingScope, view: ListingView<T>, options: ServedOptions): Eventually<Listing<T>>;
+  /**
+   * Adds a follower, until `options.signal` is aborted.
+   * @throws RegistryError `service_unavailable` if this member has not caught up with a leader since it started
+   */
+  follow(follower: Follower, options: ServedOptions): Promise<Following>;
   /**
    * Finds an instance by a key from `consulKey`. A stale read asks the leader only if this member does not know the
    * instance.

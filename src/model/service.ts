@@ -103,6 +103,10 @@ export interface Watcher {
   readonly acceptsStale?: boolean | undefined;
   /** True for a long poll, which ends with the first change. */
   readonly isLongPoll?: boolean | undefined;
+  /** Present for an xDS stream, whose services change while it is open. */
+  readonly xds?: { readonly agent: string; follows(service: string): boolean } | undefined;
+  /** True for the watch that the xDS streams of a service share. It is neither listed nor counted, because they are. */
+  readonly isShared?: boolean | undefined;
 }
 
 /** A value with which a filter compares a metadata field. Numbers, booleans and `null` are compared as text. */

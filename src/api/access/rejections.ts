@@ -1,16 +1,12 @@
+import { LogLimit } from '../../base/runtime/log-limit.ts';
 import type { RegistryError } from '../../model/errors.ts';
 import type { ApiOptions } from '../api-options.ts';
-
-/** A wrong token in a large fleet is rejected thousands of times a second. */
-const linesPerPeriod = 10;
-const periodMs = 60_000;
 
 /** Counts all requests that lack a right, and logs some of them. */
 export class Rejections {
   readonly #options: Pick<ApiOptions, 'logger' | 'metrics'>;
-  #periodEndsMs = 0;
-  #lines = 0;
-  #omitted = 0;
+  /** A wrong token in a large fleet is rejected thousands of times a second. */
+  readonly #limit = new LogLimit();
 
   constructor(options: Pick<ApiOptions, 'logger' | 'metrics'>) {
     this.#options = options;
@@ -24,14 +20,8 @@ export class Rejections {
   ): void {
     if (code !== 'unauthorized' && code !== 'forbidden') return;
     this.#options.metrics?.rejected(code);
-    if (performance.now() >= this.#periodEndsMs) {
-      this.#periodEndsMs = performance.now() + periodMs;
-      this.#lines = 0;
-    }
-    if (this.#lines++ >= linesPerPeriod) {
-      this.#omitted++;
-      return;
-    }
+    const allowed = this.#limit.take();
+    if (!allowed) return;
     const { client, requestId } = facts;
     const line = {
       client,
@@ -40,9 +30,8 @@ export class Rejections {
       error: code,
       reason: message,
       value,
-      omitted: this.#omitted || undefined,
+      omitted: allowed.omitted,
     };
     this.#options.logger.warn(line, 'rejected a request');
-    this.#omitted = 0;
   }
 }

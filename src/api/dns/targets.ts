@@ -7,6 +7,7 @@ import { type Endpoint, endpointsOf } from '../../model/endpoints.ts';
 import type { Instance } from '../../model/machine.ts';
 import { defaultWeight, maxWeight } from '../../model/maintenance.ts';
 import { choiceOf, conditionOf, never, traffic } from '../../model/traffic.ts';
+import { meetsConditions, selectionOf } from '../name-labels.ts';
 import { parseHost, type ServiceName } from './names.ts';
 
 /** Where a name sends its clients. */
@@ -26,7 +27,8 @@ export function* findingTargets(
   asked: ServiceName,
   datacenter: string,
 ): Sliced<readonly Target[] | null> {
-  const { name, isForLeaders } = withoutLeaderLabel(asked, instances);
+  const { conditions, isForLeaders } = selectionOf(asked.conditions, instances);
+  const name = { ...asked, conditions };
   const found = new Map<string, Target>();
   let best = never;
   let hasLongerName = false;
@@ -49,19 +51,6 @@ export function* findingTargets(
     found.set(`${host} ${endpoint.port}`, { host, port: endpoint.port, weight: weightOf(instance) });
   }
   return found.size > 0 || hasLongerName ? [...found.values()] : null;
-}
-
-/** The label `leader` selects the leaders of a service that has candidates. For other services, the label is a tag. */
-function withoutLeaderLabel(
-  name: ServiceName,
-  instances: readonly Instance[],
-): { readonly name: ServiceName; readonly isForLeaders: boolean } {
-  const labels = name.conditions?.split('.');
-  if (!labels?.includes('leader') || !instances.some(({ registration }) => registration.candidate)) {
-    return { name, isForLeaders: false };
-  }
-  const conditions = labels.filter((label) => label !== 'leader').join('.') || undefined;
-  return { name: { ...name, conditions }, isForLeaders: true };
 }
 
 /** An IP address or a name in the form that a record needs; `null` for a name that DNS cannot hold. */
@@ -100,15 +89,7 @@ function endpointFor(
   // For Consul's clients, `a_b` and `a-b` are different services, although they have the same native name.
   if (shown.name.toLowerCase() !== service) return undefined;
   if (id !== undefined && registration.id.toLowerCase() !== id) return undefined;
-  const hasTag = (tag: string) => shown.tags.some((own) => own.toLowerCase() === tag);
-  // `v2` and `v2-1` are the versions 2.x and 2.1.x. For Consul's clients they are tags, whatever the version is.
-  const hasVersion = (label: string) =>
-    !registration.compat && `v${registration.version.toLowerCase().replace(/[.+]/g, '-')}-`.startsWith(`${label}-`);
-  const isMet =
-    conditions === undefined ||
-    hasTag(conditions) ||
-    conditions.split('.').every((each) => hasTag(each) || hasVersion(each));
-  if (!isMet) return undefined;
+  if (!meetsConditions(registration, shown.tags, conditions)) return undefined;
   if (type === undefined) return { host: shown.address, port: shown.port };
   const endpoints = endpointsOf(registration.interfaces);
   const ofType = (wanted: string) => endpoints.find((each) => each.type.toLowerCase() === wanted);

@@ -20,6 +20,7 @@ import { GrpcServer } from './protocol/grpc-server.ts';
 import { reflectionServices } from './reflection.ts';
 import { clusterMethods, registryMethods } from './services.ts';
 import { decodeMapsSparsely } from './sparse-maps.ts';
+import { xdsMethods, xdsPackage } from './xds-service.ts';
 
 decodeMapsSparsely(schema);
 
@@ -49,7 +50,7 @@ export function ownServices(pipeline: Pipeline): Readonly<Record<string, Transla
   };
 }
 
-/** Creates a server with Manifest's own services, `grpc.health.v1` and reflection. It does not listen yet. */
+/** Creates a server with Manifest's own services, `grpc.health.v1`, reflection and xDS. It does not listen yet. */
 export function createGrpcServer(options: ApiOptions): GrpcApi {
   const pipeline = new Pipeline(options, 'gRPC');
   const { bodyBytes } = pipeline.services.limits;
@@ -65,6 +66,7 @@ export function createGrpcServer(options: ApiOptions): GrpcApi {
   server.addOnDemand('grpc.reflection', () =>
     reflectionServices().flatMap(([service, methods]) => methodsOf(pipeline, service, methods, bytesOfName)),
   );
+  server.addOnDemand(xdsPackage, () => xdsMethods(pipeline));
   const connections = new GrpcConnections((socket) => server.accept(socket), pipeline);
 
   return {

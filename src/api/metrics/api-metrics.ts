@@ -1,5 +1,17 @@
 export type Protocol = 'REST' | 'gRPC' | 'DNS';
 
+export const xdsResourceTypes = ['listener', 'cluster', 'assignment'] as const;
+
+export type XdsResourceType = (typeof xdsResourceTypes)[number];
+
+export interface XdsMetrics {
+  /** Counts a stream that has opened or closed. */
+  streams(change: 1 | -1): void;
+  sent(type: XdsResourceType): void;
+  rejected(type: XdsResourceType): void;
+  encoded(): void;
+}
+
 /** The metrics that all protocols record. */
 export interface ApiMetrics {
   /**
@@ -9,6 +21,7 @@ export interface ApiMetrics {
   heartbeatsServed(succeeded: number, failed: number): void;
   /** Counts a request that was rejected because its caller lacks a valid token or a right. */
   rejected(error: 'unauthorized' | 'forbidden'): void;
+  readonly xds: XdsMetrics;
   readonly contentType: string;
   /**
    * Returns all metrics as text, in the format of `contentType`.

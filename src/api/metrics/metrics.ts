@@ -4,10 +4,11 @@ import { SharedWork } from '../../base/runtime/shared-work.ts';
 import { RegistryError } from '../../model/errors.ts';
 import type { ClusterService } from '../../model/service.ts';
 import type { MemberMetrics } from '../../node/context/member-metrics.ts';
-import type { ApiMetrics, Protocol } from './api-metrics.ts';
+import type { ApiMetrics, Protocol, XdsMetrics } from './api-metrics.ts';
 import { memberGauges } from './member-gauges.ts';
 import { RequestCounts, seconds } from './request-counts.ts';
 import { SuccessWindow } from './success-window.ts';
+import { xdsMetricsIn } from './xds-metrics.ts';
 
 /** Returns the current values of gauges, by their names without `manifest_`. It is called at each scrape. */
 export type GaugeReader = () => Readonly<Record<string, number>>;
@@ -29,6 +30,7 @@ const healthTimeoutMs = 2_000;
  * All metrics that `GET /v1/metrics` returns. They are kept in their own prom-client registry, not in the global one.
  */
 export class PrometheusMetrics implements MemberMetrics, ApiMetrics {
+  readonly xds: XdsMetrics;
   readonly #registry = new Registry();
   readonly #requests: RequestCounts;
   readonly #writeDuration: Histogram;
@@ -120,6 +122,7 @@ export class PrometheusMetrics implements MemberMetrics, ApiMetrics {
       help: 'Writes that other members handed to this one',
       registers,
     });
+    this.xds = xdsMetricsIn(this.#registry);
     const successRate: Gauge = new Gauge({
       name: 'manifest_heartbeat_success_rate',
       help: 'Share of the heartbeats of the last minute that succeeded; 1 without any',

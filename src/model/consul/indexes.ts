@@ -12,9 +12,14 @@
 /** The founding revision is the founding time at this resolution. */
 const revisionsPerMs = 100;
 
+/** Returns when a cluster was founded, by the wall clock of its first leader. */
+export function foundingTimeMs(foundingRevision: number): number {
+  return Math.floor(foundingRevision / revisionsPerMs);
+}
+
 /** The result is never 0, because a query with the index 0 does not block. */
 function firstIndex(foundingRevision: number): number {
-  return Math.floor(foundingRevision / revisionsPerMs) + 1;
+  return foundingTimeMs(foundingRevision) + 1;
 }
 
 /** Instances from a restored backup have revisions from before the founding. They all get the first index. */

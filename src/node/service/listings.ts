@@ -25,7 +25,7 @@ interface Made {
 }
 
 /**
- * Serves the reads of DNS and of Consul's API. Their clients repeat the same queries, so each response is cached until
+ * Serves the reads of DNS, xDS and Consul's API. Their clients repeat the same queries, so each response is cached until
  * its Consul index changes.
  */
 export class Listings {

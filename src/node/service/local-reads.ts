@@ -35,6 +35,7 @@ import { TaskIndex } from '../../views/task-index.ts';
 import { explain } from '../../views/why/index.ts';
 import type { MemberContext } from '../context/member-context.ts';
 import type { Quotas } from '../log/quotas.ts';
+import { Followers } from './following/followers.ts';
 import { Listings } from './listings.ts';
 import type { Readiness } from './readiness.ts';
 import {
@@ -54,6 +55,7 @@ const overviewAgeMs = 1_000;
 /** Serves reads and watches from this member's state, as soon as that state is as up to date as the client requires. */
 export class LocalReads {
   protected readonly listings: Listings;
+  protected readonly followers: Followers;
   readonly #context: MemberContext;
   readonly #readiness: Readiness;
   readonly #quotas: Quotas;
@@ -95,6 +97,7 @@ export class LocalReads {
     );
     this.#watching = new Watching(context, readiness, watches);
     this.listings = new Listings(context, readiness, this.#watching, quotas);
+    this.followers = new Followers(context, readiness, watches, this.listings);
     this.#history = watches.history;
   }
 

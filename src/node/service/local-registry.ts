@@ -81,6 +81,7 @@ export class LocalRegistry extends LocalReads implements ServedRegistry {
   readonly audit: LocalAudit;
   readonly compat: CompatService = {
     listing: (scope, view, options) => this.listings.read(scope, view, options),
+    follow: (follower, options) => this.followers.add(follower, options),
     find: (key, options) => this.listings.find(key, options),
     register: (body, compat, options) => this.#registerCompat(body, compat, options),
     setCheck: (update, options) => this.#setCheck(update, options),

@@ -45,6 +45,7 @@ export class WatchHub {
   /** If set, those watches must be woken as soon as the changes up to this revision have been offered. */
   #clusterNewsAt: number | null = null;
   readonly #scheduler: Scheduler;
+  #sharedWatches = 0;
   #woken = 0;
   #offeredRevision: number;
   #isOffering = false;
@@ -71,7 +72,11 @@ export class WatchHub {
   }
 
   get watchers(): number {
-    return this.#watches.size;
+    return this.#watches.size - this.#sharedWatches;
+  }
+
+  has(watch: Watch): boolean {
+    return this.#watches.has(watch);
   }
 
   /** All events up to this revision have been offered to every watch that subscribes to one of their topics. */
@@ -212,13 +217,14 @@ export class WatchHub {
     if (this.#closed) throw this.#closed;
     const watch = new Watch(this, filter, watcher);
     this.#watches.add(watch);
+    if (watcher.isShared) this.#sharedWatches++;
     watch.moveTo(from);
     return watch;
   }
 
   remove(watch: Watch): void {
     this.setWaiting(watch, false);
-    this.#watches.delete(watch);
+    if (this.#watches.delete(watch) && watch.watcher.isShared) this.#sharedWatches--;
     this.#clusterWatches.delete(watch);
   }
 
@@ -252,6 +258,8 @@ export class WatchHub {
  * tags and other values that the filter asks for.
  */
 function includes({ filter: { services, name }, watcher }: Watch, service: string): boolean {
+  if (watcher.isShared) return false;
+  if (watcher.xds) return watcher.xds.follows(service);
   if (services) return services.includes(service);
   // Long polls without a filter do not count: each page of the web UI has one, and does not depend on the service.
   return name ? service.startsWith(name) : !watcher.isLongPoll;

@@ -443,10 +443,11 @@ export class LocalCluster implements ClusterService, Reports {
   async watchers(service: string, options: ServedOptions = {}): Promise<readonly WatcherRecord[]> {
     const watchers = await this.#parts.watches.watchersOf(service, options);
     const member = this.#context.settings.nodeId;
-    return watchers.map(({ client = '', sinceMs = 0 }) => ({
+    return watchers.map(({ client = '', sinceMs = 0, xds }) => ({
       member,
       client,
       since: this.#byLeader(sinceMs),
+      ...(xds && { kind: 'xds' as const, agent: xds.agent }),
     }));
   }
 

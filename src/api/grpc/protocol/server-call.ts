@@ -183,6 +183,22 @@ export class ServerCall implements StreamListener {
       this.#stream.write(Buffer.from(message.buffer, message.byteOffset, message.length));
     }
     if (!this.#method.responseStream) this.#responseBytes = message.length;
+    return this.#untilRead();
+  }
+
+  /** Works like `send` for a message of a response stream that consists of parts. Long parts are not copied. */
+  sendParts(parts: readonly Uint8Array[]): Promise<void> | undefined {
+    const length = parts.reduce((sum, part) => sum + part.length, 0);
+    if (length <= mostCopiedBytes) return this.send(Buffer.concat(parts, length));
+    if (this.isEnded) return undefined;
+    if (!this.#hasHead) this.#stream.respond(responseHead);
+    this.#hasHead = true;
+    this.#stream.write(withPrefix(new Uint8Array(), length));
+    for (const part of parts) this.#stream.write(Buffer.from(part.buffer, part.byteOffset, part.length));
+    return this.#untilRead();
+  }
+
+  #untilRead(): Promise<void> | undefined {
     if (!this.#method.responseStream || !this.#stream.isBlocked) return undefined;
     return new Promise((resolve) => {
       this.#drained = resolve;

@@ -1,0 +1,54 @@
+import type { ServiceDefinition } from '@grpc/grpc-js';
+import { operations } from '../operations.ts';
+import type { Pipeline } from '../pipeline.ts';
+import { type DiscoveryRequest, XdsMessages } from '../xds/messages.ts';
+import { Reports } from '../xds/reports.ts';
+import { serveXds, type XdsTransport } from '../xds/stream.ts';
+import { type Exchange, methodsOf } from './calls.ts';
+import type { Methods } from './protocol/grpc-server.ts';
+
+export const xdsPackage = 'envoy.service.discovery.v3';
+
+/** A request has room for 1,000 names with 100 characters each, and for a token. */
+const requestBytes = 128 * 1024;
+
+/** Returns the method through which stock gRPC clients find services. `src/api/xds` implements the protocol. */
+export function xdsMethods(pipeline: Pipeline): Methods {
+  const { logger, metrics } = pipeline.services;
+  const shared = { messages: new XdsMessages(), reports: new Reports(logger), metrics };
+  const service: ServiceDefinition = {
+    StreamAggregatedResources: {
+      path: `/${xdsPackage}.AggregatedDiscoveryService/StreamAggregatedResources`,
+      requestStream: true,
+      responseStream: true,
+      requestDeserialize: (bytes) => shared.messages.request(bytes),
+    } as ServiceDefinition[string],
+  };
+  // The call is admitted without a right, because the token can be in the first request. `serveXds` checks the right.
+  const translation = {
+    operation: operations.describe,
+    serve: (exchange: Exchange) => serveXds(transportOf(exchange), shared),
+  };
+  return methodsOf(pipeline, service, { StreamAggregatedResources: translation }, requestBytes, 'xds.');
+}
+
+function transportOf(exchange: Exchange): XdsTransport {
+  const { call, stream } = exchange;
+  // `next` would report a thrown error as UNKNOWN, without its message.
+  const decode = (message: Buffer) => {
+    try {
+      return exchange.decode<DiscoveryRequest>(message);
+    } catch (error) {
+      return error as Error;
+    }
+  };
+  return {
+    call,
+    async receive() {
+      const [request = null] = await stream.next(decode);
+      if (request instanceof Error) throw request;
+      return request;
+    },
+    send: (parts) => stream.sendParts(parts),
+  };
+}

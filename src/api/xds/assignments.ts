@@ -1,0 +1,184 @@
+import { createHash } from 'node:crypto';
+import { processScheduler } from '../../base/runtime/scheduler.ts';
+import { inOneGo } from '../../base/slices.ts';
+import type { ListingView } from '../../model/compat.ts';
+import { foundingTimeMs, revisionOfIndex } from '../../model/consul/indexes.ts';
+import type { Following } from '../../model/xds/following.ts';
+import type { ApiMetrics } from '../metrics/api-metrics.ts';
+import { findingCandidates, grouping } from './groups.ts';
+import type { XdsMessages } from './messages.ts';
+import { parseXdsName, type XdsName } from './names.ts';
+
+/** After the founding of a cluster, services have this long to register again before clients lose their old endpoints. */
+const keepEndpointsMs = 5 * 60_000;
+
+/**
+ * A version is the revision of the newest change that the client has. It has this suffix while the client also keeps
+ * endpoints from an earlier cluster, so that the next member lets it keep them too.
+ */
+const keepingSuffix = '-keeping';
+const versionPattern = new RegExp(`^(\\d{1,16})(${keepingSuffix})?$`);
+
+/** A response takes no further assignment once it has this size. */
+const responseBytes = 64 * 1024;
+
+/** The estimated memory of an encoded assignment, besides its bytes. */
+const bytesPerEncoded = 300;
+
+interface Encoded {
+  readonly part: Uint8Array;
+  /** A stream remembers only the digest of what it has sent, so that it keeps no old assignment in memory. */
+  readonly digest: string;
+  readonly isEmpty: boolean;
+}
+
+interface Wanted {
+  readonly text: string;
+  /** It is `null` for an invalid name, which gets an empty assignment. */
+  readonly name: XdsName | null;
+  sentDigest?: string;
+}
+
+export interface AssignmentOptions {
+  readonly following: Following;
+  readonly messages: XdsMessages;
+  readonly metrics: ApiMetrics | undefined;
+  readonly client: string;
+  readonly region: string;
+  /** It is called when `take` may have something new. */
+  wake(): void;
+  /** It is called after each read, to release the memory that the read has reserved. */
+  afterRead(): void;
+  invalidName(text: string): void;
+}
+
+/** Tracks which assignments one stream wants, and which of them it must be sent. */
+export class Assignments {
+  readonly #options: AssignmentOptions;
+  #wanted = new Map<string, Wanted>();
+  #byService = new Map<string, Wanted[]>();
+  /** The names that may have changed since they were sent. A name is in this set once, however often it changes. */
+  readonly #due = new Set<Wanted>();
+  /** The client has endpoints for these names from an earlier cluster, so it gets no empty assignment for them yet. */
+  readonly #kept = new Set<string>();
+  #revision = 0;
+  #cancelTimer: (() => void) | null = null;
+
+  constructor(options: AssignmentOptions) {
+    this.#options = options;
+  }
+
+  get hasDue(): boolean {
+    return this.#due.size > 0;
+  }
+
+  /**
+   * Takes note of what the client has from its previous stream. Call this before the first `want`.
+   * @throws RegistryError if the client has a newer state than this member, and the member reaches no leader
+   */
+  async resume(version: string, names: ReadonlySet<string>): Promise<void> {
+    const [, digits, isKeeping] = versionPattern.exec(version) ?? [];
+    if (digits === undefined) return;
+    const { following } = this.#options;
+    const known = Number(digits);
+    if (known > following.position().revision) await following.catchUp();
+    // A revision that an up-to-date member has not reached comes from another cluster.
+    const { revision, foundingRevision } = following.position();
+    const isOfThisCluster = known >= foundingRevision && known <= revision;
+    if (isOfThisCluster) this.#revision = known;
+    const leftMs = keepEndpointsMs - Math.max(0, following.clock.wallMs() - foundingTimeMs(foundingRevision));
+    if ((isOfThisCluster && !isKeeping) || leftMs <= 0) return;
+    for (const name of names) if (parseXdsName(name)) this.#kept.add(name);
+    this.#cancelTimer = following.clock.after(leftMs, () => {
+      for (const [text, wanted] of this.#wanted) if (this.#kept.delete(text)) this.#due.add(wanted);
+      this.#options.wake();
+    });
+  }
+
+  /** Replaces the names that the client wants. */
+  want(names: ReadonlySet<string>): void {
+    const before = this.#wanted;
+    this.#wanted = new Map();
+    this.#byService = new Map();
+    for (const [text, wanted] of before) {
+      if (names.has(text)) continue;
+      this.#due.delete(wanted);
+      this.#kept.delete(text);
+    }
+    for (const text of names) {
+      const wanted = before.get(text) ?? this.#add(text);
+      this.#wanted.set(text, wanted);
+      if (!wanted.name) continue;
+      const ofService = this.#byService.get(wanted.name.service);
+      if (ofService) ofService.push(wanted);
+      else this.#byService.set(wanted.name.service, [wanted]);
+    }
+    this.#options.following.follow(new Set(this.#byService.keys()));
+  }
+
+  #add(text: string): Wanted {
+    const wanted = { text, name: parseXdsName(text) };
+    if (!wanted.name) this.#options.invalidName(text);
+    this.#due.add(wanted);
+    return wanted;
+  }
+
+  changed(service: string): void {
+    for (const wanted of this.#byService.get(service) ?? []) this.#due.add(wanted);
+    this.#options.wake();
+  }
+
+  /** Returns the next assignments that differ from what the client has, in their current state. There may be none. */
+  async take(): Promise<{ readonly version: string; readonly parts: readonly Uint8Array[] }> {
+    const parts: Uint8Array[] = [];
+    let bytes = 0;
+    for (const [position, wanted] of [...this.#due].entries()) {
+      if (bytes >= responseBytes) break;
+      if (position > 0 && !processScheduler.hasTime()) await processScheduler.turn('watch', this.#options.client);
+      if (!this.#due.delete(wanted)) continue;
+      const { part, digest, isEmpty } = await this.#read(wanted);
+      if (digest === wanted.sentDigest || (isEmpty && this.#kept.has(wanted.text))) continue;
+      this.#kept.delete(wanted.text);
+      wanted.sentDigest = digest;
+      parts.push(part);
+      bytes += part.length;
+    }
+    return { version: `${this.#revision}${this.#kept.size > 0 ? keepingSuffix : ''}`, parts };
+  }
+
+  async #read({ text, name }: Wanted): Promise<Encoded> {
+    const { following, messages, afterRead } = this.#options;
+    const { foundingRevision } = following.position();
+    this.#revision ||= foundingRevision;
+    if (!name) return encoded(inOneGo(messages.encodingAssignment(text, [])), true);
+    try {
+      const { value, index } = await following.read(name.service, viewOf(text, name, this.#options));
+      this.#revision = Math.max(this.#revision, revisionOfIndex(index, foundingRevision));
+      return value;
+    } finally {
+      afterRead();
+    }
+  }
+
+  close(): void {
+    this.#cancelTimer?.();
+    this.#due.clear();
+  }
+}
+
+/** The member caches the result of a view, so all streams with the same name and region share one encoding. */
+function viewOf(text: string, name: XdsName, { region, messages, metrics }: AssignmentOptions): ListingView<Encoded> {
+  return {
+    key: `xds ${text} ${region}`,
+    *make(instances) {
+      const groups = yield* grouping(yield* findingCandidates(instances, name), region);
+      metrics?.xds.encoded();
+      return encoded(yield* messages.encodingAssignment(text, groups), groups.length === 0);
+    },
+    bytesOf: ({ part }) => bytesPerEncoded + part.length,
+  };
+}
+
+function encoded(part: Uint8Array, isEmpty: boolean): Encoded {
+  return { part, digest: createHash('sha256').update(part).digest('base64'), isEmpty };
+}

@@ -1,0 +1,36 @@
+import { nativeName } from '../../model/consul/mapping.ts';
+import type { Instance } from '../../model/machine.ts';
+import { meetsConditions, selectionOf } from '../name-labels.ts';
+
+/** What a client asks for when it dials `xds:///LABELS.SERVICE`. */
+export interface XdsName {
+  /** The last label, in lower case. For a service that was registered through Consul's API, it is the name used there. */
+  readonly label: string;
+  /** The name of the service in the registry. */
+  readonly service: string;
+  /** The other labels, in lower case and with dots between them. */
+  readonly conditions: string | undefined;
+}
+
+const mostCharacters = 512;
+const validName = /^(?:([^.\s]+(?:\.[^.\s]+)*)\.)?([\w-]+)$/;
+
+/** @returns `null` if the text cannot name a service */
+export function parseXdsName(text: string): XdsName | null {
+  const [, conditions, label] = (text.length <= mostCharacters && validName.exec(text.toLowerCase())) || [];
+  return label === undefined ? null : { label, service: nativeName(label), conditions };
+}
+
+/** Returns a test for the instances that a name selects. Unlike in DNS, a label can also be an environment. */
+export function selectorOf(name: XdsName, instances: readonly Instance[]): (instance: Instance) => boolean {
+  const { conditions, isForLeaders } = selectionOf(name.conditions, instances);
+  return ({ registration, leaderToken }) => {
+    const { compat, metadata } = registration;
+    if (isForLeaders && leaderToken === undefined) return false;
+    // For Consul's clients, `a_b` and `a-b` are different services, although they have the same native name.
+    if ((compat?.consul.name.toLowerCase() ?? registration.name) !== name.label) return false;
+    if (conditions === undefined) return true;
+    const tags = compat?.consul.tags ?? metadata.tags ?? [];
+    return meetsConditions(registration, metadata.environment ? [...tags, metadata.environment] : tags, conditions);
+  };
+}

@@ -1,0 +1,36 @@
+import type { ClientNode } from './messages.ts';
+
+/** What an xDS client says about itself in its first request. */
+export interface Peer {
+  /** The node's id and the gRPC library, for the log and the list of watchers. */
+  readonly agent: string;
+  /** It is empty if the client names no region. */
+  readonly region: string;
+  /** A bootstrap file cannot set a header, so clients send their token as `node.metadata.token`. */
+  readonly token: string | undefined;
+}
+
+const mostAgentCharacters = 200;
+const mostRegionCharacters = 256;
+
+export function peerOf(node: ClientNode | null): Peer {
+  const token = node?.metadata?.fields.findLast(({ key }) => key === 'token')?.value?.string_value.trim() || undefined;
+  const library = `${node?.user_agent_name ?? ''} ${node?.user_agent_version ?? ''}`.trim();
+  const agent = node?.id && library ? `${node.id} (${library})` : node?.id || library;
+  return {
+    agent: shownText(agent, token, mostAgentCharacters),
+    region: shortened(node?.locality?.region ?? '', mostRegionCharacters),
+    token,
+  };
+}
+
+/** Prepares a client's text for a log or a terminal: it has a limited length, no control characters, and not the token. */
+export function shownText(text: string, token: string | undefined, mostCharacters: number): string {
+  const withoutToken = token === undefined ? text : text.replaceAll(token, '…');
+  return shortened(withoutToken.slice(0, mostCharacters).replace(/\p{Cc}/gu, ' '), mostCharacters);
+}
+
+/** The result is a copy, because V8 keeps the whole text in memory as long as a slice of it exists. */
+function shortened(text: string, mostCharacters: number): string {
+  return Buffer.from(text.slice(0, mostCharacters)).toString();
+}

@@ -1,0 +1,30 @@
+import type { Logger } from 'pino';
+import { LogLimit } from '../../base/runtime/log-limit.ts';
+
+const messages = {
+  rejection: 'an xDS client rejected a response, and keeps its previous configuration',
+  invalidName:
+    'an xDS client asked for an invalid name, and gets no endpoints for it; dial xds:///SERVICE or xds:///LABEL.SERVICE, without a port',
+  tooManyNames: 'ended the stream of an xDS client that asked for too many names',
+} as const;
+
+export type ReportKind = keyof typeof messages;
+
+/** Logs the problems of xDS clients. Each kind has its own limit, so that a frequent problem does not hide another one. */
+export class Reports {
+  readonly #logger: Logger;
+  readonly #limits: Readonly<Record<ReportKind, LogLimit>> = {
+    rejection: new LogLimit(),
+    invalidName: new LogLimit(),
+    tooManyNames: new LogLimit(),
+  };
+
+  constructor(logger: Logger) {
+    this.#logger = logger;
+  }
+
+  add(kind: ReportKind, facts: object): void {
+    const line = this.#limits[kind].take();
+    if (line) this.#logger.warn({ ...facts, ...line }, messages[kind]);
+  }
+}

@@ -1,0 +1,278 @@
+/**
+ * Serves one aggregated discovery stream of xDS, in the variant "state of the world": each request lists all resources of
+ * one type that the client wants. Requests and changes only mark what is due, and one loop sends it. So a client that
+ * reads slowly skips the states in between.
+ */
+
+import { processScheduler } from '../../base/runtime/scheduler.ts';
+import { type Sliced, slice } from '../../base/slices.ts';
+import { RegistryError } from '../../model/errors.ts';
+import type { Following } from '../../model/xds/following.ts';
+import type { ApiMetrics, XdsResourceType } from '../metrics/api-metrics.ts';
+import { operations } from '../operations.ts';
+import type { Call } from '../pipeline.ts';
+import { unlessStuck } from '../stopping.ts';
+import { Assignments } from './assignments.ts';
+import { type DiscoveryRequest, resourceTypes, type XdsMessages } from './messages.ts';
+import { type Peer, peerOf, shownText } from './peer.ts';
+import type { ReportKind, Reports } from './reports.ts';
+
+/** How many resources of one type a stream can ask for. */
+export const maxNames = 1_000;
+
+/** The first request can carry the token, so a stream without it is anonymous, and must not stay open for long. */
+export const firstRequestMs = 5_000;
+
+/**
+ * A response counts as the stream's own memory if the client has not read it after this time. Counting it at once would
+ * count a large shared response for each of a thousand healthy clients.
+ */
+const sharedForMs = 1_000;
+
+/** The estimated memory of a name, besides its text. An assignment's figure includes a subscription to its service. */
+const bytesPerName: Readonly<Record<XdsResourceType, number>> = { listener: 100, cluster: 100, assignment: 2_000 };
+
+const mostLoggedCharacters = 500;
+
+const typesByUrl = new Map(Object.entries(resourceTypes).map(([type, url]) => [url, type as XdsResourceType]));
+
+/** The gRPC call that carries a stream. */
+export interface XdsTransport {
+  readonly call: Call;
+  /** Returns the next request, or `null` if the client sends no more. */
+  receive(): Promise<DiscoveryRequest | null>;
+  /** Sends the parts as one message. Returns a promise only if the client has yet to read it. */
+  send(parts: readonly Uint8Array[]): Promise<void> | undefined;
+}
+
+/** What all streams of a member share. */
+export interface XdsShared {
+  readonly messages: XdsMessages;
+  readonly reports: Reports;
+  readonly metrics: ApiMetrics | undefined;
+}
+
+/** The last request of one type. */
+interface Subscribed {
+  readonly names: ReadonlySet<string>;
+  readonly release: () => void;
+}
+
+/**
+ * Resolves when the client has stopped sending, and has been sent all that it asked for.
+ * @throws RegistryError
+ */
+export async function serveXds(transport: XdsTransport, shared: XdsShared): Promise<void> {
+  const stream = await XdsStream.open(transport, shared);
+  if (!stream) return;
+  shared.metrics?.xds.streams(1);
+  try {
+    await stream.serve();
+  } finally {
+    shared.metrics?.xds.streams(-1);
+  }
+}
+
+function firstRequest(transport: XdsTransport): Promise<DiscoveryRequest | null> {
+  return new Promise((resolve, reject) => {
+    const message = `An xDS client must send its first request within ${firstRequestMs / 1_000} s. Open a new stream.`;
+    const timer = setTimeout(() => reject(new RegistryError('service_unavailable', message)), firstRequestMs);
+    void transport
+      .receive()
+      .then(resolve, reject)
+      .finally(() => clearTimeout(timer));
+  });
+}
+
+class XdsStream {
+  readonly #transport: XdsTransport;
+  readonly #shared: XdsShared;
+  readonly #peer: Peer;
+  readonly #following: Following;
+  readonly #assignments: Assignments;
+  readonly #subscribed = new Map<XdsResourceType, Subscribed>();
+  /** These resources never change, so they are due only when the client changes their names. */
+  readonly #due = new Set<'listener' | 'cluster'>();
+  /** The nonce of the last response of each type that the client has rejected. */
+  readonly #lastRejected = new Map<XdsResourceType, number>();
+  #nonce = 0;
+  #isReceiving = true;
+  #failure: { readonly error: unknown } | null = null;
+  /** This callback is set while the loop in `serve` waits. */
+  #resume: (() => void) | null = null;
+
+  /** Reads the first request, and checks the client's right. Returns `null` if the client sends no request. */
+  static async open(transport: XdsTransport, shared: XdsShared): Promise<XdsStream | null> {
+    const first = await firstRequest(transport);
+    if (!first) return null;
+    const { call } = transport;
+    const peer = peerOf(first.node);
+    if (peer.token !== undefined) call.presentToken(peer.token);
+    let stream: XdsStream | undefined;
+    const follower = {
+      agent: peer.agent,
+      changed: (service: string) => stream?.changed(service),
+      failed: (error: unknown) => stream?.fail(error),
+    };
+    const following = await call.run(operations.follow, follower, { consistency: 'stale' });
+    following.keep(2 * (peer.token?.length ?? 0));
+    stream = new XdsStream(transport, shared, peer, following);
+    await stream.#handle(first);
+    return stream;
+  }
+
+  private constructor(transport: XdsTransport, shared: XdsShared, peer: Peer, following: Following) {
+    const { call } = transport;
+    this.#transport = transport;
+    this.#shared = shared;
+    this.#peer = peer;
+    this.#following = following;
+    this.#assignments = new Assignments({
+      following,
+      messages: shared.messages,
+      metrics: shared.metrics,
+      client: call.client,
+      region: peer.region,
+      wake: () => this.#wake(),
+      afterRead: () => call.setWaitingResponse(0),
+      invalidName: (name) => this.#report('invalidName', { resource: this.#shown(name) }),
+    });
+  }
+
+  async serve(): Promise<void> {
+    const { call } = this.#transport;
+    const aborted = () => this.fail(call.endReason);
+    if (call.signal.aborted) aborted();
+    else call.signal.addEventListener('abort', aborted, { once: true });
+    const receiving = this.#receive().catch((error) => this.fail(error));
+    try {
+      while (this.#isReceiving || this.#hasDue) {
+        if (!this.#hasDue && !this.#failure) await this.#woken();
+        // One change wakes thousands of streams. They take turns, so that heartbeats are served in between.
+        await processScheduler.turn('watch', call.client);
+        if (this.#failure) throw this.#failure.error;
+        await this.#sendNext();
+      }
+    } finally {
+      // A request that is being handled can still start the timer of the assignments.
+      this.#assignments.close();
+      void receiving.then(() => this.#assignments.close());
+    }
+  }
+
+  get #hasDue(): boolean {
+    return this.#due.size > 0 || this.#assignments.hasDue;
+  }
+
+  #woken(): Promise<void> {
+    return new Promise((resolve) => {
+      this.#resume = resolve;
+    });
+  }
+
+  #wake(): void {
+    this.#resume?.();
+    this.#resume = null;
+  }
+
+  changed(service: string): void {
+    this.#assignments.changed(service);
+  }
+
+  fail(error: unknown): void {
+    this.#failure ??= { error };
+    this.#wake();
+  }
+
+  async #receive(): Promise<void> {
+    // A loop variable would keep the last request in memory until the next request comes.
+    const handleNext = async () => {
+      const request = await this.#transport.receive();
+      if (request) await this.#handle(request);
+      return request !== null;
+    };
+    while (!this.#failure && (await handleNext()));
+    this.#isReceiving = this.#failure !== null;
+    this.#wake();
+  }
+
+  /** A request with unchanged names only accepts or rejects a response. Responding to it would cause an endless loop. */
+  async #handle(request: DiscoveryRequest): Promise<void> {
+    const type = typesByUrl.get(request.type_url);
+    // No resource refers to another type, so a gRPC client never asks for one.
+    if (!type) return;
+    if (request.error_detail) this.#noteRejection(type, Number(request.response_nonce), request.error_detail.message);
+    if (request.resource_names.length > maxNames) throw this.#tooManyNames(request.resource_names.length);
+    const before = this.#subscribed.get(type);
+    const names = new Set(request.resource_names);
+    if (before?.names.size === names.size && request.resource_names.every((name) => before.names.has(name))) return;
+
+    before?.release();
+    const bytes = request.resource_names.reduce((sum, name) => sum + bytesPerName[type] + 4 * name.length, 0);
+    this.#subscribed.set(type, { names, release: this.#following.keep(bytes) });
+    if (type === 'assignment') {
+      if (!before) await this.#assignments.resume(request.version_info, names);
+      this.#assignments.want(names);
+    } else if (names.size > 0) this.#due.add(type);
+    this.#wake();
+  }
+
+  /** Node's client repeats its error in later requests, so each response counts as rejected only once. */
+  #noteRejection(type: XdsResourceType, nonce: number, reason: string): void {
+    if (Object.is(this.#lastRejected.get(type), nonce)) return;
+    this.#lastRejected.set(type, nonce);
+    this.#shared.metrics?.xds.rejected(type);
+    this.#report('rejection', { type, reason: this.#shown(reason) });
+  }
+
+  #tooManyNames(names: number): RegistryError {
+    this.#report('tooManyNames', { names, limit: maxNames });
+    const message = `The client asks for ${names} names, and the limit is ${maxNames}. Close the channels that it no longer needs.`;
+    return new RegistryError('payload_too_large', message);
+  }
+
+  #report(kind: ReportKind, facts: object): void {
+    this.#shared.reports.add(kind, { client: this.#transport.call.client, agent: this.#peer.agent, ...facts });
+  }
+
+  #shown(text: string): string {
+    return shownText(text, this.#peer.token, mostLoggedCharacters);
+  }
+
+  async #sendNext(): Promise<void> {
+    const [type] = this.#due;
+    if (type) {
+      this.#due.delete(type);
+      const part = await processScheduler.inSlices(this.#encoding(type), this.#transport.call);
+      return this.#send(type, '1', [part]);
+    }
+    const { version, parts } = await this.#assignments.take();
+    if (parts.length > 0) await this.#send('assignment', version, parts);
+  }
+
+  /** A response of these types must have all names, because a client deletes the resources that are missing. */
+  *#encoding(type: 'listener' | 'cluster'): Sliced<Uint8Array> {
+    const parts: Uint8Array[] = [];
+    for (const name of this.#subscribed.get(type)?.names ?? []) {
+      parts.push(this.#shared.messages[type](name));
+      if (slice.isOver()) yield;
+    }
+    return Buffer.concat(parts);
+  }
+
+  async #send(type: XdsResourceType, version: string, parts: readonly Uint8Array[]): Promise<void> {
+    if (this.#failure) return;
+    const { call } = this.#transport;
+    const unread = this.#transport.send([this.#shared.messages.head(type, version, String(++this.#nonce)), ...parts]);
+    this.#shared.metrics?.xds.sent(type);
+    if (!unread) return;
+    const bytes = parts.reduce((sum, { length }) => sum + length, 0);
+    const counting = setTimeout(() => call.setWaitingResponse(bytes, true), sharedForMs);
+    try {
+      await unlessStuck(unread);
+    } finally {
+      clearTimeout(counting);
+      call.setWaitingResponse(0);
+    }
+  }
+}

@@ -1,0 +1,36 @@
+import type { Clock } from '../../base/clock.ts';
+import type { Eventually } from '../../base/eventually.ts';
+import type { Listing, ListingView } from '../compat.ts';
+
+/**
+ * A client that needs the current state of some services, and not their events. It is told which service has changed, and
+ * reads that service when it is ready. So nothing queues up for a slow client.
+ */
+export interface Follower {
+  /** How the client describes itself. The list of watchers shows this text. */
+  readonly agent: string;
+  /** One call can stand for many changes of the service. */
+  changed(service: string): void;
+  /** The member will receive no further changes, for example because it stops or has left the cluster. */
+  failed(error: unknown): void;
+}
+
+/** What a member offers to a follower. It serves its own state, also without a leader, until the call's signal is aborted. */
+export interface Following {
+  readonly clock: Clock;
+  position(): { readonly revision: number; readonly foundingRevision: number };
+  /** Replaces the set of services whose changes the follower is told of. */
+  follow(services: ReadonlySet<string>): void;
+  /** Returns a view of the service as it is now. All followers share the result until the service changes. */
+  read<T>(service: string, view: ListingView<T>): Eventually<Listing<T>>;
+  /**
+   * Resolves when this member has applied all writes that were acknowledged before.
+   * @throws RegistryError if the member reaches no leader
+   */
+  catchUp(): Promise<void>;
+  /**
+   * Charges the follower's call for memory, and returns a function that releases the memory.
+   * @throws RegistryError if the budget has no room
+   */
+  keep(bytes: number): () => void;
+}
