@@ -90,6 +90,8 @@ export interface ResignCommand extends Bounded {
   readonly name: string;
   readonly id: string;
   readonly leaderToken: number;
+  /** Whether the leader has stopped its work. Only then does the command skip or end a handover. */
+  readonly stopped?: boolean | undefined;
 }
 
 /** Sets the result that a client reports for its own check of the type `ttl`. */

@@ -230,10 +230,15 @@ export interface Resignation {
   readonly id: string;
   /** The fencing token of the leadership that ends. */
   readonly leader_token: number;
+  /**
+   * Confirms that the leader has stopped its work, so only its own process should send it. Without it, the successor of a
+   * leader with `confirms_handover` waits for this confirmation, as after a drain.
+   */
+  readonly stopped?: boolean | undefined;
 }
 
 export interface ResignationResult {
-  /** False if that leadership and its handover had ended already, so that nothing has changed. */
+  /** False if nothing has changed: the token is outdated, or its handover waits for `stopped`. */
   readonly resigned: boolean;
 }
 

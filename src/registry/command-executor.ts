@@ -301,7 +301,6 @@ export class CommandExecutor {
     if (leaseId !== null && leaseId !== instance.leaseId && !isNewer) return leaseMismatch(instance);
     if (this.featureLevel >= causesLevel) this.#reason = reason;
     this.#remove(instance, 'deregistered');
-    if (instance.registration.candidate && leaseId === instance.leaseId) this.elections.released(instance);
     return { type: 'deregistered', deregisteredAtMs: this.wallMs };
   }
 

@@ -40,7 +40,12 @@ export interface WireBodies {
     readonly leaseId: number;
     readonly reason?: string;
   };
-  readonly resign?: { readonly name: string; readonly id: string; readonly leaderToken: number };
+  readonly resign?: {
+    readonly name: string;
+    readonly id: string;
+    readonly leaderToken: number;
+    readonly stopped?: boolean;
+  };
   readonly expire?: {
     readonly term: number;
     readonly items: readonly { readonly leaseId: number; readonly heartbeatIndex: number; readonly removed: boolean }[];

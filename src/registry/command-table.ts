@@ -155,8 +155,15 @@ const table: Table = {
   resign: {
     field: 'resign',
     level: 9,
-    toWire: ({ name, id, leaderToken }) => ({ name, id, leaderToken }),
-    fromWire: ({ name, id, leaderToken }, requested) => ({ type: 'resign', name, id, leaderToken, ...requested }),
+    toWire: ({ name, id, leaderToken, stopped }) => ({ name, id, leaderToken, ...(stopped && { stopped }) }),
+    fromWire: ({ name, id, leaderToken, stopped }, requested) => ({
+      type: 'resign',
+      name,
+      id,
+      leaderToken,
+      ...(stopped && { stopped }),
+      ...requested,
+    }),
     check({ name, id, leaderToken }) {
       parseResignation({ name, id, leader_token: leaderToken });
     },

@@ -24,9 +24,15 @@ const candidate = (name: string, id: string) => ({
   confirms_handover: true,
 });
 
+const leaseIds = new Map<string, number>();
+
+/** Returns the heartbeat of a candidate that `elected` has registered. */
+const heartbeatOf = (name: string, id: string) => ({ name, id, lease_id: leaseIds.get(`${name}/${id}`) });
+
 /** Registers the candidates `a` and `b`, and returns the token with which `a` leads. */
 async function elected(name: string): Promise<number> {
-  for (const id of ['a', 'b']) await apis.registry.register(candidate(name, id));
+  for (const id of ['a', 'b'])
+    leaseIds.set(`${name}/${id}`, (await apis.registry.register(candidate(name, id))).lease_id);
   const [leader] = (await apis.registry.getInstances(name, { leader: true })).value;
   return leader?.leader_token ?? 0;
 }
@@ -40,15 +46,29 @@ describe.each(['url', 'gateway'] as const)('over REST at the %s of a member', (b
   test('only the heartbeat of the current leader has a token, and a handover waits for the confirmation', async () => {
     const name = `handover-${base}`;
     const leader_token = await elected(name);
-    const beat = (id: string) => ask('PUT', `/services/${name}/${id}/heartbeat`);
+    const beat = (id: string) => ask('PUT', `/services/${name}/${id}/heartbeat`, heartbeatOf(name, id));
     const none = { status: 204, body: null };
     expect(await Promise.all([beat('a'), beat('b')])).toMatchObject([{ status: 200, body: { leader_token } }, none]);
     await ask('PATCH', `/services/${name}/a/maintenance`, { draining: true });
     expect(await Promise.all([beat('a'), beat('b')])).toEqual([none, none]);
-    const resign = () => ask('POST', `/services/${name}/a/resign`, { leader_token });
+    expect((await ask('POST', `/services/${name}/a/resign`, { leader_token })).body).toEqual({ resigned: false });
+    const resign = () => ask('POST', `/services/${name}/a/resign`, { leader_token, stopped: true });
     expect([(await resign()).body, (await resign()).body]).toEqual([{ resigned: true }, { resigned: false }]);
     expect(Object((await beat('b')).body).leader_token).toBeGreaterThan(leader_token);
     expect(await beat('a')).toEqual(none);
+  });
+
+  test('a heartbeat without lease_id is rejected, alone and in a batch', async () => {
+    const name = `anonymous-${base}`;
+    await elected(name);
+    expect(await ask('PUT', `/services/${name}/a/heartbeat`)).toMatchObject({
+      status: 400,
+      body: { error: 'validation_error', field: 'lease_id' },
+    });
+    expect(await apis.registry.heartbeats([{ name, id: 'a' }, heartbeatOf(name, 'b')])).toMatchObject({
+      renewed: 1,
+      failed: [{ id: 'a', error: 'validation_error' }],
+    });
   });
 
   test('lookups, lists, long polls and the history filter by leader', async () => {
@@ -58,7 +78,7 @@ describe.each(['url', 'gateway'] as const)('over REST at the %s of a member', (b
     expect((await ask('GET', `${path}?leader=true`)).body).toMatchObject([{ id: 'a', leader: true, leader_token }]);
     expect((await ask('GET', `/services?service=${name}&leader=false`)).body).toMatchObject([{ id: 'b' }]);
     const polling = ask('GET', `${path}?leader=true&index=${apis.registry.position().revision}`);
-    await apis.registry.resign({ name, id: 'a', leader_token });
+    await apis.registry.resign({ name, id: 'a', leader_token, stopped: true });
     expect((await polling).body).toMatchObject([{ id: 'b', leader: true }]);
     expect((await ask('GET', `/history?service=${name}&leader=true`)).body).toMatchObject({
       changes: [
@@ -79,6 +99,7 @@ describe.each(['url', 'gateway'] as const)('over REST at the %s of a member', (b
   test.each([
     ['/services/billing/a/resign', {}, 'leader_token'],
     ['/services/billing/a/resign', { leader_token: '7' }, 'leader_token'],
+    ['/services/billing/a/resign', { leader_token: 7, stopped: 'yes' }, 'stopped'],
     ['/services', { ...candidate('billing', 'a'), candidate: false }, 'confirms_handover'],
     ['/services', { ...candidate('billing', 'a'), permanent: true }, 'confirms_handover'],
     [
@@ -99,11 +120,14 @@ describe('over gRPC', () => {
     const name = 'grpc';
     const leader_token = await elected(name);
     const idsWith = (leader: boolean) => call('GetService', { name, filter: { leader } });
-    expect(await call('Heartbeat', { name, id: 'a' })).toMatchObject({ response: { leader_token } });
-    expect(await idsWith(true)).toMatchObject({ response: { instances: [{ id: 'a', leader: true, leader_token }] } });
-    expect(await call('Resign', { name, id: 'a', leader_token })).toMatchObject({ response: { resigned: true } });
-    expect(await idsWith(false)).toMatchObject({ response: { instances: [{ id: 'a' }] } });
+    expect(await call('Heartbeat', heartbeatOf(name, 'a'))).toMatchObject({ response: { leader_token } });
     expect(await call('Heartbeat', { name, id: 'a' })).not.toHaveProperty('response.leader_token');
+    expect(await idsWith(true)).toMatchObject({ response: { instances: [{ id: 'a', leader: true, leader_token }] } });
+    expect(await call('Resign', { name, id: 'a', leader_token, stopped: true })).toMatchObject({
+      response: { resigned: true },
+    });
+    expect(await idsWith(false)).toMatchObject({ response: { instances: [{ id: 'a' }] } });
+    expect(await call('Heartbeat', heartbeatOf(name, 'a'))).not.toHaveProperty('response.leader_token');
   });
 
   test('a stream reports the token of each single heartbeat, also among other messages', async () => {
@@ -118,7 +142,7 @@ describe('over gRPC', () => {
     );
     const responses: Record<string, unknown>[] = [];
     stream.on('data', (response) => responses.push(response));
-    const [a, b] = ['a', 'b'].map((id) => ({ name, id }));
+    const [a, b] = ['a', 'b'].map((id) => heartbeatOf(name, id));
     for (const request of [{ instances: [a] }, { single: a }, { single: b }, { single: a, instances: [b] }])
       stream.write(request);
     stream.end();
@@ -133,7 +157,7 @@ test('a watch of the leaders drops the former leader before it gets the next one
   const leader_token = await elected(name);
   const events: WatchEvent[] = [];
   for await (const event of apis.registry.watch({ services: [name], leader: true, initial: true })) {
-    if (event.type === 'synced') await apis.registry.resign({ name, id: 'a', leader_token });
+    if (event.type === 'synced') await apis.registry.resign({ name, id: 'a', leader_token, stopped: true });
     else if (event.type !== 'progress' && events.push(event) === 3) break;
   }
   expect(events).toMatchObject([

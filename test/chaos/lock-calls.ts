@@ -71,9 +71,10 @@ export function restLockCalls(
     destroySession: (id) => send('PUT', `session/destroy/${id}`, anySuccess),
 
     register: (registration) => send('POST', 'services', { 201: bodyItself[200] }, registration),
-    heartbeat: ({ name, id }) =>
-      send('PUT', `services/${name}/${id}/heartbeat`, { ...bodyItself, 204: () => ({}), ...orNull }),
-    resign: ({ name, id }, leader_token) => send('POST', `services/${name}/${id}/resign`, anySuccess, { leader_token }),
+    heartbeat: ({ name, id }, lease_id) =>
+      send('PUT', `services/${name}/${id}/heartbeat`, { ...bodyItself, 204: () => ({}), ...orNull }, { lease_id }),
+    resign: ({ name, id }, leader_token) =>
+      send('POST', `services/${name}/${id}/resign`, anySuccess, { leader_token, stopped: true }),
     deregister: ({ name, id }, lease_id) => send('DELETE', `services/${name}/${id}`, anySuccess, { lease_id }),
     drain: ({ name, id }) => send('PATCH', `services/${name}/${id}/maintenance`, anySuccess, { draining: true }),
   };

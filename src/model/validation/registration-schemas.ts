@@ -158,7 +158,7 @@ export const registrationBody = z.strictObject(
       .boolean({ error: 'must be true or false' })
       .optional()
       .describe(
-        'true: if this candidate loses its place as the leader, the next one is elected only after it has resigned, or after unhealthy_after. It must send heartbeats.',
+        'true: if this candidate loses its place as the leader, the next one is elected only after it has resigned with stopped: true, or after unhealthy_after. It must send heartbeats.',
       ),
     lease_id: leaseId
       .optional()
@@ -199,6 +199,12 @@ export const resignationBody = z.strictObject(
       .int({ error: leaderTokenProblem })
       .positive(leaderTokenProblem)
       .describe('Fencing token of the leadership that ends.'),
+    stopped: z
+      .boolean({ error: 'must be true or false' })
+      .optional()
+      .describe(
+        'true: the leader has stopped its work, so the next one may begin. Only the process that led should send it.',
+      ),
   },
   { error: objectError('must be a JSON object such as {"leader_token": 7}') },
 );

@@ -184,7 +184,11 @@ export class Heartbeats {
       await level();
       isUpToDate = true;
     }
-    throw this.notRenewable(target, this.#state().catalog.find(target.name, target.id), options);
+    const instance = this.#state().catalog.find(target.name, target.id);
+    const isAllowed = instance && (!options.environments || isWithin(options.environments, instance.registration));
+    if (isAllowed && instance.registration.confirms_handover && target.lease_id === undefined)
+      throw leaseIdMissing(target);
+    throw this.notRenewable(target, instance, options);
   }
 
   /**
@@ -216,7 +220,9 @@ export class Heartbeats {
       if (!registration || !isWithin(environments, registration)) return null;
     }
     const leaseId = catalog.leaseIdOf(name, id);
-    return lease_id === undefined || lease_id === leaseId ? leaseId : null;
+    if (lease_id !== undefined) return lease_id === leaseId ? leaseId : null;
+    // Without a lease id, a replaced process would get the leader token of the process that has its id now.
+    return leaseId !== null && catalog.entryOfLease(leaseId)?.instance.registration.confirms_handover ? null : leaseId;
   }
 
   notRenewable(
@@ -253,6 +259,14 @@ export class Heartbeats {
       `No instance '${id}' of service '${name}' is registered. Register it first.`,
     );
   }
+}
+
+function leaseIdMissing({ name, id }: HeartbeatTarget): RegistryError {
+  return new RegistryError(
+    'validation_error',
+    `lease_id is required, because instance '${id}' of service '${name}' has confirms_handover and only the process that registered it may lead. Send the lease_id from the response to the registration.`,
+    { field: 'lease_id' },
+  );
 }
 
 function failureOf({ name, id }: HeartbeatTarget, { code, message }: RegistryError): HeartbeatFailure {

@@ -265,8 +265,8 @@ export class LocalRegistry extends LocalReads implements ServedRegistry {
   }
 
   async resign(input: unknown, options: WriteOptions = {}): Promise<ResignationResult> {
-    const { name, id, leader_token: leaderToken } = parseResignation(input);
-    const command = { type: 'resign', name, id, leaderToken } as const;
+    const { name, id, leader_token: leaderToken, stopped } = parseResignation(input);
+    const command = { type: 'resign', name, id, leaderToken, stopped } as const;
     await this.#checkLevel(command, options);
     const result = await this.#submit(command, options);
     if (result.type !== 'resignation') throw refusal(result, command, options);

@@ -36,6 +36,8 @@ export interface Vacancy {
   /** Completes the sentence "elected because". */
   readonly cause: string;
   readonly handover?: Handover | undefined;
+  /** The lease of the former leader if it resigned. That instance is elected only if no other candidate can lead. */
+  readonly resignedLeaseId?: number | undefined;
 }
 
 /** The candidates of one service and environment. */
@@ -65,8 +67,6 @@ export class Elections {
   readonly #due = new Set<string>();
   /** The earliest end of a handover on the lease clock. It is infinite if no handover is in progress. */
   #nextDeadlineMs = Number.POSITIVE_INFINITY;
-  /** The lease of the instance that the current entry made resign. It is elected only if no other candidate can lead. */
-  #resignedLeaseId: number | null = null;
 
   constructor(catalog: Catalog, host: ElectionHost) {
     this.#catalog = catalog;
@@ -101,20 +101,14 @@ export class Elections {
     return after;
   }
 
-  /** Notes that an instance was deregistered with its own lease id. Its process has stopped, so no handover waits for it. */
-  released({ registration: { name }, leaseId }: Instance): void {
-    for (const key of keysOf(name)) {
-      if (this.#vacancies.get(key)?.handover?.leaseId === leaseId) this.#endHandover(key);
-    }
-  }
-
-  resign({ name, id, leaderToken, within }: ResignCommand): CommandResult {
+  /** Anybody can read a leader's token, so only `stopped` shows that the leader's process is no longer at work. */
+  resign({ name, id, leaderToken, stopped, within }: ResignCommand): CommandResult {
     const instance = this.#catalog.find(name, id);
     if (instance?.leaderToken === leaderToken) {
-      this.#depose(instance, 'resigned', 'resigned');
-      if (this.#due.has(keyOf(instance))) this.#resignedLeaseId = instance.leaseId;
+      this.#depose(instance, 'resigned', 'resigned', !stopped && instance.registration.confirms_handover === true);
       return { type: 'resignation', resigned: true };
     }
+    if (!stopped) return { type: 'resignation', resigned: false };
     for (const key of keysOf(name)) {
       const { handover, environment } = this.#vacancies.get(key) ?? {};
       if (handover?.token !== leaderToken || handover.id !== id) continue;
@@ -134,7 +128,7 @@ export class Elections {
     for (const [count, leaseId] of leaseIds.sort((a, b) => a - b).entries()) {
       if (count > 0 && count % sliceGroups === 0) yield;
       const leader = this.#catalog.byLease(leaseId);
-      if (leader) this.#depose(leader, 'restored', causeOfLoss('restored', leader));
+      if (leader) this.#depose(leader, 'restored', causeOfLoss('restored', leader), false);
     }
   }
 
@@ -158,7 +152,6 @@ export class Elections {
       if (count > 0 && count % sliceGroups === 0) yield;
       this.#elect(key);
     }
-    this.#resignedLeaseId = null;
   }
 
   /** Returns the vacancies for a snapshot, sorted by service and environment. */
@@ -211,13 +204,13 @@ export class Elections {
 
   #elect(key: string): void {
     const group = this.#groups.get(key);
+    const { cause = 'no other instance was the leader', resignedLeaseId } = this.#vacancies.get(key) ?? {};
     let oldest = Number.POSITIVE_INFINITY;
     for (const leaseId of group?.eligible ?? []) {
-      if (leaseId < oldest && (leaseId !== this.#resignedLeaseId || group?.eligible.size === 1)) oldest = leaseId;
+      if (leaseId < oldest && (leaseId !== resignedLeaseId || group?.eligible.size === 1)) oldest = leaseId;
     }
     const candidate = this.#catalog.byLease(oldest);
     if (!group || !candidate) throw new Error(`The election of '${key}' has no candidate.`);
-    const cause = this.#vacancies.get(key)?.cause ?? 'no other instance was the leader';
     group.leaderLeaseId = oldest;
     this.#vacancies.delete(key);
     this.#due.delete(key);
@@ -229,9 +222,9 @@ export class Elections {
     );
   }
 
-  /** Ends a leadership without a handover, in an event of its own. */
-  #depose(leader: Instance, loss: Loss, reason: string): void {
-    this.#vacate(leader, loss, false);
+  /** Ends a leadership in an event of its own. */
+  #depose(leader: Instance, loss: Loss, reason: string, mayBeAtWork: boolean): void {
+    this.#vacate(leader, loss, mayBeAtWork);
     this.#host.update(leader, withoutToken(leader), reason, loss === 'resigned');
     this.#review(keyOf(leader));
   }
@@ -243,7 +236,8 @@ export class Elections {
     const untilLeaseMs = leaseRenewedAtMs + Math.ceil(ttl.unhealthy_after * 1_000);
     const handover =
       mayBeAtWork && untilLeaseMs > this.#host.leaseMs() ? { id, leaseId, token, untilLeaseMs } : undefined;
-    this.#vacancies.set(key, { name, environment: metadata.environment, cause: causeOfLoss(loss, leader), handover });
+    const vacancy = { name, environment: metadata.environment, cause: causeOfLoss(loss, leader), handover };
+    this.#vacancies.set(key, loss === 'resigned' ? { ...vacancy, resignedLeaseId: leaseId } : vacancy);
     if (handover) this.#nextDeadlineMs = Math.min(this.#nextDeadlineMs, untilLeaseMs);
     const group = this.#groups.get(key);
     if (group) group.leaderLeaseId = null;
@@ -299,9 +293,11 @@ function keysOf(name: string): readonly string[] {
  * @throws Error if the value is not a vacancy
  */
 export function checkedVacancy(vacancy: Vacancy): Vacancy {
-  const { name, cause, handover } = vacancy;
+  const { name, cause, handover, resignedLeaseId = 0 } = vacancy;
   const texts = handover ? [name, cause, handover.id] : [name, cause];
-  const numbers = handover ? [handover.leaseId, handover.token, handover.untilLeaseMs] : [];
+  const numbers = handover
+    ? [handover.leaseId, handover.token, handover.untilLeaseMs, resignedLeaseId]
+    : [resignedLeaseId];
   if (texts.every((text) => typeof text === 'string') && numbers.every(Number.isSafeInteger)) return vacancy;
   throw new Error('The snapshot is damaged: the handover of a leader is incomplete.');
 }

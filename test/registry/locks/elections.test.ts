@@ -49,7 +49,12 @@ class Candidates extends MachineDriver {
   }
 
   resign(id: string, leaderToken: number, within?: readonly string[]): ApplyOutcome {
-    return this.apply({ type: 'resign', name: 'billing', id, leaderToken, within });
+    return this.apply({ type: 'resign', name: 'billing', id, leaderToken, stopped: true, within });
+  }
+
+  /** Sends `resign` without `stopped`, as somebody does who has read the token from the leader's record. */
+  askToResign(id: string, leaderToken: number): ApplyOutcome {
+    return this.apply({ type: 'resign', name: 'billing', id, leaderToken });
   }
 
   /** Lets time pass, and writes the lease clock to the log as an idle cluster does. */
@@ -99,6 +104,12 @@ const unnoticed: readonly Way[] = [
     cause: 'was deregistered',
     lose: (machine) => machine.apply({ type: 'deregister', name: 'billing', id: 'a', leaseId: null }),
   },
+  {
+    cause: 'was deregistered',
+    lose: (machine) =>
+      machine.apply({ type: 'deregister', name: 'billing', id: 'a', leaseId: machine.of('a').leaseId }),
+  },
+  { cause: 'resigned', lose: (machine) => machine.askToResign('a', machine.tokenOf('a')) },
   { cause: 'moved to another environment', lose: (machine) => machine.stand('a', staging, machine.of('a').revision) },
   { cause: 'became unhealthy', lose: (machine) => report(machine, 'a', 'critical'), start: checkedCandidates },
   {
@@ -111,11 +122,6 @@ const unnoticed: readonly Way[] = [
 /** The ways after which the leader's process has certainly stopped. */
 const noticed: readonly Way[] = [
   { cause: 'resigned', lose: (machine) => machine.resign('a', machine.tokenOf('a')) },
-  {
-    cause: 'was deregistered',
-    lose: (machine) =>
-      machine.apply({ type: 'deregister', name: 'billing', id: 'a', leaseId: machine.of('a').leaseId }),
-  },
   ...(['unhealthy', 'removed'] as const).map((to) => ({
     cause: to === 'removed' ? 'expired' : 'became unhealthy',
     lose(machine: Candidates) {
@@ -162,6 +168,7 @@ describe.each(unnoticed)('if a confirming leader $cause', (way) => {
     machine.restart(throughSnapshot(machine.state));
     expect(machine.resign('a', token - 1).result).toEqual({ type: 'resignation', resigned: false });
     expect(machine.resign('b', token).result).toEqual({ type: 'resignation', resigned: false });
+    expect(machine.askToResign('a', token).result).toEqual({ type: 'resignation', resigned: false });
     expect(leadsWithoutEnvironment(machine)).toEqual([]);
     const { result, events } = machine.resign('a', token);
     expect(result).toEqual({ type: 'resignation', resigned: true });
@@ -183,6 +190,7 @@ describe.each(unnoticed)('if a confirming leader $cause', (way) => {
     expect(leadsWithoutEnvironment(machine)).toEqual([]);
     const reason = `elected because a ${way.cause} and did not confirm the handover in time`;
     expect(machine.idle(1).events).toMatchObject([{ reason }]);
+    expect(leadsWithoutEnvironment(machine)).toEqual(['b']);
   });
 });
 
@@ -226,10 +234,13 @@ test('a new process with the same id waits for the old process, whatever lease t
   expect(machine.tokenOf('a')).toBeGreaterThan(token);
 });
 
-test('a drained leader that deregisters with its lease id needs no confirmation', () => {
+test('a drained leader that deregisters with its lease id must still confirm', () => {
   const machine = new Candidates(confirming);
+  const token = machine.tokenOf('a');
   machine.drain('a');
   machine.deregister('billing', 'a', machine.of('a').leaseId);
+  expect(machine.leaders).toEqual([]);
+  machine.resign('a', token);
   expect(machine.leaders).toEqual(['b']);
 });
 

@@ -93,15 +93,16 @@ function leaderBid({ calls, lock, id, lifeSeconds }: BidPlan, confirmsHandover: 
       return { state: 'waiting' };
     },
     async renew() {
-      const reply = await calls.heartbeat(candidate);
+      const reply = leaseId === undefined ? null : await calls.heartbeat(candidate, leaseId);
       if (isFailure(reply)) return reply;
       if (!reply) return { state: 'ended' };
       return reply.leader_token ? { state: 'held', token: reply.leader_token } : { state: 'waiting' };
     },
     async end(token) {
-      // Every second leader leaves without resigning, so that both ways to hand over occur.
+      // Every second leader confirms only after its removal, so that both orders occur.
       if (token !== undefined && token % 2 === 0) await calls.resign(candidate, token);
       if (leaseId !== undefined) await calls.deregister(candidate, leaseId);
+      if (token !== undefined && token % 2 === 1) await calls.resign(candidate, token);
     },
   };
   if (!confirmsHandover) return bid;

@@ -84,8 +84,9 @@ export function memberCalls(world: SimulatedWorld, random: SimulatedRandom, host
     destroySession: (id) => send(({ sessions }) => sessions.destroy(id, allow, {})),
 
     register: (registration) => send(({ registry }) => registry.register(registration)),
-    heartbeat: (candidate) => find(({ registry }) => registry.heartbeat(candidate)),
-    resign: (candidate, leader_token) => find(({ registry }) => registry.resign({ ...candidate, leader_token })),
+    heartbeat: (candidate, lease_id) => find(({ registry }) => registry.heartbeat({ ...candidate, lease_id })),
+    resign: (candidate, leader_token) =>
+      find(({ registry }) => registry.resign({ ...candidate, leader_token, stopped: true })),
     deregister: (candidate, lease_id) => find(({ registry }) => registry.deregister({ ...candidate, lease_id })),
     drain: (candidate) => find(({ registry }) => registry.setMaintenance({ ...candidate, draining: true })),
   };

@@ -35,7 +35,8 @@ export interface LockCalls {
   destroySession(id: string): Reply<unknown>;
 
   register(registration: object): Reply<{ readonly lease_id: number }>;
-  heartbeat(candidate: Candidate): Reply<{ readonly leader_token?: number | undefined } | null>;
+  heartbeat(candidate: Candidate, leaseId: number): Reply<{ readonly leader_token?: number | undefined } | null>;
+  /** Resigns with `stopped: true`. */
   resign(candidate: Candidate, token: number): Reply<unknown>;
   deregister(candidate: Candidate, leaseId?: number): Reply<unknown>;
   drain(candidate: Candidate): Reply<unknown>;

@@ -247,7 +247,9 @@ export const schemas = {
     .partial({ name: true, id: true })
     .describe('If you send name and id, they must match the path.'),
   ResignationResult: fieldsOf<ResignationResult>()({
-    resigned: z.boolean().describe('false: that leadership and its handover had ended already.'),
+    resigned: z
+      .boolean()
+      .describe('false: nothing has changed, because the token is outdated or its handover waits for stopped.'),
   }),
   Metadata: metadata,
   Ttl: ttl,
