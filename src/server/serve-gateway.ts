@@ -1,10 +1,12 @@
 import type { Logger } from 'pino';
 import { connectionLimit } from '../api/admission/connection-limit.ts';
+import type { ApiOptions } from '../api/api-options.ts';
 import { oneAddressOf } from '../api/http/one-address.ts';
 import { PrometheusMetrics } from '../api/metrics/metrics.ts';
 import { createRestServer } from '../api/rest/server.ts';
 import type { CaSource } from '../client/calls/member.ts';
 import { GatewayCalls } from './gateway/gateway-calls.ts';
+import type { XdsPort } from './gateway/xds/xds-port.ts';
 import { certificateGauges } from './security/certificate-expiry.ts';
 import { listeningText, tlsFromFiles } from './security/client-tls.ts';
 
@@ -13,6 +15,8 @@ export interface GatewayOptions {
   readonly endpoints: readonly string[];
   readonly host: string;
   readonly port: number;
+  /** The port on which the gateway serves xDS to gRPC clients. Without this option, the gateway serves no xDS. */
+  readonly xdsPort?: number | undefined;
   /** The host names, in lower case, under which browsers may reach the gateway. */
   readonly allowedHosts: readonly string[];
   readonly logLevel: string;
@@ -31,10 +35,10 @@ export interface RunningGateway {
 /**
  * Starts a standalone gateway. It runs the same REST server as a member, and forwards each request to the cluster over
  * gRPC.
- * @throws Error if the gateway cannot listen on the port
+ * @throws Error if the gateway cannot listen on a port
  */
 export async function serveGateway(
-  { endpoints, host, port, allowedHosts, ca, tlsCert, tlsKey = '' }: Omit<GatewayOptions, 'logLevel'>,
+  { endpoints, host, port, xdsPort, allowedHosts, ca, tlsCert, tlsKey = '' }: Omit<GatewayOptions, 'logLevel'>,
   logger: Logger,
 ): Promise<RunningGateway> {
   const tls = tlsCert ? tlsFromFiles({ tlsCert, tlsKey, allowsPlaintext: false }, logger) : undefined;
@@ -43,7 +47,7 @@ export async function serveGateway(
   const metrics = new PrometheusMetrics();
   metrics.watchServices(client);
   metrics.watchMember(() => certificateGauges(tls?.chain()));
-  const rest = createRestServer({
+  const api: ApiOptions = {
     registry: client,
     cluster: client,
     locks: client.servedLocks,
@@ -55,16 +59,23 @@ export async function serveGateway(
     logger,
     metrics,
     limits: { connections: connectionLimit() },
-  });
+  };
+  const rest = createRestServer(api);
+  let xds: XdsPort | undefined;
   try {
+    if (xdsPort !== undefined) {
+      const { serveXdsPort } = await import('./gateway/xds/xds-port.ts');
+      xds = await serveXdsPort({ endpoints, ca, host, port: xdsPort }, api);
+    }
     await rest.listen({ host: await oneAddressOf(host), port, listenTextResolver: listeningText(tls) });
   } catch (error) {
+    await xds?.close();
     client.close();
     throw error;
   }
   return {
     async stop() {
-      await rest.close();
+      await Promise.all([rest.close(), xds?.close()]);
       client.close();
     },
   };

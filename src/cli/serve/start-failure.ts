@@ -8,7 +8,7 @@ import { type ListeningPort, noSuchAddress, portsForbidden, portsInUse } from '.
 export function explainStartFailure(error: unknown, ports: readonly ListeningPort[], host: string): CommandError {
   const message = errorText(error);
   const code = /\b(EADDRINUSE|EACCES|EADDRNOTAVAIL)\b/.exec(`${codeOf(error)} ${message}`)?.[1];
-  const listening = ports.find(({ port }) => port === portOf(error) || message.includes(`:${port}`));
+  const listening = ports.find(({ port }) => port === portOf(error) || new RegExp(`:${port}\\b`).test(message));
   const fail = (text: string, hint: string | null) => new CommandError(text, exitCodes.failure, hint);
   if (code === 'EADDRINUSE' && listening) return portsInUse([listening]);
   if (code === 'EACCES' && listening) return portsForbidden([listening]);

@@ -16,6 +16,7 @@ interface GatewayFlags {
   readonly endpoints?: string;
   readonly host: string;
   readonly port: string;
+  readonly xdsPort?: string;
   readonly allowedHosts: string;
   readonly logLevel: string;
   readonly ca?: string;
@@ -38,6 +39,7 @@ export function addGatewayCommand(program: Command): void {
     .addOption(new Option('--endpoints <HOST:PORT,…>', 'gRPC addresses of the members').env('MANIFEST_ENDPOINTS'))
     .option('--host <ADDRESS>', 'address to listen on; 0.0.0.0 accepts connections from other machines', '127.0.0.1')
     .option('--port <PORT>', 'REST port for clients', '8500')
+    .option('--xds-port <PORT>', 'also serve xDS to gRPC clients on this port, such as 8503')
     .addOption(
       new Option('--allowed-hosts <NAME,…>', 'other host names under which browsers reach the gateway')
         .env(variableOf('allowed-hosts'))
@@ -56,6 +58,7 @@ export function addGatewayCommand(program: Command): void {
 Examples:
   $ chora-manifest gateway --endpoints 10.0.0.1:8502,10.0.0.2:8502,10.0.0.3:8502
   $ chora-manifest gateway --endpoints localhost:8502,localhost:8512,localhost:8522 --port 8700
+  $ chora-manifest gateway --endpoints 10.0.0.1:8502,10.0.0.2:8502,10.0.0.3:8502 --ca ca.pem --xds-port 8503
 
 Exit codes:
   0 stopped   1 could not start, or failed   2 invalid options`,
@@ -86,9 +89,13 @@ export function gatewayOptionsFrom(flags: GatewayFlags): GatewayOptions {
     endpoints,
     host: parse(`--host "${flags.host}"`, listenHost, flags.host),
     port: parse(`--port "${flags.port}"`, port, flags.port),
+    xdsPort: flags.xdsPort === undefined ? undefined : parse(`--xds-port "${flags.xdsPort}"`, port, flags.xdsPort),
     allowedHosts: parse('--allowed-hosts', hostNames, flags.allowedHosts),
     logLevel: parse(`--log-level "${flags.logLevel}"`, oneOf(logLevels), flags.logLevel),
   };
+  if (options.xdsPort !== undefined && options.xdsPort === options.port) {
+    problems.push('--xds-port: must differ from --port, which serves REST');
+  }
   const { tlsCert, tlsKey } = flags;
   if (!tlsCert !== !tlsKey) problems.push('--tls-cert and --tls-key: give both the certificate and its key');
   if (problems.length > 0) throw new CommandError(`invalid options:\n  ${problems.join('\n  ')}`, exitCodes.usage);
@@ -103,7 +110,8 @@ async function gateway(options: GatewayOptions): Promise<void> {
   const signals = watchStopSignals();
   void signals.again.then(() => process.exit(exitCodes.failure));
   const running = await start(options, logger);
-  logger.info({ rest: `${options.tlsCert ? 'https' : 'http'}://${address}` }, 'serving');
+  const xds = options.xdsPort === undefined ? undefined : addressOf(host, options.xdsPort);
+  logger.info({ rest: `${options.tlsCert ? 'https' : 'http'}://${address}`, xds }, 'serving');
 
   logger.info({ reason: await signals.first }, 'stopping; a second signal ends the process at once');
   const inTime = await within(
@@ -120,6 +128,7 @@ async function start(options: GatewayOptions, logger: Logger): Promise<RunningGa
   try {
     return await serveGateway(options, logger);
   } catch (error) {
-    throw explainStartFailure(error, [{ port: options.port, option: '--port' }], options.host);
+    const xds = options.xdsPort === undefined ? [] : [{ port: options.xdsPort, option: '--xds-port' }];
+    throw explainStartFailure(error, [{ port: options.port, option: '--port' }, ...xds], options.host);
   }
 }
