@@ -3,6 +3,7 @@ import { nearestName } from '../base/text/nearest-name.ts';
 import type { InstanceUpdate, RegistrationBody, RegistrationWarning } from '../model/records.ts';
 import { addressProblems } from '../model/validation/address-problems.ts';
 import { hasSecret } from '../model/validation/secret-in-address.ts';
+import { xdsObstacleOf } from '../model/xds/endpoint.ts';
 import { scrapeKeys } from './prometheus-targets.ts';
 
 /** Interface types that clients look for by exactly these names. */
@@ -25,6 +26,9 @@ const aliases = new Map<string, (typeof metadataKeys)[number]>([
 
 /** MCP clients support only these URL schemes. An address without a scheme is a command that starts the server. */
 const mcpSchemes = ['http', 'https'];
+
+const notForXds =
+  'xDS omits this instance, because it needs an IP address and a port. If you do not use xDS, write dns:///HOST:PORT to avoid this warning.';
 
 const secretInTarget =
   'The target contains a password or a token, and every reader of the registry can see it, also in the history. Send it in the "headers" of the check, which no read returns.';
@@ -76,7 +80,17 @@ function interfaceProblems(type: string, address: string, isRemote: boolean): st
     problems.push(`MCP clients cannot connect to ${address}. Register an http:// or https:// URL.`);
   }
   problems.push(...addressProblems(address, { isRemote, isEndpoint: usual === 'REST' || usual === 'gRPC' }));
+  if (type === 'gRPC' && problems.length === 0) problems.push(...xdsProblems(address));
   return problems;
+}
+
+/**
+ * Many users never use xDS. An address that names one of gRPC's own resolvers is meant for clients that dial it
+ * directly, so it gets no warning.
+ */
+function xdsProblems(address: string): readonly string[] {
+  if (/^(dns|unix|unix-abstract|ipv[46]|xds):/i.test(address)) return [];
+  return xdsObstacleOf({ gRPC: address }) === null ? [] : [notForXds];
 }
 
 /**

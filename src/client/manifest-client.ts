@@ -123,12 +123,17 @@ export class ManifestClient {
    * client keeps the instance registered, its heartbeats continue.
    */
   async register(registration: RegistrationBody, options?: RequestOptions): Promise<RegistrationResult> {
+    const result = await this.registerQuietly(registration, options);
+    warnOnce(result);
+    return result;
+  }
+
+  /** Works like `register`, but leaves it to the caller to log the warnings of the result. @internal */
+  async registerQuietly(registration: RegistrationBody, options?: RequestOptions): Promise<RegistrationResult> {
     checkObject('registration', registration);
     checkRegistrationOptions(options);
     const kept = this.#keptAs(registration);
-    const result = await (kept ? kept.replace(registration, options) : this.calls.register(registration, options));
-    warnOnce(result);
-    return result;
+    return kept ? kept.replace(registration, options) : this.calls.register(registration, options);
   }
 
   /** Changes parts of an instance, which keeps its lease. */

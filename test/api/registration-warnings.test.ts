@@ -29,7 +29,7 @@ test.each([
 ])('%s causes a warning if it was sent from another machine', (address) => {
   expect(warned({ gRPC: address })).toEqual([expect.stringContaining('interfaces.gRPC: Other machines cannot reach')]);
   for (const local of ['127.0.0.1', '::1', '::ffff:127.0.0.1'])
-    expect(warned({ gRPC: address }, {}, local)).toEqual([]);
+    expect(warned({ gRPC: address }, {}, local).filter((each) => !each.includes('xDS omits'))).toEqual([]);
 });
 
 test.each(mistakenAddresses)('the %s address %s causes a warning', (type, address, cause) => {

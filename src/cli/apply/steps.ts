@@ -1,3 +1,4 @@
+import { warnOnce } from '../../client/calls/warnings.ts';
 import type { ManifestClient } from '../../client/index.ts';
 import type { InstanceRecord } from '../../model/records.ts';
 import { bodyToSend, changedFields, type Difference, differencesOf, hasHiddenParts } from './changed-fields.ts';
@@ -59,8 +60,10 @@ export function predicted(changed: readonly string[], differences: readonly Diff
 
 /** An entry that looks unchanged is sent too, because only the registry sees all of it. An unchanged instance keeps its lease. */
 async function written(client: ManifestClient, entry: FileEntry, before: InstanceRecord | undefined): Promise<Outcome> {
-  const { created, lease_id } = await client.register(bodyToSend(entry, before));
-  if (created) return { result: 'created' };
-  if (lease_id === before?.lease_id) return { result: 'unchanged' };
+  const registered = await client.registerQuietly(bodyToSend(entry, before));
+  // An unchanged entry prints no warnings, because a job that applies the same files again would repeat them for ever.
+  if (!registered.created && registered.lease_id === before?.lease_id) return { result: 'unchanged' };
+  warnOnce(registered);
+  if (registered.created) return { result: 'created' };
   return { result: 'changed', changed: before ? changedFields(entry, before) : [] };
 }

@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, afterEach, beforeAll, expect, it, onTestFinished } from 'vitest';
+import { afterAll, afterEach, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
 import { ManifestClient } from '../../../../src/client/index.ts';
 import { startTestRegistry, type TestRegistry } from '../../../../src/testing/index.ts';
 import { run } from '../../command-line.ts';
@@ -32,6 +32,17 @@ const apply = (input: string, ...args: readonly string[]) =>
 const ids = async () => (await client.list()).map(({ name, id }) => `${name}/${id}`);
 const service = (name: string, more = '') => `name: ${name}\ninterfaces: { SQL: "${address}" }\n${more}`;
 const json = (name: string) => ({ name, interfaces: { SQL: address } });
+
+it('prints the warnings of the registry only for an entry that it has changed', async () => {
+  const warned = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
+  onTestFinished(() => warned.mockRestore());
+  const entry = { name: 'named', id: 'named', version: '1.0.0', interfaces: { gRPC: 'named.example:9001' } };
+  await client.registerQuietly({ ...entry, permanent: true });
+  expect((await apply(JSON.stringify(entry))).out).toBe('unchanged named/named\n');
+  expect(warned).not.toHaveBeenCalled();
+  await apply(JSON.stringify({ ...entry, version: '2.0.0' }));
+  expect(warned).toHaveBeenCalledWith(expect.stringContaining('xDS omits'), expect.anything());
+});
 
 it('registers permanent instances, changes nothing when it is repeated, and removes nothing', async () => {
   const db = service('db', 'checks: [{ type: ttl }]\nmetadata: { zone: b, tags: [a, a] }\n');

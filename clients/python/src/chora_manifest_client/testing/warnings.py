@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import ipaddress
 import os.path
 import re
 from typing import Any, List, Mapping, Optional
@@ -26,6 +27,14 @@ _ALIASES = {
     "env": "environment",
 }
 
+_NOT_FOR_XDS = (
+    "xDS omits this instance, because it needs an IP address and a port. "
+    "If you do not use xDS, write dns:///HOST:PORT to avoid this warning."
+)
+_ENDPOINT = re.compile(
+    r"(?:([a-z][a-z\d+.-]*)://(?:[^/?#@]*@)?)?(?:\[([\da-f:.]+)\]|([\w.-]+))(?::(\d{1,5}))?(?:[/?#]|$)", re.ASCII
+)
+
 
 def warnings_for(interfaces: Mapping[str, str], metadata: Mapping[str, Any]) -> List[Record]:
     """One record for each likely mistake."""
@@ -42,7 +51,10 @@ def warnings_for(interfaces: Mapping[str, str], metadata: Mapping[str, Any]) -> 
         if usual == "MCP" and re.fullmatch(r"[\w.:\[\]-]+:\d+(/\S*)?", address, re.ASCII):
             message = f"MCP clients cannot connect to {address}. Register an http:// or https:// URL."
             warnings.append({"field": f"interfaces.{kind}", "message": message})
-        for message in address_problems(address, usual in ("REST", "gRPC")):
+        problems = address_problems(address, usual in ("REST", "gRPC"))
+        if kind == "gRPC" and not problems and _is_omitted_by_xds(address):
+            problems = [_NOT_FOR_XDS]
+        for message in problems:
             warnings.append({"field": f"interfaces.{kind}", "message": message})
     for key in metadata:
         meant = _key_meant(key)
@@ -50,6 +62,20 @@ def warnings_for(interfaces: Mapping[str, str], metadata: Mapping[str, Any]) -> 
             message = f'The registry ignores "{key}". Did you mean "{meant}"?'
             warnings.append({"field": f"metadata.{key}", "message": message})
     return warnings
+
+
+def _is_omitted_by_xds(address: str) -> bool:
+    """An address that names one of gRPC's own resolvers is not meant for xDS, so it gets no warning."""
+    if re.match(r"(dns|unix|unix-abstract|ipv[46]|xds):", address, re.IGNORECASE):
+        return False
+    found = _ENDPOINT.match(address.lower())
+    if found is None or (found[4] is None and found[1] not in ("http", "https", "ws", "wss")):
+        return True
+    try:
+        ipaddress.ip_address(found[2] or found[3])
+    except ValueError:
+        return found[3] != "localhost"
+    return False
 
 
 def _key_meant(key: str) -> Optional[str]:
