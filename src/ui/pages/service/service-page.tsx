@@ -34,6 +34,7 @@ import { McpTools } from './mcp-tools.tsx';
 import { commandsFor } from './service-commands.ts';
 import { Instances } from './service-instances.tsx';
 import { Why } from './why.tsx';
+import { XdsAddress } from './xds-address.tsx';
 import './service.css';
 
 /** Heartbeats do not change the revision, so the page reads the instances again at this interval. */
@@ -134,6 +135,7 @@ function Service({ name, query }: ServiceProps) {
               </p>
             )}
             <DnsName name={name} instances={instances} consul={consul} />
+            <XdsAddress name={name} instances={instances} />
           </Commands>
           <ConsulFacts entries={consul} />
           <Dependencies name={name} isKnown graph={graph} />
@@ -325,22 +327,25 @@ function Watchers({ name }: { readonly name: string }) {
   const watchers = found.watchers.toSorted((one, other) => Date.parse(one.since) - Date.parse(other.since));
   const members = status.members.length;
   const hidden = watchers.length - shownRelated;
+  const withXds = watchers.filter(({ kind }) => kind === 'xds').length;
   return (
     <section>
       <div class="heading">
         <h2>Watchers</h2>
         <span class="soft">
           {watchers.length > 0 ? counted(watchers.length, 'client') : 'none'}
+          {withXds > 0 && ` (${count(withXds)} with xDS)`}
           {found.members < members && ` at ${found.members} of ${members} members`}
         </span>
       </div>
       <ul class="watchers">
-        {watchers.slice(0, shownRelated).map(({ client, member, since }, i) => (
+        {watchers.slice(0, shownRelated).map(({ client, member, since, kind, agent }, i) => (
           <li key={i}>
             <span class="mono">{client}</span>
             <span class="soft">
-              at {member} for <Since time={since} />
+              {kind === 'xds' && 'xDS '}at {member} for <Since time={since} />
             </span>
+            {agent && <bdi class="soft agent">{agent}</bdi>}
           </li>
         ))}
         {hidden > 0 && <li class="soft">and {count(hidden)} more</li>}

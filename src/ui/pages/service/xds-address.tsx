@@ -1,0 +1,51 @@
+import type { InstanceRecord } from '../../../model/records.ts';
+import { type XdsObstacle, xdsObstacleOf } from '../../../model/xds/endpoint.ts';
+import { CopyButton } from '../../parts/copy.tsx';
+import { count, counted } from '../../parts/time.tsx';
+import { linkTo } from '../../route.ts';
+import './sections.css';
+
+const reasons: Readonly<Record<XdsObstacle, string>> = {
+  host_name: 'with a host name instead of an IP address',
+  no_port: 'without a port in the gRPC address',
+  no_interface: 'without a gRPC interface',
+};
+
+/** For each reason, the page links to at most this many instances. */
+const shownIds = 3;
+
+interface XdsAddressProps {
+  readonly name: string;
+  readonly instances: readonly InstanceRecord[];
+}
+
+/** For a service with a gRPC interface, shows the address that gRPC clients dial, and the instances that they miss. */
+export function XdsAddress({ name, instances }: XdsAddressProps) {
+  const obstacles = instances.map(({ interfaces }) => xdsObstacleOf(interfaces));
+  if (obstacles.every((obstacle) => obstacle === 'no_interface')) return null;
+  const address = `xds:///${name}`;
+  return (
+    <div class="xds-address">
+      <p>
+        <span class="soft">gRPC clients dial</span> <code>{address}</code>{' '}
+        <CopyButton text={address} what="the xDS address" />
+      </p>
+      {Object.entries(reasons).map(([obstacle, reason]) => {
+        const omitted = instances.filter((_, i) => obstacles[i] === obstacle);
+        if (omitted.length === 0) return null;
+        return (
+          <p key={obstacle} class="soft">
+            xDS omits {counted(omitted.length, 'instance')} {reason}:{' '}
+            {omitted.slice(0, shownIds).map(({ id }, i) => [
+              i > 0 && ', ',
+              <a key={id} href={linkTo('services', name, { instance: id })}>
+                {id}
+              </a>,
+            ])}
+            {omitted.length > shownIds && ` and ${count(omitted.length - shownIds)} more`}
+          </p>
+        );
+      })}
+    </div>
+  );
+}
