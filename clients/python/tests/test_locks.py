@@ -9,15 +9,23 @@ import sys
 import threading
 import time
 import unittest
-from typing import Any, List, Optional
+from typing import Any, Callable, List, Optional
 
 import support
 from support.fake_registry import FakeRegistry
 from support.forking import in_forked_child
-from support.lock_cases import INTERFACES, Base, Work, soon
+from support.lock_cases import INTERFACES, SOON_SECONDS, Base, Work, soon
 from support.scripted_server import Behaviour, Received, ScriptedServer, StaySilent, refuse, unused_url
 
-from chora_manifest_client import LockLostError, ManifestClient, ManifestError, Term, UnavailableError, ValidationError
+from chora_manifest_client import (
+    HeartbeatManager,
+    LockLostError,
+    ManifestClient,
+    ManifestError,
+    Term,
+    UnavailableError,
+    ValidationError,
+)
 from chora_manifest_client.environment import Environment
 from chora_manifest_client.locks.grant import Grant
 from chora_manifest_client.testing import TestRegistry
@@ -133,6 +141,79 @@ class AtTheTestRegistry(Base.LockCases):
             with self.assertRaises(ValidationError) as caught:
                 self.operator.registered(self.name, "1.0.0", INTERFACES, **more)
             self.assertEqual(caught.exception.field, "lead")
+        with self.assertRaisesRegex(ValidationError, "async def"):
+            self.operator.registered_async(self.name, "1.0.0", INTERFACES, candidate=True, lead=Work("a", []))  # type: ignore
+
+    def test_a_manager_with_lead_needs_a_decision_about_the_handover(self) -> None:
+        self.operator.register(self.name, "1.0.0", INTERFACES, instance_id="a", candidate=True)
+        with self.assertRaisesRegex(ValidationError, "confirms_handover=True"):
+            HeartbeatManager(self.operator, self.name, "a", lead=print).start()
+        self.candidate("b", lead=print, confirms_handover=False)
+
+    def test_registering_a_kept_instance_again_keeps_the_safe_handover(self) -> None:
+        client = self.candidate("a", lead=Work("a", self.log)).manager._client
+        ways: List[Any] = [{"candidate": True}, {}, {"candidate": True}, {"candidate": True, "confirms_handover": False}]
+        for more in ways:
+            client.register(self.name, "1.0.1", INTERFACES, instance_id="a", **more)
+            self.assertEqual(client.get_service(self.name).get("confirms_handover"), more.get("candidate"))
+
+    def test_an_async_term_is_awaited_like_an_async_lock(self) -> None:
+        results: List[bool] = []
+
+        async def lead(term: Any) -> None:
+            results.append(await term.wait_lost(0))
+
+        async def main() -> None:
+            async with self.operator.registered_async(self.name, "1.0.0", INTERFACES, candidate=True, lead=lead):
+                await asyncio.to_thread(soon, lambda: results)
+
+        asyncio.run(main())
+        self.assertEqual(results, [False])
+
+    def assert_lead_can_step_down(self, step_down: Callable[[Any, Term], object]) -> None:
+        may_step_down = threading.Event()
+
+        def lead(term: Term) -> None:
+            may_step_down.wait(30)
+            step_down(first, term)
+            self.log.append(f"held: {term.held}, leaders: {self.leaders()}")
+
+        first = self.candidate("a", lead=lead)
+        soon(lambda: first.is_leader)
+        self.candidate("b", lead=Work("b", self.log))
+        may_step_down.set()
+        soon(lambda: len(self.log) == 2)
+        self.assertEqual(self.log, ["held: False, leaders: ['a']", "b begins"])
+
+    def test_a_stop_inside_lead_hands_over_after_lead(self) -> None:
+        self.assert_lead_can_step_down(lambda first, _: first.manager.stop())
+        self.assertEqual(len(self.operator.get_instances(self.name)), 1)
+
+    def test_a_deregistration_inside_lead_hands_over_after_lead(self) -> None:
+        self.assert_lead_can_step_down(lambda first, _: first.manager._client.deregister(self.name, "a"))
+        self.assertEqual(len(self.operator.get_instances(self.name)), 1)
+
+    def test_a_resignation_inside_lead_hands_over_after_lead(self) -> None:
+        self.assert_lead_can_step_down(lambda first, term: first.manager._client.resign(self.name, "a", term.fencing_token))
+
+    def test_a_blocking_deregistration_on_the_event_loop_hands_over_after_lead(self) -> None:
+        async def lead(_: object) -> None:
+            self.log.append("a begins")
+            try:
+                await asyncio.Event().wait()
+            finally:
+                self.log.append(f"leaders: {self.leaders()}")
+
+        async def main() -> None:
+            client = self.client()
+            async with client.registered_async(self.name, "1.0.0", INTERFACES, instance_id="a", candidate=True, lead=lead):
+                await asyncio.to_thread(soon, lambda: self.log)
+                self.candidate("b", lead=Work("b", self.log))
+                client.deregister(self.name, "a")
+                await asyncio.to_thread(soon, lambda: len(self.log) == 3)
+
+        asyncio.run(main())
+        self.assertEqual(self.log, ["a begins", "leaders: ['a']", "b begins"])
 
 
 class Deadline(unittest.TestCase):
@@ -215,9 +296,14 @@ class WithFailingMembers(unittest.TestCase):
                 is_down.clear()
                 self.registry.instead = None
 
-    def test_a_wait_without_members_ends_with_their_error(self) -> None:
-        with ManifestClient(unused_url(), retries=0) as client, self.assertRaises(UnavailableError):
-            client.lock("job", wait=0.05).acquire()
+    def test_a_first_request_without_members_fails_like_any_other_call(self) -> None:
+        async def acquire(wait: Optional[float]) -> None:
+            await asyncio.wait_for(client.lock_async("job", wait=wait).acquire(), SOON_SECONDS)
+
+        with ManifestClient(unused_url(), retries=0, timeout=0.2) as client:
+            for wait in (None, 600, 0):
+                self.assertRaises(UnavailableError, asyncio.run, acquire(wait))
+            self.assertRaises(UnavailableError, client.lock("job").acquire)
 
     def test_a_member_without_locks_is_not_taken_for_a_claim_that_has_ended(self) -> None:
         self.registry.instead = lambda _: refuse(404, "not_found", field="path")

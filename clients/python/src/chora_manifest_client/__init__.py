@@ -29,7 +29,7 @@ from .heartbeats import HeartbeatManager
 from .heartbeats_async import AsyncHeartbeatManager
 from .locks.lock import AsyncLock, Lock
 from .locks.lock_records import LockHolder, LockRecord
-from .locks.term import Term
+from .locks.term import AsyncTerm, Term
 from .records import (
     ChangesInInterval,
     Check,
@@ -64,6 +64,7 @@ __all__ = [
     "AsyncHeartbeatManager",
     "AsyncLock",
     "AsyncRegisteredInstance",
+    "AsyncTerm",
     "AsyncWatch",
     "CachedRegistry",
     "ChangesInInterval",

@@ -120,7 +120,7 @@ class ManifestClient(SyncManifestClient):
         checks: Optional[Iterable[Check]] = None,
         permanent: bool = False,
         candidate: bool = False,
-        confirms_handover: bool = False,
+        confirms_handover: Optional[bool] = None,
     ) -> str:
         """See ``register``."""
         register = functools.partial(self.register, name, version, interfaces, metadata, instance_id=instance_id)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-import inspect
+import json
 import os
 import queue
 import threading
@@ -13,7 +13,7 @@ from .end_reasons import reason_of_exception
 from .errors import ManifestError, ValidationError
 from .heartbeat_schedule import HeartbeatHooks, HeartbeatSchedule, HookResult
 from .kept_registration import KeptRegistration
-from .locks.term import Lead, LeadRunner
+from .locks.term import Lead, LeadRunner, check_lead
 
 if TYPE_CHECKING:
     from .sync_client import SyncManifestClient
@@ -62,9 +62,7 @@ class HeartbeatManagerBase:
         arguments.instance_id(instance_id)
         self._asked_interval = None if interval is None else arguments.positive_seconds(interval, "interval")
         self._lead = arguments.function(lead, "lead")
-        if lead is not None and inspect.iscoroutinefunction(lead) and not self._awaits_lead:
-            message = "lead is a coroutine function. Use registered_async, or pass a function that blocks."
-            raise ValidationError("validation_error", message, field="lead")
+        check_lead(lead, self._awaits_lead)
         self._client = client
         self._kept = KeptRegistration(client._leases, service_name, instance_id)
         hooks = HeartbeatHooks(on_failure, on_recovered, on_reregistered)
@@ -165,6 +163,9 @@ class HeartbeatManagerBase:
         if runner is not None and not (registration and registration.term_seconds):
             message = "lead would never be called. Register the instance with candidate=True, through the same client."
             raise ValidationError("validation_error", message, field="lead")
+        if runner is not None and registration and "confirms_handover" not in json.loads(registration.body):
+            message = "The next leader would not wait for lead. Register the instance with confirms_handover=True."
+            raise ValidationError("validation_error", message, field="lead")
         self._owner_pid = os.getpid()
         self._kept.begin(runner)
         self._client._calls.discover()
@@ -210,7 +211,8 @@ class HeartbeatManager(HeartbeatManagerBase):
     def stop(self, deregister: bool = True) -> None:
         """Ends the heartbeats at once and deregisters. May be called from any thread, and more than once.
 
-        A leader first ends its term, and waits until ``lead`` has returned.
+        A leader first ends its term, and waits until ``lead`` has returned. Inside ``lead``, this method returns at once,
+        and the instance is deregistered when ``lead`` has returned.
         If the instance is being registered again at this moment, it waits for that, at most as long as one call may take.
         It raises nothing: if the deregistration fails, that is logged, and the instance stays until it expires.
         """

@@ -6,7 +6,7 @@ import asyncio
 import functools
 from concurrent.futures import Future, wait
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any, Callable, List, Optional
+from typing import TYPE_CHECKING, Any, Callable, List, Optional, cast
 
 from .call_threads import in_own_thread
 from .end_reasons import reason_of_exception
@@ -56,7 +56,7 @@ class AsyncHeartbeatManager(HeartbeatManagerBase):
             on_failure=on_failure,
             on_recovered=on_recovered,
             on_reregistered=on_reregistered,
-            lead=lead,
+            lead=cast(Any, lead),
         )
         self._async_lead = lead
         self._threads = client._heartbeat_threads

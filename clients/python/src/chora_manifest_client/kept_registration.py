@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import logging
 from contextlib import nullcontext
 from dataclasses import dataclass
@@ -51,6 +52,8 @@ class KeptRegistration:
         self._wake: Callable[[], object] = lambda: None
         self._is_urgent = False
         self._runner: Optional[LeadRunner] = None
+        #: The value of ``confirms_handover`` when the heartbeats began, or ``None`` if the instance was no candidate then.
+        self._confirms_handover: Optional[bool] = None
         #: It exists from the first moment at which the instance is both kept and registered as a candidate.
         self.candidacy: Optional[Candidacy] = None
 
@@ -142,7 +145,8 @@ class KeptRegistration:
         """Takes over the instance from an earlier manager or, in a forked child, from the parent."""
         self._is_ending = False
         self._runner, self.candidacy = runner, None
-        self._latest()
+        fields = json.loads(registration.body) if (registration := self._latest()) else {}
+        self._confirms_handover = bool(fields.get("confirms_handover")) if fields.get("candidate") else None
         self._leases.set_keeper(self.name, self.instance_id, self)
         self._stand_for_election()
 
@@ -162,6 +166,16 @@ class KeptRegistration:
     def _hurry(self) -> None:
         self._is_urgent = True
         self._wake()
+
+    def needs_handover(self, asked: Optional[bool]) -> bool:
+        """Whether a new registration as a candidate must get ``confirms_handover``. ``asked`` is the program's own value."""
+        if self._is_ending or self._confirms_handover is False:
+            return False
+        return asked is None or self._runner is not None
+
+    def postpone(self, request: Callable[[], object], reason: str) -> bool:
+        """See ``Candidacy.postpone``."""
+        return self.candidacy is not None and self.candidacy.postpone(request, reason)
 
     def stepping_down(self, reason: str) -> ContextManager[None]:
         """Stops the work of a leader before the block sends a request that hands the leadership on."""
@@ -193,11 +207,13 @@ class KeptRegistration:
     def release(self) -> bool:
         """Deregisters the instance, unless it was registered again since, by another process or for another manager.
 
-        Returns whether it did. A failure is logged.
+        Returns whether it did, or will do so when ``lead`` has ended. A failure is logged.
         """
         self._is_ending = True
         if self.candidacy is not None:
             self.candidacy.withdraw("it was deregistered")
+        if self.postpone(self.release, "it was deregistered"):
+            return True
         try:
             with self._leases.turn(self.name, self.instance_id):
                 return self._release()

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import functools
 import json
 import logging
 import threading
@@ -10,7 +11,7 @@ import weakref
 from collections import OrderedDict
 from contextlib import nullcontext
 from dataclasses import dataclass, replace
-from typing import Any, ContextManager, Dict, Mapping, Optional, Protocol, Set, Tuple, cast
+from typing import Any, Callable, ContextManager, Dict, Mapping, Optional, Protocol, Set, Tuple, cast
 
 from . import arguments
 from .errors import LeaseMismatchError, ManifestError, OutcomeUnknownError, ServiceNotFoundError, UnavailableError
@@ -64,6 +65,12 @@ class Keeper(Protocol):
     def accept(self, registration: Registration) -> None:
         """Called after each registration and update of the instance, in any thread."""
 
+    def needs_handover(self, asked: Optional[bool]) -> bool:
+        """Whether a new registration as a candidate must get ``confirms_handover``. ``asked`` is the program's own value."""
+
+    def postpone(self, request: Callable[[], object], reason: str) -> bool:
+        """Takes over a request that hands the leadership on, if the caller cannot wait for the work of the leader."""
+
     def stepping_down(self, reason: str) -> ContextManager[None]:
         """Stops the work of a leader before the block sends a request that hands the leadership on."""
 
@@ -101,6 +108,8 @@ class Leases:
         """
         key = (name, instance_id)
         with self.turn(name, instance_id):
+            if last_lease_id is None:
+                body = self._with_handover(key, body)
             earlier = self._unconfirmed.get(key)
             sent = earlier if earlier is not None and earlier.body == body else Unconfirmed(body, uuid.uuid4().hex)
             # Before it is sent, because KeyboardInterrupt can end the call at any line.
@@ -128,6 +137,14 @@ class Leases:
                 self._unconfirmed.pop(key, None)
                 self._set_registration(key, registration)
             return registration
+
+    def _with_handover(self, key: _Key, body: bytes) -> bytes:
+        """The keeper continues to call ``lead`` after a new registration, so the registry must continue to wait for it."""
+        keeper = self._keepers.get(key)
+        fields = {} if keeper is None else json.loads(body)
+        if keeper is not None and fields.get("candidate") and keeper.needs_handover(fields.get("confirms_handover")):
+            return arguments.json_body({**fields, "confirms_handover": True})
+        return body
 
     def _set_registration(self, key: _Key, registration: Registration) -> None:
         _remember(self._registered, key, registration)
@@ -159,6 +176,11 @@ class Leases:
         request = Request("PUT", f"{_path(name, instance_id)}/heartbeat", body=body, returns=("lease_renewed",))
         content = self.calls.call(request, timeout_seconds).content
         return cast(Optional[int], (content or {}).get("leader_token"))
+
+    def postpone(self, name: str, instance_id: str, request: Callable[[], object], reason: str) -> bool:
+        """See ``Keeper.postpone``. It returns false for an instance that this client does not keep."""
+        keeper = self._keepers.get((name, instance_id))
+        return keeper is not None and keeper.postpone(request, reason)
 
     def stepping_down(self, name: str, instance_id: str, reason: str) -> ContextManager[None]:
         """See ``Keeper.stepping_down``. It does nothing for an instance that this client does not keep."""
@@ -207,7 +229,12 @@ class Leases:
             max_seconds: limit for the client's timeout.
         """
         key, path, reason = (name, instance_id), _path(name, instance_id), arguments.reason(reason)
-        may_lead = lease_id in (None, self._own_lease_id(key))
+        own_lease_id = self._own_lease_id(key)
+        may_lead = lease_id in (None, own_lease_id)
+        # With the present lease id, a postponed request cannot remove a registration that the program sends meanwhile.
+        later = functools.partial(self.remove, name, instance_id, own_lease_id, max_seconds, reason)
+        if may_lead and self.postpone(name, instance_id, later, "it was deregistered"):
+            return
         # The leader stops before the turn is taken, because its work may need the turn to end.
         with self.stepping_down(*key, "it was deregistered") if may_lead else nullcontext(), self.turn(name, instance_id):
             is_own = lease_id in (None, self._own_lease_id(key))

@@ -119,7 +119,7 @@ class SyncManifestClient(HistoryCalls, LockCalls):
         checks: Optional[Iterable[Check]] = None,
         permanent: bool = False,
         candidate: bool = False,
-        confirms_handover: bool = False,
+        confirms_handover: Optional[bool] = None,
     ) -> str:
         """Registers an instance of a service. It stays registered while it sends heartbeats, every 10 seconds by default.
 
@@ -143,6 +143,7 @@ class SyncManifestClient(HistoryCalls, LockCalls):
             candidate: the instance takes part in the election of a leader for its service and environment.
             confirms_handover: when this candidate loses the leadership, the next leader waits until it has called ``resign``,
                 or until its ``unhealthy_after`` has passed. Set this if you pass the instance to a ``HeartbeatManager``.
+                An instance that this client keeps with ``lead`` does not lose this setting.
 
         Returns:
             The id of the instance, for ``heartbeat`` and ``deregister``.
@@ -321,12 +322,15 @@ class SyncManifestClient(HistoryCalls, LockCalls):
         To replace the leader as an operator, drain it. In a ``registered`` block, call ``instance.resign()``.
 
         Returns:
-            False if the token is outdated. Nothing has changed then.
+            False if the token is outdated. Nothing has changed then. Inside ``lead`` or on its event loop, the result is always
+            true, because the request is sent only when ``lead`` has ended.
 
         Raises:
             UnavailableError: no member could be reached.
         """
         request = resignation(name, instance_id, leader_token)
+        if self._leases.postpone(name, instance_id, lambda: self.resign(name, instance_id, leader_token), "it resigned"):
+            return True
         with self._leases.stepping_down(name, instance_id, "it resigned"):
             return bool(self._calls.call(request).content["resigned"])
 
@@ -664,7 +668,7 @@ def registration_body(
     ttl: Optional[Mapping[str, float]],
     checks: Optional[Iterable[Check]] = None,
     permanent: bool = False,
-    election: Optional[Mapping[str, bool]] = None,
+    election: Optional[Mapping[str, Optional[bool]]] = None,
 ) -> Tuple[str, bytes]:
     """The id of the instance, and the request body. The arguments are those of ``register``."""
     name = arguments.service_name(name)
@@ -680,6 +684,9 @@ def registration_body(
     if permanent:
         fields["permanent"] = permanent
     fields.update({field: value for field, value in (election or {}).items() if value})
+    # ``lead`` accepts a candidate that has declined the safe handover, but not one that has forgotten it.
+    if election and election["candidate"] and election["confirms_handover"] is False:
+        fields["confirms_handover"] = False
     return own_id, arguments.json_body({"name": name, "id": own_id, **fields})
 
 

@@ -12,6 +12,7 @@ from contextlib import ExitStack
 from typing import Any, Callable, List, Tuple
 
 from chora_manifest_client import (
+    AsyncTerm,
     LockBusyError,
     LockLostError,
     ManifestClient,
@@ -215,7 +216,7 @@ class Base:
             soon(lambda: (only.leader_token or 0) > token)
 
         def test_an_async_lead_is_cancelled_and_awaited(self) -> None:
-            async def lead(_: Term) -> None:
+            async def lead(_: AsyncTerm) -> None:
                 self.log.append("a begins")
                 try:
                     await asyncio.Event().wait()

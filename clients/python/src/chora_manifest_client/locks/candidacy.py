@@ -15,7 +15,7 @@ import queue
 import threading
 import weakref
 from contextlib import contextmanager
-from typing import Any, Callable, Dict, Iterator, Mapping, Optional
+from typing import Any, Callable, Dict, Iterator, List, Mapping, Optional
 
 from .. import arguments
 from ..errors import LockLostError, ManifestError
@@ -24,7 +24,7 @@ from ..registry_calls import RegistryCalls
 from ..watch import Watch
 from .grant import MAX_RELEASE_SECONDS, RENEWAL_SHARE, RETRY_SECONDS, Grant
 from .latch import Latch
-from .term import LeadRunner, Term
+from .term import LeadRunner
 
 _logger = logging.getLogger("chora_manifest_client")
 
@@ -76,6 +76,8 @@ class Candidacy:
         #: Heartbeats that were sent before this time begin no term, because the instance has stepped down since.
         self._not_before = -math.inf
         self._pauses = 0
+        #: These requests are sent when the ``lead`` function has ended. Each of them counts as a pause until then.
+        self._postponed: List[Callable[[], object]] = []
         self._over = Latch()
         self._is_finished = False
         #: A ``lead`` function that did not return in time is not awaited a second time.
@@ -147,9 +149,39 @@ class Candidacy:
             self._confirm()
         return True
 
+    def postpone(self, request: Callable[[], object], reason: str) -> bool:
+        """If the caller cannot wait for the ``lead`` function, ends the term and sends the request after that function.
+
+        Returns false if it did nothing. The caller then sends the request itself, inside ``paused``.
+        """
+        if self._pid != os.getpid():
+            return False
+        with self._lock:
+            if self._grant is None or self._can_await_lead():
+                return False
+            self._pauses += 1
+            self._postponed.append(request)
+            self._grant.end(reason)
+            return True
+
+    def _can_await_lead(self) -> bool:
+        return threading.current_thread() is not self._thread and (self._runner is None or self._runner.can_be_awaited())
+
+    def _send_postponed(self) -> None:
+        while self._postponed:
+            try:
+                self._postponed.pop(0)()
+            except Exception as error:
+                _logger.warning("a request for %s that had to wait for lead failed: %s", self, error)
+            with self._lock:
+                self._pauses -= 1
+
     @contextmanager
     def paused(self, reason: str) -> Iterator[None]:
-        """Stops the work of a leader before a request that hands the leadership on. No term begins during the block."""
+        """Stops the work of a leader before a request that hands the leadership on. No term begins during the block.
+
+        Try ``postpone`` first, because this method does not wait where waiting would block the ``lead`` function.
+        """
         if self._pid != os.getpid():
             yield
             return
@@ -175,7 +207,7 @@ class Candidacy:
         if grant is None or grant is self._overdue:
             return
         grant.end(reason)
-        if threading.current_thread() is self._thread or not (self._runner is None or self._runner.can_be_awaited()):
+        if not self._can_await_lead():
             return
         # The lease protects a leader for no longer than this, and a program that ends must not hang.
         if not idle.wait(self._ttl_seconds):
@@ -217,6 +249,7 @@ class Candidacy:
                 pass
             if grant := self._grant:
                 self._serve(grant)
+                self._send_postponed()
             self._confirm()
             # After a term that ended for lack of heartbeats, the instance may still be the leader.
             if grant:
@@ -227,7 +260,7 @@ class Candidacy:
         began = self._now()
         try:
             if self._runner is not None and grant.held:
-                self._runner.run(Term(grant))
+                self._runner.run(grant)
             grant.wait_lost()
         except asyncio.CancelledError:
             pass  # The term has ended, or the program has cancelled all of its tasks.

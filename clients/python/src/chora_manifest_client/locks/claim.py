@@ -111,6 +111,9 @@ class Claim:
     def _wait_for_grant(self) -> Optional[Grant]:
         """Returns ``None`` if the claim was stopped."""
         delay_seconds = self._ask_while_waiting(self._calls.timeout_seconds)
+        # The first request fails like any other call, so that a wrong address is noticed. Later outages are outlasted.
+        if self._last_failure is not None:
+            raise self._last_failure
         while not self._stopped.is_set:
             record = self._record or {}
             if record.get("state") == "held":

@@ -42,7 +42,7 @@ class LockCalls:
             name: lowercase letters, digits and hyphens, at most 64.
             ttl: seconds after which the registry gives the lock to the next client if this process dies, from 2 to 3600. The
                 default is 15. The lock is lost if no renewal is confirmed for 80 % of this time.
-            wait: seconds to wait for the lock, and for a registry that cannot be reached. By default there is no limit.
+            wait: seconds to wait for the lock. By default there is no limit.
             environment: locks with the same name in different environments are different locks.
             owner: tells people who claims the lock. The default is the name of the token and the address of this client.
             on_lost: called with the error when the lock is lost, in another thread.
@@ -51,7 +51,7 @@ class LockCalls:
             LockBusyError: the lock was not free within ``wait`` seconds.
             LockLostError: at the end of the block, if the lock was lost and the block has raised nothing else.
             ValidationError, UnauthorizedError, ForbiddenError: the registry rejected the claim.
-            UnavailableError: no member could be reached when ``wait`` was over.
+            UnavailableError: no member could be reached for the first request, or when ``wait`` was over.
         """
         return Lock(self._calls, name, ttl, wait, environment, owner, on_lost)
 

@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import asyncio
+import inspect
 import threading
 from contextlib import suppress
 from typing import Any, Awaitable, Callable, Optional
 
+from ..errors import ValidationError
 from .grant import Grant
 from .latch import Latch
 
@@ -14,8 +16,8 @@ from .latch import Latch
 _LOOP_CHECK_SECONDS = 0.25
 
 
-class Term:
-    """One uninterrupted time for which an instance is the leader. The ``lead`` function gets it as its argument."""
+class _TermBase:
+    """The common part of both terms."""
 
     def __init__(self, grant: Grant) -> None:
         self._grant = grant
@@ -34,31 +36,51 @@ class Term:
         """Raises ``LockLostError`` if the term has ended. The ``lead`` function need not catch it."""
         self._grant.check()
 
-    def wait_lost(self, timeout: Optional[float] = None) -> bool:
-        """Waits until the term ends, but at most ``timeout`` seconds. Returns whether it has ended."""
-        return self._grant.wait_lost(timeout)
-
-    async def wait_lost_async(self, timeout: Optional[float] = None) -> bool:
-        """See ``wait_lost``."""
-        return await self._grant.wait_lost_async(timeout)
-
     def __repr__(self) -> str:
         return f"{type(self).__name__}({self.fencing_token})"
 
 
+class Term(_TermBase):
+    """One uninterrupted time for which an instance is the leader. The ``lead`` function gets it as its argument."""
+
+    def wait_lost(self, timeout: Optional[float] = None) -> bool:
+        """Waits until the term ends, but at most ``timeout`` seconds. Returns whether it has ended."""
+        return self._grant.wait_lost(timeout)
+
+
+class AsyncTerm(_TermBase):
+    """The same for a ``lead`` function that is a coroutine function."""
+
+    async def wait_lost(self, timeout: Optional[float] = None) -> bool:
+        """See ``Term.wait_lost``."""
+        return await self._grant.wait_lost_async(timeout)
+
+
 Lead = Callable[[Term], object]
-AsyncLead = Callable[[Term], Awaitable[object]]
+AsyncLead = Callable[[AsyncTerm], Awaitable[object]]
+
+
+def check_lead(lead: object, is_awaited: bool) -> None:
+    """Raises ``ValidationError`` if ``lead`` would block the event loop, or would never be awaited."""
+    is_async = inspect.iscoroutinefunction(lead) or inspect.iscoroutinefunction(getattr(lead, "__call__", None))
+    if lead is None or is_async == is_awaited:
+        return
+    if is_async:
+        message = "lead is a coroutine function. Use registered_async, or pass a function that blocks."
+    else:
+        message = "lead would block the event loop. Define it with 'async def', or use registered for a function that blocks."
+    raise ValidationError("validation_error", message, field="lead")
 
 
 class LeadRunner:
     """Runs a blocking ``lead`` function in the thread of the candidate."""
 
-    def __init__(self, lead: Callable[[Term], Any]) -> None:
+    def __init__(self, lead: Callable[[Any], Any]) -> None:
         self._lead = lead
 
-    def run(self, term: Term) -> None:
+    def run(self, grant: Grant) -> None:
         """Returns when the function has ended, and raises its exception."""
-        self._lead(term)
+        self._lead(Term(grant))
 
     def can_be_awaited(self) -> bool:
         """Whether the function can end while the calling thread waits for that."""
@@ -73,7 +95,7 @@ class AsyncLeadRunner(LeadRunner):
         self._loop = asyncio.get_running_loop()
         self._loop_thread = threading.current_thread()
 
-    def run(self, term: Term) -> None:
+    def run(self, grant: Grant) -> None:
         ended = Latch()
         problems: "list[BaseException]" = []
 
@@ -84,23 +106,27 @@ class AsyncLeadRunner(LeadRunner):
 
         def begin() -> None:
             # The event loop has only weak references to its tasks.
-            work = self._work = self._loop.create_task(self._work_in(term))
-            guard = self._guard = self._loop.create_task(term.wait_lost_async())
+            work = self._work = self._loop.create_task(self._work_in(AsyncTerm(grant)))
+            guard = self._guard = self._loop.create_task(grant.wait_lost_async())
             guard.add_done_callback(lambda _: guard.cancelled() or work.cancel())
             work.add_done_callback(lambda _: guard.cancel())
             work.add_done_callback(note_end)
 
         with suppress(RuntimeError):  # the loop is closed
             self._loop.call_soon_threadsafe(begin)
-        while not ended.wait(_LOOP_CHECK_SECONDS) and not self._loop.is_closed():
+        while not ended.wait(_LOOP_CHECK_SECONDS) and not self._is_abandoned():
             pass
         if problems:
             raise problems[0]
 
-    async def _work_in(self, term: Term) -> None:
+    async def _work_in(self, term: AsyncTerm) -> None:
         # The term can end while the event loop is blocked, before this task begins.
         if term.held:
             await self._lead(term)
 
     def can_be_awaited(self) -> bool:
-        return self._loop.is_running() and threading.current_thread() is not self._loop_thread
+        return threading.current_thread() is not self._loop_thread or self._is_abandoned()
+
+    def _is_abandoned(self) -> bool:
+        """Whether the event loop will not run again. At the exit of the interpreter, the main thread counts as ended."""
+        return self._loop.is_closed() or not (self._loop.is_running() or self._loop_thread.is_alive())
