@@ -58,6 +58,40 @@ print(os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1]))`;
   expect((await promisify(execFile)('python3', ['-c', inTerminal, ...lock], { timeout: 60_000 })).stdout).toBe('9\n');
 });
 
+/** Runs `lock` as a job of a terminal, after the Python statement `redirect`. `act` runs when the command is ready. */
+async function asJob(name: string, redirect: string, act: string): Promise<string> {
+  const driver = `
+import os, pty, signal, sys
+reading, writing = os.pipe()
+pid, terminal = pty.fork()
+if pid == 0:
+    os.dup2(os.open(os.devnull, os.O_RDONLY), 0); os.dup2(writing, 1); ${redirect}
+    os.execv(sys.argv[1], sys.argv[1:])
+os.close(writing)
+lines = os.fdopen(reading)
+lines.readline(); ${act}
+os.kill(pid, signal.SIGTERM)
+print(lines.read().split(), os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1]))`;
+  const command = `
+for (const name of ['SIGINT', 'SIGHUP']) process.on(name, () => console.log(name));
+process.on('SIGTERM', () => setImmediate(() => process.exit(9)));
+console.log('ready');
+setInterval(() => {}, 1000);`;
+  const lock = [fastProgram(), 'lock', name, '--url', registry.url, '--', process.execPath, '-e', command];
+  return (await promisify(execFile)('python3', ['-c', driver, process.execPath, ...lock], { timeout: 60_000 })).stdout;
+}
+
+test('Ctrl+C reaches the command once if standard input is no terminal', async () => {
+  // `lock` is frozen until the command has seen the first signal, because two pending signals would merge.
+  const act =
+    "os.kill(pid, signal.SIGSTOP); os.write(terminal, b'\\x03'); lines.readline(); os.kill(pid, signal.SIGCONT)";
+  expect(await asJob('piped', 'pass', act)).toBe('[] 9\n');
+});
+
+test('a hangup does not reach a command whose streams are redirected as by nohup', async () => {
+  expect(await asJob('nohup', 'os.dup2(1, 2)', 'os.killpg(pid, signal.SIGHUP)')).toBe('[] 9\n');
+});
+
 type Fault = (holder: LockProcess, proxy: PausableProxy, name: string) => unknown;
 
 test.for<[string, Fault, number | null]>([

@@ -27,9 +27,13 @@ export interface Candidate {
   beatNow(): void;
 }
 
-/** Makes the next leader wait until this client has confirmed that it has stopped, unless the program has opted out. */
-export function confirmingHandover<Body extends RegistrationBody>(body: Body): Body {
-  return body?.candidate === true ? { ...body, confirms_handover: body.confirms_handover ?? true } : body;
+/**
+ * Makes the next leader wait until this client has confirmed that it has stopped, unless the program has opted out.
+ * @param isRequired overrules the program, because a `lead` that is already in use relies on the wait
+ */
+export function confirmingHandover<Body extends RegistrationBody>(body: Body, isRequired = false): Body {
+  if (body?.candidate !== true) return body;
+  return { ...body, confirms_handover: isRequired || (body.confirms_handover ?? true) };
 }
 
 /** @throws RegistryError `invalid_parameter` if `lead` would never be called */
@@ -111,11 +115,27 @@ export class Candidacy {
    */
   async suspend(): Promise<void> {
     this.#isSuspended = true;
+    await this.#endTerm();
+  }
+
+  /** Ends the term, waits for `lead` like `suspend`, and steps down. @returns false if the instance did not lead */
+  async resign(): Promise<boolean> {
+    if (this.token === null) return false;
+    await this.#endTerm();
+    // The end of the term, or of `lead`, has queued the resignation.
+    await this.#lastRequest;
+    return true;
+  }
+
+  async #endTerm(): Promise<void> {
     this.#term?.tenure.end();
     if (this.#work === null) return;
     const returned = new AbortController();
     void this.#work.then(() => returned.abort());
     await sleep(this.#calls.environment, this.#candidate.ttlMs(), returned.signal);
+    if (returned.signal.aborted) return;
+    const advice = 'It must return when its signal is aborted, and must not await stop, resign or deregister.';
+    warn(`"lead" of ${labelOf(this.#candidate)} still runs after its term. ${advice}`, 'ManifestHookWarning');
   }
 
   /** Continues after `suspend`. */

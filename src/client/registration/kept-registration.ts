@@ -18,15 +18,12 @@ import type { RegistryCalls } from '../calls/registry-calls.ts';
 import { warnOnce } from '../calls/warnings.ts';
 import { Candidacy, confirmingHandover } from './candidacy.ts';
 import { HeartbeatSchedule } from './heartbeat-schedule.ts';
-import {
-  callHook,
-  type KeepOptions,
-  labelOf,
-  reportFailure,
-  reportRecovery,
-  reportSuperseded,
-} from './keep-options.ts';
+import { HeartbeatTally } from './heartbeat-tally.ts';
+import { callHook, type KeepOptions, labelOf, reportSuperseded } from './keep-options.ts';
 import { deregisterAtStop, deregisterOwn, type OwnInstance, type Unconfirmed } from './own-deregistration.ts';
+import { reportOf, type StopOptions, type StopReport } from './stopping.ts';
+
+export type { StopOptions, StopReport };
 
 /** The time limit of a heartbeat is its interval, but at least this time, and at most the client's own timeout. */
 const leastBeatMs = 1_000;
@@ -40,25 +37,6 @@ const defaultIntervalMs = 10_000;
  * - `stopped`: by `stop`, by the signal, by a `deregister` of the client, or because the client was closed
  */
 export type KeptState = 'kept' | 'superseded' | 'stopped';
-
-/**
- * How a kept registration ended. Besides `deregistered`, the outcome can be `not_listed` (the registry had already lost
- * the instance), `superseded` (the instance belongs to another process), `left` (the program asked to leave it listed,
- * or closed the client first) or `failed` (no member confirmed the deregistration, so the instance may still be
- * listed).
- */
-export interface StopReport {
-  readonly outcome: 'deregistered' | 'not_listed' | 'superseded' | 'left' | 'failed';
-  /** The reason if the outcome is `failed`, and otherwise `null`. */
-  readonly error: unknown;
-}
-
-export interface StopOptions {
-  /** `false` leaves the instance listed until it expires. An instance that is permanent or has passing checks never expires. */
-  readonly deregister?: boolean | undefined;
-  /** Why the instance leaves, for the history. A text of more than 200 characters is cut, because `stop` never fails. */
-  readonly reason?: string | undefined;
-}
 
 type Body = RegistrationBody & { readonly id: string };
 
@@ -84,6 +62,9 @@ export class KeptRegistration implements AsyncDisposable {
   readonly #keeping: Keeping;
   readonly #options: KeepOptions;
   readonly #schedule: HeartbeatSchedule;
+  readonly #tally: HeartbeatTally;
+  /** `lead` began with the safe handover, so no later registration may drop it. */
+  readonly #needsHandover: boolean;
   #body: Body;
   #result: RegistrationResult;
   /** This field is `null` unless the instance is or was a candidate. */
@@ -102,17 +83,15 @@ export class KeptRegistration implements AsyncDisposable {
    * changes, the registry was restored from a backup that may lack the update.
    */
   #updatedIn: number | null = null;
-  #heartbeats = 0;
-  #failures = 0;
-  #failuresInARow = 0;
   #reregistrations = 0;
-  #lastError: unknown = null;
 
   /** Sends heartbeats from now on. @internal */
   constructor(keeping: Keeping, body: Body, result: RegistrationResult, options: KeepOptions) {
     this.#keeping = keeping;
     this.#options = options;
     this.#schedule = new HeartbeatSchedule(keeping.calls.environment.random);
+    this.#tally = new HeartbeatTally(this, options);
+    this.#needsHandover = options.lead !== undefined && body.confirms_handover === true;
     this.#body = body;
     this.#result = result;
     this.#beatAfter(this.#schedule.firstMs(this.intervalMs));
@@ -170,6 +149,15 @@ export class KeptRegistration implements AsyncDisposable {
     return this.#candidacy?.token ?? null;
   }
 
+  /**
+   * Ends the term, waits for `lead`, and lets another candidate lead. The instance stays a candidate. It never throws:
+   * if no member responds, the client resigns after the next heartbeat that succeeds.
+   * @returns false if the instance did not lead
+   */
+  async resign(): Promise<boolean> {
+    return this.#candidacy?.resign() ?? false;
+  }
+
   /** The response to the latest registration. */
   get registration(): RegistrationResult {
     return this.#result;
@@ -189,17 +177,17 @@ export class KeptRegistration implements AsyncDisposable {
 
   /** The number of heartbeats that succeeded. */
   get heartbeats(): number {
-    return this.#heartbeats;
+    return this.#tally.heartbeats;
   }
 
   /** The total number of heartbeats that failed. */
   get failures(): number {
-    return this.#failures;
+    return this.#tally.failures;
   }
 
   /** The number of heartbeats that failed since the last success. */
   get failuresInARow(): number {
-    return this.#failuresInARow;
+    return this.#tally.failuresInARow;
   }
 
   /** How often the registry had lost the instance. */
@@ -209,7 +197,7 @@ export class KeptRegistration implements AsyncDisposable {
 
   /** The error of the last heartbeat that failed, or `null` if none has failed. A later success does not clear it. */
   get lastError(): unknown {
-    return this.#lastError;
+    return this.#tally.lastError;
   }
 
   /**
@@ -246,7 +234,7 @@ export class KeptRegistration implements AsyncDisposable {
    * @internal
    */
   async replace(registration: RegistrationBody, options: CallOptions | undefined): Promise<RegistrationResult> {
-    const body = confirmingHandover(withId(registration, this.#environment));
+    const body = confirmingHandover(withId(registration, this.#environment), this.#needsHandover);
     return this.#inTurn(async () => {
       // Nothing is sent then, so it must not count as a registration without response.
       options?.signal?.throwIfAborted();
@@ -376,14 +364,7 @@ export class KeptRegistration implements AsyncDisposable {
   async #leave(deregister: boolean, reason: string | undefined): Promise<StopReport> {
     if (this.#isSuperseded && this.#unconfirmed === null) return { outcome: 'superseded', error: null };
     if (!deregister) return { outcome: 'left', error: null };
-    try {
-      await deregisterAtStop(this.#keeping.calls, { ...this.#own, reason }, this.#options);
-      return { outcome: 'deregistered', error: null };
-    } catch (error) {
-      if (isLost(error)) return { outcome: 'not_listed', error: null };
-      if (isMismatch(error)) return { outcome: 'superseded', error: null };
-      return { outcome: 'failed', error };
-    }
+    return reportOf(deregisterAtStop(this.#keeping.calls, { ...this.#own, reason }, this.#options));
   }
 
   /** Never rejects. */
@@ -391,13 +372,14 @@ export class KeptRegistration implements AsyncDisposable {
     try {
       if (this.#isSuperseded) await this.#inTurn(() => this.#registerAgain());
       else await this.#renew();
-      this.#noteSuccess();
+      // Results are not counted while another process has the instance, or after `stop`.
+      if (this.state === 'kept') this.#tally.noteSuccess();
     } catch (error) {
-      this.#noteFailure(error);
+      if (this.state === 'kept') this.#tally.noteFailure(error);
     }
     if (this.#isStopped) return;
-    const usualMs = this.#schedule.nextMs(this.intervalMs, this.#failuresInARow);
-    const leaderMs = this.#isSuperseded ? undefined : this.#candidacy?.nextBeatMs(this.#failuresInARow > 0);
+    const usualMs = this.#schedule.nextMs(this.intervalMs, this.#tally.failuresInARow);
+    const leaderMs = this.#isSuperseded ? undefined : this.#candidacy?.nextBeatMs(this.#tally.failuresInARow > 0);
     this.#beatAfter(Math.min(usualMs, leaderMs ?? usualMs));
   }
 
@@ -427,30 +409,12 @@ export class KeptRegistration implements AsyncDisposable {
       if (!isMismatch(error)) throw error;
       if (!this.#isSuperseded) reportSuperseded(this, this.#options, error);
       this.#isSuperseded = true;
-      this.#failuresInARow = 0;
+      this.#tally.failuresInARow = 0;
       return;
     }
     this.#beginCandidacy();
     warnOnce(this.#result);
     this.#reregistrations++;
     callHook(this, this.#options.onReregistered, this.#result);
-  }
-
-  #noteSuccess(): void {
-    if (this.state !== 'kept') return;
-    this.#heartbeats++;
-    const failuresBefore = this.#failuresInARow;
-    this.#failuresInARow = 0;
-    if (failuresBefore > 0) reportRecovery(this, this.#options, failuresBefore);
-  }
-
-  /** Failures are not counted while another process has the instance, or after `stop`. */
-  #noteFailure(error: unknown): void {
-    if (this.state !== 'kept') return;
-    this.#failures++;
-    this.#failuresInARow++;
-    const errorBefore = this.#lastError;
-    this.#lastError = error;
-    reportFailure(this, this.#options, error, this.#failuresInARow, errorBefore);
   }
 }

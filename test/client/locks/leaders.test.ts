@@ -99,6 +99,31 @@ describe.each(protocols)('over %s', (protocol) => {
   });
 });
 
+test('resign waits for the work, hands over, and leaves the instance a candidate', async () => {
+  const [{ client }, name, stopped] = [await programAt(registry, 'REST'), newName(), gate()];
+  const first = await candidate(client, bodyOf(name, 'a'), stopped.opened);
+  const second = await candidate(client, bodyOf(name, 'b'));
+  const { signal } = await first.term();
+  expect(await second.kept.resign()).toBe(false);
+  const resigning = first.kept.resign();
+  await registry.advance(1_000);
+  expect([signal.aborted, await leadersOf(client, name)]).toEqual([true, ['a']]);
+  stopped.open();
+  expect([await resigning, await leadersOf(client, name)]).toEqual([true, ['b']]);
+  await second.term();
+  await second.kept.resign();
+  await first.term(1);
+});
+
+test('registering a kept instance again keeps the safe handover', async () => {
+  const [{ client }, name] = [await programAt(registry, 'REST'), newName()];
+  await candidate(client, bodyOf(name, 'a'));
+  for (const more of [{}, { confirms_handover: false }]) {
+    await client.register({ ...bodyOf(name, 'a'), ...more });
+    expect(await client.getService(name)).toMatchObject({ confirms_handover: true });
+  }
+});
+
 test('after a pause of the process, the term is over at once, and the next term has a new token', async () => {
   const [{ client, skip }, name] = [await programAt(registry, 'REST'), newName()];
   const { kept, term } = await candidate(client, bodyOf(name, 'a'));

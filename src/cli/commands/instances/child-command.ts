@@ -74,6 +74,7 @@ export class ChildCommand {
   readonly #fromKeys: ReadonlySet<string>;
   readonly #stopSignals: ReadonlySet<string>;
   readonly #handlers = new Map<string, () => void>();
+  readonly #ignored = new Set<string>();
   readonly #cancelling = new AbortController();
   #child: ChildProcess | null = null;
   #beforeStop = async () => {};
@@ -93,6 +94,11 @@ export class ChildCommand {
       this.#handlers.set(name, handle);
       signals.on(name, handle);
     }
+  }
+
+  /** From now on, this signal is not forwarded, and does not cancel the start of the command. */
+  ignore(name: (typeof forwarded)[number]): void {
+    this.#ignored.add(name);
   }
 
   /** The id of the command's process; absent until it has started. */
@@ -161,6 +167,7 @@ export class ChildCommand {
   }
 
   async #forward(name: NodeJS.Signals): Promise<void> {
+    if (this.#ignored.has(name)) return;
     if (this.#child === null) {
       this.#stoppedBy ??= name;
       this.#cancelling.abort(exitCodeOf(null, name));

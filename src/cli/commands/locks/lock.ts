@@ -9,6 +9,7 @@ import type { CommandIo } from '../../terminal/command-io.ts';
 import { CommandEnded, CommandError, exitCodes, exitCodesHelp } from '../../terminal/exit-codes.ts';
 import { ChildCommand, obstacleTo } from '../instances/child-command.ts';
 import { LockedCommand } from './locked-command.ts';
+import { terminalUse } from './terminal-use.ts';
 
 interface LockFlags extends AddressFlags {
   readonly ttl: string;
@@ -57,6 +58,7 @@ Examples:
 While the command runs:
   - MANIFEST_FENCING_TOKEN has a number that is greater for each later holder.
   - Signals are forwarded to the command, and its exit code is returned (128 + N after signal N).
+  - SIGHUP is ignored if no standard stream is a terminal, as under nohup.
   - If the lock is lost, the command and its descendants get SIGTERM, and SIGKILL before the lock's ttl is over.
   - Processes that the command leaves behind are ended in the same way before the lock is released.
 ${exitCodesHelp}
@@ -82,9 +84,11 @@ async function lock(name: string, command: readonly string[], flags: LockFlags, 
     throw new CommandEnded(obstacle.exitCode);
   }
   using client = await lastingClientFor(flags);
-  const child = new ChildCommand(io.signals, process.stdin.isTTY === true);
+  const terminal = terminalUse();
+  const child = new ChildCommand(io.signals, terminal.isShared);
+  if (terminal.survivesHangup) child.ignore('SIGHUP');
   try {
-    using locked = new LockedCommand(child, report);
+    using locked = new LockedCommand(child, report, terminal.isShared);
     const held = await acquire(client, name, child, {
       ...options,
       owner: flags.owner ?? ownerOf(command),

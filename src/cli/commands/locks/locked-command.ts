@@ -1,5 +1,4 @@
 import { randomUUID } from 'node:crypto';
-import { closeSync, openSync } from 'node:fs';
 import { errorText } from '../../../base/text/error-text.ts';
 import { onAbort } from '../../../client/calls/ending.ts';
 import type { HeldLock } from '../../../client/index.ts';
@@ -22,9 +21,11 @@ export class LockedCommand implements Disposable {
   readonly #watchdog = new Watchdog(this.#marker);
   readonly #child: ChildCommand;
   readonly #report: (text: string) => void;
+  readonly #sharesTerminal: boolean;
   #ending: Promise<void> | null = null;
 
-  constructor(child: ChildCommand, report: (text: string) => void) {
+  constructor(child: ChildCommand, report: (text: string) => void, sharesTerminal: boolean) {
+    this.#sharesTerminal = sharesTerminal;
     this.#child = child;
     this.#report = report;
   }
@@ -58,7 +59,7 @@ export class LockedCommand implements Disposable {
         MANIFEST_LOCK_RUNS: [process.env.MANIFEST_LOCK_RUNS, this.#marker].filter(Boolean).join(','),
       },
       // A session of its own keeps the processes of the command together, but would take the terminal from them.
-      detached: process.platform !== 'win32' && !hasTerminal(),
+      detached: process.platform !== 'win32' && !this.#sharesTerminal,
     });
     if (this.#child.pid !== undefined) this.#tree.adopt(this.#child.pid);
     extend();
@@ -87,15 +88,5 @@ export class LockedCommand implements Disposable {
   /** After an unexpected error while the command runs, the watchdog stays, and ends the command when this process exits. */
   [Symbol.dispose](): void {
     if (this.#child.pid === undefined) this.#watchdog.dismiss();
-  }
-}
-
-/** A command can use the terminal even if its standard input is a pipe, for example to ask for a password. */
-function hasTerminal(): boolean {
-  try {
-    closeSync(openSync('/dev/tty', 'r'));
-    return true;
-  } catch {
-    return false;
   }
 }
