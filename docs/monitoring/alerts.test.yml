@@ -238,3 +238,51 @@ tests:
         exp_samples:
           - labels: '{alertname="ManifestCertificateExpired", instance="a"}'
             value: 1
+
+  - interval: 1m
+    input_series:
+      # Each instance is close to one quota, except `roomy`.
+      - series: 'manifest_stored_keys{instance="stored_keys"}'
+        values: "81x10"
+      - series: 'manifest_max_keys{instance="stored_keys"}'
+        values: "100x10"
+      - series: 'manifest_stored_key_bytes{instance="stored_key_bytes"}'
+        values: "81x10"
+      - series: 'manifest_max_key_bytes{instance="stored_key_bytes"}'
+        values: "100x10"
+      - series: 'manifest_consul_sessions{instance="consul_sessions"}'
+        values: "81x10"
+      - series: 'manifest_max_consul_sessions{instance="consul_sessions"}'
+        values: "100x10"
+      - series: 'manifest_consul_session_bytes{instance="consul_session_bytes"}'
+        values: "81x10"
+      - series: 'manifest_max_lease_bytes{instance="consul_session_bytes"}'
+        values: "100x10"
+      - series: 'manifest_lock_claims{instance="lock_claims"}'
+        values: "81x10"
+      - series: 'manifest_max_lock_claims{instance="lock_claims"}'
+        values: "100x10"
+      - series: 'manifest_lock_claim_bytes{instance="lock_claim_bytes"}'
+        values: "81x10"
+      - series: 'manifest_max_lease_bytes{instance="lock_claim_bytes"}'
+        values: "100x10"
+      - series: 'manifest_stored_keys{instance="roomy"}'
+        values: "79x10"
+      - series: 'manifest_max_keys{instance="roomy"}'
+        values: "100x10"
+    promql_expr_test:
+      - expr: count by (instance) (ALERTS{alertstate="firing", alertname="ManifestKeysOrLocksAlmostFull"})
+        eval_time: 6m
+        exp_samples:
+          - labels: '{instance="stored_keys"}'
+            value: 1
+          - labels: '{instance="stored_key_bytes"}'
+            value: 1
+          - labels: '{instance="consul_sessions"}'
+            value: 1
+          - labels: '{instance="consul_session_bytes"}'
+            value: 1
+          - labels: '{instance="lock_claims"}'
+            value: 1
+          - labels: '{instance="lock_claim_bytes"}'
+            value: 1

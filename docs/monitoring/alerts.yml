@@ -170,3 +170,17 @@ groups:
         annotations:
           summary: "The registry uses {{ $value | humanizePercentage }} of a quota"
           description: A gateway with many instances can get 429 from here on, and everybody at 100 %. Remove instances, or raise the quota. A higher max-state-bytes needs more memory on all members.
+
+      - alert: ManifestKeysOrLocksAlmostFull
+        expr: >
+          manifest_stored_keys / manifest_max_keys >= 0.8
+          or manifest_stored_key_bytes / manifest_max_key_bytes >= 0.8
+          or manifest_consul_sessions / manifest_max_consul_sessions >= 0.8
+          or manifest_consul_session_bytes / manifest_max_lease_bytes >= 0.8
+          or manifest_lock_claims / manifest_max_lock_claims >= 0.8
+          or manifest_lock_claim_bytes / manifest_max_lease_bytes >= 0.8
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "Keys, sessions or claims use {{ $value | humanizePercentage }} of their quota"
+          description: New ones get 429 at 100 %. `chora-manifest status` names the quota, and says how to find what fills it.
