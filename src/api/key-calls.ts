@@ -7,6 +7,7 @@ import { isOnTree, isWrite } from '../model/keys/transactions.ts';
 import type { ServedOptions } from '../model/service.ts';
 import type { Identity } from './access/identity.ts';
 import type { Permissions, Services } from './operation-context.ts';
+import { authorizeLocks } from './session-calls.ts';
 
 /** The estimated memory of a step, without its key and value. */
 const bytesPerStep = 128;
@@ -59,6 +60,7 @@ export async function transact(
   );
   if (failures.length > 0) return { isApplied: false, failures };
   if (steps.length === 0) return { isApplied: true, entries: [] };
+  await authorizeLocks(services, steps, options, caller);
   return keysOf(services).transact(steps, options);
 }
 

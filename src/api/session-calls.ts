@@ -6,6 +6,7 @@ import { nodeView } from '../model/consul/node-view.ts';
 import { nodeCheck, type SessionBody, termsOf } from '../model/consul/session-body.ts';
 import { RegistryError } from '../model/errors.ts';
 import { mayReadKey, mayWriteKey } from '../model/keys/key-rights.ts';
+import type { KeyOperation } from '../model/keys/keys.ts';
 import type { FoundSessions, Session, SessionCheck, SessionGuard, SessionService } from '../model/keys/sessions.ts';
 import type { ServedOptions } from '../model/service.ts';
 import type { Identity } from './access/identity.ts';
@@ -86,7 +87,7 @@ export function destroySession(
   return compatOf(services).sessions.destroy(id, guardFor(caller, 'destroy'), options);
 }
 
-/** A list omits the sessions of other tokens, because a caller that knows a session's id can lock keys with it. */
+/** A list omits the sessions of other tokens, unless the caller could also find their ids in the locked keys. */
 export async function readSessions(
   services: Services,
   query: { readonly id?: string; readonly node?: string },
@@ -103,11 +104,24 @@ export async function readSessions(
   return { ...found, sessions: found.sessions.filter(({ creator }) => creator === own) };
 }
 
+/** @throws RegistryError `forbidden` or `unauthorized` if a step locks a key with a session that the caller may not use */
+export async function authorizeLocks(
+  services: Services,
+  steps: readonly KeyOperation[],
+  options: ServedOptions,
+  caller: Permissions,
+): Promise<void> {
+  if (caller.identity.admin) return;
+  const ids = new Set(steps.flatMap((step) => (step.verb === 'lock' ? step.session : [])));
+  const guard = guardFor(caller, 'lock a key with');
+  await Promise.all([...ids].map((id) => compatOf(services).sessions.authorize(id, guard, options)));
+}
+
 /**
- * Each locked key shows the id of its session to the readers of that key. So a caller other than the creator needs the right
- * to write all keys that the session holds. That also keeps a session alive when its program gets a new token.
+ * Each locked key shows the id of its session to the readers of that key, so the id proves nothing. A caller other than the
+ * creator needs the right to write all keys that the session holds, which lets a program keep its locks with a new token.
  */
-function guardFor(caller: Permissions, action: 'renew' | 'destroy'): SessionGuard {
+function guardFor(caller: Permissions, action: 'renew' | 'destroy' | 'lock a key with'): SessionGuard {
   const { identity } = caller;
   return ({ creator }, heldKeys) => {
     if (identity.admin || creator === creatorOf(identity)) return;
@@ -116,7 +130,7 @@ function guardFor(caller: Permissions, action: 'renew' | 'destroy'): SessionGuar
       if (!mayWriteKey(identity, key)) throw caller.refusalTo(`${action} a session that locks keys of other prefixes`);
       holdsKeys = true;
     }
-    if (!holdsKeys && action === 'destroy') throw caller.refusalTo('destroy a session that another token has created');
+    if (!holdsKeys) throw caller.refusalTo(`${action} a session that another token has created`);
   };
 }
 

@@ -54,7 +54,7 @@ export interface FoundSessions {
   readonly stalenessMs: number | null;
 }
 
-/** Decides whether the caller may renew or destroy a session that holds these keys, and throws if it may not. */
+/** Decides whether the caller may use a session that holds these keys, and throws if it may not. */
 export type SessionGuard = (session: Session, heldKeys: Iterable<string>) => void;
 
 /** The sessions of a cluster, as a member serves them. */
@@ -63,6 +63,8 @@ export interface SessionService {
   create(request: SessionRequest, options: ServedOptions): Promise<Session>;
   /** @returns `null` if the session has ended */
   renew(id: string, guard: SessionGuard, options: ServedOptions): Promise<Session | null>;
+  /** Applies the guard to the session, unless the session has ended. */
+  authorize(id: string, guard: SessionGuard, options: ServedOptions): Promise<void>;
   /** Ends the session and frees its keys in one log entry. It is no error if the session has ended already. */
   destroy(id: string, guard: SessionGuard, options: ServedOptions): Promise<void>;
   /** With `options.longPoll`, it first waits until the index of the result is above `after`. */

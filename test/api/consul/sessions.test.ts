@@ -139,10 +139,21 @@ describe('the rights on sessions', () => {
     expect(await statuses(`session/renew/${id}`, creator)).toEqual([404]);
   });
 
-  test('only its creator or an admin may destroy a session without keys', async () => {
+  test('a token that may not renew a session cannot lock its own keys with it', async () => {
+    const id = await create();
+    expect(await statuses(`kv/app/shared?acquire=${id}`, creator)).toEqual([200]);
+    expect(await statuses(`kv/other/x?acquire=${id}`, stranger)).toEqual([403]);
+    expect((await put(stranger, 'txn', [{ KV: { Verb: 'lock', Key: 'other/x', Session: id } }])).status).toBe(403);
+    expect((await put(successor, `kv/app/second?acquire=${id}`)).body).toBe(true);
+    expect(await statuses(`session/renew/${id}`, successor)).toEqual([200]);
+  });
+
+  test('only its creator or an admin may use a session without keys', async () => {
     for (const token of [creator, adminToken]) {
       const id = await create();
-      expect(await statuses(`session/destroy/${id}`, successor)).toEqual([403]);
+      for (const path of [`session/renew/${id}`, `kv/app/free?acquire=${id}`, `session/destroy/${id}`])
+        expect(await statuses(path, successor)).toEqual([403]);
+      expect(await statuses(`session/renew/${id}`, token)).toEqual([200]);
       expect(await statuses(`session/destroy/${id}`, token)).toEqual([200]);
     }
   });

@@ -62,6 +62,10 @@ export class LocalSessions implements SessionService {
     return lease && (await this.#calls.renew(id, lease, options)) ? lease.session : null;
   }
 
+  async authorize(id: string, guard: SessionGuard, options: ServedOptions = {}): Promise<void> {
+    await this.#calls.find(() => this.#guarded(id, guard), options);
+  }
+
   async destroy(id: string, guard: SessionGuard, options: ServedOptions = {}): Promise<void> {
     // An outdated state could lack a key that the caller must not free.
     await this.#calls.readiness.catchUp(options);
