@@ -37,5 +37,5 @@ export async function writeKeysAndLocks(url: string, name: string): Promise<void
   await send('POST', `locks/${name}-revoked/revoke`, { environment });
 
   const [{ id, leader_token }] = await send('GET', `services/${name}/instances?leader=true`);
-  await send('POST', `services/${name}/${id}/resign`, { leader_token });
+  await send('POST', `services/${name}/${id}/resign`, { leader_token, stopped: true });
 }

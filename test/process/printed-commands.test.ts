@@ -114,6 +114,13 @@ async function expectRestored(at: number): Promise<void> {
   expect([await register(at, 'two', 'wrong'), await register(at, 'two')]).toEqual([401, 201]);
 }
 
+/** The pause after a restore may or may not have ended, and no other finding is expected. */
+async function expectRestoredStatus(at: number, node: string): Promise<void> {
+  const status = await statusAt(at);
+  expect(status).toMatchObject({ node, cluster_id: 'shop' });
+  expect(status.advice ?? '').toMatch(/^(For the first 30 s after a restore, .* ends by itself\.)?$/);
+}
+
 const doctorAt = (at: number) => run(`chora-manifest doctor --url http://127.0.0.1:${at}`);
 
 const healthy = { code: 0, text: expect.stringMatching(/redundancy +ok +3 voters/) };
@@ -159,7 +166,7 @@ test('grows to three members, replaces one, and restores a backup on an invited 
   await serve(joinLine, invited);
   await addMember(invite);
   await expect.poll(() => doctorAt(invited), patiently).toEqual(healthy);
-  expect(await statusAt(third.port)).toMatchObject({ node: 'node-3', cluster_id: 'shop', advice: null });
+  await expectRestoredStatus(third.port, 'node-3');
   await expectRestored(invited);
   await stopAll();
 
@@ -173,7 +180,7 @@ test('grows to three members, replaces one, and restores a backup on an invited 
   await serve(printed(fresh, 'chora-manifest serve'));
   await addMember(printed(fresh, 'chora-manifest member invite'));
   await expectRestored(port);
-  expect(await statusAt(port)).toMatchObject({ node: 'node-1', cluster_id: 'shop', advice: null });
+  await expectRestoredStatus(port, 'node-1');
 }, 240_000);
 
 test('prints only sentences on a terminal while it joins, and how to recover when one of two voters is lost', async () => {

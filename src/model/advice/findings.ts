@@ -47,8 +47,9 @@ export function findingsOf({ node, advice, findings = [], members }: Diagnosed):
       );
 }
 
-/** A reminder is not urgent: it matters only at the next start of a member, or names a setting that can be intended. */
-export const isReminder = ({ code }: Finding) => code === 'peers-reminder' || code === 'serving-differs';
+/** A reminder is not urgent: it matters only at the next start, names a setting that can be intended, or ends by itself. */
+export const isReminder = ({ code }: Finding) =>
+  code === 'peers-reminder' || code === 'serving-differs' || code === 'granting-paused';
 
 /** Returns the findings that are current problems, which excludes reminders. */
 export const problemsOf = (status: Diagnosed) => findingsOf(status).filter((each) => !isReminder(each));

@@ -277,6 +277,8 @@ const describe = {
     `Consul's sessions use ${percent} % of their quota, and new sessions get 429 when it is reached. Find the client that creates sessions and does not destroy them: GET /v1/session/list shows their names and nodes.`,
   'claims-almost-full': (_, percent: number) =>
     `The claims on locks use ${percent} % of their quota, and new claims get 429 when it is reached. Find the client that claims locks and does not release them: GET /v1/locks shows the owners.`,
+  'granting-paused': (_, seconds: number) =>
+    `For the first ${seconds} s after a restore, no lock is granted and no leader of a service is elected, because a holder from before the restore may still run. Claims wait or are refused until the pause ends by itself.`,
 } satisfies Record<string, (members: Ids, ...facts: never[]) => string>;
 
 export type FindingCode = keyof typeof describe;

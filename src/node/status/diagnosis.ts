@@ -79,7 +79,7 @@ const found = (...findings: readonly Found[]) => findings.filter((each) => each 
 
 /**
  * Returns all findings for the status, with the most urgent first.
- * @param ofState the findings about the replicated state: tokens that expire, and quotas that are almost reached
+ * @param ofState the findings about the replicated state: expiring tokens, almost full quotas, the pause after a restore
  */
 export function diagnose(situation: Situation, ofState: readonly Finding[] = []): readonly Finding[] {
   const { raft, members, able, failuresTolerated, founding, reports } = situation;

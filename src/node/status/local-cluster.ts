@@ -19,6 +19,7 @@ import { isMember, memberIds } from '../../raft/membership.ts';
 import type { NodeId, RaftStatus } from '../../raft/types.ts';
 import { formatTimestamp } from '../../registry/catalog/views.ts';
 import { latestLevel } from '../../registry/levels.ts';
+import { restorePauseMs } from '../../registry/locks/locks.ts';
 import { hashInSlices } from '../../registry/snapshot.ts';
 import type { LeaseClockReport, MemberReport } from '../../transport/transport.ts';
 import type { CheckKeeper } from '../checks/check-keeper.ts';
@@ -332,7 +333,8 @@ export class LocalCluster implements ClusterService, Reports {
     const { raft, reports, members } = situation;
     const leader = reports.get(raft.leaderId ?? '')?.report;
     const ofTokens = tokenFindings(this.tokenExpiriesMs, environment.clock.wallMs());
-    const findings = diagnose(situation, [...ofTokens, ...quotaFindings(this.#parts)]);
+    const ofPause = state.isGrantingPaused ? [finding('granting-paused', [], restorePauseMs / 1_000)] : [];
+    const findings = diagnose(situation, [...ofTokens, ...quotaFindings(this.#parts), ...ofPause]);
     const shown = { applied_index: state.appliedIndex, revision: state.position.revision, hash: null };
     return {
       at: this.#byLeader(environment.clock.wallMs()),

@@ -6,6 +6,7 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
+import { problemTextOf } from '../../../src/model/advice/findings.ts';
 import type { WatchEvent } from '../../../src/model/records.ts';
 import {
   BackupError,
@@ -225,7 +226,7 @@ test('the old cluster continues for good when a majority of its members returns 
   await cluster.stop();
   const { disks } = cluster;
   const adviceOf = async (id: string, advice: RegExp) => {
-    const text = async () => (await cluster.member(id).cluster.status()).advice ?? '';
+    const text = async () => problemTextOf(await cluster.member(id).cluster.status()) ?? '';
     await waitFor(async () => advice.test(await text()) || undefined, { timeoutMs: 10_000, what: `${id}: ${advice}` });
   };
 

@@ -13,7 +13,7 @@ import type { RaftStatus } from '../../../src/raft/types.ts';
 import { latestLevel } from '../../../src/registry/levels.ts';
 import type { MemberReport } from '../../../src/transport/transport.ts';
 import { codesOf } from '../../model/advice/codes.ts';
-import { hashOf, MachineDriver } from '../../registry/machine-driver.ts';
+import { entry, hashOf, MachineDriver } from '../../registry/machine-driver.ts';
 import { testContext } from '../test-context.ts';
 
 const raftOf = (parts: Partial<RaftStatus>): RaftStatus => ({
@@ -148,6 +148,9 @@ beforeEach(() => {
     leases: { report: null },
     load: { take: () => load, synced() {} },
     quotas: { rejection: null },
+    keys: { fullness: 0 },
+    sessions: { fullness: 0 },
+    locks: { fullness: 0 },
     checks,
     rejectedHeartbeats,
     slowGateways: new RecentClients(() => nowMs),
@@ -157,6 +160,18 @@ beforeEach(() => {
 });
 
 describe('the status of the cluster', () => {
+  test('says that nothing is granted during the pause after a restore', async () => {
+    expect(await codes()).not.toContain('granting-paused');
+    // Only a restored state gets its first term after an entry that is not in its log.
+    machine.state.skip(1);
+    machine.state.apply(
+      2,
+      entry('', { type: 'open-term', term: 1, coldStart: true, featureLevel: latestLevel }, machine),
+    );
+    expect(machine.state.isGrantingPaused).toBe(true);
+    expect(await codes()).toContain('granting-paused');
+  });
+
   test('names every member by id, itself from itself and the others from what they reported', async () => {
     nowMs = 5_400;
     cluster.heard('a', reportOf());
