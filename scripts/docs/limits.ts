@@ -1,4 +1,5 @@
 import { completeLimits } from '../../src/api/api-options.ts';
+import { maxNames } from '../../src/api/xds/stream.ts';
 import { maxReasonCharacters } from '../../src/model/causes/reasons.ts';
 import { maxMissing } from '../../src/model/dependencies.ts';
 import { maxKeyBytes, maxKeys, maxOperationsPerTransaction, maxValueBytes } from '../../src/model/keys/keys.ts';
@@ -50,6 +51,7 @@ export function limitsTable(): string {
     ['a filter', `${maxServices} services, ${maxTags} tags, ${maxMetadataConditions} metadata keys`],
     ['a page of instances or locks', count(maxLimit)],
     ['a long poll', time(maxWaitMs)],
+    ['names on one xDS stream', count(maxNames)],
     ['missing services in the dependency graph', count(maxMissing)],
     ['an idempotency key is remembered for', `${time(requestMemoryMs)}, or ${count(requestMemoryMax)} writes`],
     ['a removed instance is remembered for', `${time(tombstoneMs)}, or ${count(tombstoneMax)} removals`],

@@ -14,6 +14,7 @@ import { runPython } from '../process/python.ts';
 import { call } from '../process/rest.ts';
 import { serveDns, startMember } from './dns/dns-member.ts';
 import { connectAgent } from './mcp/agent.ts';
+import { serveXds } from './xds/xds-client.ts';
 
 const states = Object.keys(traffic) as TrafficState[];
 
@@ -33,17 +34,19 @@ const results = new Map<string, CheckStatus>([
 
 let running: Awaited<ReturnType<typeof startMember>>;
 let dns: Awaited<ReturnType<typeof serveDns>>;
+let xds: Awaited<ReturnType<typeof serveXds>>;
 let client: ManifestClient;
 const get = async (path: string) => (await call(running.url, 'GET', path)).body;
 
 beforeAll(async () => {
   running = await startMember(async ({ id }) => ({ status: results.get(id) ?? 'passing', output: 'probed' }));
   dns = await serveDns(running.member);
+  xds = await serveXds(running.member);
   client = new ManifestClient(running.url, { discover: false });
   for (const { name, has } of services) {
     for (const state of has) {
       const address = `127.0.0.1:${portOf(state)}`;
-      const interfaces = { REST: `http://${address}`, MCP: `http://${address}/mcp` };
+      const interfaces = { REST: `http://${address}`, MCP: `http://${address}/mcp`, gRPC: address };
       const checks = [{ id: state, type: 'tcp', target: address, interval: 1 }];
       await running.register(name, `${name}-${state}`, address, { interfaces, checks });
       if (state === 'draining') await client.setMaintenance({ name, id: `${name}-${state}`, draining: true });
@@ -67,6 +70,7 @@ beforeAll(async () => {
 afterAll(async () => {
   client.close();
   await dns.close();
+  await xds.close();
   await running.stop();
 });
 
@@ -119,7 +123,14 @@ const ways: Record<TrafficInterface, Record<string, Way>> = {
         ),
     },
   },
-  xds: {},
+  xds: {
+    'the first priority': {
+      addresses: each(async (name) => {
+        const { resources } = await xds.open().ask('assignment', [name]).next();
+        return resources[name]?.flatMap(({ priority, addresses }) => (priority === 0 ? addresses : [])) ?? [];
+      }),
+    },
+  },
   dns: {
     SRV: {
       addresses: each(async (name) => {
@@ -209,4 +220,12 @@ test('a command is not reported for DNS, and does not stand in for an instance w
   await running.register('tool', 'server', '127.0.0.1:80');
   await client.setMaintenance({ name: 'tool', id: 'server', draining: true });
   expect(await unserved()).toEqual({ interfaces: ['consul'], states: ['draining', 'up'] });
+});
+
+test('a service without an address for xDS is not reported for xDS', async () => {
+  const interfaces = { gRPC: 'named.internal:9000' };
+  await running.register('named', 'only', '', { interfaces });
+  await running.member.registry.compat.drain({ name: 'named', id: 'only' }, 'why', {});
+  const { problems } = await client.overview();
+  expect(problems.find(({ service }) => service === 'named')?.unserved?.interfaces).toEqual(['dns', 'consul']);
 });

@@ -29,8 +29,8 @@ export const firstRequestMs = 5_000;
  */
 const sharedForMs = 1_000;
 
-/** The estimated memory of a name, besides its text. An assignment's figure includes a subscription to its service. */
-const bytesPerName: Readonly<Record<XdsResourceType, number>> = { listener: 100, cluster: 100, assignment: 2_000 };
+/** The estimated memory of a name besides its text: its part of a response, or the subscription to its service. */
+const bytesPerName: Readonly<Record<XdsResourceType, number>> = { listener: 400, cluster: 200, assignment: 2_000 };
 
 const mostLoggedCharacters = 500;
 

@@ -16,6 +16,7 @@ import { serveGateway } from '../../../src/server/serve-gateway.ts';
 import { issueClientPortCertificate } from '../../../src/transport/tls/client-certificates.ts';
 import { claimId, endpoints, messageFor, methods, pathOf } from '../../api/all-operations.ts';
 import { requestBeside } from '../../api/grpc/grpc-calls.ts';
+import { nodeWithToken, RawXdsStream } from '../../api/xds/xds-client.ts';
 import { clusterSecret, freePorts } from '../../process/cluster.ts';
 import { waitFor } from '../../process/wait-for.ts';
 import { adminToken, ca, instanceOf, open, type Secured, startSecured, temporaryDirectory } from './secured.ts';
@@ -130,8 +131,11 @@ test.each(ofConsul)("Consul's $method $path needs a token", async ({ method, pat
 
 test("REST, gRPC, MCP and Consul's API together have every operation", () => {
   const served = new Set([...endpoints, ...methods, ...ofConsul, mcpRoute.endpoint].map(({ operation }) => operation));
-  // It is a parameter of the status.
-  expect(Object.entries(operations).flatMap(([name, each]) => (served.has(each) ? [] : name))).toEqual(['stateHash']);
+  // `stateHash` is a parameter of the status. The first request of an xDS stream runs `follow`, which is tested below.
+  expect(Object.entries(operations).flatMap(([name, each]) => (served.has(each) ? [] : name))).toEqual([
+    'stateHash',
+    'follow',
+  ]);
 });
 
 const onlyMembers = ({ operation, group }: Endpoint) => Boolean(operation.audit) || group === 'Tokens';
@@ -184,6 +188,19 @@ test.each(methods)('gRPC $path', async ({ id, path, operation, requestSerialize 
   // The member skips the leases of other environments without an error, as test/api/access/environments.test.ts shows.
   const skipped = operation === operations.extendLeases && { 'of another environment': 'allowed' };
   expect(outcomes).toEqual({ ...expected[operation.right], ...skipped });
+});
+
+test.each(['header', 'node'])('xDS with the token in the %s', async (place) => {
+  const session = http2.connect(`https://${member.grpc}`, { ca });
+  const outcomes = await outcomesOf(operations.follow.right, async (token) => {
+    const node = token !== null && place === 'node' ? nodeWithToken(token) : {};
+    const headers = token !== null && place === 'header' ? { authorization: `Bearer ${token}` } : {};
+    const xds = new RawXdsStream(session, node, headers).ask('assignment', [target.name]);
+    xds.stream.end();
+    const { code, responses } = await xds.end();
+    return responses > 0 ? 'allowed' : code === grpcStatus.UNAUTHENTICATED ? 'unauthorized' : 'forbidden';
+  }).finally(() => session.destroy());
+  expect(outcomes).toEqual(ofReads);
 });
 
 test('a gateway ends the watch of a deleted token', async () => {
