@@ -69,6 +69,10 @@ describe('the metrics', () => {
     const { types, samples } = parse(await metrics.render());
     expect(Object.fromEntries(types)).toEqual({
       manifest_services_total: 'gauge',
+      manifest_xds_streams: 'gauge',
+      manifest_xds_responses_total: 'counter',
+      manifest_xds_rejections_total: 'counter',
+      manifest_xds_encodings_total: 'counter',
       manifest_dns_queries_total: 'counter',
       manifest_http_requests_total: 'counter',
       manifest_http_request_duration_seconds: 'histogram',

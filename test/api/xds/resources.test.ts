@@ -25,30 +25,38 @@ test('labels select versions, tags, environments and the leader, in any order', 
   await add('billing', 1, { version: '2.1.0', candidate: true, metadata: { environment: 'production', tags: ['eu'] } });
   await add('billing', 2, { version: '2.10.0', candidate: true, metadata: { environment: 'staging' } });
   await add('billing', 3, { metadata: { tags: ['production', 'eu'] } });
+  await add('billing', 4, { candidate: true, metadata: { environment: 'staging' } });
   const expected = {
-    billing: [[1, 2, 3]],
-    Billing: [[1, 2, 3]],
+    billing: [[1, 2, 3, 4]],
+    Billing: [[1, 2, 3, 4]],
     'v2.billing': [[1, 2]],
     'v2-1.billing': [[1]],
     'eu.billing': [[1, 3]],
     'production.billing': [[1, 3]],
     'staging.v2.billing': [[2]],
     'v2.staging.billing': [[2]],
-    'leader.billing': [[1]],
-    'staging.leader.billing': [],
+    // Each environment has a leader of its own.
+    'leader.billing': [[1, 2]],
+    'staging.leader.billing': [[2]],
     nobody: [],
   };
   const stream = xds.open().ask('assignment', Object.keys(expected));
   expect(await stream.nextPorts()).toEqual(expected);
   stream.ask('assignment', ['leader.billing']).ask('listener', ['billing']);
   await stream.next();
-  await running.member.registry.resign({ name: 'billing', id: 'at-1' });
-  expect(await stream.nextPorts()).toEqual({ 'leader.billing': [[2]] });
+  await running.member.registry.resign({ name: 'billing', id: 'at-2' });
+  await expect.poll(() => stream.nextPorts()).toEqual({ 'leader.billing': [[1, 4]] });
 });
 
 test("a service from Consul's API has the name and the tags that it has there", async () => {
   const Check = { GRPC: '127.0.0.1:7', Interval: '1s', Status: 'passing' };
-  await running.putToConsul('service/register', { Name: 'a_b', Tags: ['Blue.1'], Address: '127.0.0.1', Port: 7, Check });
+  await running.putToConsul('service/register', {
+    Name: 'a_b',
+    Tags: ['Blue.1'],
+    Address: '127.0.0.1',
+    Port: 7,
+    Check,
+  });
   const ports = await xds.open().ask('assignment', ['a_b', 'blue.1.a_b', 'a-b']).nextPorts();
   expect(ports).toEqual({ a_b: [[7]], 'blue.1.a_b': [[7]], 'a-b': [] });
 });

@@ -90,7 +90,7 @@ export class RawXdsStream {
 
   async next(): Promise<XdsResponse> {
     while (this.#unread.length < 5 || this.#unread.length < 5 + this.#unread.readUInt32BE(1)) {
-      const { done, value } = await this.#chunks.next().catch(() => ({ done: true, value: null }));
+      const { done, value } = await this.#chunks.next().catch(() => ({ done: true, value: Buffer.of() }));
       if (done) throw new Error('The stream has ended.');
       this.#unread = Buffer.concat([this.#unread, value]);
     }
