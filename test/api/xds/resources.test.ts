@@ -44,7 +44,7 @@ test('labels select versions, tags, environments and the leader, in any order', 
   expect(await stream.nextPorts()).toEqual(expected);
   stream.ask('assignment', ['leader.billing']).ask('listener', ['billing']);
   await stream.next();
-  await running.member.registry.resign({ name: 'billing', id: 'at-2' });
+  await running.member.registry.deregister({ name: 'billing', id: 'at-2' });
   await expect.poll(() => stream.nextPorts()).toEqual({ 'leader.billing': [[1, 4]] });
 });
 
