@@ -6,6 +6,7 @@ import { handoverScenario } from './handover.ts';
 import { leaderKilledScenario } from './leader-killed.ts';
 import { heartbeats, lists, lookups, registrations, secure } from './rates.ts';
 import { restartScenario } from './restart.ts';
+import { xdsScenario } from './xds.ts';
 
 /** Without `--only`. */
 export const usualScenarios: readonly Scenario[] = [
@@ -17,6 +18,7 @@ export const usualScenarios: readonly Scenario[] = [
   restartScenario,
   leaderKilledScenario,
   handoverScenario,
+  xdsScenario,
 ];
 
 export const allScenarios: readonly Scenario[] = [...usualScenarios, growthScenario, secure, gatewayScenario];
