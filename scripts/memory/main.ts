@@ -4,12 +4,13 @@ import { call } from '../../test/process/rest.ts';
 import { Attack, type Way, ways } from './attacks.ts';
 import { grpcRequests, type Request, restRequests, sessionRequests, shapes } from './requests.ts';
 import { type Condition, conditions, Target } from './target.ts';
+import { xdsRequests, xdsShapes } from './xds-requests.ts';
 
 const usage = `Sends hostile requests to a member with a heap of 128 MiB. Runs on Linux.
 
 npm run attack-memory -- [PATTERN] [--each] [--seconds 2] [--addresses 1]
 
-PATTERN      a regular expression for the cases, such as 'changing rest unread plain'
+PATTERN      a regular expression for the cases, such as 'changing rest unread plain' or 'xds unread'
 --each       one case for each operation. By default, a case mixes all operations
 --seconds    of each case
 --addresses  from which the requests come, at most 250`;
@@ -43,6 +44,12 @@ function* casesOf(condition: Condition, document: OpenApiDocument): Generator<Ca
           if (pattern.test(name)) yield { name, condition, api, way, requests };
         }
       }
+    }
+  }
+  for (const shape of xdsShapes) {
+    for (const way of ways) {
+      const name = `${condition} xds ${way} ${shape}`;
+      if (pattern.test(name)) yield { name, condition, api: 'grpc', way, requests: xdsRequests(shape) };
     }
   }
 }

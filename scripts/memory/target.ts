@@ -78,12 +78,13 @@ export class Target {
     return new Promise((resolve) => this.#onReport.push(resolve));
   }
 
-  /** Registers the instances of the large service in turn, each time with other metadata. */
+  /** Registers the instances of the large service in turn, each time with other metadata and another gRPC port. */
   async change(continues: () => boolean): Promise<void> {
     const write = async () => {
       while (continues()) {
         const metadata = { text: String(this.#writes).padEnd(9_000, 'x') };
-        const body = registration(largeService, `i-${this.#writes++ % instances}`, { metadata, ttl });
+        const interfaces = { REST: 'http://127.0.0.1:9', gRPC: `127.0.0.1:${1 + (this.#writes % 60_000)}` };
+        const body = registration(largeService, `i-${this.#writes++ % instances}`, { interfaces, metadata, ttl });
         await call(this.url, 'POST', '/v1/services', body).catch(() => setTimeout(50));
       }
     };
