@@ -102,14 +102,18 @@ test.each([false, true])(
     const name = `billing-${confirms_handover}`;
     await compare(async (call) => {
       const body = { name, version: '1.0.0', interfaces: { CLI: 'billing' }, candidate: true, confirms_handover };
-      const register = (id: string, more = {}) => call('POST', '/services', { ...body, id, ...more });
+      const leases = new Map<string, unknown>();
+      const register = async (id: string, more = {}) => {
+        leases.set(id, (await call('POST', '/services', { ...body, id, ...more })).lease_id);
+      };
       const instance = (id: string) => `/services/${name}/${id}`;
-      /** Makes a leader lose its place, and then confirms the handover twice. */
+      /** Makes a leader lose its place, resigns without `stopped`, and then confirms the handover twice. */
       const depose = async (id: string, cause: () => Promise<unknown>) => {
-        const { leader_token } = await call('PUT', `${instance(id)}/heartbeat`);
+        const { leader_token } = await call('PUT', `${instance(id)}/heartbeat`, { lease_id: leases.get(id) });
         await cause();
         await call('GET', `/services/${name}/instances?leader=true`);
-        for (const _ of [1, 2]) await call('POST', `${instance(id)}/resign`, { leader_token });
+        for (const stopped of [false, true, true])
+          await call('POST', `${instance(id)}/resign`, { leader_token, stopped });
       };
       for (const id of ['a', 'b', 'c']) await register(id);
       await call('PUT', `${instance('b')}/heartbeat`);

@@ -16,6 +16,9 @@ const failurePauseMs = 1_000;
 /** The time limit of a resignation. If it fails, the next heartbeat that succeeds leads to another attempt. */
 const maxResignMs = 3_000;
 
+/** The time limit of the heartbeat before a deregistration. */
+const lastBeatMs = 500;
+
 /** What a candidacy needs of the registration that it belongs to. */
 export interface Candidate {
   readonly name: string;
@@ -150,6 +153,17 @@ export class Candidacy {
     return this.suspend();
   }
 
+  /**
+   * Asks whether the instance was elected without knowing it yet. After the deregistration, no response has the token
+   * that the handover waits for. Never rejects.
+   */
+  async learnToken(): Promise<void> {
+    const { name, id } = this.#candidate;
+    const target = { name, id, lease_id: this.#candidate.leaseId() };
+    const response = await this.#calls.leaderHeartbeat(target, { timeoutMs: lastBeatMs }).catch(() => null);
+    if (response?.leader_token !== undefined) this.#unused.add(response.leader_token);
+  }
+
   /** Gives up all tokens after `close`. Never rejects. */
   resignAll(): Promise<void> {
     for (const token of this.#unused) this.#givenUp.add(token);
@@ -232,7 +246,7 @@ export class Candidacy {
     for (const leader_token of this.#givenUp) {
       if (this.#work) return;
       try {
-        await this.#calls.resign({ name, id, leader_token }, { timeoutMs });
+        await this.#calls.resign({ name, id, leader_token, stopped: true }, { timeoutMs });
       } catch {
         return;
       }

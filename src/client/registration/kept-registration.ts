@@ -309,14 +309,19 @@ export class KeptRegistration implements AsyncDisposable {
     return this.#inTurn(async () => {
       // Nothing is sent then, so the heartbeats must continue.
       options?.signal?.throwIfAborted();
-      if (hasLatestLease && this.#candidacy) await this.#candidacy.suspend();
+      if (hasLatestLease && this.#candidacy) {
+        await this.#candidacy.suspend();
+        await this.#candidacy.learnToken();
+      }
       try {
         // The instance may have got a new lease while this call waited for its turn.
         const { calls } = this.#keeping;
         const result = await (hasLatestLease
           ? deregisterOwn(calls, { ...this.#own, reason: target.reason }, options)
           : calls.deregister(target, options));
-        this.letGo();
+        // The program may end next, so the handover is confirmed before this call returns.
+        this.#endHeartbeats();
+        if (this.#candidacy) await this.#candidacy.close().then(() => this.#candidacy?.resignAll());
         return result;
       } catch (error) {
         const isGone = isLost(error) || (hasLatestLease && isMismatch(error));
@@ -364,6 +369,7 @@ export class KeptRegistration implements AsyncDisposable {
   async #leave(deregister: boolean, reason: string | undefined): Promise<StopReport> {
     if (this.#isSuperseded && this.#unconfirmed === null) return { outcome: 'superseded', error: null };
     if (!deregister) return { outcome: 'left', error: null };
+    if (this.#candidacy) await this.#candidacy.learnToken();
     return reportOf(deregisterAtStop(this.#keeping.calls, { ...this.#own, reason }, this.#options));
   }
 

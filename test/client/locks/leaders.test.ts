@@ -115,6 +115,14 @@ test('resign waits for the work, hands over, and leaves the instance a candidate
   await first.term(1);
 });
 
+test.each(['stop', 'deregister'] as const)('%s hands over a leadership that has not begun yet', async (how) => {
+  const [{ client }, name] = [await programAt(registry, 'REST'), newName()];
+  const kept = await client.keepRegistered(bodyOf(name, 'a'));
+  await (how === 'stop' ? kept.stop() : client.deregister(kept));
+  await client.register(bodyOf(name, 'b'));
+  expect(await leadersOf(client, name)).toEqual(['b']);
+});
+
 test('registering a kept instance again keeps the safe handover', async () => {
   const [{ client }, name] = [await programAt(registry, 'REST'), newName()];
   await candidate(client, bodyOf(name, 'a'));

@@ -213,9 +213,9 @@ class ManifestClient(SyncManifestClient):
         """See ``deregister``."""
         await self._in_thread(functools.partial(self.deregister, name, instance_id, lease_id, reason=reason))
 
-    async def resign_async(self, name: str, instance_id: str, leader_token: int) -> bool:
+    async def resign_async(self, name: str, instance_id: str, leader_token: int, *, stopped: bool = False) -> bool:
         """See ``resign``."""
-        return await self._in_thread(functools.partial(self.resign, name, instance_id, leader_token))
+        return await self._in_thread(functools.partial(self.resign, name, instance_id, leader_token, stopped=stopped))
 
     def lock_async(
         self,

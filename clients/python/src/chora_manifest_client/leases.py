@@ -65,6 +65,9 @@ class Keeper(Protocol):
     def accept(self, registration: Registration) -> None:
         """Called after each registration and update of the instance, in any thread."""
 
+    def leaving(self) -> ContextManager[None]:
+        """Stops the work of a leader before the block deregisters it, and confirms the handover if the block succeeds."""
+
     def needs_handover(self, asked: Optional[bool]) -> bool:
         """Whether a new registration as a candidate must get ``confirms_handover``. ``asked`` is the program's own value."""
 
@@ -172,6 +175,9 @@ class Leases:
         self, name: str, instance_id: str, lease_id: Optional[int] = None, timeout_seconds: Optional[float] = None
     ) -> Optional[int]:
         """Sends a heartbeat. Returns the ``leader_token`` if the instance leads; other responses have no body."""
+        own = self.registration_of(name, instance_id) if lease_id is None else None
+        if own is not None and own.term_seconds and json.loads(own.body).get("confirms_handover"):
+            lease_id = own.lease_id
         body = None if lease_id is None else arguments.json_body({"lease_id": lease_id})
         request = Request("PUT", f"{_path(name, instance_id)}/heartbeat", body=body, returns=("lease_renewed",))
         content = self.calls.call(request, timeout_seconds).content
@@ -236,7 +242,8 @@ class Leases:
         if may_lead and self.postpone(name, instance_id, later, "it was deregistered"):
             return
         # The leader stops before the turn is taken, because its work may need the turn to end.
-        with self.stepping_down(*key, "it was deregistered") if may_lead else nullcontext(), self.turn(name, instance_id):
+        keeper = self._keepers.get(key) if may_lead else None
+        with nullcontext() if keeper is None else keeper.leaving(), self.turn(name, instance_id):
             is_own = lease_id in (None, self._own_lease_id(key))
             unconfirmed = self._unconfirmed.get(key) if is_own else None
             members = self.calls.members

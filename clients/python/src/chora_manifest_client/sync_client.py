@@ -223,7 +223,8 @@ class SyncManifestClient(HistoryCalls, LockCalls):
         """Renews the lease of an instance, which is ``up`` then, unless its checks say otherwise.
 
         Args:
-            lease_id: optional; must be the lease of the latest registration.
+            lease_id: optional; must be the lease of the latest registration. An instance with ``confirms_handover`` needs it,
+                unless this client has registered the instance.
 
         Returns:
             The ``leader_token`` if the instance is the leader of its service, and otherwise ``None``.
@@ -315,21 +316,24 @@ class SyncManifestClient(HistoryCalls, LockCalls):
         """
         self._leases.remove(name, instance_id, lease_id, reason=reason)
 
-    def resign(self, name: str, instance_id: str, leader_token: int) -> bool:
+    def resign(self, name: str, instance_id: str, leader_token: int, *, stopped: bool = False) -> bool:
         """Makes a leader step down in favour of another candidate, or confirms that a former leader has stopped.
 
-        The registry hands the leadership on at once, so only the leader itself should call this, after it has stopped its work.
-        To replace the leader as an operator, drain it. In a ``registered`` block, call ``instance.resign()``.
+        In a ``registered`` block, call ``instance.resign()``.
+
+        Args:
+            stopped: confirms that the leader has stopped its work, so only its own process should pass it. Without it, the
+                successor of a leader with ``confirms_handover`` waits for that confirmation, as after a drain.
 
         Returns:
-            False if the token is outdated. Nothing has changed then. Inside ``lead`` or on its event loop, the result is always
-            true, because the request is sent only when ``lead`` has ended.
+            False if nothing has changed, as with an outdated token. Inside ``lead`` or on its event loop, the result is
+            always true, because the request is sent only when ``lead`` has ended.
 
         Raises:
             UnavailableError: no member could be reached.
         """
-        request = resignation(name, instance_id, leader_token)
-        if self._leases.postpone(name, instance_id, lambda: self.resign(name, instance_id, leader_token), "it resigned"):
+        request = resignation(name, instance_id, leader_token, stopped)
+        if self._leases.postpone(name, instance_id, lambda: self._calls.call(request), "it resigned"):
             return True
         with self._leases.stepping_down(name, instance_id, "it resigned"):
             return bool(self._calls.call(request).content["resigned"])

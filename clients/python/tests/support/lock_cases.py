@@ -208,6 +208,15 @@ class Base:
         def test_a_leader_whose_client_is_closed_stops_before_the_next_begins(self) -> None:
             self.assert_hands_over_after_the_work(lambda first: first.manager._client.close())
 
+        def test_a_candidate_that_stops_at_once_hands_over(self) -> None:
+            self.candidate("a").manager.stop()
+            self.operator.register(self.name, "1.0.0", INTERFACES, instance_id="b", candidate=True, confirms_handover=True)
+            token = self.operator.heartbeat(self.name, "b") or 0
+            self.assertEqual(self.leaders(), ["b"])
+            self.operator.deregister(self.name, "b")
+            results = [self.operator.resign(self.name, "b", token, stopped=each) for each in (False, True)]
+            self.assertEqual(results, [False, True])
+
         def test_the_only_candidate_leads_again_with_a_new_token_after_it_has_resigned(self) -> None:
             only = self.candidate("a")
             soon(lambda: only.is_leader)

@@ -34,10 +34,10 @@ _PAUSE_SECONDS = 1.0
 _REPLACED = "the registry has taken the leadership away"
 
 
-def resignation(name: str, instance_id: str, leader_token: int) -> Request:
-    """The request that steps down, or confirms a handover."""
+def resignation(name: str, instance_id: str, leader_token: int, stopped: bool = True) -> Request:
+    """The request that steps down. With ``stopped``, it also confirms the handover."""
     path = f"/v1/services/{arguments.service_name(name)}/{arguments.instance_id(instance_id)}/resign"
-    body = arguments.json_body({"leader_token": arguments.whole_number(leader_token, "leader_token", 1)})
+    body = arguments.json_body({"leader_token": arguments.whole_number(leader_token, "leader_token", 1), "stopped": stopped})
     return Request("POST", path, body=body, returns=("resigned",))
 
 

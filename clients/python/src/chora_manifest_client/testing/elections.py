@@ -40,11 +40,11 @@ class Elections:
         waits_until = until if is_awaited and until > self._now() else None
         self._vacancies[_group_of(leader)] = _Vacancy(leader, f"{leader['id']} {loss}", waits_until, loss == "resigned")
 
-    def confirm(self, name: str, instance_id: str, field: str, value: int) -> bool:
-        """Ends the handover of the former leader that had this ``leader_token`` or ``lease_id``."""
+    def confirm(self, name: str, instance_id: str, token: int) -> bool:
+        """Ends the handover of the former leader that had this ``leader_token``."""
         for vacancy in self._vacancies.values():
-            former = vacancy.former
-            if vacancy.waits_until is not None and (former["name"], former["id"], former[field]) == (name, instance_id, value):
+            former = (vacancy.former["name"], vacancy.former["id"], vacancy.former["leader_token"])
+            if vacancy.waits_until is not None and former == (name, instance_id, token):
                 vacancy.waits_until = None
                 return True
         return False

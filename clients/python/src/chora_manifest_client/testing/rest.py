@@ -225,8 +225,9 @@ class RestApi:
 
     def _resign(self, call: Call, key: Record) -> Reply:
         refuse_unknown(call.query, ())
-        target = self._target(call, key, ("leader_token",))
-        return Reply(200, {"resigned": self.state.resign(target["name"], target["id"], target.get("leader_token"))})
+        target = self._target(call, key, ("leader_token", "stopped"))
+        resigned = self.state.resign(target["name"], target["id"], target.get("leader_token"), target.get("stopped", False))
+        return Reply(200, {"resigned": resigned})
 
     def _target(self, call: Call, key: Record, more: Sequence[str] = (), parameters: Sequence[str] = ()) -> Record:
         """The instance in the path or in the request body, with its lease id and ``more`` fields of the body."""

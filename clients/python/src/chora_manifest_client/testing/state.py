@@ -212,16 +212,18 @@ class State:
             yield
             self._elect()
 
-    def resign(self, name: Any, instance_id: Any, token: Any) -> bool:
+    def resign(self, name: Any, instance_id: Any, token: Any, stopped: Any = False) -> bool:
         """Returns false if the token is neither that of the leader, nor that of a handover in progress."""
         key = (valid_name(name), valid_id(instance_id))
         if type(token) is not int or token < 1:
             raise invalid("leader_token", "must be the leader_token from the response to a heartbeat", token)
+        if type(stopped) is not bool:
+            raise invalid("stopped", "must be true or false", stopped)
         with self._writing():
             record = self.instances.get(key, {})
             if record.get("leader_token") != token:
-                return self._elections.confirm(*key, "leader_token", token)
-            self._elections.vacate(record, "resigned", None)
+                return stopped and self._elections.confirm(*key, token)
+            self._elections.vacate(record, "resigned", None if stopped else self._beats.get(key))
             self._change("updated", without_leadership(record), "resigned")
             return True
 
@@ -255,6 +257,8 @@ class State:
         key = (valid_name(name), valid_id(instance_id))
         with self._writing():
             record = self._listed(key, lease_id)
+            if lease_id is None and "confirms_handover" in record:
+                raise invalid("lease_id", "is required, because the instance has confirms_handover")
             self._note_heartbeat(key, record)
             renewed = {**record, "last_heartbeat": time_text(self.now())}
             if record["status"] == "up":
@@ -336,9 +340,6 @@ class State:
                 raise Rejection(404, "service_not_found", message)
             _check_lease(record, lease_id)
             self._remove(key, "deregistered", reason)
-            # Only the instance's own process knows that it has stopped.
-            if lease_id is not None:
-                self._elections.confirm(*key, "lease_id", lease_id)
             return self._tombstones[key][0]
 
     @contextmanager
