@@ -17,6 +17,7 @@ export async function startWith(instances: readonly RegistrationBody[]) {
   }
   return Object.assign(client, {
     url: registry.url,
+    grpcAddress: registry.grpcAddress,
     advance: registry.advance,
     [Symbol.asyncDispose]: async () => {
       client.close();

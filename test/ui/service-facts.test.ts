@@ -1,4 +1,7 @@
-import { expect, it } from 'vitest';
+import { once } from 'node:events';
+import { connect } from 'node:http2';
+import { expect, it, onTestFinished } from 'vitest';
+import { RawXdsStream } from '../api/xds/xds-client.ts';
 import { freePorts } from '../process/cluster.ts';
 import { describeInBrowser, expectAccessible, headline, openUi } from './browser.ts';
 import { instancesOf, startMemberWith, startWith } from './registry.ts';
@@ -25,6 +28,30 @@ describeInBrowser('what the web UI knows about a service', () => {
     // This registry serves no DNS.
     expect(await page.locator('.dns-name').count()).toBe(0);
     await expectAccessible(page);
+  });
+
+  it('includes its xDS address, the instances that xDS omits, and its xDS clients', async () => {
+    const addresses = ['10.0.0.1:9001', 'billing-2.internal:9001', 'grpc://10.0.0.3'];
+    await using registry = await startWith([
+      ...instancesOf('billing', 3).map((each, i) => ({ ...each, interfaces: { gRPC: addresses[i] as string } })),
+      ...instancesOf('mail', 1),
+    ]);
+    const agent = '<b>orders-1</b>';
+    const session = connect(`http://${registry.grpcAddress}`).on('error', () => {});
+    onTestFinished(() => session.destroy());
+    await once(new RawXdsStream(session, { id: agent }).ask('assignment', ['billing']).stream, 'response');
+    await using page = await openUi(registry.url, { path: '/services/billing' });
+    await page.getByText('xds:///billing').waitFor();
+    expect(await page.locator('.xds-address > p.soft').allTextContents()).toEqual([
+      expect.stringMatching(/^xDS omits 1 instance with a host name instead of an IP address: billing-\d+$/),
+      expect.stringMatching(/^xDS omits 1 instance without a port/),
+    ]);
+    await page.getByText('1 client (1 with xDS)').waitFor();
+    await page.getByText(agent).waitFor();
+    await expectAccessible(page);
+    await page.goto(`${registry.url}/ui/#/services/mail`);
+    await headline(page, 'mail is up.').waitFor();
+    expect(await page.locator('.xds-address').count()).toBe(0);
   });
 
   it("includes its DNS name, and the name, tags and maintenance reason from Consul's API", async () => {

@@ -39,7 +39,7 @@ export function addGatewayCommand(program: Command): void {
     .addOption(new Option('--endpoints <HOST:PORT,…>', 'gRPC addresses of the members').env('MANIFEST_ENDPOINTS'))
     .option('--host <ADDRESS>', 'address to listen on; 0.0.0.0 accepts connections from other machines', '127.0.0.1')
     .option('--port <PORT>', 'REST port for clients', '8500')
-    .option('--xds-port <PORT>', 'also serve xDS to gRPC clients on this port, such as 8503')
+    .option('--xds-port <PORT>', 'also serve xDS to gRPC clients on this port, such as 8702')
     .addOption(
       new Option('--allowed-hosts <NAME,…>', 'other host names under which browsers reach the gateway')
         .env(variableOf('allowed-hosts'))
@@ -58,7 +58,7 @@ export function addGatewayCommand(program: Command): void {
 Examples:
   $ chora-manifest gateway --endpoints 10.0.0.1:8502,10.0.0.2:8502,10.0.0.3:8502
   $ chora-manifest gateway --endpoints localhost:8502,localhost:8512,localhost:8522 --port 8700
-  $ chora-manifest gateway --endpoints 10.0.0.1:8502,10.0.0.2:8502,10.0.0.3:8502 --ca ca.pem --xds-port 8503
+  $ chora-manifest gateway --endpoints 10.0.0.1:8502,10.0.0.2:8502,10.0.0.3:8502 --ca ca.pem --xds-port 8702
 
 Exit codes:
   0 stopped   1 could not start, or failed   2 invalid options`,

@@ -68,9 +68,7 @@ async function addressList(advertised: readonly Address[], resolve: Resolve): Pr
   if (resolved.length > 0) {
     hints.push(`The file has the current IP addresses of ${resolved.join(', ')}. If they can change, ${useOneName}.`);
   }
-  hints.push(
-    `gRPC for Go and Java cannot read a list of addresses. For those clients, ${useOneName}, or use --gateway.`,
-  );
+  hints.push(`gRPC for Go cannot read a list of addresses. For such a client, ${useOneName}, or use --gateway.`);
   return { uri: `ipv${family}:${[...listed].join(',')}`, hints };
 }
 

@@ -58,7 +58,7 @@ Examples:
   $ chora-manifest xds-bootstrap > xds.json
   $ chora-manifest xds-bootstrap --node-id orders-1 --region eu --server manifest.internal:8502
   $ chora-manifest xds-bootstrap --server manifest.internal:8502 --ca ca.pem --client-token-file reader.token
-  $ chora-manifest xds-bootstrap --gateway 8503
+  $ chora-manifest xds-bootstrap --gateway 8702
 
 Start the client with GRPC_XDS_BOOTSTRAP set to the path of the file.
 ${exitCodesHelp}`,
@@ -94,7 +94,7 @@ function givenTarget(flags: BootstrapFlags): Target | null {
   const { server, gateway, clientCa } = flags;
   if (gateway !== undefined) {
     const uri = /^\d+$/.test(gateway) ? `127.0.0.1:${gateway}` : gateway;
-    if (!isAddress(uri)) throw invalid('--gateway must be PORT or HOST:PORT, such as 8503');
+    if (!isAddress(uri)) throw invalid('--gateway must be PORT or HOST:PORT, such as 8702');
     return { uri, hasTls: Boolean(clientCa), hints: [] };
   }
   if (server === undefined) return null;

@@ -50,6 +50,7 @@ export async function serveXdsPort(options: XdsPortOptions, api: ApiOptions): Pr
       StreamAggregatedResources: { operation: operations.watch, serve: (exchange) => forwardStream(exchange, members) },
     },
     pipeline.services.limits.bodyBytes,
+    'xds.',
   );
   const server = new GrpcServer(pipeline.budget.held, methods);
   const connections = new GrpcConnections((socket) => server.accept(socket), pipeline);

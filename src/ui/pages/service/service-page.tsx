@@ -135,7 +135,7 @@ function Service({ name, query }: ServiceProps) {
               </p>
             )}
             <DnsName name={name} instances={instances} consul={consul} />
-            <XdsAddress name={name} instances={instances} />
+            <XdsAddress name={name} instances={instances} consul={consul} />
           </Commands>
           <ConsulFacts entries={consul} />
           <Dependencies name={name} isKnown graph={graph} />

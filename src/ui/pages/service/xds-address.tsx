@@ -3,6 +3,7 @@ import { type XdsObstacle, xdsObstacleOf } from '../../../model/xds/endpoint.ts'
 import { CopyButton } from '../../parts/copy.tsx';
 import { count, counted } from '../../parts/time.tsx';
 import { linkTo } from '../../route.ts';
+import type { ConsulEntry } from './consul-facts.tsx';
 import './sections.css';
 
 const reasons: Readonly<Record<XdsObstacle, string>> = {
@@ -17,13 +18,15 @@ const shownIds = 3;
 interface XdsAddressProps {
   readonly name: string;
   readonly instances: readonly InstanceRecord[];
+  readonly consul: readonly ConsulEntry[];
 }
 
 /** For a service with a gRPC interface, shows the address that gRPC clients dial, and the instances that they miss. */
-export function XdsAddress({ name, instances }: XdsAddressProps) {
+export function XdsAddress({ name, instances, consul }: XdsAddressProps) {
   const obstacles = instances.map(({ interfaces }) => xdsObstacleOf(interfaces));
   if (obstacles.every((obstacle) => obstacle === 'no_interface')) return null;
-  const address = `xds:///${name}`;
+  // A service from Consul's API keeps its original name in xDS.
+  const address = `xds:///${consul[0]?.Service.Service ?? name}`;
   return (
     <div class="xds-address">
       <p>

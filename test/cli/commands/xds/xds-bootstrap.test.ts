@@ -26,7 +26,7 @@ describe('the address of the members', () => {
   const resolve = async (host: string) => ({ a: ['fd00::1', '10.0.0.1'], b: ['10.0.0.2'] })[host] ?? [];
 
   it.each([
-    [['localhost:1', 'localhost:2', '127.0.0.1:3'], 'ipv4:127.0.0.1:1,127.0.0.1:2,127.0.0.1:3', 'Go and Java'],
+    [['localhost:1', 'localhost:2', '127.0.0.1:3'], 'ipv4:127.0.0.1:1,127.0.0.1:2,127.0.0.1:3', 'gRPC for Go'],
     [['[fd00::1]:1', '[fd00::2]:1', '10.0.0.3:1'], 'ipv6:[fd00::1]:1,[fd00::2]:1', '10.0.0.3:1 is omitted'],
     [['a:1', 'b:1', 'c:1'], 'ipv4:10.0.0.1:1,10.0.0.2:1', 'current IP addresses of a, b.'],
     [['all:1', 'all:1', ''], 'all:1', 'node-3 is omitted'],
@@ -64,13 +64,13 @@ describe('xds-bootstrap', () => {
   });
 
   it('needs no registry for a gateway, and does not use the CA of the members for it', async () => {
-    const args = ['--gateway', '8503', '--node-id', 'orders-1', '--region', 'eu'];
+    const args = ['--gateway', '8702', '--node-id', 'orders-1', '--region', 'eu'];
     const { out, err } = await run(['xds-bootstrap', ...args, '--client-token-file', fileWith('token', 'reader\n')], {
       environment: { MANIFEST_CA_FILE: 'ca.pem' },
     });
     expect(err).toBe('');
     expect(JSON.parse(out)).toMatchObject({
-      xds_servers: [{ server_uri: '127.0.0.1:8503', channel_creds: [{ type: 'insecure' }] }],
+      xds_servers: [{ server_uri: '127.0.0.1:8702', channel_creds: [{ type: 'insecure' }] }],
       node: { id: 'orders-1', locality: { region: 'eu' }, metadata: { token: 'reader' } },
     });
   });
