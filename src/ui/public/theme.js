@@ -1,8 +1,7 @@
-// This script applies the chosen theme before the first paint. The other scripts load later, and the page would flash
-// in the system's theme until then.
+// This script sets the theme before the first paint.
 try {
   const theme = localStorage.getItem('theme');
   if (theme) document.documentElement.dataset.theme = theme;
 } catch {
-  // The browser blocks storage for this site, so the page keeps the system's theme.
+  // The browser blocks storage.
 }
