@@ -22,7 +22,8 @@ export async function probed(
   const client = new Client(target, ca ? credentials.createSsl(Buffer.from(ca)) : credentials.createInsecure());
   try {
     const answer = await ask(client, request, bytes);
-    return { ...request, answerBytes: { least: answer.length - tolerance.less, most: answer.length + tolerance.more } };
+    const most = answer.length + tolerance.more + (request.optionalBytes ?? 0);
+    return { ...request, answerBytes: { least: answer.length - tolerance.less, most } };
   } catch (error) {
     throw new Error(`${request.path} cannot be measured, because it fails: ${(error as Error).message}`);
   } finally {

@@ -41,6 +41,8 @@ export const registerGrpc: Unprobed = {
   path: '/manifest.v1.Registry/Register',
   messages: records.map((record) => base64(messageOf('manifest.v1.RegisterRequest').serialize(record))),
   call: 'unary',
+  // The records with a gRPC interface get a warning, because xDS cannot use their host names.
+  optionalBytes: 170,
 };
 
 export const instancePath = `/v1/services/${name}/${id}`;

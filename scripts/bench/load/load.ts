@@ -33,6 +33,8 @@ export interface RestRequest {
 }
 
 export interface GrpcRequest {
+  /** The size of a part that only some right answers have. */
+  readonly optionalBytes?: number;
   readonly kind: 'grpc';
   /** Such as `/etcdserverpb.KV/Put`. */
   readonly path: string;
