@@ -102,8 +102,9 @@ describe('the flags of all commands', () => {
       program,
     );
     const required = command.registeredArguments.filter((each) => each.required).map(() => 'a');
+    const tail = name === 'lock' ? ['--', 'true'] : [];
     const signals = new EventEmitter().on('newListener', (event, stop) => setImmediate(stop, event));
-    const args = [...words, ...(argumentsOf[name] ?? required), flag, value, '--url', member.url];
+    const args = [...words, ...(argumentsOf[name] ?? required), flag, value, '--url', member.url, ...tail];
     return run(args, { signals, input: '{"name": "a", "interfaces": {"CLI": "a"}}' });
   };
 
@@ -113,7 +114,8 @@ describe('the flags of all commands', () => {
       code: 2,
       err: expect.stringContaining(`${flag} must`),
     });
-    expect((await outcomeOf(name, flag, '0d0m1s')).err).not.toContain(`${flag} must`);
+    // A lock lasts for at least 2 s.
+    expect((await outcomeOf(name, flag, name === 'lock' ? '0d0m2s' : '0d0m1s')).err).not.toContain(`${flag} must`);
   });
 });
 

@@ -72,8 +72,10 @@ describe('the test registry (clients/python/src/chora_manifest_client/testing/st
     );
   });
 
-  test.each(optionalSamples)('reports a change of %s', (field) => {
+  test.each(optionalSamples)('reports a change of %s', (field, body) => {
     const { changed } = Object(resultOf(`only ${field}`, 'watched'));
-    expect(changed).toEqual(comparedFields.filter((each) => each === field || each === 'lease_id'));
+    expect(changed).toEqual(
+      comparedFields.filter((each) => each === 'lease_id' || (each in body && !(each in plainSample))),
+    );
   });
 });

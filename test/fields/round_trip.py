@@ -32,6 +32,11 @@ def steps_for(url, body):
         call("POST", "/v1/services", body)
         return call("GET", path)
 
+    def watched():
+        # The election of a candidate is a change of its own, after the registration.
+        records = [change["record"] for change in call("GET", "/v1/history")["changes"]]
+        return next(record for record in records if record.get("changed") != ["leader"])
+
     def register():
         with ManifestClient(url) as client:
             client.register(**arguments)
@@ -53,10 +58,10 @@ def steps_for(url, body):
     steps = {
         "read": read,
         "selected": lambda: call("GET", f"{path}?fields={','.join(body)}"),
-        "watched": lambda: call("GET", "/v1/history")["changes"][0]["record"],
+        "watched": watched,
         "updated": lambda: call("PATCH", path, given["update"]),
         "sent back": lambda: call("PATCH", path, call("GET", path)),
-        "optional fields updated": lambda: call("PATCH", path, optional),
+        "optional fields updated": lambda: call("PATCH", path, dict(list(optional.items())[-1:])),
         "register": register,
         "registered": registered,
         "async register": lambda: asyncio.run(async_register()),

@@ -111,7 +111,9 @@ describe("Consul's API", () => {
     keys: null as never,
   })
     .map(({ endpoint }) => endpoint)
-    .filter(({ operation }) => operation.right === 'write');
+    .filter(({ operation }) => operation.right === 'write')
+    // A path that ends with a name has a twin without the name, which only returns 400.
+    .filter(({ path }, _, all) => !all.some((other) => other.path === `${path}/*`));
 
   test.each(writes)('$path changes only the environments of the token', async ({ path }) => {
     const name = `web${path.replace(/[^a-z]+/g, '-')}x`;

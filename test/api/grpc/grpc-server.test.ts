@@ -218,7 +218,7 @@ describe('gRPC refuses', () => {
     const filter = { services: ['billing'] };
     expect(await raw.call(`${registry}/GetService`, { name: 'billing', filter })).toMatchObject({
       details: expect.stringMatching(
-        /^Unknown parameter filter\.services\. Use filter\.status, filter\.tags, .*KEY\.$/,
+        /^Unknown parameter filter\.services\. Use filter\.status, filter\.tags, .*KEY, filter\.leader\.$/,
       ),
     });
     expect(await raw.call(`${registry}/ListServices`, { wait: 1 })).toMatchObject({
@@ -360,7 +360,7 @@ describe('gRPC with a token', () => {
     }
   });
 
-  const isWrite = (method: string) => /^(Register|Heartbeat.*|Deregister|Update|SetMaintenance)$/.test(method);
+  const isWrite = (method: string) => /^(Register|Heartbeat.*|Deregister|Update|SetMaintenance|Resign)$/.test(method);
   const reads = [registry, 'manifest.v1.Cluster'].flatMap((service) =>
     Object.entries(serviceOf(service))
       .filter(([method, { responseStream }]) => !responseStream && !isWrite(method))

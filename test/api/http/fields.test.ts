@@ -1,12 +1,13 @@
 import { expect, test, vi } from 'vitest';
 import { parseFields } from '../../../src/api/http/fields.ts';
 import { fieldsSchema } from '../../../src/api/rest/contract/record-fields.ts';
+import { shownFields } from '../../../src/model/stored/fields.ts';
 
 test('thousands of unknown fields are rejected without a check of each', () => {
   const check = vi.spyOn(fieldsSchema, 'safeParse');
   const fields = Array.from({ length: 5_000 }, (_, i) => `x${i}`).join();
   expect(() => parseFields({ fields })).toThrow('must be a field of a record');
-  expect(check.mock.calls[0]?.[0]).toHaveLength(16);
+  expect(check.mock.calls[0]?.[0]).toHaveLength(shownFields.length + 1);
 });
 
 test('a field can be repeated', () => {
