@@ -1,6 +1,6 @@
 /** This file has the work of the operations on Consul's sessions: it checks rights, and finds nodes and checks. */
 
-import { randomUUID } from 'node:crypto';
+import { createHash, randomUUID } from 'node:crypto';
 import { type CompatService, consulKey } from '../model/compat.ts';
 import { nodeView } from '../model/consul/node-view.ts';
 import { nodeCheck, type SessionBody, termsOf } from '../model/consul/session-body.ts';
@@ -134,8 +134,13 @@ function guardFor(caller: Permissions, action: 'renew' | 'destroy' | 'lock a key
   };
 }
 
-function creatorOf({ kind, name }: Identity): string {
-  return kind === 'anonymous' ? '' : name;
+/** A hash keeps the text short. A token and the workloads of several issuers can all have the same name. */
+function creatorOf({ kind, issuer, name }: Identity): string {
+  return kind === 'anonymous'
+    ? ''
+    : createHash('sha256')
+        .update(JSON.stringify([kind, issuer, name]))
+        .digest('base64url');
 }
 
 function compatOf({ compat }: Services): CompatOptions & { readonly sessions: SessionService } {

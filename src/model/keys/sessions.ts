@@ -37,7 +37,7 @@ export interface SessionRequest {
   /** The checks of the node that the client named. They always pass, and are kept only to be shown. */
   readonly nodeChecks: readonly string[];
   readonly checks: readonly SessionCheck[];
-  /** The name of the identity that created the session; empty for a caller without a token. */
+  /** Identifies the caller that created the session. It is empty for a caller without a token. */
   readonly creator: string;
 }
 

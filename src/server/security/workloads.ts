@@ -71,6 +71,7 @@ export class Workloads implements WorkloadIssuers {
     const identity: Identity = {
       kind: 'workload',
       name: nameOf(rules, claims),
+      issuer,
       ...rightsOf(rules),
       // A JavaScript date cannot exceed 8.64e15 ms.
       expiresAtMs: Math.min(exp * 1_000, 8e15),
