@@ -7,8 +7,11 @@ import type { Row, Scenario, Stage } from '../scenario.ts';
 import { lockClients, type TakeLock } from '../systems/lock-clients.ts';
 import type { System } from '../systems/system.ts';
 
-/** The next client has this long to join the queue and to begin its wait. etcd does not report when that has happened. */
-const settleMs = 15;
+/**
+ * The next client has this long to join the queue and to begin its wait. etcd activates a new watch only every 100 ms, so a
+ * shorter time would measure that delay and not the handover.
+ */
+const settleMs = 120;
 
 /** Before its first round, a system hands several locks over without that pause, so that Node.js compiles the code. */
 const firstWarmUpMs = { manifest: 8_000, etcd: 2_000 };

@@ -25,6 +25,9 @@ import { type Amount, memoryOfCommand, nothing, type Quotas, sizeOfRegistration,
 /** A member that has sent commands within this time probably has clients that still wait for their commit. */
 const usualCommitMs = 100;
 
+/** These commands free a lock, for which a client of any member may be waiting. */
+const handovers: ReadonlySet<ClientCommand['type']> = new Set(['release-claim', 'destroy-session', 'resign']);
+
 /**
  * How many commands of one member may wait to be proposed. That is twice the number of writes that it can have in
  * progress.
@@ -106,6 +109,8 @@ export class Proposals {
    * The limit for the estimated memory of `#kept`. Further commands are decoded a second time when they are applied.
    */
   readonly #maxKeptBytes: number;
+  /** When the last of the `handovers` was proposed. */
+  #handoverMs = Number.NEGATIVE_INFINITY;
   /** The maps below belong to this term. */
   #term = 0;
   /** The commands that are in the log and not applied yet, by request id. */
@@ -170,7 +175,8 @@ export class Proposals {
 
   /** Whether clients of this member probably wait for a commit. */
   hasWriters(member: NodeId): boolean {
-    return this.#context.nowMs() < (this.#receivedMs.get(member) ?? Number.NEGATIVE_INFINITY) + usualCommitMs;
+    const lastMs = Math.max(this.#receivedMs.get(member) ?? Number.NEGATIVE_INFINITY, this.#handoverMs);
+    return this.#context.nowMs() < lastMs + usualCommitMs;
   }
 
   /**
@@ -218,6 +224,7 @@ export class Proposals {
         }
         block.push({ data, decoded: { requestId, stamp, command }, inLog: this.#reserve(requestId, command, size) });
         blockBytes += data.length;
+        if (handovers.has(command.type)) this.#handoverMs = this.#context.nowMs();
       } catch (error) {
         rejections.push(rejection([forwarded], appliedIndex, errorFor(error)));
       }

@@ -76,7 +76,7 @@ export class LocalKeys implements KeyService {
     if (options.longPoll) await this.#untilChanged(query, options.longPoll, options);
     await this.#readiness.ready(options);
     await this.#reserve([query], options);
-    await this.#turn(query, options);
+    if (query.isPrefix || !this.#context.scheduler.isFree('request')) await this.#turn(query, options);
     const { keys } = this.#context.state;
     const entries = keys.select(query);
     const isMissing = entries.length === 0 && !query.isPrefix;
