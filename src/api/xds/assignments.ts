@@ -13,6 +13,12 @@ import { parseXdsName, type XdsName } from './names.ts';
 const keepEndpointsMs = 5 * 60_000;
 
 /**
+ * Instances register again with their next heartbeat, which takes up to 10 s by default. Until then, clients keep all their
+ * old endpoints, so that the first instance that returns does not get all calls.
+ */
+const settleMs = 12_000;
+
+/**
  * A version is the revision of the newest change that the client has. It has this suffix while the client also keeps
  * endpoints from an earlier cluster, so that the next member lets it keep them too.
  */
@@ -29,7 +35,8 @@ interface Encoded {
   readonly part: Uint8Array;
   /** A stream remembers only the digest of what it has sent, so that it keeps no old assignment in memory. */
   readonly digest: string;
-  readonly isEmpty: boolean;
+  /** Whether an endpoint has shown itself to this cluster. The instances of a restored backup may be long gone. */
+  readonly isConfirmed: boolean;
 }
 
 interface Wanted {
@@ -59,10 +66,11 @@ export class Assignments {
   #byService = new Map<string, Wanted[]>();
   /** The names that may have changed since they were sent. A name is in this set once, however often it changes. */
   readonly #due = new Set<Wanted>();
-  /** The client has endpoints for these names from an earlier cluster, so it gets no empty assignment for them yet. */
+  /** The client has endpoints for these names from an earlier cluster, and keeps them until the service has returned. */
   readonly #kept = new Set<string>();
   #revision = 0;
-  #cancelTimer: (() => void) | null = null;
+  #isSettling = false;
+  readonly #cancelTimers: (() => void)[] = [];
 
   constructor(options: AssignmentOptions) {
     this.#options = options;
@@ -86,13 +94,24 @@ export class Assignments {
     const { revision, foundingRevision } = following.position();
     const isOfThisCluster = known >= foundingRevision && known <= revision;
     if (isOfThisCluster) this.#revision = known;
-    const leftMs = keepEndpointsMs - Math.max(0, following.clock.wallMs() - foundingTimeMs(foundingRevision));
-    if ((isOfThisCluster && !isKeeping) || leftMs <= 0) return;
+    const ageMs = Math.max(0, following.clock.wallMs() - foundingTimeMs(foundingRevision));
+    if ((isOfThisCluster && !isKeeping) || ageMs >= keepEndpointsMs) return;
     for (const name of names) if (parseXdsName(name)) this.#kept.add(name);
-    this.#cancelTimer = following.clock.after(leftMs, () => {
-      for (const [text, wanted] of this.#wanted) if (this.#kept.delete(text)) this.#due.add(wanted);
+    this.#reviewKeptAfter(keepEndpointsMs - ageMs, () => this.#kept.clear());
+    this.#isSettling = ageMs < settleMs;
+    if (!this.#isSettling) return;
+    this.#reviewKeptAfter(settleMs - ageMs, () => {
+      this.#isSettling = false;
+    });
+  }
+
+  #reviewKeptAfter(delayMs: number, change: () => void): void {
+    const cancel = this.#options.following.clock.after(delayMs, () => {
+      for (const [text, wanted] of this.#wanted) if (this.#kept.has(text)) this.#due.add(wanted);
+      change();
       this.#options.wake();
     });
+    this.#cancelTimers.push(cancel);
   }
 
   /** Replaces the names that the client wants. */
@@ -136,8 +155,9 @@ export class Assignments {
       if (bytes >= responseBytes) break;
       if (position > 0 && !processScheduler.hasTime()) await processScheduler.turn('watch', this.#options.client);
       if (!this.#due.delete(wanted)) continue;
-      const { part, digest, isEmpty } = await this.#read(wanted);
-      if (digest === wanted.sentDigest || (isEmpty && this.#kept.has(wanted.text))) continue;
+      const { part, digest, isConfirmed } = await this.#read(wanted);
+      const staysKept = this.#kept.has(wanted.text) && (this.#isSettling || !isConfirmed);
+      if (digest === wanted.sentDigest || staysKept) continue;
       this.#kept.delete(wanted.text);
       wanted.sentDigest = digest;
       parts.push(part);
@@ -150,7 +170,7 @@ export class Assignments {
     const { following, messages, afterRead } = this.#options;
     const { foundingRevision } = following.position();
     this.#revision ||= foundingRevision;
-    if (!name) return encoded(inOneGo(messages.encodingAssignment(text, [])), true);
+    if (!name) return encoded(inOneGo(messages.encodingAssignment(text, [])), false);
     try {
       const { value, index } = await following.read(name.service, viewOf(text, name, this.#options));
       this.#revision = Math.max(this.#revision, revisionOfIndex(index, foundingRevision));
@@ -161,7 +181,7 @@ export class Assignments {
   }
 
   close(): void {
-    this.#cancelTimer?.();
+    for (const cancel of this.#cancelTimers) cancel();
     this.#due.clear();
   }
 }
@@ -170,15 +190,17 @@ export class Assignments {
 function viewOf(text: string, name: XdsName, { region, messages, metrics }: AssignmentOptions): ListingView<Encoded> {
   return {
     key: `xds ${text} ${region}`,
-    *make(instances) {
-      const groups = yield* grouping(yield* findingCandidates(instances, name), region);
+    *make(instances, foundingRevision) {
+      const candidates = yield* findingCandidates(instances, name);
+      const isConfirmed = candidates.some(({ upRevision }) => upRevision > foundingRevision);
+      const groups = yield* grouping(candidates, region);
       metrics?.xds.encoded();
-      return encoded(yield* messages.encodingAssignment(text, groups), groups.length === 0);
+      return encoded(yield* messages.encodingAssignment(text, groups), isConfirmed);
     },
     bytesOf: ({ part }) => bytesPerEncoded + part.length,
   };
 }
 
-function encoded(part: Uint8Array, isEmpty: boolean): Encoded {
-  return { part, digest: createHash('sha256').update(part).digest('base64'), isEmpty };
+function encoded(part: Uint8Array, isConfirmed: boolean): Encoded {
+  return { part, digest: createHash('sha256').update(part).digest('base64'), isConfirmed };
 }

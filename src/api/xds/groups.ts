@@ -13,6 +13,8 @@ export interface Candidate extends Endpoint {
   readonly region: string;
   readonly weight: number;
   readonly registeredAtMs: number;
+  /** The revision of the instance if it is `up`, and otherwise 0. */
+  readonly upRevision: number;
 }
 
 /** Endpoints that a client treats alike. xDS calls such a group a locality. */
@@ -36,13 +38,14 @@ export function* findingCandidates(instances: readonly Instance[], name: XdsName
   const candidates: Candidate[] = [];
   for (const instance of instances) {
     if (slice.isOver()) yield;
-    const { registration, maintenance, registeredAtMs } = instance;
+    const { registration, maintenance, registeredAtMs, status, revision } = instance;
     const choice = choiceOf(conditionOf(instance), 'xds');
     const endpoint = choice !== never && isSelected(instance) && xdsEndpointOf(registration.interfaces);
     if (!endpoint) continue;
     const weight = maintenance?.weight ?? defaultWeight;
     const { host, port } = endpoint;
-    candidates.push({ host, port, choice, region: registration.metadata.region ?? '', weight, registeredAtMs });
+    const region = registration.metadata.region ?? '';
+    candidates.push({ host, port, choice, region, weight, registeredAtMs, upRevision: status === 'up' ? revision : 0 });
   }
   return candidates;
 }

@@ -1,5 +1,7 @@
 import { nativeName } from '../../model/consul/mapping.ts';
 import type { Instance } from '../../model/machine.ts';
+import type { Registration } from '../../model/records.ts';
+import { isXdsLabel } from '../../model/xds/label.ts';
 import { meetsConditions, selectionOf } from '../name-labels.ts';
 
 /** What a client asks for when it dials `xds:///LABELS.SERVICE`. */
@@ -15,9 +17,13 @@ export interface XdsName {
 const mostCharacters = 512;
 const validName = /^(?:([^.\s]+(?:\.[^.\s]+)*)\.)?([\w-]+)$/;
 
+/** Users often keep the port or the zone of the DNS name that they dialled before. Both say nothing in xDS. */
+const dnsEnding = /(?:\.service\.(?:consul|manifest)\.?)?(?::\d{1,5})?$/;
+
 /** @returns `null` if the text cannot name a service */
 export function parseXdsName(text: string): XdsName | null {
-  const [, conditions, label] = (text.length <= mostCharacters && validName.exec(text.toLowerCase())) || [];
+  if (text.length > mostCharacters) return null;
+  const [, conditions, label] = validName.exec(text.toLowerCase().replace(dnsEnding, '')) ?? [];
   return label === undefined ? null : { label, service: nativeName(label), conditions };
 }
 
@@ -27,10 +33,17 @@ export function selectorOf(name: XdsName, instances: readonly Instance[]): (inst
   return ({ registration, leaderToken }) => {
     const { compat, metadata } = registration;
     if (isForLeaders && leaderToken === undefined) return false;
-    // For Consul's clients, `a_b` and `a-b` are different services, although they have the same native name.
-    if ((compat?.consul.name.toLowerCase() ?? registration.name) !== name.label) return false;
+    if (labelOf(registration) !== name.label) return false;
     if (conditions === undefined) return true;
     const tags = compat?.consul.tags ?? metadata.tags ?? [];
     return meetsConditions(registration, metadata.environment ? [...tags, metadata.environment] : tags, conditions);
   };
+}
+
+/**
+ * For Consul's clients, `a_b` and `a-b` are different services, although they have the same native name. So the native name
+ * counts only if the name from Consul cannot be a label, for example because it has a dot.
+ */
+function labelOf({ compat, name }: Registration): string {
+  return compat && isXdsLabel(compat.consul.name) ? compat.consul.name.toLowerCase() : name;
 }

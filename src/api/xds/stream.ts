@@ -73,6 +73,12 @@ export async function serveXds(transport: XdsTransport, shared: XdsShared): Prom
   }
 }
 
+/** The usual message advises a header, which a bootstrap file cannot set. */
+function withoutValidToken(): RegistryError {
+  const fix = 'Create the file with "chora-manifest xds-bootstrap --client-token-file FILE", and restart the client.';
+  return new RegistryError('unauthorized', `The xDS bootstrap file of this client has no valid token. ${fix}`);
+}
+
 function firstRequest(transport: XdsTransport): Promise<DiscoveryRequest | null> {
   return new Promise((resolve, reject) => {
     const message = `An xDS client must send its first request within ${firstRequestMs / 1_000} s. Open a new stream.`;
@@ -114,7 +120,12 @@ class XdsStream {
       changed: (service: string) => stream?.changed(service),
       failed: (error: unknown) => stream?.fail(error),
     };
-    const following = await call.run(operations.follow, follower, { consistency: 'stale' });
+    let following: Following;
+    try {
+      following = await call.run(operations.follow, follower, { consistency: 'stale' });
+    } catch (error) {
+      throw error instanceof RegistryError && error.code === 'unauthorized' ? withoutValidToken() : error;
+    }
     following.keep(2 * (peer.token?.length ?? 0));
     stream = new XdsStream(transport, shared, peer, following);
     await stream.#handle(first);

@@ -61,12 +61,26 @@ test("a service from Consul's API has the name and the tags that it has there", 
   expect(ports).toEqual({ a_b: [[7]], 'blue.1.a_b': [[7]], 'a-b': [] });
 });
 
+test('a name from Consul with a dot is dialled by its native name', async () => {
+  const Check = { GRPC: '127.0.0.1:8', Interval: '1s', Status: 'passing' };
+  await running.putToConsul('service/register', { Name: 'pay.api', Address: '127.0.0.1', Port: 8, Check });
+  expect(await xds.open().ask('assignment', ['pay-api']).nextPorts()).toEqual({ 'pay-api': [[8]] });
+});
+
+test.each(['dialled:9000', 'dialled.service.consul', 'dialled.service.manifest.:9000'])(
+  '%s finds its service',
+  async (name) => {
+    await add('dialled', 1);
+    expect(await xds.open().ask('assignment', [name]).nextPorts()).toEqual({ [name]: [[1]] });
+  },
+);
+
 test('an invalid name gets an empty assignment and a log line, and the other names are served', async () => {
   await add('valid', 1);
-  const invalid = ['valid:9000', '', '.valid', 'xdstp://a/b', 'x'.repeat(600)];
+  const invalid = ['valid:http', '', '.valid', 'xdstp://a/b', 'x'.repeat(600)];
   const stream = xds.open({ id: 'orders-1' }).ask('assignment', ['valid', ...invalid]);
   expect(await stream.nextPorts()).toEqual({ valid: [[1]], ...Object.fromEntries(invalid.map((name) => [name, []])) });
-  expect(xds.logged).toContainEqual(expect.objectContaining({ agent: 'orders-1', resource: 'valid:9000' }));
+  expect(xds.logged).toContainEqual(expect.objectContaining({ agent: 'orders-1', resource: 'valid:http' }));
 });
 
 test('each weight gets a group, whose weight is the sum', async () => {

@@ -172,7 +172,8 @@ test('a token comes from the header or the node, and its deletion ends the strea
   await tokens.create(parseTokenRequest({ name: 'reader' }), hashOf(token), 'test');
   for (const node of [{}, nodeWithToken('a-wrong-token')]) {
     const refused = xds.open(node).ask('listener', ['a']);
-    expect(await refused.end()).toMatchObject({ code: status.UNAUTHENTICATED, responses: 0 });
+    const message = expect.stringContaining('--client-token-file');
+    expect(await refused.end()).toMatchObject({ code: status.UNAUTHENTICATED, responses: 0, message });
   }
   const streams = [xds.open(nodeWithToken(`${token}\n`)), xds.open({}, { authorization: `Bearer ${token}` })];
   for (const stream of streams) await stream.ask('listener', ['a']).next();

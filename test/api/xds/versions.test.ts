@@ -22,7 +22,8 @@ test.each([
   ['an earlier cluster', '1000'],
   ['a cluster with later revisions', '9000000000000000'],
 ])('a client from %s keeps its endpoints until each service has registered again', async (_, version_info) => {
-  const { xds, add } = await newRegistry();
+  const { xds, add, clock } = await newRegistry();
+  await clock.advance(12_000);
   await add('first', 1);
   const stream = xds.open().ask('assignment', ['first', 'second'], { version_info });
   const { version, resources } = await stream.next();
@@ -34,6 +35,16 @@ test.each([
   expect(await reconnected.nextPorts()).toEqual({ first: [[1]] });
   const { revision } = await add('second', 2);
   expect(await reconnected.next()).toMatchObject({ version: String(revision), resources: { second: [{}] } });
+});
+
+test('the first instance that returns does not get all calls', async () => {
+  const { xds, add, clock } = await newRegistry();
+  await add('billing', 1);
+  const stream = xds.open().ask('assignment', ['billing'], { version_info: '1000' }).ask('cluster', ['billing']);
+  expect((await stream.next()).type).toBe('cluster');
+  await add('billing', 2);
+  await clock.advance(12_000);
+  expect(await stream.nextPorts()).toEqual({ billing: [[1, 2]] });
 });
 
 test('a service that has not returned after five minutes is emptied', async () => {

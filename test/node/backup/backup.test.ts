@@ -18,6 +18,7 @@ import {
 import type { Member } from '../../../src/node/member.ts';
 import { DurableStorage } from '../../../src/storage/durable-storage.ts';
 import { DiskFiles } from '../../../src/storage/files.ts';
+import { grpcInstance, serveXds } from '../../api/xds/xds-client.ts';
 import { run } from '../../cli/command-line.ts';
 import { waitFor } from '../../process/wait-for.ts';
 import { identity, membership } from '../../storage/samples.ts';
@@ -72,6 +73,23 @@ test('a restored cluster keeps the events of the old cluster, and records the re
   const { value } = await cluster.member('a').registry.history({ cluster_events: true });
   expect(value.cluster_events?.map(({ type }) => type)).toEqual(['leader_changed', 'restored', 'leader_changed']);
   expect(value.changes.map(({ reason }) => reason)).toEqual(['the registry was restored from a backup']);
+});
+
+test('an xDS client keeps its endpoints until an instance has shown itself to the restored cluster', async () => {
+  await cluster.start();
+  for (const name of ['outdated', 'returns']) await cluster.member('a').registry.register(grpcInstance(name, 1));
+  await save(await cluster.member('a').backUp());
+  await cluster.stop();
+  const clock = new HandClock();
+  const restored = await restoredCluster('b', clock);
+  await clock.during(restored.start(), 'the start');
+  onTestFinished(() => clock.during(restored.stop(), 'the stop'));
+  await clock.during(restored.member('b').registry.register(grpcInstance('returns', 2)), 'the registration');
+  const xds = await serveXds(restored.member('b'));
+  onTestFinished(() => xds.close());
+  const stream = xds.open().ask('assignment', ['outdated', 'returns'], { version_info: '1000' }).ask('cluster', ['a']);
+  expect((await clock.during(stream.next(), 'the first response')).type).toBe('cluster');
+  expect(await clock.during(stream.nextPorts(), 'the endpoints', 40_000)).toEqual({ returns: [[1, 2]] });
 });
 
 test('a restored cluster ends the locks of the backup, and grants the next lock only after 30 s', async () => {

@@ -1,5 +1,6 @@
 import type { InstanceRecord } from '../../../model/records.ts';
 import { type XdsObstacle, xdsObstacleOf } from '../../../model/xds/endpoint.ts';
+import { isXdsLabel } from '../../../model/xds/label.ts';
 import { CopyButton } from '../../parts/copy.tsx';
 import { count, counted } from '../../parts/time.tsx';
 import { linkTo } from '../../route.ts';
@@ -26,7 +27,8 @@ export function XdsAddress({ name, instances, consul }: XdsAddressProps) {
   const obstacles = instances.map(({ interfaces }) => xdsObstacleOf(interfaces));
   if (obstacles.every((obstacle) => obstacle === 'no_interface')) return null;
   // A service from Consul's API keeps its original name in xDS.
-  const address = `xds:///${consul[0]?.Service.Service ?? name}`;
+  const original = consul[0]?.Service.Service ?? name;
+  const address = `xds:///${isXdsLabel(original) ? original : name}`;
   return (
     <div class="xds-address">
       <p>
