@@ -85,11 +85,13 @@ test('an xDS client keeps its endpoints until an instance has shown itself to th
   await clock.during(restored.start(), 'the start');
   onTestFinished(() => clock.during(restored.stop(), 'the stop'));
   await clock.during(restored.member('b').registry.register(grpcInstance('returns', 2)), 'the registration');
+  await clock.during(restored.member('b').registry.list({}), 'the first read');
   const xds = await serveXds(restored.member('b'));
   onTestFinished(() => xds.close());
   const stream = xds.open().ask('assignment', ['outdated', 'returns'], { version_info: '1000' }).ask('cluster', ['a']);
-  expect((await clock.during(stream.next(), 'the first response')).type).toBe('cluster');
-  expect(await clock.during(stream.nextPorts(), 'the endpoints', 40_000)).toEqual({ returns: [[1, 2]] });
+  expect((await stream.next()).type).toBe('cluster');
+  await clock.pass(12_000, 50);
+  expect(await stream.nextPorts()).toEqual({ returns: [[1, 2]] });
 });
 
 test('a restored cluster ends the locks of the backup, and grants the next lock only after 30 s', async () => {
