@@ -1,0 +1,46 @@
+{{- if .Values.sync.enabled }}
+{{- $account := printf "%s-sync" .Release.Name }}
+{{- /* Roles are outside the release's namespace, so their names include it. Two releases then never share a role. */}}
+{{- $role := printf "%s:%s" .Release.Namespace $account }}
+{{- $import := .Values.sync.importNamespace }}
+{{- /* The empty name stands for the whole cluster. */}}
+{{- $scopes := .Values.sync.namespaces | default (list "") }}
+{{- if $import }}{{ $scopes = append $scopes $import | uniq }}{{ end -}}
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: {{ $account }}
+{{- range $namespace := $scopes }}
+{{- $kind := empty $namespace | ternary "ClusterRole" "Role" }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: {{ $kind }}
+metadata:
+  name: {{ $role | quote }}
+  {{- with $namespace }}
+  namespace: {{ quote . }}
+  {{- end }}
+rules:
+  - apiGroups: [""]
+    resources: [services]
+    verbs: [list, watch]
+  - apiGroups: [discovery.k8s.io]
+    resources: [endpointslices]
+    {{- if and $import (eq $namespace $import) }}
+    verbs: [list, watch, create, patch, delete]
+    {{- else }}
+    verbs: [list, watch]
+    {{- end }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: {{ $kind }}Binding
+metadata:
+  name: {{ $role | quote }}
+  {{- with $namespace }}
+  namespace: {{ quote . }}
+  {{- end }}
+roleRef: { apiGroup: rbac.authorization.k8s.io, kind: {{ $kind }}, name: {{ $role | quote }} }
+subjects:
+  - { kind: ServiceAccount, name: {{ $account }}, namespace: {{ quote $.Release.Namespace }} }
+{{- end }}
+{{- end }}

@@ -1,0 +1,5 @@
+sync:
+  enabled: false
+  source: ""
+  namespaces: []
+  importNamespace: ""
