@@ -1,7 +1,16 @@
 import { availableParallelism } from 'node:os';
 import { defineConfig } from 'vitest/config';
 import LongestFirst from './test/longest-first.ts';
-import { firstProcesses, isolated, onEachNode, onRequest, pathOf, programs, searches } from './test/suites.ts';
+import {
+  firstProcesses,
+  isolated,
+  kubernetes,
+  onEachNode,
+  onRequest,
+  pathOf,
+  programs,
+  searches,
+} from './test/suites.ts';
 import { v8Flags } from './test/v8-flags.ts';
 
 const withProcesses = '{process,ui}/**/*';
@@ -61,6 +70,10 @@ function optionsOf(mode: string) {
     }
     case 'programs':
       return { projects: [project('all', processOptions, programs)] };
+    case 'kubernetes': {
+      const files = kubernetes.map(({ file }) => file);
+      return { maxWorkers: 1, projects: [project('all', processOptions, files)] };
+    }
     case 'on-request':
       return {
         projects: [

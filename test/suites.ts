@@ -57,6 +57,11 @@ export const programs: readonly string[] = [
   'process/programs/vault',
 ];
 
+/** `npm run test:kubernetes` runs these. Each starts a real Kubernetes API server, which the gate does not install. */
+export const kubernetes: readonly OnRequest[] = [
+  { file: 'process/kubernetes/sync', coveredBy: ['docs/container-files'] },
+];
+
 interface OnRequest {
   readonly file: string;
   /** The gate skips the tests whose titles contain one of these texts. Without `titles`, it skips the whole file. */
@@ -76,6 +81,7 @@ export const onRequest: readonly OnRequest[] = [
     file,
     coveredBy: ['api/consul/sessions', 'process/consul-keys', 'process/consul-locks'],
   })),
+  ...kubernetes,
   { file: 'process/docker', coveredBy: ['docs/container-files', 'process/faults', 'process/cold-start'] },
   { file: 'process/install-from-git', titles: ['a global install from a git URL'], coveredBy: ['process/package'] },
   {

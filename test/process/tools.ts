@@ -2,9 +2,13 @@ import { existsSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 
 /**
- * Debian has no Consul, Traefik, Vault or grpcurl, its nginx cannot use SRV records, and its Prometheus lacks `consul_sd`.
+ * Debian has no Consul, Traefik, Vault, grpcurl, Helm or Kubernetes server, its nginx cannot use SRV records, and its
+ * Prometheus lacks `consul_sd`.
  */
-const fromCondaForge = ['consul', 'traefik', 'prometheus', 'nginx', 'vault', 'grpcurl'];
+const fromCondaForge = [
+  ...['consul', 'traefik', 'prometheus', 'nginx', 'vault', 'grpcurl'],
+  ...['kube-apiserver', 'kube-controller-manager', 'kubectl', 'helm'],
+];
 
 /**
  * The path of a program that a test runs against the registry; empty if it is not installed, and the test is skipped then.
